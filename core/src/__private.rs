@@ -26,6 +26,7 @@ pub use crate::operator::readiness::{NOT_APPLIED, READINESS_FIELDS, RECONCILE_FA
 pub use crate::operator::rollout::{Admittance, Candidate, ParentCache, Phase, RolloutRules, RolloutState};
 pub use crate::operator::rollout::{ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, Setback, Slots};
 pub use crate::operator::status::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
+pub use crate::operator::status::{StatusFight, StatusTurn};
 pub use crate::redact::{MessageOrigin, redact};
 pub use crate::reflector::awaiting_install::DiscoveryCache;
 pub use crate::sharding::outage::list_failed;

@@ -176,6 +176,16 @@ pub enum Observed<'a> {
         /// The other client and the field that it changes. `None` if the desired child itself keeps changing.
         rival: Option<&'a str>,
     },
+    /// A key has restored its status five times in a row after another client had changed it.
+    #[non_exhaustive]
+    StatusRewritten {
+        /// The controller's name.
+        controller: &'a str,
+        /// The object.
+        key: &'a Key,
+        /// The other client and the field that it changes.
+        rival: &'a str,
+    },
     /// A reconcile has deleted, recreated, adopted or repaired a child.
     #[non_exhaustive]
     ChildChanged {
@@ -269,6 +279,7 @@ impl Observed<'_> {
             | Observed::SlowReconcile { .. }
             | Observed::WorkersBusy { .. }
             | Observed::ChildRewritten { .. }
+            | Observed::StatusRewritten { .. }
             | Observed::OwnerScope(_)
             | Observed::Ignored(_) => true,
             Observed::Election { event, .. } => event.is_failure(),
@@ -366,6 +377,9 @@ impl Observed<'_> {
             Observed::ChildRewritten { controller, key, kind, child, rival } => {
                 let cause = rival.unwrap_or("its desired state differs in each reconcile");
                 write!(f, "controller of {controller}: {key} keeps rewriting {kind} {child}; {cause}")
+            }
+            Observed::StatusRewritten { controller, key, rival } => {
+                write!(f, "controller of {controller}: {key} keeps rewriting its status; {rival}")
             }
             Observed::ChildChanged { controller, key, change } => {
                 write!(f, "controller of {controller}: {key}: {change}")

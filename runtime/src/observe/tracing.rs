@@ -54,6 +54,7 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::WorkersBusy { .. }
         | Observed::SlowReconcile { .. }
         | Observed::ChildRewritten { .. }
+        | Observed::StatusRewritten { .. }
         | Observed::OwnerScope(_)
         | Observed::HandlerPanic { .. }
         | Observed::HandlerDisconnected { .. }

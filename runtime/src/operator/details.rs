@@ -45,9 +45,14 @@ impl OperatorState {
         details
     }
 
-    /// Up to `limit` keys that keep rewriting a child, with a message.
+    /// Up to `limit` keys that keep rewriting a child or their status, with a message.
     pub(crate) fn rewriting_keys(&self, limit: usize, now: Time) -> Vec<(Key, String)> {
-        let warning = |record: &KeyRecord| record.children.iter().find_map(|child| child.warning(now, &self.kinds));
+        let warning = |record: &KeyRecord| {
+            record.children.iter().find_map(|child| child.warning(now, &self.kinds)).or_else(|| {
+                let (count, rival) = record.status_fight.flagged(now)?;
+                Some(format!("keeps rewriting its status: {count} writes in a row; {rival}"))
+            })
+        };
         self.records
             .lock()
             .iter()

@@ -4,7 +4,7 @@
 use super::kinds::{Cached, ChildKind};
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{ChildMemory, Rewrites, StatedFields, StatusDigest};
+use informer_core::__private::{ChildMemory, Rewrites, StatedFields, StatusDigest, StatusFight};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Uid, Version};
@@ -21,6 +21,7 @@ pub(crate) struct KeyRecord {
     /// Sorted by kind and key.
     pub(super) children: Vec<ChildRecord>,
     pub(super) status: Option<StatusRecord>,
+    pub(super) status_fight: StatusFight,
     pub(super) runs: VecDeque<RunRecord>,
     /// A reconcile has called `may_roll_out`.
     pub(super) has_reached_gate: bool,
@@ -126,6 +127,7 @@ impl KeyRecord {
     }
 
     pub(super) fn skip_repair_delays(&mut self) {
+        self.status_fight.skip_delay();
         self.children.iter_mut().filter_map(|child| child.memory.writes.as_mut()).for_each(Rewrites::skip_delay);
     }
 

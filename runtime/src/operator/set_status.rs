@@ -9,7 +9,10 @@ use crate::api::PatchType;
 use crate::api::adapter::Verbs;
 use crate::clock::system_wall_clock;
 use crate::error::{Error, ErrorKind};
-use informer_core::__private::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
+use crate::observe::Observed;
+use informer_core::__private::{
+    Rival, StatedFields, StatusDigest, StatusFight, StatusSource, StatusStep, StatusTurn, StatusUpdate, StatusWrite,
+};
 use informer_core::DynamicObject;
 use informer_core::object::Condition;
 use informer_core::wire::rfc3339;
@@ -39,6 +42,9 @@ async fn write(call: Result<(StatusUpdate, Session), Error>, cached: Box<dyn Cac
     let fingerprint = Some(update.fingerprint());
     let last = session.state.record(&session.parent.key, |record| record.status.clone());
     let last = last.filter(|last| last.seen.has_uid(uid));
+    if last.is_none() {
+        session.state.record(&session.parent.key, |record| record.status_fight = StatusFight::default());
+    }
     let is_behind_own_write =
         session.scope.progress().lock().parent_version.as_ref().is_some_and(|own| cached.identity().1.is_before(own));
     // The cache may still show the status from before the last write.
@@ -55,7 +61,7 @@ async fn write(call: Result<(StatusUpdate, Session), Error>, cached: Box<dyn Cac
     let digest = last.as_ref().and_then(|last| last.digest).filter(|_| is_unchanged && !is_behind_own_write);
     let fields = last.and_then(|last| last.fields);
     let write = StatusWrite::new(update, fields.as_ref(), &cached, rfc3339(system_wall_clock().as_secs()));
-    let mut call = Call { session, verbs, write, fields, has_changed: false };
+    let mut call = Call { session, verbs, write, fields, has_changed: false, rival: None };
     if !may_be_stale && call.write.is_settled(&cached) {
         call.finish(&cached, fingerprint, None);
         return Ok(false);
@@ -64,6 +70,7 @@ async fn write(call: Result<(StatusUpdate, Session), Error>, cached: Box<dyn Cac
     if let Some(stored) = call.converge(confirmed).await? {
         call.finish(&stored, fingerprint, Some(StatusDigest::of(&stored)));
     }
+    call.count_repair()?;
     Ok(call.has_changed)
 }
 
@@ -75,10 +82,12 @@ struct Call {
     /// Those of the last successful call.
     fields: Option<StatedFields>,
     has_changed: bool,
+    /// The change that this call repairs.
+    rival: Option<Rival>,
 }
 
 impl Call {
-    /// Returns the object with the wanted status, or `None` if it is gone. `known` replaces the first read.
+    /// Returns the object with the wanted status, or `None` if it is gone or the write has to wait. `known` replaces the first read.
     async fn converge(&mut self, mut known: Option<Value>) -> Result<Option<Value>, Error> {
         let mut conflicts = 0;
         loop {
@@ -86,6 +95,9 @@ impl Call {
                 known = self.session.read_parent().await?;
             }
             let Some(live) = known.take() else { return Ok(None) };
+            if !self.take_turn(&live)? {
+                return Ok(None);
+            }
             match self.send_steps(live).await {
                 Err(error) if error.is_conflict() && conflicts < MAX_CONFLICTS => conflicts += 1,
                 Err(error) if error.has_status(404) => {
@@ -96,6 +108,37 @@ impl Call {
                 result => return result.map(Some),
             }
         }
+    }
+
+    /// Returns false, and schedules another reconcile, if the write is a repair that has to wait.
+    fn take_turn(&mut self, live: &Value) -> Result<bool, Error> {
+        let controller = self.session.controller()?;
+        let key = &self.session.parent.key;
+        let now = controller.now();
+        self.rival = None;
+        match self.session.state.record(key, |record| record.status_fight.turn(now, &self.write, live)) {
+            StatusTurn::Write => {}
+            StatusTurn::Repair(rival) => self.rival = Some(rival),
+            StatusTurn::Wait(delay) => {
+                self.remember(live, None, None);
+                controller.enqueue_after(key.clone(), delay);
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn count_repair(&mut self) -> Result<(), Error> {
+        let Some(rival) = self.rival.take().filter(|_| self.has_changed) else { return Ok(()) };
+        let Session { parent, state, .. } = &self.session;
+        let controller = self.session.controller()?;
+        let now = controller.now();
+        let description = rival.to_string();
+        if state.record(&parent.key, |record| record.status_fight.repaired(now, parent.generation, rival)) {
+            let key = &parent.key;
+            controller.observe(&Observed::StatusRewritten { controller: controller.name(), key, rival: &description });
+        }
+        Ok(())
     }
 
     /// Sends at most one patch, and one claim before and after it.
@@ -140,6 +183,7 @@ impl Call {
     fn finish(&mut self, object: &Value, fingerprint: Option<u64>, digest: Option<StatusDigest>) {
         self.fields = self.write.stated_fields().or(self.fields.take());
         self.remember(object, fingerprint, digest);
+        self.session.state.record(&self.session.parent.key, |record| record.status_fight.stated(&self.write));
     }
 
     fn remember(&self, object: &Value, fingerprint: Option<u64>, digest: Option<StatusDigest>) {

@@ -55,3 +55,48 @@ fn error_with_a_varying_text_sends_under_20_requests_in_10_s() {
     println!("{in_time} requests, {} reconciles", running.counts().reconciles);
     assert!(in_time < 20, "{in_time}");
 }
+
+#[test]
+#[ignore = "needs a real API server"]
+fn controllers_that_fight_over_a_status_back_off_and_name_each_other() {
+    type Statement = fn(&str) -> (Value, Vec<Condition>);
+    let cases: [(&str, Statement); 3] = [
+        ("status.entries", |name| (json!({"entries": [{"by": name}]}), Vec::new())),
+        ("status.phase", |name| (json!({"phase": name}), Vec::new())),
+        ("status.conditions[type=\"Ready\"]", |name| (Value::Null, vec![Condition::new("Ready", true, "Test", name)])),
+    ];
+    let cluster = cluster_with_site();
+    for (field, statement) in cases {
+        let log = Arc::new(Mutex::new(Vec::new()));
+        let changes = Arc::new(AtomicUsize::new(0));
+        let start = std::time::Instant::now();
+        let factories = ["one", "two"].map(|name| {
+            let lines = Arc::clone(&log);
+            let observer = move |event: &informer_blocking::Observed<'_>| lines.lock().unwrap().push(event.to_string());
+            let client = Client::connect(cluster.config()).unwrap();
+            let factory = Factory::with_options(client, FactoryOptions::observed(Arc::new(observer)));
+            let changes = Arc::clone(&changes);
+            let sites = Controller::new(factory.informer_of::<DynamicObject>(SITES)).field_manager(name);
+            sites.start_with_object(move |site, cx| {
+                let (fields, conditions) = statement(name);
+                if cx.set_status(&site, fields, conditions)? && start.elapsed() < Duration::from_secs(8) {
+                    changes.fetch_add(1, SeqCst);
+                }
+                Ok(Outcome::done())
+            });
+            factory.start();
+            factory
+        });
+        let is_named = |rival: &str| {
+            let report = format!("keeps rewriting its status; the field manager \"{rival}-status\" changes {field}");
+            log.lock().unwrap().iter().any(|line| line.ends_with(&report))
+        };
+        until("both reports", || is_named("one") && is_named("two") && start.elapsed() >= Duration::from_secs(8));
+        // About 20: each controller has its first write, five repairs, and one after each of 0.5, 1, 2 and 4 s.
+        println!("{field}: {changes:?} changes");
+        assert!(changes.load(SeqCst) < 30, "{field}: {changes:?}");
+        for factory in factories {
+            factory.stop(PATIENCE).unwrap();
+        }
+    }
+}

@@ -1,4 +1,4 @@
-//! [`Rewrites`]: notices a child that is written again and again, and slows down a fight over it.
+//! [`Rewrites`]: notices a child or a status that is written again and again, and slows down a fight over it.
 
 use super::coverage::{Coverage, coverage};
 use super::desired::Desired;
@@ -55,21 +55,33 @@ impl Desired {
             (_, Some(key)) if !self.options.create_only => ["f:data".into(), format!("f:{key}")].into(),
             _ => Vec::new(),
         };
-        let others = || {
-            let entries = managed_fields(live).iter();
-            entries.filter(|entry| !is_apply_of(entry, &parent.manager) && entry["subresource"] != "status")
-        };
+        let entries = managed_fields(live).iter();
+        Rival::at(
+            &path,
+            entries.filter(|entry| !is_apply_of(entry, &parent.manager) && entry["subresource"] != "status"),
+        )
+    }
+}
+
+impl Rival {
+    /// The latest of the `managedFields` entries `others` that owns `path`, whose steps are those of `fieldsV1`.
+    pub(in crate::operator) fn at<'a>(path: &[String], others: impl Iterator<Item = &'a Value>) -> Rival {
         let owns_field = |entry: &&Value| {
             let node = path.iter().fold(&entry["fieldsV1"], |set, step| if is_leaf(set) { set } else { &set[step] });
             !node.is_null()
         };
         // A client that removes a field leaves no entry for it.
-        let writer = others().filter(owns_field).max_by_key(|entry| text(&entry["time"]));
+        let writer = others.filter(owns_field).max_by_key(|entry| text(&entry["time"]));
         let field = if path.is_empty() { "it".into() } else { describe(path.iter().map(String::as_str)) };
         match writer {
             Some(entry) => Rival { manager: text(&entry["manager"]).into(), action: format!("changes {field}") },
             None => Rival { manager: String::new(), action: format!("changes or removes {field}") },
         }
+    }
+
+    /// True if `managedFields` show the other client.
+    pub(in crate::operator) fn is_named(&self) -> bool {
+        !self.manager.is_empty()
     }
 }
 

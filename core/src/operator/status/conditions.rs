@@ -35,6 +35,21 @@ impl ConditionChanges {
         hash(&json!([self.wanted, self.removed_types]))
     }
 
+    /// Each type with its wanted condition, which is null for one to remove.
+    pub(super) fn stated(&self) -> impl Iterator<Item = (&str, &Value)> {
+        let wanted = self.wanted.iter().map(|wanted| (text(&wanted["type"]), wanted));
+        wanted.chain(self.removed_types.iter().map(|removed| (removed.as_str(), &Value::Null)))
+    }
+
+    /// The types that [`apply`](Self::apply) changes.
+    pub(super) fn differing(&self, stored: &Value) -> impl Iterator<Item = &str> {
+        let differs = |(name, wanted): &(&str, &Value)| match items(stored).iter().find(|it| it["type"] == *name) {
+            Some(stored) => wanted.is_null() || !is_as_wanted(stored, wanted),
+            None => !wanted.is_null(),
+        };
+        self.stated().filter(differs).map(|(name, _)| name)
+    }
+
     /// True if the server may have a condition to remove although the cached object shows no conditions.
     pub(super) fn may_hide_removal(&self, cached: &Value, ownership: &Ownership) -> bool {
         // The server sets some conditions, such as `PodScheduled`, without an owner.
@@ -64,7 +79,7 @@ fn set_condition(conditions: &mut Vec<Value>, wanted: &Value, now: &str) {
         conditions.len() - 1
     });
     let stored = &mut conditions[index];
-    if members(wanted).all(|(name, value)| stored[name] == *value || (*value == "" && stored[name].is_null())) {
+    if is_as_wanted(stored, wanted) {
         return;
     }
     if stored["status"] != wanted["status"] || text(&stored["lastTransitionTime"]).is_empty() {
@@ -73,4 +88,8 @@ fn set_condition(conditions: &mut Vec<Value>, wanted: &Value, now: &str) {
     for (name, value) in members(wanted) {
         stored[name] = value.clone();
     }
+}
+
+fn is_as_wanted(stored: &Value, wanted: &Value) -> bool {
+    members(wanted).all(|(name, value)| stored[name] == *value || (*value == "" && stored[name].is_null()))
 }

@@ -16,10 +16,12 @@
 mod conditions;
 mod digest;
 mod fields;
+mod fight;
 #[cfg(test)]
 mod tests;
 
 pub use digest::StatusDigest;
+pub use fight::{StatusFight, StatusTurn};
 
 use super::json::{hash, items, managed_fields, members, remove, to_json};
 use crate::object::Condition;

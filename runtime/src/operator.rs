@@ -12,6 +12,7 @@ mod former_parents;
 pub(crate) mod gate;
 pub(crate) mod host;
 pub(crate) mod kinds;
+mod migrate;
 pub(crate) mod progress;
 pub(crate) mod prune;
 pub(crate) mod read_source;

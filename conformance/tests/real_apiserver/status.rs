@@ -1,6 +1,7 @@
 //! `set_status`, and errors about Secrets, on a real server. The cases share one server, and each has its own namespace.
 
 mod loops;
+mod versions;
 
 use crate::failover::until;
 use crate::harness::PATIENCE;

@@ -398,6 +398,7 @@ impl<T: Object> ControllerBuilder<T> {
             primary,
             field_manager: self.field_manager.take(),
             writes_generation: self.writes_generation,
+            has_reported_migration: AtomicBool::new(false),
             kinds: std::mem::take(&mut self.kinds),
             rules: std::mem::take(&mut self.rules),
             staging: self.staging.take(),

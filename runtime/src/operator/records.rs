@@ -39,6 +39,8 @@ pub(super) struct StatusRecord {
     /// Of that object, if it came from the server and no write may have followed.
     pub(super) digest: Option<StatusDigest>,
     pub(super) fields: Option<StatedFields>,
+    /// This process has migrated the object's `managedFields`, or was not allowed to.
+    pub(super) has_migrated: bool,
 }
 
 pub(super) struct ChildRecord {

@@ -1,6 +1,7 @@
 //! Implements `cx.set_status`.
 
 use super::kinds::Cached;
+use super::migrate::is_rejection;
 use super::progress::Gate;
 use super::records::{Seen, StatusRecord};
 use super::response::decode;
@@ -8,10 +9,11 @@ use super::session::{MAX_CONFLICTS, Pending, Session};
 use crate::api::PatchType;
 use crate::api::adapter::Verbs;
 use crate::clock::system_wall_clock;
-use crate::error::{Error, ErrorKind};
+use crate::error::Error;
 use crate::observe::Observed;
 use informer_core::__private::{
-    Rival, StatedFields, StatusDigest, StatusFight, StatusSource, StatusStep, StatusTurn, StatusUpdate, StatusWrite,
+    ParentMigration, Rival, StatedFields, StatusDigest, StatusFight, StatusSource, StatusStep, StatusTurn,
+    StatusUpdate, StatusWrite,
 };
 use informer_core::DynamicObject;
 use informer_core::object::Condition;
@@ -59,10 +61,11 @@ async fn write(call: Result<(StatusUpdate, Session), Error>, cached: Box<dyn Cac
     verbs.force = true;
     let cached = cached.to_json()?;
     let digest = last.as_ref().and_then(|last| last.digest).filter(|_| is_unchanged && !is_behind_own_write);
+    let has_migrated = last.as_ref().is_some_and(|last| last.has_migrated);
     let fields = last.and_then(|last| last.fields);
     let write = StatusWrite::new(update, fields.as_ref(), &cached, rfc3339(system_wall_clock().as_secs()));
-    let mut call = Call { session, verbs, write, fields, has_changed: false, rival: None };
-    if !may_be_stale && call.write.is_settled(&cached) {
+    let mut call = Call { session, verbs, write, fields, has_changed: false, rival: None, has_migrated };
+    if !may_be_stale && call.write.is_settled(&cached) && !call.is_migration_due(&cached) {
         call.finish(&cached, fingerprint, None);
         return Ok(false);
     }
@@ -84,6 +87,8 @@ struct Call {
     has_changed: bool,
     /// The change that this call repairs.
     rival: Option<Rival>,
+    /// Our own entries are migrated only once, so that two writers with different API versions cannot take turns for ever.
+    has_migrated: bool,
 }
 
 impl Call {
@@ -141,10 +146,31 @@ impl Call {
         Ok(())
     }
 
-    /// Sends at most one patch, and one claim before and after it.
+    fn is_migration_due(&self, object: &Value) -> bool {
+        let Session { parent, primary, .. } = &self.session;
+        !self.has_migrated && ParentMigration::is_due(object, &primary.scope().resource.api_version(), &parent.manager)
+    }
+
+    /// Returns the migrated object, or `None` if nothing was written.
+    async fn migrate(&mut self, live: &Value) -> Result<Option<Value>, Error> {
+        // A plan would list it as a change.
+        if self.session.scope.plan_entry().is_some() {
+            return Ok(None);
+        }
+        self.remember(live, None, None);
+        let migrated = self.session.migrate_parent(live).await?;
+        self.has_migrated = true;
+        Ok(migrated)
+    }
+
+    /// Sends at most one patch of the status, and one successful claim before and after it.
     async fn send_steps(&mut self, mut live: Value) -> Result<Value, Error> {
+        if self.is_migration_due(&live) {
+            live = self.migrate(&live).await?.unwrap_or(live);
+        }
         let mut source = StatusSource::Read;
         let mut is_patched = false;
+        let mut has_tried_remedy = false;
         loop {
             match self.write.next(&live, source) {
                 StatusStep::Done => return Ok(live),
@@ -155,6 +181,14 @@ impl Call {
                 }
                 StatusStep::Claim(claim) => {
                     match self.send(&live, PatchType::Apply, &claim).await {
+                        Err(Error::Api(error)) if ParentMigration::is_remedy_for(&error.status) => {
+                            if !std::mem::replace(&mut has_tried_remedy, true)
+                                && let Some(migrated) = self.migrate(&live).await?
+                            {
+                                live = migrated;
+                                continue;
+                            }
+                        }
                         // A server or an object that does not allow an apply must not block the status.
                         Err(error) if is_rejection(&error) => {
                             tracing::debug!("cannot take ownership of status fields: {error}");
@@ -190,11 +224,8 @@ impl Call {
         let Session { parent, primary, state, .. } = &self.session;
         let version = object["metadata"]["resourceVersion"].as_str().unwrap_or_default();
         let seen = Seen::new(&parent.reference.uid, version, &**primary);
-        let status = StatusRecord { seen, fingerprint, digest, fields: self.fields.clone() };
+        let status =
+            StatusRecord { seen, fingerprint, digest, fields: self.fields.clone(), has_migrated: self.has_migrated };
         state.record(&parent.key, |record| record.status = Some(status));
     }
-}
-
-fn is_rejection(error: &Error) -> bool {
-    matches!(error.kind(), ErrorKind::Invalid | ErrorKind::Forbidden | ErrorKind::Rejected) && !error.has_status(404)
 }

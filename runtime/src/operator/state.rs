@@ -8,7 +8,7 @@ use super::records::KeyRecord;
 use super::staging::Staging;
 use crate::informer::AnyCache;
 use crate::observe::trace::StatedChild;
-use crate::sync::atomic::Ordering;
+use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, Weak};
 use informer_core::__private::{Dependencies, ReadinessRule};
 use informer_core::controller::{Finished, Verdict};
@@ -24,6 +24,8 @@ pub(crate) struct OperatorState {
     pub(crate) is_duplicate: bool,
     /// `set_status` writes `status.observedGeneration`.
     pub(crate) writes_generation: bool,
+    /// A rejected migration of a parent's `managedFields` was logged.
+    pub(crate) has_reported_migration: AtomicBool,
     pub(crate) kinds: Vec<Box<dyn ChildKind>>,
     /// A later rule for a resource replaces an earlier one.
     pub(crate) rules: Vec<(Resource, ReadinessRule)>,

@@ -17,11 +17,13 @@ mod conditions;
 mod digest;
 mod fields;
 mod fight;
+mod migration;
 #[cfg(test)]
 mod tests;
 
 pub use digest::StatusDigest;
 pub use fight::{StatusFight, StatusTurn};
+pub use migration::{MigrationStep, ParentMigration};
 
 use super::json::{hash, items, managed_fields, members, remove, to_json};
 use crate::object::Condition;
@@ -69,7 +71,7 @@ impl StatusUpdate {
             fields,
             conditions: ConditionChanges::new(conditions, generation),
             generation,
-            manager: format!("{manager}-status"),
+            manager: status_manager(manager),
             writes_generation: true,
         })
     }
@@ -234,6 +236,11 @@ impl StatusWrite {
         let mut names = owners.owned_names().filter(|name| !RESERVED.contains(name));
         self.update.fields.is_object() && names.any(|name| owners.below(name).has_dropped(&self.update.fields[name]))
     }
+}
+
+/// The field manager of the status writes of the controller `manager`.
+fn status_manager(manager: &str) -> String {
+    format!("{manager}-status")
 }
 
 /// True if `managedFields` show no field of this controller, as after a restore or an upgrade from hand-written code.

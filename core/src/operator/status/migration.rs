@@ -1,0 +1,112 @@
+//! [`ParentMigration`]: moves a controller's `managedFields` entries on a parent to the API version that it uses now.
+//!
+//! An entry with a version that the CRD has dropped makes every apply fail, and makes any other write erase all entries. That
+//! includes the patch here. So a dry run first tests each other version that other managers name, and their entries move too if
+//! it was dropped.
+
+use super::status_manager;
+use crate::operator::api_versions::migration_patch;
+use crate::operator::json::{managed_fields, text};
+use crate::wire::Status;
+use alloc::collections::BTreeSet;
+use serde_json::Value;
+
+/// What to do next. The merge patches go to the main resource, because a subresource ignores `managedFields`.
+#[derive(Debug, PartialEq, Eq)]
+pub enum MigrationStep {
+    /// Send this as a dry run, and pass the response to [`ParentMigration::probed`].
+    Probe(Value),
+    /// Send this, which ends the migration.
+    Patch(Value),
+    /// No entry has to move.
+    Done,
+}
+
+/// The migration of one version of a parent.
+pub struct ParentMigration<'a> {
+    live: &'a Value,
+    manager: &'a str,
+    /// The API versions of other managers' entries that are not known to exist.
+    untested: BTreeSet<&'a str>,
+    dropped: BTreeSet<&'a str>,
+}
+
+impl<'a> ParentMigration<'a> {
+    /// True if `object` has an entry of the controller `manager` with another version than `api_version`.
+    pub fn is_due(object: &Value, api_version: &str, manager: &str) -> bool {
+        managed_fields(object).iter().any(|entry| entry["apiVersion"] != api_version && is_ours(entry, manager))
+    }
+
+    /// True if an apply has failed because an entry names a version that the CRD has dropped.
+    pub fn is_remedy_for(status: &Status) -> bool {
+        status.code == 500 && status.message.contains("request to convert CR to an invalid group/version")
+    }
+
+    /// Starts a migration that [is due](Self::is_due) or [a remedy](Self::is_remedy_for). `live` is from the server.
+    pub fn new(live: &'a Value, manager: &'a str) -> Self {
+        let others = managed_fields(live).iter().filter(|entry| !is_ours(entry, manager));
+        let untested = others.map(|entry| text(&entry["apiVersion"])).filter(|version| live["apiVersion"] != *version);
+        ParentMigration { live, manager, untested: untested.collect(), dropped: BTreeSet::new() }
+    }
+
+    /// Returns the next request.
+    pub fn step(&mut self) -> MigrationStep {
+        while let Some(version) = self.untested.first() {
+            match migration_patch(self.live, |entry| is_ours(entry, self.manager) || entry["apiVersion"] != *version) {
+                Some(patch) => return MigrationStep::Probe(patch),
+                // No other version can have caused the failure.
+                None => self.dropped.extend(self.untested.pop_first()),
+            }
+        }
+        let moves = |entry: &Value| is_ours(entry, self.manager) || self.dropped.contains(text(&entry["apiVersion"]));
+        migration_patch(self.live, moves).map_or(MigrationStep::Done, MigrationStep::Patch)
+    }
+
+    /// Takes the response to a [`MigrationStep::Probe`].
+    pub fn probed(&mut self, response: &Value) {
+        let version = self.untested.pop_first();
+        if managed_fields(response).is_empty() {
+            self.dropped.extend(version);
+        }
+    }
+}
+
+fn is_ours(entry: &Value, manager: &str) -> bool {
+    entry["manager"] == manager || entry["manager"] == status_manager(manager)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::string::String;
+    use alloc::vec::Vec;
+    use serde_json::json;
+
+    /// Migrates on a server that has dropped v1. Returns the number of probes, and the versions afterwards.
+    fn migrate(entries: &[(&str, &str)]) -> (usize, String) {
+        let entries: Vec<_> =
+            entries.iter().map(|(name, version)| json!({"manager": name, "apiVersion": version})).collect();
+        let live = json!({"apiVersion": "v3", "metadata": {"managedFields": entries}});
+        let versions =
+            |object: &Value| Vec::from_iter(managed_fields(object).iter().map(|it| text(&it["apiVersion"]))).join(" ");
+        let mut migration = ParentMigration::new(&live, "c");
+        let mut probes = 0;
+        loop {
+            match migration.step() {
+                MigrationStep::Probe(patch) if versions(&patch).contains("v1") => migration.probed(&Value::Null),
+                MigrationStep::Probe(patch) => migration.probed(&patch),
+                MigrationStep::Patch(patch) => return (probes, versions(&patch)),
+                MigrationStep::Done => return (probes, versions(&live)),
+            }
+            probes += 1;
+        }
+    }
+
+    #[test]
+    fn parent_migration_moves_our_entries_and_those_of_dropped_versions() {
+        assert_eq!(migrate(&[("c", "v1"), ("c-status", "v2"), ("user", "v3")]), (0, "v3 v3 v3".into()));
+        assert_eq!(migrate(&[("c-status", "v2"), ("user", "v2")]), (1, "v3 v2".into()));
+        assert_eq!(migrate(&[("c-status", "v1"), ("user", "v1"), ("other", "v2")]), (2, "v3 v3 v2".into()));
+        assert_eq!(migrate(&[("c-status", "v3"), ("user", "v1")]), (0, "v3 v3".into()));
+    }
+}

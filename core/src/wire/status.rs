@@ -46,7 +46,7 @@ pub(crate) const UNKNOWN_VERSION: &str = " an invalid group/version: ";
 
 /// kube-apiserver responds with 500 and one of these if it cannot merge an apply, or cannot reach an admission webhook. Both
 /// precede storage.
-const REJECTED_WITH_500: [&str; 6] = [
+pub(crate) const REJECTED_WITH_500: [&str; 6] = [
     "failed to create typed patch object",
     "failed to create typed live object",
     "failed to convert new object",

@@ -12,7 +12,6 @@ use super::call::{Call, TooLarge, append};
 use super::operation::{Decoder, Operation};
 use super::plan_log::PlanEntry;
 use super::planned_write::PlannedWrite;
-use super::refused::is_about_secrets;
 use super::report::{RequestReport, Written};
 use super::scope::RequestScope;
 use super::settings::ClientSettings;
@@ -25,7 +24,7 @@ use crate::transport::error::Fault;
 use crate::transport::request::Outgoing;
 use crate::transport::send_gate::SendGate;
 use http::header::{ACCEPT_ENCODING, HeaderValue};
-use informer_core::__private::may_be_applied;
+use informer_core::__private::{may_be_applied, restrict_status};
 use informer_core::rng::Rng;
 use informer_core::wire::{Body, Head, Status};
 use std::panic::AssertUnwindSafe;
@@ -89,6 +88,7 @@ pub enum Step {
 pub struct Attempt {
     call: Call,
     gate: Arc<SendGate>,
+    is_in_plan: bool,
     /// When the call times out.
     pub deadline: Instant,
     /// An adapter that cannot drop a call checks this at least every [`CANCEL_POLL`].
@@ -107,6 +107,9 @@ impl Attempt {
     pub fn outgoing(&self, config: &Config) -> Result<Outgoing, Error> {
         let mut outgoing = self.call.outgoing(config)?;
         outgoing.gate = Some(Arc::clone(&self.gate));
+        if self.is_in_plan {
+            outgoing.warnings.restrict();
+        }
         if !config.disable_compression {
             outgoing.head.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
         }
@@ -220,7 +223,13 @@ impl<R> Execution<R> {
         }
         self.attempt = Some(InFlight { started: now, gate: Arc::clone(&gate) });
         let cancellation = AssertUnwindSafe(self.cancellation.clone());
-        Ok(Step::Send(Attempt { call: self.call.clone(), gate, deadline: self.deadline, cancellation }))
+        Ok(Step::Send(Attempt {
+            call: self.call.clone(),
+            gate,
+            is_in_plan: self.is_in_plan(),
+            deadline: self.deadline,
+            cancellation,
+        }))
     }
 
     /// A call that can be cancelled sleeps in short steps.
@@ -253,13 +262,18 @@ impl<R> Execution<R> {
             if self.continues_plan(Ok(body)) {
                 return Ok(None);
             }
-            return (self.decode)(&self.call.request, code, body).map(Some);
+            let mut result = (self.decode)(&self.call.request, code, body);
+            // The response to a delete can report a failure with the code 200.
+            if let (Err(Error::Api(error)), true) = (&mut result, self.is_in_plan()) {
+                restrict_status(&mut error.status, body);
+            }
+            return result.map(Some);
         }
         let mut error = ApiError::from_response(&self.call.request, code, body);
         error.status.retry_after = response.retry_after();
-        if matches!(*self.mode, Mode::DryRun(_)) && is_about_secrets(&self.call.request) {
-            // An admission policy can quote the stored values, which the redaction does not know.
-            error.status.message = "a plan does not show the server's message about a Secret".into();
+        if self.is_in_plan() {
+            // The error reaches the plan and the log as text, through the reconciler.
+            restrict_status(&mut error.status, body);
         }
         let at_once = (response.head.retry_after.as_deref() == Some("0")).then_some(Duration::ZERO);
         let retryable = (code == 429 || code >= 500) && self.retries < MAX_RETRIES;
@@ -271,6 +285,11 @@ impl<R> Execution<R> {
         self.retries += 1;
         self.maybe_applied |= may_be_applied(&error.status);
         Ok(None)
+    }
+
+    /// True also for the reads of a plan.
+    fn is_in_plan(&self) -> bool {
+        !matches!(*self.mode, Mode::Unchanged(None)) || self.settings.plan.is_on()
     }
 
     /// Keeps a plan from writing. It is checked for each attempt, because the call may be older than the plan.

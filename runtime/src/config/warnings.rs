@@ -1,7 +1,7 @@
 //! Parses the server's `Warning` headers, and reports each distinct warning once.
 
 use crate::guard;
-use informer_core::__private::{MessageOrigin, redact};
+use informer_core::__private::{MessageOrigin, redact, restrict_warning};
 use informer_core::Escaped;
 use serde_json::Value;
 use std::collections::HashSet;
@@ -21,6 +21,8 @@ pub(crate) struct Warnings {
     shared: Arc<Shared>,
     /// The contents of the Secret that the request is about. An admission policy may quote them.
     secret: Option<Arc<Value>>,
+    /// The request is part of a plan, which shows no values.
+    is_restricted: bool,
 }
 
 /// The warning handler, and the hashes of the warnings that it has received.
@@ -33,7 +35,7 @@ struct Shared {
 impl Warnings {
     pub(super) fn with_handler(handler: Handler) -> Self {
         let shared = Shared { handler: AssertUnwindSafe(Some(handler)), reported: Mutex::default() };
-        Warnings { shared: Arc::new(shared), secret: None }
+        Warnings { shared: Arc::new(shared), secret: None, is_restricted: false }
     }
 
     /// Removes the values of this Secret from the warnings.
@@ -41,11 +43,17 @@ impl Warnings {
         self.secret = Some(Arc::new(secret));
     }
 
+    /// Reports only the parts of the warnings that are known to have no values.
+    pub(crate) fn restrict(&mut self) {
+        self.is_restricted = true;
+    }
+
     /// Reports the new warnings among the headers of a response.
     pub(crate) fn report<'h>(&self, headers: impl IntoIterator<Item = (&'h str, &'h [u8])>) {
         let values = headers.into_iter().filter(|(name, _)| name.eq_ignore_ascii_case("warning"));
         let texts = values.flat_map(|(_, value)| parse(&String::from_utf8_lossy(value)));
         let redacted = texts.map(|text| match &self.secret {
+            _ if self.is_restricted => restrict_warning(&text),
             Some(secret) => redact(&text, MessageOrigin::Secret(secret)),
             None => text,
         });

@@ -86,7 +86,7 @@ fn secrets_show_only_the_names_of_their_keys() {
     let plan = scene.plan(&release([changed, generated("hunter5"), invalid]));
     let text = plan.to_string();
     assert!(text.contains("web\n  change Secret db: data.password\n  incomplete: "), "{plan}");
-    assert!(text.contains("a plan does not show the server's message about a Secret"), "{plan}");
+    assert!(text.contains("data[.dockerconfigjson] (FieldValueInvalid)"), "{plan}");
     // The second is the start of each value in base64.
     for value in ["hunter", "aHVudGVy"] {
         assert!(!text.contains(value) && !plan.to_json().contains(value), "{plan}");
@@ -102,5 +102,57 @@ fn field_that_the_server_does_not_know_is_incomplete() {
     for replicas in [json!(2), Value::Null] {
         let lines = upgrade(&scene, &[("/spec/fromTheFuture", json!(true)), ("/spec/replicas", replicas)]);
         assert!(lines.starts_with("incomplete: ") && lines.lines().count() == 1, "{lines}");
+        assert!(lines.contains("spec.fromTheFuture"), "{lines}");
+    }
+}
+
+#[test]
+#[ignore = "needs kube-apiserver"]
+fn rejections_and_warnings_show_no_values() {
+    let scene = Scene::new("values");
+    let pod = |value: &str| {
+        let variable = json!({"name": "PASSWORD", "value": value});
+        let container = json!({"name": "app", "image": "app:1", "env": [variable, variable]});
+        json!({"spec": {"containers": [container]}})
+    };
+    scene.create(&SITES, "web", json!({}));
+    until("the Pod", || {
+        let body = object(&PODS, "web", pod("hunter1")).to_string();
+        scene.admin.ask("POST", &scene.path(&PODS), &body).status == 201
+    });
+    scene.create(&CONFIG_MAPS, "web", json!({"data": {"password": "hunter2"}}));
+    let _webhook = cluster()
+        .validating_webhook("configmaps", |request, map| match &request.old {
+            Some(old) if request.namespace == "values" => Err(informer_testkit::Denial::invalid(
+                "data.password",
+                format!("{} is not {}", map["data"], old["data"]),
+            )),
+            Some(_) | None => Ok(()),
+        })
+        .unwrap();
+
+    let logged = Arc::new(Mutex::new(String::new()));
+    let log = Arc::clone(&logged);
+    let config = cluster().config().with_warning_handler(move |text| log.lock().unwrap().push_str(text));
+    let manager = Manager::new(Client::connect(config).unwrap(), ManagerOptions::new().handle_signals(false)).unwrap();
+    Controller::new(scene.informer(&manager, &SITES)).supports_plan().start(move |key, cx| {
+        let api = |resource| cx.client().api_of::<DynamicObject>(resource);
+        let mut template = workload(&DEPLOYMENTS, "web");
+        template["spec"]["template"]["spec"] = pod("hunter3")["spec"].take();
+        api(DEPLOYMENTS).create("values", &template)?;
+        let denied = api(CONFIG_MAPS).merge_patch(&key, &json!({"data": {"password": "hunter4"}})).unwrap_err();
+        let invalid = api(PODS).merge_patch(&key, &pod("hunter5")).unwrap_err();
+        Err(ReconcileError::retry(format!("{denied} {denied:?} {invalid} {invalid:?}")))
+    });
+    let plan = manager.plan().unwrap();
+    let logged = logged.lock().unwrap();
+    let all = format!("{plan}\n{}\n{logged}", plan.to_json());
+    assert!(!all.contains("hunter") && !all.contains("PASSWORD"), "{all}");
+    for shown in [
+        "422 Invalid: Pod \"web\" is invalid: spec (FieldValueForbidden)",
+        ".testkit.invalid\" denied the request, data.password (FieldValueInvalid)",
+        "spec.template.spec.containers[0].env[1] (a plan omits",
+    ] {
+        assert!(all.contains(shown), "{shown}: {all}");
     }
 }

@@ -1,12 +1,14 @@
 //! [`Plan`]: what a run of an operator would write, worked out from the responses to dry runs.
 
 mod diff;
+mod message;
 mod planner;
 mod report;
 mod restart;
 #[cfg(test)]
 mod tests;
 
+pub use message::{restrict_status, restrict_warning};
 pub use planner::{Effect, Ending, Planner};
 
 use crate::escape::Escaped;

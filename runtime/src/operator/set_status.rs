@@ -12,7 +12,7 @@ use crate::clock::system_wall_clock;
 use crate::error::Error;
 use crate::observe::Observed;
 use informer_core::__private::{
-    ParentMigration, Rival, StatedFields, StatusDigest, StatusFight, StatusSource, StatusStep, StatusTurn,
+    ParentMigration, Refusal, Rival, StatedFields, StatusDigest, StatusFight, StatusSource, StatusStep, StatusTurn,
     StatusUpdate, StatusWrite,
 };
 use informer_core::DynamicObject;
@@ -181,7 +181,7 @@ impl Call {
                 }
                 StatusStep::Claim(claim) => {
                     match self.send(&live, PatchType::Apply, &claim).await {
-                        Err(Error::Api(error)) if ParentMigration::is_remedy_for(&error.status) => {
+                        Err(Error::Api(error)) if matches!(error.refusal, Refusal::DroppedVersion(_)) => {
                             if !std::mem::replace(&mut has_tried_remedy, true)
                                 && let Some(migrated) = self.migrate(&live).await?
                             {

@@ -4,7 +4,7 @@
 //! from a message. A new one is built from the parts that are known to have only names.
 
 use crate::operator::json::{items, text};
-use crate::wire::status::REJECTED_WITH_500;
+use crate::wire::status::{REJECTED_WITH_500, UNKNOWN_VERSION};
 use crate::wire::{Status, standard_reason};
 use alloc::format;
 use alloc::string::String;
@@ -51,11 +51,10 @@ const BEGINNINGS: [&str; 19] = [
 ];
 
 /// Shown if they occur anywhere, because they are constant.
-const PHRASES: [&str; 4] = [
+const PHRASES: [&str; 3] = [
     "is attempting to grant RBAC permissions not currently held",
     "field is immutable",
     "field not declared in schema",
-    "request to convert CR to an invalid group/version",
 ];
 
 const WARNINGS: [&str; 5] = [
@@ -102,6 +101,10 @@ pub fn restrict_status(status: &mut Status, body: &[u8]) {
         if message.contains(phrase) && !parts.iter().any(|part| part.contains(phrase)) {
             parts.push(phrase.into());
         }
+    }
+    // The kind of the error depends on this too.
+    if message.contains(UNKNOWN_VERSION) && !parts.iter().any(|part| part.contains(UNKNOWN_VERSION)) {
+        parts.push(format!("the object has{UNKNOWN_VERSION}see its managedFields"));
     }
     status.message = with_notice(format!("{subject}{}", parts.join(", ")), message);
 }
@@ -199,6 +202,9 @@ mod tests {
             );
         }
         assert_eq!(restricted(403, "hunter2", "hunter2", Value::Null), "403 Forbidden: …");
+        let dropped =
+            restricted(500, "", "hunter2: request to convert CR to an invalid group/version: g/v1", Value::Null);
+        assert_eq!(dropped, "500 InternalError: the object has an invalid group/version: see its managedFields …");
     }
 
     #[test]

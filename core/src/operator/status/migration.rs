@@ -7,7 +7,6 @@
 use super::status_manager;
 use crate::operator::api_versions::migration_patch;
 use crate::operator::json::{managed_fields, text};
-use crate::wire::Status;
 use alloc::collections::BTreeSet;
 use serde_json::Value;
 
@@ -37,12 +36,7 @@ impl<'a> ParentMigration<'a> {
         managed_fields(object).iter().any(|entry| entry["apiVersion"] != api_version && is_ours(entry, manager))
     }
 
-    /// True if an apply has failed because an entry names a version that the CRD has dropped.
-    pub fn is_remedy_for(status: &Status) -> bool {
-        status.code == 500 && status.message.contains("request to convert CR to an invalid group/version")
-    }
-
-    /// Starts a migration that [is due](Self::is_due) or [a remedy](Self::is_remedy_for). `live` is from the server.
+    /// Starts a migration that [is due](Self::is_due), or after an apply has met a dropped version. `live` is from the server.
     pub fn new(live: &'a Value, manager: &'a str) -> Self {
         let others = managed_fields(live).iter().filter(|entry| !is_ours(entry, manager));
         let untested = others.map(|entry| text(&entry["apiVersion"])).filter(|version| live["apiVersion"] != *version);

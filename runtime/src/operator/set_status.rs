@@ -181,7 +181,7 @@ impl Call {
                 }
                 StatusStep::Claim(claim) => {
                     match self.send(&live, PatchType::Apply, &claim).await {
-                        Err(Error::Api(error)) if matches!(error.refusal, Refusal::DroppedVersion(_)) => {
+                        Err(Error::Api(error)) if matches!(error.refusal, Refusal::DroppedVersion) => {
                             if !std::mem::replace(&mut has_tried_remedy, true)
                                 && let Some(migrated) = self.migrate(&live).await?
                             {

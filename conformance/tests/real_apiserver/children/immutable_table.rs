@@ -200,10 +200,10 @@ fn immutable_table_has_only_fields_that_the_server_refuses_to_update() {
     assert_eq!(covered, built_in_immutable_fields().collect());
 
     let mut scene = Scene::on(&scene::new_cluster(), "immutable-table", "Global");
-    scene.kinds = BTreeSet::from_iter(cases.iter().map(|(kind, ..)| resource(kind))).into_iter().collect();
-    scene.restart();
     let mut failures = Vec::new();
     for (kind, contents, changes) in cases {
+        scene.kinds = vec![resource(kind)];
+        scene.restart();
         let name = contents["metadata"]["name"].as_str().unwrap_or("child").to_string();
         let mut child = object(kind, &name, contents);
         child["metadata"]["namespace"] = scene.namespace().into();

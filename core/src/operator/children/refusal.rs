@@ -31,8 +31,8 @@ pub enum Refusal {
     },
     /// Authorization, a quota or another check has refused the request, with this HTTP status.
     Rejected(u16),
-    /// An entry of `managedFields` names this API version, which the CRD no longer has.
-    DroppedVersion(String),
+    /// An entry of `managedFields` names an API version that the CRD no longer has.
+    DroppedVersion,
     /// Any other failure, such as a timeout. It says nothing about the object.
     Failed,
 }
@@ -54,7 +54,7 @@ impl Refusal {
                 causes => Refusal::Invalid(causes),
             },
             400 | 403 | 404 | 413 | 422 => Refusal::Rejected(code),
-            500 => dropped_version(message).map_or(Refusal::Failed, |version| Refusal::DroppedVersion(version.into())),
+            500 if message.contains(UNKNOWN_VERSION) => Refusal::DroppedVersion,
             _ => Refusal::Failed,
         }
     }
@@ -66,7 +66,7 @@ impl Refusal {
             | Refusal::AlreadyExists
             | Refusal::Conflict
             | Refusal::Rejected(_)
-            | Refusal::DroppedVersion(_)
+            | Refusal::DroppedVersion
             | Refusal::Failed => &[],
         }
     }
@@ -102,10 +102,6 @@ fn is_denial(message: &str) -> bool {
 fn is_validation_message(message: &str) -> bool {
     let Some((kind, rest)) = message.split_once(" \"") else { return false };
     !kind.contains(' ') && rest.split_once('"').is_some_and(|(_, rest)| rest.starts_with(" is invalid"))
-}
-
-fn dropped_version(message: &str) -> Option<&str> {
-    message.split_once(UNKNOWN_VERSION)?.1.split_whitespace().next()
 }
 
 /// One validation error in a Status's `details.causes`.

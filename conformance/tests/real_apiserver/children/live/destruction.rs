@@ -309,7 +309,7 @@ fn deleted_child_comes_back_with_the_replicas_that_the_controller_has_seen() {
 fn adoption_keeps_what_a_bystander_has_applied() {
     let scene = live("destroy-bystander");
     let old = with(deployment(), &[("POD/nodeSelector", json!({"old": "x"}))]);
-    scene.kubectl_with("apply", &[old]);
+    scene.kubectl_with("create", &[old]);
     let theirs = json!({"name": "THEIRS", "value": "1"});
     for (manager, container) in [
         ("bystander", json!({"name": "db", "env": [theirs], "resources": {}})),

@@ -50,7 +50,7 @@ impl Apply<'_> {
             (Ok(created), _) if is_new => self.plan_creation(created),
             (Ok(after), _) => self.plan_change(after),
             (Err(Refusal::Conflict), _) => self.retry_after_conflict(),
-            (Err(Refusal::DroppedVersion(_)), _) if is_new => self.read(),
+            (Err(Refusal::DroppedVersion), _) if is_new => self.read(),
             // The namespace may be one that the plan creates.
             (Err(refusal), _) if is_new && (refusal.has_code(403) || refusal.has_code(404)) => {
                 self.events.push(ApplyEvent::Unchecked);

@@ -44,8 +44,9 @@ impl Apply<'_> {
 
     /// Continues after a refused apply to an object that is from the server.
     pub(super) fn resolve(&mut self, refused: RefusedApply) -> ApplyStep {
-        if let Refusal::DroppedVersion(version) = &refused.refusal {
-            return match migration_patch(self.stored.object(), |entry| entry["apiVersion"] == *version) {
+        if refused.refusal == Refusal::DroppedVersion {
+            // The error names only one version, and a patch that left an entry with another dropped one would erase them all.
+            return match migration_patch(self.stored.object(), |_| true) {
                 Some(patch) => self.write(PatchFormat::Merge, patch),
                 None => self.give_up(&refused.refusal),
             };

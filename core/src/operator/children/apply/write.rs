@@ -9,7 +9,7 @@ use crate::operator::children::memory::UpToDate;
 use crate::operator::children::refusal::Refusal;
 use crate::operator::children::repair::editable;
 use crate::operator::children::step::{Stored, Verified, guarded};
-use crate::operator::json::text;
+use crate::operator::json::{managed_fields, text};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -100,7 +100,7 @@ impl Apply<'_> {
             (Err(Refusal::Conflict), _) => return self.retry_after_conflict(),
             (Err(refusal), Some(body)) => return self.resolve(RefusedApply { body, refusal }),
             // A create that was meant to meet no object can fail on one too.
-            (Err(Refusal::DroppedVersion(_)), None) => return self.read(),
+            (Err(Refusal::DroppedVersion), None) => return self.read(),
             (Err(refusal), None) if matches!(self.stored, Stored::Cached(_)) && self.may_resolve(&refusal) => {
                 return self.read();
             }
@@ -160,7 +160,8 @@ impl Apply<'_> {
         expected["metadata"]["annotations"][FIELDS_ANNOTATION] =
             patch["metadata"]["annotations"][FIELDS_ANNOTATION].clone();
         match result {
-            Ok(after) if editable(&after) == expected => {
+            // The server erases all `managedFields` if one names an API version that was dropped.
+            Ok(after) if editable(&after) == expected && !managed_fields(&after).is_empty() => {
                 let request = ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Write, body: patch };
                 self.send(State::Recording, request)
             }

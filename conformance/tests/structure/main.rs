@@ -3,5 +3,6 @@
 mod layers;
 mod messages;
 mod released_0d60a83;
+mod released_9c0085d;
 mod released_exports;
 mod released_paths;

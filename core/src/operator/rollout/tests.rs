@@ -117,3 +117,35 @@ fn revision_that_cannot_be_stored_is_refused() {
     assert!(is_valid("1.2.3+sha256:ab->") && is_valid(&"x".repeat(128)));
     assert!(!["", "none", "a b", "a\n", &"x".repeat(129)].into_iter().any(is_valid));
 }
+
+/// Parents that commit 9c0085d wrote to a real server, in a rollout from `v1` to `v2-bad`. Never regenerate the file; add one
+/// for a new release.
+#[test]
+fn conditions_of_release_9c0085d_keep_their_meaning() {
+    use Admittance::{Hold, NeedsSlot, Pass};
+    use Phase::{Complete, Held, Progressing, Released, Repairing, Waiting};
+    const ADMITTED_AT: u64 = 1_798_352_347;
+    let rules = RolloutRules::new(Rollout::new("v2-bad"));
+    let expected = [
+        (Complete, "v2-bad", ADMITTED_AT, Pass(Complete), None),
+        (Progressing, "v1", ADMITTED_AT, Pass(Progressing), Some(Duration::MAX)),
+        (Repairing, "v1", ADMITTED_AT, Pass(Repairing), Some(Duration::from_secs(600))),
+        (Released, "v1", ADMITTED_AT, Pass(Released), None),
+        (Waiting, "v1", ADMITTED_AT - 1, NeedsSlot, None),
+        (Held, "v1", ADMITTED_AT - 1, Hold, None),
+    ];
+    let lines = include_str!("9c0085d.jsonl").lines();
+    assert_eq!(lines.clone().count(), expected.len());
+    for (line, (phase, completed, since, admittance, slot_time)) in lines.zip(expected) {
+        let parent: Value = serde_json::from_str(line).unwrap();
+        let state = rules.state(&parent).unwrap();
+        let target = "v2-bad".into();
+        assert_eq!(state, RolloutState { phase, completed: completed.into(), target, generation: Some(1), since });
+        let annotation = parent["metadata"]["annotations"][ROLLOUT_ANNOTATION].as_str();
+        let candidate = Candidate { generation: Some(1), ..candidate(Some(&state), annotation) };
+        assert_eq!(rules.admit(&candidate), admittance, "{phase:?}");
+        assert_eq!(rules.slot_time(&state, Duration::from_secs(ADMITTED_AT)), slot_time, "{phase:?}");
+        assert_eq!(rules.enter(&candidate, phase), None, "{phase:?} needs no write");
+        assert_eq!(Setback::of(&parent, Some(&state)), None, "{phase:?}");
+    }
+}

@@ -394,7 +394,7 @@ impl Reflector {
 /// A misrouted response must not empty the cache, and it may have no items that would reveal the mistake. Groups with a
 /// dot are not checked, because a custom resource can choose any `spec.names.listKind`. Groups without one are built
 /// in.
-fn foreign_list(resource: &Resource, end: &ListEnd) -> Option<String> {
+pub(super) fn foreign_list(resource: &Resource, end: &ListEnd) -> Option<String> {
     if resource.group.contains('.') || end.kind == "List" {
         return None;
     }

@@ -5,6 +5,7 @@ use super::catch_up::CatchUp;
 use super::checking::Presence;
 use super::failure::Repeats;
 use super::health::Record;
+use super::probing::ProbeRetry;
 use crate::object::Version;
 use crate::time::{Duration, Time};
 use alloc::string::{String, ToString};
@@ -53,6 +54,8 @@ pub(super) struct Memory {
     pub(super) unopened_since: Option<Time>,
     /// The server was unreachable, and nothing has shown since then that it still has `version`. A restore causes an outage.
     pub(super) may_be_restored: bool,
+    /// Set while the last probe has not returned the server's version, and nothing else has shown it.
+    pub(super) probe_retry: Option<ProbeRetry>,
     pub(super) wall: Option<WallClock>,
     pub(super) repeats: Repeats,
     pub(super) record: Record,
@@ -93,6 +96,7 @@ impl Memory {
             quiet_since: Time::ZERO,
             unopened_since: None,
             may_be_restored: false,
+            probe_retry: None,
             wall: None,
             repeats: Repeats::default(),
             record: Record::default(),
@@ -122,6 +126,7 @@ impl Memory {
         self.quiet_since = now;
         self.unopened_since = None;
         self.may_be_restored = false;
+        self.probe_retry = None;
     }
 
     /// Excludes the time since `from`, in which no event could have been received, from the quiet period.

@@ -21,7 +21,7 @@
 //!                          │ no event or bookmark for 10 min, or for 15 s after an outage
 //!   ┌──────────────────────▼───┐ not older ──► Opening, at the same version
 //!   │ Probing                  │ older ──────► Streaming or Listing, for the newest state
-//!   │ (list of one object)     │ failure ────► Backoff, then Opening
+//!   │ (list of one object)     │ failure ────► Backoff, then Opening, and soon Probing again
 //!   └──────────────────────────┘
 //!
 //!   Listing ── cannot be watched ──► Polling ──► Listing

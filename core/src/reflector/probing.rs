@@ -7,9 +7,13 @@
 //! ```text
 //! sent ──200──► read to its end, items dropped
 //!   │ older than ours: reported, then the newest state is listed immediately
-//!   │ not older, or not comparable: Opening at the same version; the next probe follows after the full interval
-//!   └ rejected, broken, timed out, unreadable: reported, Backoff, then Opening at the same version
+//!   │ not older: Opening at the same version; the next probe follows after the full interval
+//!   │ without a version to compare: Opening at the same version, and the probe is repeated
+//!   └ rejected, broken, timed out, unreadable: reported, Backoff, then Opening at the same version, and the probe is repeated
 //! ```
+//!
+//! A probe is repeated, with its own backoff, until a response, an event, a bookmark or a list shows the server's version.
+//! The watch runs between the attempts, so that a server that refuses only lists still delivers its events.
 //!
 //! Invariants: a probe changes nothing in the cache, and a failed probe leads to a list only while catching up. A newer
 //! version does not mean that we missed an event, because writes to other collections advance it too.
@@ -17,7 +21,7 @@
 use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
-use super::listing::PageReader;
+use super::listing::{PageReader, foreign_list};
 use super::memory::{Freshness, Memory};
 use super::tuning::{Tuning, why};
 use super::{Effect, End, Phase, Reflector, State};
@@ -38,6 +42,14 @@ pub(super) struct Probing {
     reader: Option<PageReader>,
 }
 
+/// The next attempt after probes that did not return the server's version.
+#[derive(Clone, Copy)]
+pub(super) struct ProbeRetry {
+    at: Time,
+    /// The backoff step that led to `at`. The reflector's own backoff cannot be used, because an open watch resets it.
+    step: Duration,
+}
+
 impl Probing {
     pub(super) fn deadline(&self, tuning: &Tuning) -> Deadline {
         // A server that ignores the limit may send a long list. No watch runs meanwhile, so bound the total time.
@@ -56,8 +68,13 @@ impl Memory {
     /// them.
     pub(super) fn probe_at(&self, tuning: &Tuning, opened_at: Time) -> Option<Time> {
         let mut due = self.quiet_since + tuning.version_probe;
-        if self.may_be_restored && tuning.version_probe != Duration::MAX {
-            due = due.min(opened_at + SILENCE_AFTER_OUTAGE);
+        if tuning.version_probe != Duration::MAX {
+            if self.may_be_restored {
+                due = due.min(opened_at + SILENCE_AFTER_OUTAGE);
+            }
+            if let Some(retry) = self.probe_retry {
+                due = due.min(retry.at);
+            }
         }
         let due = due.max(opened_at + tuning.short_watch);
         (!self.version.is_unset()).then_some(due)
@@ -66,8 +83,6 @@ impl Memory {
 
 impl Reflector {
     pub(super) fn begin_probe(&mut self, now: Time) {
-        // Whatever the result, the next probe follows after the full interval.
-        self.memory.restart_quiet_period(now);
         let mut query = vec![("limit", "1".to_string())];
         query.extend(Freshness::Latest.query());
         // With a selector, the server scans until it finds a match, which may be the whole collection.
@@ -120,10 +135,13 @@ impl Reflector {
             }
             End::Broken(text) => Fault::new(reason::RESET, text),
             End::Closed => match probing.reader.map(PageReader::finish) {
-                Some(Ok(end)) => {
-                    self.probed(now, end.version);
-                    return;
-                }
+                Some(Ok(end)) => match foreign_list(&self.config.resource, &end) {
+                    Some(text) => Fault::new(reason::UNDECODABLE, text),
+                    None => {
+                        self.probed(now, end.version);
+                        return;
+                    }
+                },
                 Some(Err(error)) => {
                     self.probing_unreadable(now, &error);
                     return;
@@ -144,6 +162,12 @@ impl Reflector {
 
     /// Compares the server's `newest` version with ours.
     fn probed(&mut self, now: Time, newest: Version) {
+        // If our own version is not a number, no response can ever be compared with it.
+        if self.memory.version.is_decimal() && (newest.is_unset() || !newest.is_decimal()) {
+            self.repeat_probe(now, now);
+            self.begin_watch(now);
+            return;
+        }
         self.memory.restart_quiet_period(now);
         if !self.memory.is_older(&newest) {
             self.memory.catch_up.probed(now, &newest);
@@ -189,5 +213,16 @@ impl Reflector {
 
     fn probing_failed(&mut self, now: Time, fault: Fault, delay: Delay) {
         self.fail(now, Phase::Listing, fault, delay, Next::Watch);
+        let watch_at = if let State::Backoff(backoff) = &self.state { backoff.until } else { now };
+        self.repeat_probe(now, watch_at);
+    }
+
+    /// Schedules the next attempt for one backoff step after `watch_at`, when the watch resumes.
+    fn repeat_probe(&mut self, now: Time, watch_at: Time) {
+        let tuning = &self.config.tuning;
+        let step = self.memory.probe_retry.map_or(tuning.backoff, |retry| retry.step.saturating_mul(2));
+        let step = step.min(tuning.backoff_cap);
+        self.memory.restart_quiet_period(now);
+        self.memory.probe_retry = Some(ProbeRetry { at: watch_at + step + self.rng.span(step), step });
     }
 }

@@ -7,7 +7,7 @@
 //!   │ broken: Backoff, then Opening
 //!   │ silent for 150 s, or not ended in time: Opening on a fresh connection
 //!   │ suspended: Opening on a fresh connection, no sooner than 800 ms after the last request
-//!   │ no event or bookmark for 10 min, across reconnects, or for 15 s after an outage: Probing
+//!   │ no event or bookmark for 10 min, across reconnects, for 15 s after an outage, or for a backoff step after a failed probe: Probing
 //!   │ a version below the cursor: applied and reported, Backoff, then a list of the newest state
 //!   └ ERROR, something unreadable: Backoff, then a list (or Opening, for an internal error)
 //! ```
@@ -189,8 +189,9 @@ impl Reflector {
         self.note_health(now, &watching);
         let is_probe_due =
             self.memory.probe_at(&self.config.tuning, watching.exchange.opened_at).is_some_and(|at| at <= due);
-        // The connection of a silent stream may be dead, but that of the first watch after an outage is new.
-        self.memory.fresh_connection |= !(is_probe_due && self.memory.may_be_restored);
+        // The connection of a silent stream may be dead, but that of a watch after an outage or a failed probe has just worked.
+        let is_early_probe = is_probe_due && (self.memory.may_be_restored || self.memory.probe_retry.is_some());
+        self.memory.fresh_connection |= !is_early_probe;
         if is_probe_due {
             self.begin_probe(now);
             return;

@@ -36,8 +36,8 @@ impl World {
         }
     }
 
-    /// Asserts that a probe which fails with `fault` is reported as `reason` and changes nothing, and that the watch
-    /// resumes at its version after one backoff step.
+    /// Asserts that a probe which fails with `fault` is reported as `reason` and changes nothing, that the watch
+    /// resumes at its version after one backoff step, and that the next probe follows soon and finds a restore.
     fn probe_fails(reason: &str, fault: impl FnOnce(&mut World)) {
         let mut world = World::probing();
         assert_eq!(world.request(), PROBE);
@@ -48,6 +48,21 @@ impl World {
         world.back_off(800);
         assert_eq!((world.watch_version(), world.stored()), ("6".into(), stored), "{reason}");
         assert_eq!(world.informer.stats().lists, 1, "{reason}");
+        assert!(world.watch_until_probe() < Duration::from_millis(1_600), "{reason}");
+        world.send_response(200, &list("3", &[]));
+        assert_eq!(world.reasons(), ["list 0 VersionWentBackwards"], "{reason}");
+    }
+
+    /// Opens the watch that was sent, and returns how long it runs before a probe replaces it.
+    fn watch_until_probe(&mut self) -> Duration {
+        self.head(200);
+        let deadline = self.deadline.unwrap();
+        assert_eq!(deadline.why, "version probe");
+        let open_for = deadline.at.since(self.now);
+        self.now = deadline.at;
+        self.input(Input::Tick);
+        assert_eq!(self.request(), PROBE);
+        open_for
     }
 }
 
@@ -126,8 +141,8 @@ fn streaming_list_delays_the_probe() {
 
 #[test]
 fn probe_that_is_not_older_resumes_the_watch_and_repeats_in_ten_minutes() {
-    // Writes to other collections also advance the version. A version that cannot be compared proves nothing.
-    for newest in ["6", "7", "60", "99999999999999999999999999999999999999999", "", "0", "05", "five"] {
+    // Writes to other collections also advance the version.
+    for newest in ["6", "7", "60", "99999999999999999999999999999999999999999"] {
         let mut world = World::probing();
         assert_eq!(world.request(), PROBE);
         world.pass(3_000);
@@ -148,6 +163,29 @@ fn probe_that_is_not_older_resumes_the_watch_and_repeats_in_ten_minutes() {
         world.send_response(200, &list("6", &[]));
         assert_eq!(world.watch_version(), "6", "{newest}");
     }
+}
+
+#[test]
+fn probe_without_a_comparable_version_is_repeated() {
+    for newest in ["", "0", "05", "five"] {
+        let mut world = World::probing();
+        world.send_response(200, &list(newest, &[]));
+        assert_eq!((world.watch_version(), world.reasons().len()), ("6".into(), 0), "{newest}");
+        assert!(world.watch_until_probe() < Duration::from_millis(1_600), "{newest}");
+    }
+}
+
+#[test]
+fn probe_is_not_repeated_if_our_own_version_is_not_comparable() {
+    let mut world = World::listing();
+    world.send_response(200, &list("five", &[]));
+    world.head(200);
+    world.quiet(600_000);
+    assert_eq!(world.request(), PROBE);
+    world.send_response(200, &list("six", &[]));
+    world.head(200);
+    world.quiet(595_000);
+    world.sleep(5_000, "version probe");
 }
 
 #[test]
@@ -228,6 +266,11 @@ fn rollback_relist_is_retried_before_any_watch() {
 
 #[test]
 fn failed_probe_is_reported_and_the_watch_resumes_after_backoff() {
+    World::probe_fails("list 429 TooManyRequests", |world| world.send_response(429, ""));
+    World::probe_fails("list 401 Unauthorized", |world| world.send_response(401, ""));
+    World::probe_fails("list 0 Undecodable", |world| {
+        world.send_response(200, &list("3", &[]).replace("PodList", "NodeList"));
+    });
     World::probe_fails("list 403 Forbidden", |world| world.send_response(403, ""));
     World::probe_fails("list 404 NotFound", |world| world.send_response(404, "404 page not found"));
     World::probe_fails("list 500 InternalError", |world| world.send_response(500, &status(500, "InternalError")));
@@ -297,16 +340,52 @@ fn probe_obeys_retry_after() {
 }
 
 #[test]
-fn failed_probe_repeats_in_ten_minutes_and_401_refreshes_credentials() {
+fn probe_that_gets_401_refreshes_credentials() {
     let mut world = World::probing();
     world.send_response(401, "");
-    let failed = world.now;
     world.back_off(800);
     assert!(world.sent().refresh_credentials);
+}
+
+#[test]
+fn failed_probe_is_repeated_with_backoff_until_it_succeeds() {
+    let mut world = World::probing();
+    for step in [800, 1_600, 3_200, 6_400, 12_800, 25_600, 30_000, 30_000, 30_000] {
+        world.send_response(429, "");
+        world.wake();
+        assert_eq!(world.watch_version(), "6");
+        let open_for = world.watch_until_probe().as_millis();
+        assert!((step..2 * step).contains(&open_for), "{open_for} ms at the step {step}");
+        assert!(!world.last.as_ref().unwrap().fresh_connection);
+    }
+    world.send_response(200, &list("6", &[]));
     world.head(200);
     world.quiet(595_000);
-    assert_eq!(world.deadline.unwrap().why, "version probe");
-    assert_eq!(world.deadline.unwrap().at, failed + Duration::from_secs(600));
+    world.sleep(5_000, "version probe");
+}
+
+#[test]
+fn failed_probe_is_not_repeated_after_an_event_or_bookmark() {
+    for frame in [event("ADDED", "b", "7"), bookmark("7")] {
+        let mut world = World::probing();
+        world.send_response(403, "");
+        world.wake();
+        world.head(200);
+        world.body(&frame);
+        world.quiet(595_000);
+        world.sleep(5_000, "version probe");
+    }
+}
+
+#[test]
+fn failed_probe_is_still_repeated_after_watches_that_fail() {
+    let mut world = World::probing();
+    for _ in 0..4 {
+        world.send_response(429, "");
+        world.wake();
+    }
+    assert_eq!(world.watch_version(), "6");
+    assert_eq!(world.watch_until_probe(), Duration::from_secs(1));
 }
 
 #[test]

@@ -72,6 +72,7 @@ enum Permission {
     /// A dry run follows the next response with a Lease.
     Unknown,
     DryRunDue,
+    DryRunSent,
     /// This is final. A server that restarts responds with 403 for a moment, and that must not take Pods out of their Service.
     Confirmed,
 }
@@ -187,7 +188,7 @@ impl Elector {
         if state.permission != Permission::DryRunDue {
             return None;
         }
-        state.permission = Permission::Unknown;
+        state.permission = Permission::DryRunSent;
         state.in_flight = CallKind::DryRun;
         Some(state.lease.to_json())
     }
@@ -239,7 +240,7 @@ impl Elector {
             }
             Err(error) => state.error = Some(CallError { message: error.clone(), is_write }),
         }
-        let has_shown_permission = state.permission.record(kind, response.as_ref().ok());
+        let has_checked_permission = state.permission.record(kind, response.as_ref().ok());
         drop(state);
         let response = response.unwrap_or_else(|error| {
             self.report(&ElectionEvent::RequestFailed(error));
@@ -248,7 +249,7 @@ impl Elector {
         if kind != CallKind::DryRun {
             self.handle(Input::Response(response));
         }
-        if has_shown_permission {
+        if has_checked_permission {
             self.changed.notify();
         }
     }
@@ -287,6 +288,11 @@ impl Elector {
     /// True once the server has accepted an update of the Lease, or a dry run of one.
     pub(crate) fn can_take_part(&self) -> bool {
         self.state.lock().permission == Permission::Confirmed
+    }
+
+    /// True while a dry run is due or in flight. A candidate that has created the Lease leads before it has ever updated it.
+    pub(crate) fn is_checking_permission(&self) -> bool {
+        self.state.lock().permission.is_being_checked()
     }
 
     pub(crate) fn holder(&self) -> Option<String> {
@@ -335,11 +341,16 @@ impl Elector {
 }
 
 impl Permission {
-    /// Takes the response to a call, or `None` if it has failed. Returns true if that has shown the permission.
+    fn is_being_checked(self) -> bool {
+        matches!(self, Permission::DryRunDue | Permission::DryRunSent)
+    }
+
+    /// Takes the response to a call, or `None` if it has failed. Returns true if that has shown the permission or ended a check.
     fn record(&mut self, kind: CallKind, response: Option<&Response>) -> bool {
         if matches!(self, Permission::NotChecked | Permission::Confirmed) {
             return false;
         }
+        let was_being_checked = self.is_being_checked();
         // The server checks the permission before it looks for a conflict.
         *self = match (kind, response) {
             (CallKind::Update | CallKind::DryRun, Some(Response::Lease(_) | Response::Conflict)) => {
@@ -348,6 +359,6 @@ impl Permission {
             (CallKind::Read | CallKind::Create, Some(Response::Lease(_))) => Permission::DryRunDue,
             _ => Permission::Unknown,
         };
-        *self == Permission::Confirmed
+        *self == Permission::Confirmed || (was_being_checked && !self.is_being_checked())
     }
 }

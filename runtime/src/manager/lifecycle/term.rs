@@ -32,7 +32,9 @@ impl ManagerCore {
     pub(super) fn advance_term(&mut self, now: Instant) -> Option<bool> {
         self.end_term_if_lost(now);
         let factory = self.handle.factory();
-        if matches!(self.term, Term::Standby) && self.handle.is_leader() {
+        // The dry run decides readiness, so it ends before the leader's work starts. The elector notifies the manager then.
+        let is_checking = || self.handle.elector().is_some_and(|elector| elector.is_checking_permission());
+        if matches!(self.term, Term::Standby) && self.handle.is_leader() && !is_checking() {
             let round = if self.handle.elector().is_some() { Round::now() } else { self.started };
             self.term = Term::Leading(Barrier::new(factory, round));
             for controller in factory.controllers() {

@@ -224,6 +224,24 @@ fn leader_task_waits_for_the_lease_and_fresh_caches_while_other_tasks_write() {
 }
 
 #[test]
+fn replica_that_creates_the_lease_starts_leader_tasks_after_its_dry_run() {
+    for (fault, is_ready) in [(Fault::delay(Duration::from_millis(200)), true), (Fault::fail(403), false)] {
+        with_cluster(|cluster| {
+            cluster.inject(fault.clone().method("PUT").resource("leases").always());
+            let (manager, _) = cluster.manager_with_tasks(elected());
+            let handle = manager.handle();
+            let (report, reported) = mpsc::channel();
+            manager.add_task("readiness", RunWhen::Leader, move |_| reconcile!(Ok(report.send(handle.is_ready())?)));
+            let (handle, run) = spawn_run(manager);
+            assert_eq!(reported.recv().unwrap(), is_ready);
+            cluster.served.with(|server, _| server.clear_faults());
+            handle.stop();
+            run.join().unwrap().unwrap();
+        });
+    }
+}
+
+#[test]
 fn lost_lease_cancels_and_fences_leader_tasks_then_stops_the_others() {
     with_cluster(|cluster| {
         let (manager, log) = cluster.manager_with_tasks(elected());

@@ -27,5 +27,6 @@ pub use crate::operator::rollout::{ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, Setback, 
 pub use crate::operator::status::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::redact::{MessageOrigin, redact};
 pub use crate::reflector::awaiting_install::DiscoveryCache;
+pub use crate::reflector::rollback::{Relist, Rollbacks};
 pub use crate::sharding::outage::list_failed;
 pub use crate::wire::status::may_be_applied;

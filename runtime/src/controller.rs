@@ -19,6 +19,7 @@ mod plan;
 mod reads;
 mod reconcile;
 mod related;
+mod relists;
 pub(crate) mod rollout;
 mod running;
 #[cfg(all(test, shuttle))]

@@ -24,6 +24,7 @@ use crate::informer::decode_pool::DecodePool;
 use crate::informer::driver::Drive;
 use crate::informer::manual::{FedSpec, Feeder};
 use crate::informer::namespaces::{Namespaces, checked_names};
+use crate::informer::rollbacks::SharedRollbacks;
 use crate::informer::source::Source;
 use crate::informer::{Health, InformerHandle, InformerSpec, Shared, Status};
 use crate::observe::panics::PanicLog;
@@ -80,12 +81,15 @@ impl FactoryCore {
         let decode_threads = options.decode_threads.unwrap_or_else(|| DecodePool::default_threads(is_async));
         let new_pool = if is_async { DecodePool::for_tasks } else { DecodePool::new };
         let server = config.server.to_string().into();
+        let wake = Arc::new(Signal::new());
+        let rollbacks = options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.rollbacks)).unwrap_or_default();
+        rollbacks.subscribe(&wake);
         let core = FactoryCore {
             config,
             shared: Arc::new(Shared {
                 server,
                 clock: options.async_runtime.map_or_else(Clock::start, |tasks| Clock::reading(tasks.now)),
-                wake: Signal::new(),
+                wake,
                 changed: Arc::new(Signal::new()),
                 observer: options.observer,
                 panics: Arc::default(),
@@ -98,6 +102,7 @@ impl FactoryCore {
                 in_async_runtime: options.async_runtime.map(|tasks| tasks.is_here),
                 decode_pool: Arc::new(new_pool(decode_threads, Arc::clone(&wait_group))),
                 discovery: Default::default(),
+                rollbacks,
             }),
             parent_shared: options.parent_shared,
             gate: options.gate,
@@ -153,6 +158,10 @@ impl FactoryCore {
 
     pub(crate) fn registry(&self) -> &Arc<InformerRegistry> {
         &self.registry
+    }
+
+    pub(crate) fn rollbacks(&self) -> &Arc<SharedRollbacks> {
+        &self.shared.rollbacks
     }
 
     pub(crate) fn observer(&self) -> Option<Observer> {

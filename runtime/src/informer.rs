@@ -17,6 +17,7 @@ pub mod manual;
 pub(crate) mod namespaces;
 pub(crate) mod probe;
 mod reclaim;
+pub(crate) mod rollbacks;
 #[cfg(all(test, shuttle))]
 mod schedules;
 pub mod source;

@@ -19,6 +19,8 @@ struct State {
     requests: Mutex<Vec<String>>,
     /// Watches with a lower index in `requests` are held.
     held_below: AtomicUsize,
+    /// How many more version probes get a 429.
+    throttled_probes: AtomicUsize,
 }
 
 impl LateWatches {
@@ -27,7 +29,12 @@ impl LateWatches {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut config = Config::from_url(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
         config.namespace = namespace.into();
-        let state = Arc::new(State { upstream, requests: Mutex::default(), held_below: AtomicUsize::new(0) });
+        let state = Arc::new(State {
+            upstream,
+            requests: Mutex::default(),
+            held_below: AtomicUsize::new(0),
+            throttled_probes: AtomicUsize::new(0),
+        });
         let weak = Arc::downgrade(&state);
         spawn(move || {
             while let (Ok((client, _)), Some(state)) = (listener.accept(), weak.upgrade()) {
@@ -49,6 +56,11 @@ impl LateWatches {
 
     pub(crate) fn release(&self) {
         self.state.held_below.store(0, SeqCst);
+    }
+
+    /// Responds to the next `count` version probes with 429.
+    pub(crate) fn throttle_probes(&self, count: usize) {
+        self.state.throttled_probes.store(count, SeqCst);
     }
 
     pub(crate) fn requests(&self) -> Vec<String> {
@@ -79,6 +91,10 @@ fn forward(mut client: &TcpStream, state: &State) -> io::Result<()> {
         requests.len() - 1
     };
 
+    let is_probe = request.contains("?limit=1 ");
+    if is_probe && state.throttled_probes.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok() {
+        return client.write_all(b"HTTP/1.1 429 Too Many Requests\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
+    }
     let config = &state.upstream;
     let server = &state.upstream.server;
     let socket = TcpStream::connect((server.host(), server.port()))?;

@@ -1,14 +1,19 @@
 //! etcd is restored from a backup, so the server reuses resource versions for different contents.
 
-use crate::harness::{Cluster, cluster};
+use crate::failover::until;
+use crate::harness::{Cluster, PATIENCE, cluster};
+use crate::late_watches::LateWatches;
 use crate::network::quick;
 use crate::sync::{CONFIG_MAPS, map_template};
 use crate::watcher::{Collection, Watcher, list};
+use informer_blocking::{Client, Controller, Factory, FactoryOptions, Outcome};
 use informer_core::Key;
-use informer_core::reflector::reason;
+use informer_core::reflector::{ListStrategy, Tuning, reason};
 use informer_runtime::informer::InformerSpec;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::Value;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 /// Objects in the backup that do not change before the restore.
@@ -168,6 +173,71 @@ fn restore_that_no_watch_shows_is_detected_by_the_version_probe() {
     let cluster = cluster();
     let restore = Restore::run(&cluster, "restored-unseen", || InformerSpec::new().tuning(quick()));
     restore.check(&cluster);
+}
+
+/// Only the informer of the parents probes. The other two would keep the lost objects.
+#[test]
+#[ignore = "needs a real API server"]
+fn restore_behind_throttled_probes_relists_every_informer_before_the_next_reconcile() {
+    let cluster = cluster();
+    let namespaces = ["parents", "children", "others"].map(|name| cluster.namespace(&format!("restored-{name}")));
+    let collections = namespaces.each_ref().map(|name| Collection::new(&cluster, &CONFIG_MAPS, name, map_template()));
+    for maps in &collections {
+        maps.create("kept");
+    }
+    cluster.snapshot("throttled");
+    // Write more objects than a starting server does.
+    for number in 0..LOST {
+        for maps in &collections {
+            maps.create(&format!("lost-{number}"));
+        }
+    }
+
+    let proxy = LateWatches::to(cluster.config("admin"), "default");
+    let is_cut_off = Arc::new(AtomicBool::new(false));
+    let refuses = Arc::clone(&is_cut_off);
+    let mut options = FactoryOptions::default();
+    options.gate = Some(Arc::new(move |_| {
+        if refuses.load(SeqCst) { Err(std::io::Error::other("the test cut the network")) } else { Ok(()) }
+    }));
+    let factory = Factory::with_options(Client::connect(proxy.config.clone()).unwrap(), options);
+    let spec = |version_probe| {
+        let mut tuning = Tuning::default();
+        tuning.version_probe = version_probe;
+        InformerSpec::<ConfigMap>::new().strategy(ListStrategy::Paged).tuning(tuning)
+    };
+    let parents = factory.informer_with(spec(Tuning::default().version_probe).namespace(&namespaces[0]));
+    let children = factory.informer_with(spec(Duration::MAX).namespace(&namespaces[1]));
+    let (both, _set) = factory.multi_namespace(spec(Duration::MAX), &namespaces[1..]).unwrap();
+    let listers = [parents.lister(), children.lister(), both.lister()];
+    // The sizes of the caches in each reconcile.
+    let sizes = Arc::new(Mutex::new(Vec::new()));
+    let recorded = Arc::clone(&sizes);
+    let controller = Controller::new(parents).owns(&children).start(move |_, _| {
+        recorded.lock().unwrap().push(listers.each_ref().map(|lister| lister.len()));
+        Ok(Outcome::done())
+    });
+    factory.start();
+    factory.synced(PATIENCE).unwrap();
+    until("the first reconciles", || sizes.lock().unwrap().len() > LOST && controller.is_idle());
+
+    is_cut_off.store(true, SeqCst);
+    cluster.restore("throttled");
+    sizes.lock().unwrap().clear();
+    let before = proxy.requests().len();
+    proxy.throttle_probes(2);
+    is_cut_off.store(false, SeqCst);
+    until("the reconciles of the lost parents", || sizes.lock().unwrap().len() >= LOST && controller.is_idle());
+    assert_eq!(sizes.lock().unwrap().iter().find(|sizes| **sizes != [1, 1, 2]), None);
+
+    for maps in &collections {
+        maps.create("new");
+    }
+    until("later changes", || children.lister().len() == 2 && both.lister().len() == 4);
+    let requests = proxy.requests().split_off(before);
+    let count = |query: &str| requests.iter().filter(|request| request.contains(query)).count();
+    assert_eq!((count("?limit=1 "), count("?limit=500 ")), (3, 4), "{requests:#?}");
+    factory.stop(PATIENCE).unwrap();
 }
 
 /// The real server sends neither events nor an error on a watch from a version that it has not reached.

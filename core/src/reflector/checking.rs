@@ -235,8 +235,9 @@ impl Reflector {
         self.wait_for_install(now);
     }
 
-    /// Called when an [`Effect::NotInstalled`] needed no store change. For a catch-up, it counts as a committed list.
+    /// Called when an [`Effect::NotInstalled`] needed no store change. It counts as a committed list.
     pub(crate) fn absence_applied(&mut self, attempt: u64) {
+        self.trust_versions(attempt);
         self.memory.catch_up.list_committed(attempt);
     }
 }

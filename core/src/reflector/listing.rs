@@ -250,7 +250,7 @@ impl Reflector {
         self.memory.presence.listed(listing.meter.objects());
         self.memory.echoed = matches!(&listing.freshness, Freshness::NotOlder(requested) if *requested == version);
         if rolled_back {
-            self.memory.rolled_back = Some(listing.attempt);
+            self.rollback_seen(listing.attempt);
         }
         let rolled_back = self.memory.rolled_back.is_some();
         self.effects.push_back(Effect::Finish {
@@ -285,7 +285,7 @@ impl Reflector {
 
     /// Records that the list of `attempt` was committed to the store, and starts the watch if it was waiting for that.
     pub(crate) fn applied(&mut self, now: Time, attempt: u64) {
-        self.memory.rolled_back = self.memory.rolled_back.filter(|from| attempt < *from);
+        self.trust_versions(attempt);
         self.memory.catch_up.list_committed(attempt);
         if let State::Listing(Listing { exchange: None, attempt: mine, version: Some(version), .. }) = &self.state {
             if *mine == attempt {

@@ -19,6 +19,8 @@ pub(super) struct Memory {
     /// The server was restored to an older state. Until a list of this attempt or a later one is committed, a cached
     /// version may have different content on the server.
     pub(super) rolled_back: Option<u64>,
+    /// This reflector has found a rollback that the other informers may not know of.
+    pub(super) has_found_rollback: bool,
     /// The last list returned exactly the version that we requested. If the watch from it expires too, the server's
     /// watch cache is stale.
     pub(super) echoed: bool,
@@ -79,6 +81,7 @@ impl Memory {
             // A shard's first list must contain the writes of its previous holder.
             needs_latest: config.shard.is_some(),
             rolled_back: None,
+            has_found_rollback: false,
             echoed: false,
             streaming_disabled: false,
             uncached: false,

@@ -29,8 +29,9 @@
 //!   any state ── stop ──► Stopped
 //! ```
 //!
-//! Each state has its own file. `exchange` tracks the request in flight, `memory` holds what outlives a state, and
-//! `failure` describes errors. All timers come from `Reflector::deadline`.
+//! Each state has its own file. `exchange` tracks the request in flight, `memory` holds what outlives a state,
+//! `failure` describes errors, and `rollback` shares a restore with other informers. All timers come from
+//! `Reflector::deadline`.
 //!
 //! Invariants:
 //!
@@ -55,6 +56,7 @@ mod phase;
 mod polling;
 mod probing;
 mod progress;
+pub(crate) mod rollback;
 mod stream;
 mod streaming;
 #[cfg(test)]
@@ -585,12 +587,6 @@ impl Reflector {
         self.memory.rejected_watches = 0;
         self.memory.presence.watch_opened();
         self.backoff.watch_opened(&self.config.tuning);
-    }
-
-    /// The server's versions went backwards: the next list reads the newest state and trusts no cached version.
-    fn distrust_versions(&mut self) {
-        self.memory.needs_latest = true;
-        self.memory.rolled_back = Some(self.attempts + 1);
     }
 
     /// Records that an event or a bookmark arrived.

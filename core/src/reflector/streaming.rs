@@ -209,7 +209,7 @@ impl Reflector {
         self.memory.needs_latest = false;
         self.memory.version = version.clone();
         if rolled_back {
-            self.memory.rolled_back = Some(streaming.attempt);
+            self.rollback_seen(streaming.attempt);
         }
         let rolled_back = self.memory.rolled_back.is_some();
         self.effects.push_back(Effect::Finish {

@@ -15,5 +15,6 @@ mod polling;
 mod probing;
 mod random;
 mod recovery;
+mod rollback;
 mod streaming;
 mod watching;

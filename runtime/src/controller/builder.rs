@@ -2,6 +2,7 @@
 
 use super::caches::SourceCaches;
 use super::related::related_informer;
+use super::relists::Relists;
 use super::running::{ControllerCore, State};
 use super::shared::ControllerScope;
 use super::source::{self, Attached, Predicates, Sink};
@@ -327,9 +328,10 @@ impl<T: Object> ControllerBuilder<T> {
         let signal = Arc::new(Signal::new());
         let caches = SourceCaches::new(caches, self.reconcile_undecodable, &signal);
         let admission = Admission::new(self.own_writes_timeout.unwrap_or_default());
+        let relists = Relists::new(Arc::clone(factory.rollbacks()));
         let core = Arc::new_cyclic(|this| ControllerCore {
             this: this.clone(),
-            state: Mutex::new(State::new(Controller::new(config), admission, caches, operator.clone())),
+            state: Mutex::new(State::new(Controller::new(config), admission, caches, relists, operator.clone())),
             cluster_scoped: !self.primary.resource().namespaced,
             signal,
             clock: factory.clock(),

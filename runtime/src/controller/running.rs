@@ -3,6 +3,7 @@
 use super::caches::SourceCaches;
 use super::failures::Failures;
 use super::own_writes::ExpectedWrite;
+use super::relists::Relists;
 use super::shared::ControllerScope;
 use super::startup::{Ended, Gate, GateCheck};
 use super::trigger::{ADDED, EXTERNAL, PRIMARY, TIMER};
@@ -90,6 +91,7 @@ pub(super) struct State {
     pub(super) admission: Admission<ExpectedWrite>,
     /// Read under this lock, so that no release of a held key is missed.
     pub(super) caches: SourceCaches,
+    relists: Relists,
     /// Dropped when the last reconcile after a stop has ended, because it keeps caches alive.
     operator: Option<Arc<OperatorState>>,
     pub(super) failing: Failures,
@@ -132,12 +134,14 @@ impl State {
         machine: Controller,
         admission: Admission<ExpectedWrite>,
         caches: SourceCaches,
+        relists: Relists,
         operator: Option<Arc<OperatorState>>,
     ) -> Self {
         State {
             machine,
             admission,
             caches,
+            relists,
             operator,
             failing: Failures::default(),
             early_runs: EarlyRuns::default(),
@@ -297,7 +301,9 @@ impl ControllerCore {
     }
 
     pub(super) fn conditions(&self, state: &State, leading: bool) -> Conditions {
-        let fresh = self.fresh.load(Ordering::SeqCst) && !state.caches.has_skipped_source();
+        let fresh = self.fresh.load(Ordering::SeqCst)
+            && !state.caches.has_skipped_source()
+            && !state.relists.holds(&state.caches.all, &state.caches.listener);
         Conditions { synced: state.started, leading, fresh }
     }
 
@@ -319,10 +325,16 @@ impl ControllerCore {
         let leading = !self.scope.is_cancelled();
         let mut work = Work::Stop;
         let mut reports = Vec::new();
+        let mut rollbacks = None;
         self.update(|state| {
             if state.machine.is_stopped() {
                 return false;
             }
+            rollbacks = state.relists.unhandled();
+            if rollbacks.is_some() {
+                return false;
+            }
+            state.relists.tick(now);
             let conditions = self.conditions(state, leading);
             if let Some(run) = state.next(now, conditions, &mut reports) {
                 if self.is_for_kube {
@@ -333,7 +345,7 @@ impl ControllerCore {
                 return !state.machine.queue().is_empty() || state.awaits_writes();
             }
             let timers = match conditions.hold_reason() {
-                Some(_) => [None; 2],
+                Some(_) => [state.relists.deadline(), None],
                 None => [state.machine.next_deadline().map(|deadline| deadline.at), state.admission.deadline()],
             };
             state.parked = true;
@@ -341,6 +353,12 @@ impl ControllerCore {
                 Work::Wait(seen, timers.into_iter().flatten().chain(next_check).min().and_then(|at| self.clock.at(at)));
             false
         });
+        if let Some(count) = rollbacks {
+            // Not under the lock, because this may drop the last reference to the registry.
+            let others = self.registry.upgrade().map(|registry| registry.readable_statuses()).unwrap_or_default();
+            self.state.lock().relists.begin(now, count, others);
+            return self.next();
+        }
         for report in &reports {
             self.observe(&match report {
                 Report::Undecodable(object) => Observed::ReconcileSkipped { controller: &self.name, object },

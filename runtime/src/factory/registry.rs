@@ -243,6 +243,13 @@ impl InformerRegistry {
         caches
     }
 
+    /// The statuses of the [`caches`](Self::caches).
+    pub(crate) fn readable_statuses(&self) -> Vec<Arc<Status>> {
+        let mut statuses = self.parent().map(|parent| parent.readable_statuses()).unwrap_or_default();
+        statuses.extend(self.statuses());
+        statuses
+    }
+
     pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Acquire)
     }

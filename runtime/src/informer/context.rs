@@ -2,6 +2,7 @@
 
 use super::defaults::InformerDefaults;
 use super::discovery_cache::SharedDiscovery;
+use super::rollbacks::SharedRollbacks;
 use crate::clock::{Clock, WallClock};
 use crate::informer::decode_pool::DecodePool;
 use crate::observe::panics::PanicLog;
@@ -12,7 +13,7 @@ use crate::sync::{Arc, Signal};
 /// The state that a factory shares with its informers and their drivers.
 pub(crate) struct Shared {
     /// Wakes the drivers when commands are pending or the factory stops.
-    pub(crate) wake: Signal,
+    pub(crate) wake: Arc<Signal>,
     /// Notified when an informer or handler syncs, fails or stops.
     pub(crate) changed: Arc<Signal>,
     pub(crate) observer: Option<Observer>,
@@ -29,6 +30,8 @@ pub(crate) struct Shared {
     pub(crate) in_async_runtime: Option<fn() -> bool>,
     pub(crate) decode_pool: Arc<DecodePool>,
     pub(crate) discovery: std::sync::Arc<SharedDiscovery>,
+    /// The factory of a shard has that of its manager's factory.
+    pub(crate) rollbacks: Arc<SharedRollbacks>,
 }
 
 impl Shared {

@@ -62,6 +62,7 @@ use crate::observe::tracing::Span;
 use crate::sync::Arc;
 use crate::sync::Life;
 use crate::sync::atomic::Ordering;
+use informer_core::__private::Rollbacks;
 use informer_core::decode::Codec;
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{HandlerId, Input, Notice, Output};
@@ -177,6 +178,7 @@ pub(crate) struct InformerDriver<T> {
     delayed: Option<DelayedCommit<T>>,
     /// The last round of catching up that was passed to the machine.
     round: u64,
+    rollbacks: Rollbacks,
     is_optional: bool,
     wait_guard: Option<Life>,
     pub(crate) source: Option<Source>,
@@ -206,6 +208,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
             detector,
             delayed: None,
             round: 0,
+            rollbacks: Rollbacks::default(),
             is_optional,
             wait_guard: Some(wait_guard),
             source: None,
@@ -242,9 +245,10 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         }
     }
 
-    /// Passes the requests of the informer's handles to the state machine: namespaces, catching up, and mailbox
-    /// commands.
+    /// Passes the requests of the informer's handles to the state machine: rollbacks, namespaces, catching up,
+    /// and mailbox commands.
     fn apply_commands(&mut self, now: Time) {
+        self.follow_rollbacks(now, false);
         self.machine.update_namespaces(now);
         let round = self.inner.status.freshness.requested.load(Ordering::SeqCst);
         if std::mem::replace(&mut self.round, round) != round {
@@ -272,6 +276,18 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         }
         if self.inner.status.stop_requested.load(Ordering::Acquire) && self.machine.phase() != Phase::Stopped {
             self.machine.handle(now, Input::Stop);
+        }
+    }
+
+    /// Lists again if another informer has found a rollback, and announces one that this informer has found.
+    fn follow_rollbacks(&mut self, now: Time, has_found: bool) {
+        // The versions of a custom source are not the server's.
+        let uses_server = !self.inner.status.is_manual && self.source.is_none();
+        let shared = &self.shared.rollbacks;
+        let Some(relist) = self.rollbacks.decide(now, shared.count(), has_found && uses_server) else { return };
+        if uses_server {
+            shared.raise_to(self.rollbacks.count());
+            self.machine.relist(now, relist);
         }
     }
 
@@ -383,6 +399,11 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
             freshness.confirmed.store(round, Ordering::SeqCst);
             freshness.notify();
             self.shared.changed.notify();
+        }
+        let rollbacks = self.rollbacks.count();
+        if freshness.relisted.load(Ordering::SeqCst) != rollbacks && !self.machine.awaits_relist() {
+            freshness.relisted.store(rollbacks, Ordering::SeqCst);
+            freshness.notify();
         }
     }
 
@@ -609,7 +630,12 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                     }
                 }
                 Output::Unwanted(objects) => objects.into_iter().for_each(drop_catching_panic),
-                Output::Notice(notice) => self.notice(&notice),
+                Output::Notice(notice) => {
+                    if matches!(notice, Notice::Failure(_)) {
+                        self.follow_rollbacks(now, self.machine.has_found_rollback());
+                    }
+                    self.notice(&notice);
+                }
             }
         }
     }

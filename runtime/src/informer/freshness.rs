@@ -21,6 +21,8 @@ pub(crate) struct Freshness {
     pub(super) confirmed: AtomicU64,
     /// The last round that a manager did not wait for, because the informer could not sync.
     skipped: AtomicU64,
+    /// The count of the factory's rollbacks after which the cache has listed.
+    pub(super) relisted: AtomicU64,
     /// Spares the driver the lock.
     has_listeners: AtomicBool,
     listeners: Mutex<Vec<Weak<ChangeListener>>>,

@@ -2,7 +2,7 @@
 
 use super::namespaces::NamespaceSet;
 use crate::sync::Arc;
-use informer_core::__private::{DiscoveryCache, MachineExt, NamespaceRounds};
+use informer_core::__private::{DiscoveryCache, MachineExt, NamespaceRounds, Relist};
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{Informer, InformerConfig, Input, MultiNamespace, Output};
 use informer_core::reflector::{Health, Phase};
@@ -90,6 +90,18 @@ impl<T> Machine<T> {
 
     pub(super) fn is_catching_up(&self) -> bool {
         either!(self.is_catching_up())
+    }
+
+    pub(super) fn has_found_rollback(&self) -> bool {
+        either!(self.has_found_rollback())
+    }
+
+    pub(super) fn relist(&mut self, now: Time, relist: Relist) {
+        either!(self.relist(now, relist));
+    }
+
+    pub(super) fn awaits_relist(&self) -> bool {
+        either!(self.awaits_relist())
     }
 
     pub(super) fn is_blocked_by_handler(&self) -> bool {

@@ -115,6 +115,14 @@ impl Status {
         !self.synced.load(Ordering::Acquire) && self.is_refused()
     }
 
+    /// True if the cache may hold objects from before the last of this many rollbacks, and is going to list again.
+    pub(crate) fn awaits_relist(&self, rollbacks: u64) -> bool {
+        self.freshness.relisted.load(Ordering::SeqCst) < rollbacks
+            && !self.is_manual
+            && self.synced.load(Ordering::Acquire)
+            && !self.stopped.load(Ordering::Acquire)
+    }
+
     /// True if the last failure was a 403 or 404.
     pub(crate) fn is_refused(&self) -> bool {
         self.failure.lock().as_ref().is_some_and(|failure| matches!(failure.code, 403 | 404))

@@ -1,6 +1,7 @@
 //! Multi-namespace informers, driven manually.
 
 mod controller;
+mod restore;
 
 use super::*;
 use informer_core::store::{Lookup, Seen};

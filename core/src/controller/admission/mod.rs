@@ -40,7 +40,7 @@ pub enum HoldReason {
     Starting,
     /// The Lease is not held, or the controller was aborted.
     NotLeader,
-    /// The caches may lack writes from before the Lease was acquired.
+    /// The caches may lack writes from before the Lease was acquired, or hold objects that a restore has removed.
     CachesBehind,
     /// A multi-namespace source has no usable cache of the key's namespace.
     Namespace,
@@ -92,7 +92,7 @@ pub struct Conditions {
     pub synced: bool,
     /// The Lease is held, if there is one, and the controller was not aborted.
     pub leading: bool,
-    /// The caches contain every write from before the Lease was acquired.
+    /// The caches contain every write from before the Lease was acquired, and have listed since the last known restore.
     pub fresh: bool,
 }
 

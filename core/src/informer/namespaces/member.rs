@@ -93,7 +93,8 @@ impl<T> Member<T> {
     /// The reflector lists again after a refused watch. Under backpressure, a streaming list becomes an open watch before its
     /// objects are committed.
     pub(super) fn clear_past_failures(&mut self) {
-        if self.machine.health().degraded_since.is_none() && !self.machine.is_held_up() && !self.is_behind() {
+        let is_current = !self.is_behind() && !self.machine.reflector.awaits_relist();
+        if self.machine.health().degraded_since.is_none() && !self.machine.is_held_up() && is_current {
             self.failure = None;
             self.forbidden_since = None;
         }

@@ -3,6 +3,7 @@
 use super::MultiNamespace;
 use crate::informer::{Informer, Input};
 use crate::reflector::awaiting_install::DiscoveryCache;
+use crate::reflector::rollback::Relist;
 use crate::time::Time;
 use alloc::sync::Arc;
 
@@ -12,6 +13,13 @@ pub trait MachineExt {
     fn share_discovery(&mut self, cache: Arc<dyn DiscoveryCache>);
     /// True while a round of catching up is incomplete in any namespace.
     fn is_catching_up(&self) -> bool;
+    /// True from when the machine finds that the server's versions went backwards until [`relist`](Self::relist). It reports a
+    /// failure at that moment, before it commits the restored state.
+    fn has_found_rollback(&self) -> bool;
+    /// Carries out a decision of [`Rollbacks`](crate::reflector::rollback::Rollbacks).
+    fn relist(&mut self, now: Time, relist: Relist);
+    /// True while the cache may hold objects from before a rollback.
+    fn awaits_relist(&self) -> bool;
 }
 
 /// Lets one namespace catch up without the others.
@@ -30,6 +38,20 @@ impl<T> MachineExt for Informer<T> {
     fn is_catching_up(&self) -> bool {
         self.reflector.is_catching_up()
     }
+
+    fn has_found_rollback(&self) -> bool {
+        self.reflector.has_found_rollback()
+    }
+
+    fn relist(&mut self, now: Time, relist: Relist) {
+        let now = self.clock.advance(now);
+        self.reflector.relist(now, relist);
+        self.pump(now);
+    }
+
+    fn awaits_relist(&self) -> bool {
+        self.reflector.awaits_relist()
+    }
 }
 
 impl<T> MachineExt for MultiNamespace<T> {
@@ -40,6 +62,23 @@ impl<T> MachineExt for MultiNamespace<T> {
     fn is_catching_up(&self) -> bool {
         // A namespace that is forbidden may never complete its round.
         self.members.values().any(|member| member.machine.is_catching_up() && !member.is_forbidden())
+    }
+
+    fn has_found_rollback(&self) -> bool {
+        self.members.values().any(|member| member.machine.has_found_rollback())
+    }
+
+    fn relist(&mut self, now: Time, relist: Relist) {
+        for member in self.members.values_mut() {
+            member.machine.relist(now, relist);
+        }
+        self.active.extend(self.members.keys());
+    }
+
+    fn awaits_relist(&self) -> bool {
+        // The other namespaces are not ready, so their keys are held anyway.
+        let is_ready = |member: &super::Member<T>| member.machine.has_synced() && !member.is_forbidden();
+        self.members.values().any(|member| member.machine.awaits_relist() && is_ready(member))
     }
 }
 

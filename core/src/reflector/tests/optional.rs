@@ -1,7 +1,7 @@
 //! Optional resources: what proves that one is not installed, and what happens to the cache.
 
 use super::harness::{World, config, end_marker, event, list, status};
-use crate::__private::{DiscoveryCache, MachineExt};
+use crate::__private::{DiscoveryCache, MachineExt, Relist};
 use crate::informer::{InformerConfig, Input, MultiNamespace, Notice, Output};
 use crate::object::{DynamicObject, Resource};
 use crate::reflector::{End, ListStrategy, Phase};
@@ -355,4 +355,14 @@ fn five_absent_resources_share_their_requests_and_notice_an_install_within_30s()
             assert_eq!((world.changes(), world.failures.len()), (["NotInstalled", "Synced", "Installed"].into(), 0));
         }
     }
+}
+
+#[test]
+fn relist_of_an_absent_resource_ends_with_a_new_check() {
+    let mut world = World::optional(ListStrategy::Paged);
+    world.respond_as_if_absent();
+    world.relist(Relist::All);
+    assert!(world.informer.awaits_relist());
+    world.respond_as_if_absent();
+    assert_eq!((world.phase(), world.informer.awaits_relist()), (Phase::Polling, false));
 }

@@ -444,6 +444,7 @@ enum Act {
     RemoveHandler(u64),
     Deliver(u64, usize),
     Refresh,
+    Relist,
 }
 
 fn act() -> impl Strategy<Value = Act> {
@@ -460,6 +461,7 @@ fn act() -> impl Strategy<Value = Act> {
         1 => (0u64..4).prop_map(Act::RemoveHandler),
         4 => (0u64..4, 0usize..6).prop_map(|(id, most)| Act::Deliver(id, most)),
         1 => Just(Act::Refresh),
+        1 => Just(Act::Relist),
     ]
 }
 
@@ -507,6 +509,7 @@ fn perform(world: &mut World, server: &mut Server, act: &Act) {
             }
         }
         Act::Refresh => world.input(Input::Refresh),
+        Act::Relist => world.relist(crate::__private::Relist::All),
     }
 }
 
@@ -549,6 +552,7 @@ proptest! {
         }
         while world.work() {}
         prop_assert!(server.is_quiet(&world) && world.informer.has_synced(), "it converges");
+        prop_assert!(!world.informer.reflector().awaits_relist() && !world.informer.reflector().has_found_rollback());
         let want: BTreeMap<String, String> =
             server.live.iter().map(|(name, (_, version))| (format!("ns/p{name}"), version.to_string())).collect();
         let stored: BTreeMap<String, String> =

@@ -5,9 +5,9 @@ use informer_core::controller::{Run, Verdict, itself};
 use informer_runtime::controller::{ControllerBuilder, ControllerCore, Work};
 use informer_runtime::informer::manual::FedSpec;
 
-const NONE: [&str; 0] = [];
+pub(super) const NONE: [&str; 0] = [];
 
-struct Worker(Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>);
+pub(super) struct Worker(pub(super) Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>);
 
 impl Worker {
     /// A child enqueues the parent of the same name.
@@ -26,7 +26,7 @@ impl Worker {
     }
 
     /// Reconciles until nothing may run, and returns the keys.
-    fn drain(&mut self) -> Vec<String> {
+    pub(super) fn drain(&mut self) -> Vec<String> {
         let mut keys = Vec::new();
         while let Some(run) = self.next() {
             keys.push(self.0.finished(run, Verdict::Done).key.to_string());
@@ -37,7 +37,7 @@ impl Worker {
 }
 
 /// Parents and children in the namespaces `a` and `b`, all reconciled.
-fn settled(factory: &FactoryCore) -> (Multi, Multi, Worker) {
+pub(super) fn settled(factory: &FactoryCore) -> (Multi, Multi, Worker) {
     let [mut parents, mut children] = [(); 2].map(|()| Multi::synced(factory, &["a", "b"], &["x"]));
     let mut worker = Worker::new(factory, &parents.informer, &mut children);
     parents.tick();

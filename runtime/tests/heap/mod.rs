@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 use std::alloc::System;
 use std::process::{Command, Stdio};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 #[global_allocator]
@@ -51,9 +52,14 @@ impl Heap {
 /// See [`alone`].
 pub(crate) const TEAR: &str = "tear";
 
-/// The number of threads in this process. A thread that is no longer listed has freed all its memory.
+/// The threads of the test harness, counted before a test starts its own. Even a joined thread is still counted for a moment.
+static HARNESS_THREADS: OnceLock<usize> = OnceLock::new();
+
+/// The number of threads in this process. A thread that is no longer counted has freed all its memory.
 pub(crate) fn threads() -> usize {
-    std::fs::read_dir("/proc/self/task").unwrap().count()
+    // A listing of `/proc/self/task` can miss running threads while another one exits.
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    status.lines().find_map(|line| line.strip_prefix("Threads:")).unwrap().trim().parse().unwrap()
 }
 
 /// Reruns the calling test in its own process, and passes `body` the server's URL. The server stays in the parent
@@ -62,6 +68,7 @@ pub(crate) fn threads() -> usize {
 pub(crate) fn alone(body: impl FnOnce(&str)) {
     const SERVER: &str = "INFORMER_HEAP_SERVER";
     if let Ok(url) = std::env::var(SERVER) {
+        HARNESS_THREADS.set(threads()).unwrap();
         return body(&url);
     }
     let current = std::thread::current();
@@ -93,7 +100,7 @@ pub(crate) fn alone(body: impl FnOnce(&str)) {
 
 /// Asserts that, after a warm-up, repeating `cycle` changes neither the heap nor the number of threads and descriptors.
 pub(crate) fn leaves_nothing(mut cycle: impl FnMut()) {
-    let alone = threads();
+    let alone = *HARNESS_THREADS.get().expect("the test runs alone");
     let mut after = || {
         cycle();
         eventually("its threads are gone", || threads() == alone);

@@ -29,5 +29,6 @@ pub use crate::operator::status::{MigrationStep, ParentMigration, StatusFight, S
 pub use crate::operator::status::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::redact::{MessageOrigin, redact};
 pub use crate::reflector::awaiting_install::DiscoveryCache;
+pub use crate::reflector::rollback::{Relist, Rollbacks};
 pub use crate::sharding::outage::list_failed;
 pub use crate::wire::status::may_be_applied;

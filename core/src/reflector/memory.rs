@@ -5,6 +5,7 @@ use super::catch_up::CatchUp;
 use super::checking::Presence;
 use super::failure::Repeats;
 use super::health::Record;
+use super::probing::ProbeRetry;
 use crate::object::Version;
 use crate::time::{Duration, Time};
 use alloc::string::{String, ToString};
@@ -18,6 +19,8 @@ pub(super) struct Memory {
     /// The server was restored to an older state. Until a list of this attempt or a later one is committed, a cached
     /// version may have different content on the server.
     pub(super) rolled_back: Option<u64>,
+    /// This reflector has found a rollback that the other informers may not know of.
+    pub(super) has_found_rollback: bool,
     /// The last list returned exactly the version that we requested. If the watch from it expires too, the server's
     /// watch cache is stale.
     pub(super) echoed: bool,
@@ -53,6 +56,8 @@ pub(super) struct Memory {
     pub(super) unopened_since: Option<Time>,
     /// The server was unreachable, and nothing has shown since then that it still has `version`. A restore causes an outage.
     pub(super) may_be_restored: bool,
+    /// Set while the last probe has not returned the server's version, and nothing else has shown it.
+    pub(super) probe_retry: Option<ProbeRetry>,
     pub(super) wall: Option<WallClock>,
     pub(super) repeats: Repeats,
     pub(super) record: Record,
@@ -76,6 +81,7 @@ impl Memory {
             // A shard's first list must contain the writes of its previous holder.
             needs_latest: config.shard.is_some(),
             rolled_back: None,
+            has_found_rollback: false,
             echoed: false,
             streaming_disabled: false,
             uncached: false,
@@ -93,6 +99,7 @@ impl Memory {
             quiet_since: Time::ZERO,
             unopened_since: None,
             may_be_restored: false,
+            probe_retry: None,
             wall: None,
             repeats: Repeats::default(),
             record: Record::default(),
@@ -122,6 +129,7 @@ impl Memory {
         self.quiet_since = now;
         self.unopened_since = None;
         self.may_be_restored = false;
+        self.probe_retry = None;
     }
 
     /// Excludes the time since `from`, in which no event could have been received, from the quiet period.

@@ -4,8 +4,11 @@
 //! cargo run --profile bench -p informer-benches --example keyed_lists
 //! ```
 
-use informer_core::__private::{ChildStep, Desired, Known, Parent, Stored};
-use informer_core::{DynamicObject, Obj, Object, Resource};
+use informer_core::__private::{
+    Apply, ApplyMode, ApplyResponse, ApplyStep, CacheEntry, ChildMemory, Desired, Parent, Setting,
+};
+use informer_core::time::Time;
+use informer_core::{DynamicObject, Obj, Object, Resource, Uid, Version};
 use serde_json::{Map, Value, json};
 use std::error::Error;
 use std::time::Instant;
@@ -32,13 +35,18 @@ fn stored(desired: &Desired, items: usize) -> Value {
 fn measure(parent: &Parent, items: usize) -> Result<f64, Box<dyn Error>> {
     let ports: Value = (0..items).map(|port| json!({"port": port})).collect();
     let child = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "c"}, "spec": {"ports": ports}});
-    let (desired, _) = Desired::new(child.into(), parent, [&SERVICES].into_iter())?;
-    let cached = Stored::Cached(stored(&desired, items));
-    let known = Known { verified: None, was_applied: false, is_parent_confirmed: false, is_parent: &|_| false };
+    let setting = Setting { parent, parent_resource: &SERVICES, resource: &SERVICES, mode: ApplyMode::Write, lists: 1 };
+    let uid = Uid::new("c");
+    let version = Version::new("1");
     let mut times = Vec::new();
     for _ in 0..ROUNDS {
+        let (desired, _) = Desired::new(child.clone().into(), parent, [&SERVICES].into_iter())?;
+        let cached = ApplyResponse::Cached(stored(&desired, items));
+        let mut apply = Apply::new(setting, desired, ChildMemory::default());
+        apply.start(Time::ZERO, CacheEntry::Present { uid: uid.borrowed(), version: version.borrowed() });
         let start = Instant::now();
-        assert_eq!(desired.next_step(parent, &cached, known)?, ChildStep::Done);
+        let step = apply.resume(Time::ZERO, cached);
+        assert!(matches!(step, ApplyStep::Done(_)));
         times.push(start.elapsed().as_nanos() as f64 / items as f64);
     }
     times.sort_by(f64::total_cmp);

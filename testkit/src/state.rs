@@ -24,6 +24,15 @@ pub(crate) const OUTDATED: &str = "<outdated>";
 
 const UNKNOWN_UID: &str = "<uid of no existing object>";
 
+/// The server changes the first three with each write, and the library derives the others from fields that are compared.
+const IGNORED: [&str; 5] = [
+    "metadata.resourceVersion",
+    "metadata.generation",
+    "metadata.managedFields",
+    "metadata.annotations.informer-child-fields",
+    "metadata.annotations.informer-child-parent",
+];
+
 /// A number this close to the clock counts as a Unix time. Other clock values are found by comparing runs.
 const NEAR_SECONDS: u64 = 400 * 24 * 3_600;
 
@@ -164,7 +173,7 @@ fn mask_unix_times(text: String) -> String {
     NUMBER.replace_all(&text, replace).into_owned()
 }
 
-/// An object's unmasked values as JSON, without those that the server changes with each write.
+/// An object's unmasked values as JSON, without those that are [`IGNORED`].
 pub(crate) fn fields(object: &Value) -> Fields {
     let mut fields = Fields::new();
     flatten(object, "", &mut fields);
@@ -173,7 +182,7 @@ pub(crate) fn fields(object: &Value) -> Fields {
 
 fn flatten(value: &Value, path: &str, out: &mut Fields) {
     match value {
-        _ if matches!(path, "metadata.resourceVersion" | "metadata.generation" | "metadata.managedFields") => {}
+        _ if IGNORED.contains(&path) => {}
         Value::Object(fields) => {
             let dot = if path.is_empty() { "" } else { "." };
             fields.iter().for_each(|(name, value)| flatten(value, &format!("{path}{dot}{name}"), out));

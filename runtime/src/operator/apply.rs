@@ -246,13 +246,13 @@ impl<'a> Call<'a> {
         }
         match failure {
             ApplyFailure::Request => self.requests.take_last_error(),
-            ApplyFailure::Refused(advice) => match self.requests.take_apply_error() {
-                Error::Api(mut refused) => {
-                    refused.advice = advice.or(refused.advice);
-                    Error::Api(refused)
+            ApplyFailure::Refused(advice) => {
+                let mut error = self.requests.take_apply_error();
+                if let (Error::Api(refused), Some(advice)) = (&mut error, advice) {
+                    refused.advice = Some(advice);
                 }
-                error => error,
-            },
+                error
+            }
             ApplyFailure::NotRecreated(why) => self.not_recreated(why),
             ApplyFailure::InvalidReplacement => {
                 let why = format!("a dry run failed: {}", self.requests.take_last_error());

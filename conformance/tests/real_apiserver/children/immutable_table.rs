@@ -183,11 +183,6 @@ fn others() -> Vec<(&'static str, Value, Vec<Change>)> {
             json!({"spec": {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "ports": [{"port": 80}]}}),
             vec![set("/spec/healthCheckNodePort", json!(30_001))],
         ),
-        (
-            "Service",
-            json!({"spec": {"clusterIP": "None", "selector": {"a": "a"}, "ipFamilies": ["IPv4"], "ports": [{"port": 80}]}}),
-            vec![spec("/spec/ipFamilies", json!({"selector": null, "ipFamilies": ["IPv6"]}))],
-        ),
     ]
 }
 
@@ -197,18 +192,20 @@ fn immutable_table_has_only_fields_that_the_server_refuses_to_update() {
     let cases = [workloads(), storage(), others()].concat();
     let covered: BTreeSet<_> =
         cases.iter().flat_map(|(kind, _, changes)| changes.iter().map(|(pointer, _)| (*kind, *pointer))).collect();
-    assert_eq!(covered, built_in_immutable_fields().collect());
+    // Only a dual-stack cluster has a second family.
+    let testable = built_in_immutable_fields().filter(|field| *field != ("Service", "/spec/ipFamilies"));
+    assert_eq!(covered, testable.collect());
 
     let mut scene = Scene::on(&scene::new_cluster(), "immutable-table", "Global");
     let mut failures = Vec::new();
-    for (kind, contents, changes) in cases {
+    for (number, (kind, contents, changes)) in cases.into_iter().enumerate() {
         scene.kinds = vec![resource(kind)];
         scene.restart();
-        let name = contents["metadata"]["name"].as_str().unwrap_or("child").to_string();
+        let name = contents["metadata"]["name"].as_str().map_or(format!("child{number}"), String::from);
         let mut child = object(kind, &name, contents);
         child["metadata"]["namespace"] = scene.namespace().into();
         child["option"] = "recreate".into();
-        scene.reach(std::slice::from_ref(&child));
+        scene.want(std::slice::from_ref(&child)).unwrap();
         for (pointer, patch) in changes {
             let uid = scene.uid(kind, &name);
             merge(&mut child, &patch);
@@ -219,7 +216,6 @@ fn immutable_table_has_only_fields_that_the_server_refuses_to_update() {
                 failures.push(format!("{kind} {pointer}: {result:?}, {changes:?}"));
             }
         }
-        scene.reach(&[]);
     }
     assert!(failures.is_empty(), "{failures:#?}");
 }

@@ -104,12 +104,13 @@ fn settled_pods(scene: &Scene) -> BTreeMap<String, BTreeSet<String>> {
 
 /// The scalars of an object by their paths, as a plan writes them. It leaves out what no operator writes.
 fn leaves(path: &str, value: &Value, found: &mut BTreeMap<String, Value>) {
-    const IGNORED: [&str; 6] = [
+    const IGNORED: [&str; 7] = [
         "status",
         "metadata.resourceVersion",
         "metadata.generation",
         "metadata.managedFields",
         "metadata.annotations.informer-child",
+        "metadata.annotations.informer-child-fields",
         "metadata.annotations[\"deployment.kubernetes.io/revision\"]",
     ];
     match value {

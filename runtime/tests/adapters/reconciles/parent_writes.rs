@@ -147,7 +147,7 @@ fn failed_reconcile_is_run_by_changes_of_others_but_not_by_its_own_status() {
         let widgets = Controller::new(cluster.factory.informer::<Widget>()).workers(1).owns(&children);
         let running = widgets.field_manager("test").start(move |key, cx| {
             log.add(key.name().to_string());
-            let condition = Condition::new("Ready", false, "Failed", &format!("error {}", log.len()));
+            let condition = Condition::new("Ready", false, "Failed", format!("error {}", log.len()));
             reconcile!({
                 if key.name() != "a" {
                     return Ok(Outcome::done());

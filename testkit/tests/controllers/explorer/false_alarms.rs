@@ -99,11 +99,12 @@ fn declared_children_with_a_password_and_its_checksum_raise_no_alarm() {
             let Some(site) = cx.get(&key) else { return Ok(Outcome::done()) };
             let (image, metadata) = (site.parse::<Value>()?["spec"]["image"].take(), json!({"name": "a"}));
             let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": {"password": token()}});
-            let secret: Value = cx.apply_child(&site, Child::new(secret).create_only())?.parse()?;
+            let secret: Value = cx.apply_child(&site, Child::new(secret).create_only().outlive_parent())?.parse()?;
             let hasher = std::hash::BuildHasherDefault::<std::hash::DefaultHasher>::default();
             let mut spec = deployment(&image)["spec"].take();
             spec["template"]["metadata"]["annotations"] = json!({"inputs": format!("{:x}", hasher.hash_one(json!([secret["data"], image]).to_string()))});
-            cx.apply_child(&site, json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec}))?;
+            let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec});
+            cx.apply_child(&site, Child::new(deployment).recreate())?;
             cx.prune_children(&site)?;
             Ok(Outcome::done())
         }))

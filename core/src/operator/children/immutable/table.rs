@@ -1,4 +1,4 @@
-//! The immutable fields of built-in kinds. A test on the live cluster changes each of them.
+//! The immutable fields of built-in kinds. A test changes them on a real server.
 //!
 //! A field that may only grow or shrink is not listed. Nor is any of a CustomResourceDefinition or a Node, because deleting one
 //! also deletes its objects or Pods.

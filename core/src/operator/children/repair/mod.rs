@@ -145,6 +145,8 @@ impl Diagnoser {
     /// Continues with the result of the last dry run: an object, or the server's [judgement](Refusal::is_judgement).
     pub(super) fn resume(&mut self, subject: Subject<'_>, result: Result<Value, Refusal>) -> DiagnosisStep {
         self.was_obstructed |= !matches!(result, Ok(_) | Err(Refusal::Invalid(_)));
+        let admission_may_count =
+            matches!(self.refusal, Refusal::Denied { .. }) || !subject.desired.named_fields.is_empty();
         match (&mut self.stage, result) {
             (Stage::NewObject, Err(own)) if own.causes().iter().any(|cause| self.refusal.causes().contains(cause)) => {
                 DiagnosisStep::Done(Diagnosis::Invalid)
@@ -155,6 +157,9 @@ impl Diagnoser {
                 self.update(subject, Changes::All, Stage::Merged)
             }
             (Stage::Merged, Ok(_)) => self.repair(subject, &self.draft.dropped),
+            (Stage::Merged, Err(Refusal::Denied { .. } | Refusal::Rejected(_))) if !admission_may_count => {
+                DiagnosisStep::Done(Diagnosis::Blocked("admission has denied a dry run of its repair".into()))
+            }
             (Stage::Merged, Err(refusal)) => self.create_draft(subject, refusal, Stage::MergedAsNew),
             (Stage::MergedAsNew, as_new) => self.start_search(subject, as_new.err()),
             (Stage::Searching(search), result) => {

@@ -12,6 +12,9 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use serde_json::{Value, json};
 
+/// The field managers of the kubectl commands that cannot create an object.
+const EDITORS: [&str; 4] = ["kubectl-edit", "kubectl-patch", "kubectl-set", "kubectl-rollout"];
+
 /// The entries of one object.
 pub(super) struct Ownership {
     /// The entry of our applies; null if there is none.
@@ -68,8 +71,8 @@ impl Ownership {
             let contents = members(body).filter(|(name, _)| *name != "metadata");
             contents.map(|(name, value)| shared_values(value, field(&entry["fieldsV1"], name), field(&all, name))).sum()
         };
-        let entries =
-            self.others.iter().filter(|entry| is_comparable(entry, body)).map(|entry| (overlap(entry), entry));
+        let may_be_author = |entry: &&Value| is_comparable(entry, body) && !EDITORS.contains(&text(&entry["manager"]));
+        let entries = self.others.iter().filter(may_be_author).map(|entry| (overlap(entry), entry));
         // Of two that own as much, the earlier writer.
         let most = entries
             .filter(|(count, _)| *count > 0)

@@ -68,3 +68,15 @@ fn adopted_child_comes_back_with_its_replicas() {
     server.apply(set(&server)).unwrap();
     assert_eq!(server.child["spec"]["replicas"], 5);
 }
+
+#[test]
+fn client_that_has_only_edited_an_adopted_object_keeps_its_fields() {
+    let desired = desired(child(json!({"data": {"mine": "1"}})).adopt());
+    let entries = [
+        entry("kubectl-create", "Update", json!({"f:data": {".": {}, "f:tls": {}}})),
+        entry("kubectl-patch", "Update", json!({"f:data": {"f:mine": {}, "f:admin": {}}})),
+    ];
+    let metadata = json!({"name": "c", "uid": "c", "resourceVersion": "9", "managedFields": entries});
+    let live = json!({"metadata": metadata, "data": {"tls": "1", "mine": "0", "admin": "1"}});
+    assert!(matches!(step(&desired, &live), ChildStep::Apply(_)), "no fields are taken over before the apply");
+}

@@ -4,14 +4,15 @@ use crate::controller::ControllerCore;
 use crate::controller::trigger::PRIMARY;
 use crate::operator::staging::Staging;
 use informer_core::__private::ROLLOUT_ANNOTATION;
+use informer_core::Object;
 use informer_core::listener::Notification;
 use informer_core::object::Meta;
 use informer_core::queue::Priority;
-use informer_core::{Key, Object};
 #[cfg(feature = "metrics")]
 use {
     crate::clock::system_wall_clock,
     informer_core::__private::{Phase, RolloutState},
+    informer_core::Key,
     informer_core::time::Duration,
 };
 

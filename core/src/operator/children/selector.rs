@@ -18,6 +18,12 @@ pub(super) fn stranded_pods(selector: &Value, live: &Value) -> Option<&'static s
         .then_some("its new selector may not match the Pods that are not updated yet")
 }
 
+/// True if the StatefulSet `new` has a claim template that the Pods of `live` lack.
+pub(super) fn adds_claim(new: &Value, live: &Value) -> bool {
+    let [new, old] = [new, live].map(|set| items(&set["spec"]["volumeClaimTemplates"]));
+    new.iter().any(|claim| old.iter().all(|other| other["metadata"]["name"] != claim["metadata"]["name"]))
+}
+
 fn matches(selector: &Value, labels: &Value) -> bool {
     let holds = |requirement: &Value| {
         let value = &labels[text(&requirement["key"])];

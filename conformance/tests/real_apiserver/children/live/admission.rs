@@ -106,6 +106,36 @@ fn job_is_not_recreated_when_a_webhook_changes_its_mirror_in_every_update() {
 
 #[test]
 #[ignore = "needs a live cluster"]
+fn restated_claim_template_causes_no_recreation_when_a_webhook_changes_its_default_class() {
+    let scene = live("admission-class");
+    let default_class = |class: &'static str| {
+        scene.mutate("statefulsets", move |set, _| {
+            let spec = &mut set["spec"]["volumeClaimTemplates"][0]["spec"];
+            if spec["storageClassName"].is_null() {
+                spec["storageClassName"] = class.into();
+            }
+        })
+    };
+    let set = |size: &str, mode: Option<&str>| {
+        let mut claims = claim_templates(size);
+        claims[0]["spec"]["volumeMode"] = mode.into();
+        option(with(stateful_set(), &[("/spec/volumeClaimTemplates", claims)]), "recreate")
+    };
+    let webhook = default_class("old");
+    scene.reach(&[set("1Gi", None)]);
+    let uid = scene.stored_uid(&stateful_set());
+    drop(webhook);
+    let _webhook = default_class("new");
+    for restated in [set("1024Mi", None), set("1Gi", Some("Filesystem"))] {
+        assert_refused(scene.want(&[restated]), ErrorKind::Invalid, "this controller has not changed");
+    }
+    assert_eq!(scene.stored_uid(&stateful_set()), uid);
+    scene.reach(&[set("2Gi", None)]);
+    assert_ne!(scene.stored_uid(&stateful_set()), uid);
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
 fn child_of_an_earlier_release_gets_its_record_without_a_restart_or_is_left_alone() {
     let mut scene = live("admission-record");
     let children = [option(running_job(), "recreate"), option(stateful_set(), "recreate")];

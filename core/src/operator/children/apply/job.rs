@@ -7,6 +7,7 @@
 //! Nothing deletes the Job before the note exists, so the result is not missed even if the controller is down.
 
 use super::{Apply, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, ChildObject, PatchFormat, Purpose, State};
+use crate::object::Version;
 use crate::operator::children::marker::ANNOTATION;
 use crate::operator::children::memory::Success;
 use crate::operator::children::note::{Note, Notes};
@@ -41,10 +42,8 @@ impl Apply<'_> {
             return None;
         }
         let live = self.stored.object();
-        let is_complete = |condition: &Value| condition["type"] == "Complete" && condition["status"] == "True";
-        let has_succeeded = Relation::of(live, self.setting.parent, false) == Relation::Marked
-            && items(&live["status"]["conditions"]).iter().any(is_complete);
-        let is_applied = live["metadata"]["annotations"][ANNOTATION] == *self.desired.marker();
+        let has_succeeded = self.has_succeeded(live);
+        let is_applied = self.is_applied(live);
         let is_gone = live.is_null() || !live["metadata"]["deletionTimestamp"].is_null();
         if !has_succeeded && !is_gone {
             return None;
@@ -52,13 +51,7 @@ impl Apply<'_> {
         Some(match self.job {
             _ if has_succeeded && is_applied && self.setting.mode == ApplyMode::ReadOnly => self.return_stored(),
             JobHistory::Unknown => self.send(State::ReadingNotes, ApplyRequest::GetParent),
-            JobHistory::HasNotRun if has_succeeded && is_applied => {
-                let options = &self.desired.options;
-                self.note_success(Note::Succeeded {
-                    template: self.template_hash(),
-                    keep: options.keep || options.outlive_parent,
-                })
-            }
+            JobHistory::HasNotRun if has_succeeded && is_applied => self.note_success(self.success_note()),
             JobHistory::HasNotRun => return None,
             // A change that keeps the Pod template does not run it again.
             JobHistory::HasRun if has_succeeded => match self.ttl_patch() {
@@ -73,6 +66,35 @@ impl Apply<'_> {
         })
     }
 
+    /// The reconciler may not have reached the Job between its success and its deletion.
+    pub(super) fn remember_deleted_job(&mut self, job: &Value) {
+        if self.desired.runs_once()
+            && self.job == JobHistory::Unknown
+            && self.has_succeeded(job)
+            && self.is_applied(job)
+        {
+            let parent_uid = self.setting.parent.reference.uid.clone();
+            // No version of the parent is known to have the note.
+            let success = Success { note: self.success_note(), parent_uid, parent_version: Version::new("") };
+            self.memory.success = Some(Box::new(success));
+        }
+    }
+
+    fn has_succeeded(&self, job: &Value) -> bool {
+        let is_complete = |condition: &Value| condition["type"] == "Complete" && condition["status"] == "True";
+        Relation::of(job, self.setting.parent, false) == Relation::Marked
+            && items(&job["status"]["conditions"]).iter().any(is_complete)
+    }
+
+    fn is_applied(&self, job: &Value) -> bool {
+        job["metadata"]["annotations"][ANNOTATION] == *self.desired.marker()
+    }
+
+    fn success_note(&self) -> Note {
+        let options = &self.desired.options;
+        Note::Succeeded { template: self.template_hash(), keep: options.keep || options.outlive_parent }
+    }
+
     /// `parent` is from the server, or null.
     pub(super) fn notes_read(&mut self, parent: &Value) -> ApplyStep {
         if parent["metadata"]["uid"] != self.setting.parent.reference.uid {
@@ -80,7 +102,7 @@ impl Apply<'_> {
         }
         match (self.success_in(parent), self.remembered_success()) {
             (Some(note), _) => self.remember_success(note),
-            // `kubectl replace` of the parent has removed the note.
+            // The note is not written yet, or `kubectl replace` of the parent has removed it.
             (None, Some(success)) => return self.note_success(success.note.clone()),
             (None, None) => self.job = JobHistory::HasNotRun,
         }

@@ -210,6 +210,7 @@ impl<'a> Apply<'a> {
         self.recall_job();
         if let CacheEntry::Deleted(last_state) = &cached {
             self.remember_deleted(last_state);
+            self.remember_deleted_job(last_state);
         }
         let settled = self.memory.last.as_ref().filter(|_| !self.memory.is_unsettled);
         match cached {

@@ -7,7 +7,7 @@ use crate::operator::children::deletion::{Deletion, Proof, ValidReplacement};
 use crate::operator::children::note::Note;
 use crate::operator::children::refusal::Refusal;
 use crate::operator::children::repair::ImmutableChange;
-use crate::operator::children::selector::stranded_pods;
+use crate::operator::children::selector::{adds_claim, stranded_pods};
 use alloc::string::String;
 use serde_json::Value;
 
@@ -40,7 +40,11 @@ impl Apply<'_> {
         let Some(confirmed) = self.setting.parent.confirm(parent) else {
             return ApplyStep::Fail(ApplyFailure::ParentChanged);
         };
-        let deletion = Deletion::new(self.stored.object(), proof, confirmed);
+        let mut deletion = Deletion::new(self.stored.object(), proof, confirmed);
+        if deletion.dependents == Dependents::Orphan && adds_claim(self.desired.stated(), self.stored.object()) {
+            deletion.reason +=
+                "; a Pod cannot gain a claim, so the StatefulSet makes no progress until you delete each of its Pods";
+        }
         if self.setting.mode == ApplyMode::Plan {
             return self.send(State::RehearsingDeletion(deletion.dependents), ApplyRequest::DryRunDelete(deletion));
         }

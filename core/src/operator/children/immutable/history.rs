@@ -1,9 +1,10 @@
 //! [`History`]: whether our own value of an immutable field has changed since it was last applied.
 //!
-//! The marker's hash covers the whole object, so a second annotation has a hash of each immutable field. It is a stored format;
+//! The marker's hash covers the whole object, so a second annotation has hashes of each immutable field. It is a stored format;
 //! see `docs/stored-formats.md`.
 
 use super::ImmutableField;
+use super::leaves::Leaves;
 use crate::operator::children::desired::Desired;
 use crate::operator::children::marker::Marker;
 use crate::operator::json::hash;
@@ -58,11 +59,22 @@ impl Desired {
         }
         match hashes(live).and_then(|mut hashes| hashes.remove(&field.pointer.to_string())) {
             Some(recorded) if recorded == self.hash_of(field) => History::Unchanged,
-            // One hash covers all items, and so changes when an item is only added.
-            Some(_) if field.pointer.has_wildcard() => History::Unknown,
-            Some(_) => History::Changed,
-            None => History::Unknown,
+            Some(recorded) if leaves(&recorded).is_some() && !field.pointer.has_wildcard() => History::Changed,
+            Some(_) | None => History::Unknown,
         }
+    }
+
+    /// True if our change of a field is a reason why a new object differs from `live`. `created` is null if the server refuses it.
+    pub(in crate::operator::children) fn has_effective_change(
+        &self,
+        field: &ImmutableField,
+        live: &Value,
+        created: &Value,
+    ) -> bool {
+        let recorded = hashes(live).and_then(|hashes| leaves(hashes.get(&field.pointer.to_string())?));
+        let new = if created.is_null() { self.initial() } else { created };
+        let [stated, stored, new] = [self.stated(), live, new].map(|object| field.value(object));
+        recorded.is_some_and(|recorded| recorded.has_effective_change(&stated, &stored, &new))
     }
 
     /// An annotation must not allow guesses at a Secret's values.
@@ -73,8 +85,20 @@ impl Desired {
     /// Empty if the field is not stated.
     fn hash_of(&self, field: &ImmutableField) -> String {
         let value = field.value(self.stated());
-        if value.is_null() { String::new() } else { format!("{:016x}", hash(&value)) }
+        if value.is_null() {
+            return String::new();
+        }
+        // With a wildcard, the positions of the values shift when an item is only added.
+        match Leaves::of(&value).filter(|_| !field.pointer.has_wildcard()) {
+            Some(leaves) => format!("{:016x} {leaves}", hash(&value)),
+            None => format!("{:016x}", hash(&value)),
+        }
     }
+}
+
+/// Reads the record of one field.
+fn leaves(recorded: &str) -> Option<Leaves> {
+    Leaves::parse(if recorded.is_empty() { recorded } else { recorded.split_once(' ')?.1 })
 }
 
 fn marker_hash(object: &Value) -> Option<u64> {

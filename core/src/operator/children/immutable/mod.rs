@@ -4,6 +4,7 @@
 //! never inferred from an error.
 
 mod history;
+mod leaves;
 mod pointer;
 mod schema;
 pub(super) mod table;

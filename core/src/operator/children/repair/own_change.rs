@@ -3,7 +3,7 @@
 //! It needs all of these:
 //!
 //! 1. The field is known to be immutable.
-//! 2. Our own value of it has changed since we last applied it.
+//! 2. Our own value of it has changed since we last applied it, in a way that changes what is stored.
 //! 3. The server's own validation has refused that change. Admission counts only for a field that the user has named.
 
 use super::compare::{drops_list_part, includes};
@@ -52,6 +52,8 @@ pub(super) enum Judgement {
 /// Why the stored value of a field would change.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Author {
+    /// A new object has the stored value.
+    Nobody,
     Us,
     /// Nothing shows that we have changed it.
     NotUs,
@@ -93,7 +95,7 @@ impl Diagnoser {
             return Judgement::Final(Diagnosis::Unexplained);
         }
         blocked(
-            "the stored object differs in an immutable field that this controller has not changed, so it is not recreated; \
+            "the stored object differs in an immutable value that this controller has not changed, so it is not recreated; \
              state the stored value, use Child::release, or delete the object"
                 .into(),
         )
@@ -112,15 +114,17 @@ impl Diagnoser {
     fn author(&self, subject: Subject<'_>, field: &ImmutableField, history: History) -> Author {
         let stored = field.value(subject.live);
         let new = field.value(&self.created);
-        let is_same_in_new_object = !self.created.is_null() && new == stored;
-        if is_same_in_new_object || !subject.may_have_changed() {
+        if !self.created.is_null() && new == stored {
+            return Author::Nobody;
+        }
+        if !subject.may_have_changed() {
             return Author::NotUs;
         }
         let stated = field.value(&subject.desired.body);
         let is_dropped = |path: &Path| field.contains(&names(path)) || field.pointer.is_within(&names(path));
         match history {
-            History::Changed => Author::Us,
-            History::Unchanged => Author::NotUs,
+            History::Changed if subject.desired.has_effective_change(field, subject.live, &self.created) => Author::Us,
+            History::Changed | History::Unchanged => Author::NotUs,
             History::Unknown if self.created.is_null() || !includes(&new, &stated) => Author::Unclear,
             History::Unknown if !includes(&stored, &stated) => Author::Us,
             History::Unknown if self.draft.dropped.iter().any(is_dropped) || drops_list_part(&stored, &new) => {

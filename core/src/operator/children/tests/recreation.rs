@@ -109,6 +109,45 @@ fn moved_tag_causes_no_recreation_and_does_not_block_other_changes() {
 }
 
 #[test]
+fn restated_value_causes_no_recreation_although_admission_has_changed() {
+    let a = json!({"name": "a"});
+    let b = json!({"name": "b"});
+    let first = json!({"image": "a", "size": "1Gi", "mode": "Block", "policy": "Always", "env": [a, b], "arg": "1.1"});
+    for (change, is_recreated) in [
+        (json!({"size": "1024Mi"}), false),
+        (json!({"restart": "Never"}), false),
+        (json!({"policy": null}), false),
+        (json!({"image": "a@1"}), false),
+        (json!({"image": "b"}), true),
+        (json!({"size": "2Gi"}), true),
+        (json!({"arg": "1.10"}), true),
+        (json!({"mode": null}), true),
+        (json!({"privileged": false}), true),
+        (json!({"env": [b, a]}), true),
+        (json!({"env": [a]}), true),
+    ] {
+        let mut server = jobs();
+        let admit = |server: &mut Server, revision: u64| {
+            pin(server, revision, true);
+            let pin = core::mem::replace(&mut server.mutation, Box::new(|_, _| {}));
+            server.mutation = Box::new(move |new, old| {
+                pin(new, old);
+                let defaults = json!({"mode": "Filesystem", "policy": "Always", "restart": "Never"});
+                let template = merged(defaults, &new["spec"]["template"]);
+                let size = text(&template["size"]).replace("1024Mi", "1Gi");
+                new["spec"]["template"] = merged(template, &json!({"sidecar": revision, "size": size}));
+            });
+        };
+        let job = |server: &Server, template: &Value| server.child(json!({"spec": {"template": template}})).recreate();
+        admit(&mut server, 1);
+        server.apply(job(&server, &first)).unwrap();
+        admit(&mut server, 2);
+        let result = server.apply(job(&server, &merged(first.clone(), &change)));
+        assert_eq!(server.count("delete") == 1, is_recreated, "{change}: {result:?}");
+    }
+}
+
+#[test]
 fn child_without_a_record_is_recreated_only_if_admission_leaves_the_field_alone() {
     let mut server = jobs();
     pin(&mut server, 1, false);
@@ -168,7 +207,7 @@ fn records_have_a_stable_format_and_no_value_of_a_secret() {
         .unwrap();
     assert_eq!(
         server.child["metadata"]["annotations"]["informer-child-fields"],
-        r#"1 ec681bf6ed0fafb4 {"/immutable":"","/type":"3f259b6357823af5"}"#
+        r#"1 ec681bf6ed0fafb4 {"/immutable":"","/type":"3f259b6357823af5 1a2fdb3f259b"}"#
     );
 
     let mut server = Server::new(KINDS[0].clone(), |_, _| None);
@@ -345,6 +384,37 @@ fn orphaning_needs_a_selector_that_matches_every_pod() {
             (is_recreated, is_recreated),
             "{selector}: {result:?}"
         );
+    }
+}
+
+#[test]
+fn orphaning_says_that_pods_must_be_deleted_for_an_added_claim() {
+    let mut server = Server::new(SETS, |new, old| {
+        is_changed(new, old, "/spec/volumeClaimTemplates").then(|| invalid("spec", "updates are forbidden"))
+    });
+    let mut reason = |names: &[&str], size: u64| {
+        let claims = Value::from_iter(names.iter().map(|name| json!({"metadata": {"name": name}, "spec": size})));
+        server.apply(server.child(json!({"spec": {"volumeClaimTemplates": claims}})).recreate_orphaning()).unwrap();
+        format!("{:?}", core::mem::take(&mut server.events))
+    };
+    reason(&["data"], 1);
+    let [larger, added] = [reason(&["data"], 2), reason(&["data", "log"], 2)];
+    assert!(larger.contains("its dependents stay\"") && added.contains("delete each of its Pods"), "{larger} {added}");
+}
+
+#[test]
+fn job_that_is_deleted_before_its_success_is_noted_runs_again_only_if_it_has_failed() {
+    for (condition, runs_again) in [("Complete", false), ("Failed", true)] {
+        let mut server = jobs();
+        let once = |server: &Server| server.child(json!({"spec": {"template": {}}})).run_once();
+        server.apply(once(&server)).unwrap();
+        server.edit(json!({"status": {"conditions": [{"type": condition, "status": "True"}]}}));
+        server.deleted = Some(server.child.take());
+        for _ in 0..2 {
+            server.apply(once(&server)).unwrap();
+            assert_eq!(server.child.is_object(), runs_again, "{condition}");
+            server.restart_controller();
+        }
     }
 }
 

@@ -14,6 +14,8 @@ pub(super) struct Server {
     pub(super) resource: Resource,
     pub(super) child: Value,
     pub(super) parent: Value,
+    /// The last state of a deleted child, which the cache reports in the next call.
+    pub(super) deleted: Option<Value>,
     /// Another parent, in any resource.
     pub(super) other_parent: Value,
     pub(super) schema: Option<Vec<ImmutableField>>,
@@ -57,6 +59,7 @@ impl Server {
             resource,
             child: Value::Null,
             parent: json!({"metadata": parent_metadata(&json!({}))}),
+            deleted: None,
             other_parent: Value::Null,
             schema: Some(Vec::new()),
             mutation: Box::new(|_, _| {}),
@@ -103,9 +106,10 @@ impl Server {
             Setting { parent: &parent, parent_resource: &KINDS[1], resource: &resource, mode: self.mode, lists: 1 };
         let mut apply = Apply::new(setting, desired, self.memory.clone());
         let cached = DynamicObject::decode(self.child.to_string().as_bytes(), &resource).ok().and_then(Obj::of);
+        let missing = self.deleted.take().map_or(CacheEntry::Missing, CacheEntry::Deleted);
         let entry = cached
             .as_ref()
-            .map_or(CacheEntry::Missing, |cached| CacheEntry::Present { uid: cached.uid(), version: cached.version() });
+            .map_or(missing, |cached| CacheEntry::Present { uid: cached.uid(), version: cached.version() });
         let mut step = apply.start(Time::ZERO, entry);
         self.requests.clear();
         loop {

@@ -9,6 +9,7 @@ pub use crate::controller::context::context_controller;
 pub use crate::controller::context::{context_client, live_object, with_context_client};
 pub use crate::controller::failing_keys::{FailingKey, failing_keys};
 pub use crate::controller::fetch::fetch;
+pub use crate::controller::related::confine;
 pub use crate::controller::traced::{Subscription, last_reconciles, reconcile_again, subscription, trace_reconciles};
 pub use crate::factory::catch_up::FactoryCatchUp;
 pub use crate::factory::supervisor::is_sharded;
@@ -52,6 +53,14 @@ pub fn remove_fences(settings: &mut ClientSettings) {
 /// Gives a controller the defaults of `informer-kube`.
 pub fn for_kube<T: informer_core::Object>(builder: ControllerBuilder<T>) -> ControllerBuilder<T> {
     builder.for_kube()
+}
+
+/// Makes the related kinds of a controller follow the namespaces of its `Operator`.
+pub fn in_namespaces<T: informer_core::Object>(
+    builder: ControllerBuilder<T>,
+    namespaces: Option<std::collections::BTreeSet<String>>,
+) -> ControllerBuilder<T> {
+    builder.in_namespaces(namespaces)
 }
 
 /// The panics of reconcilers, predicates, mappers and handlers since the last call, with their texts.

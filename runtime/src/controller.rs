@@ -18,7 +18,7 @@ mod own_writes;
 mod plan;
 mod reads;
 mod reconcile;
-mod related;
+pub(crate) mod related;
 mod relists;
 pub(crate) mod rollout;
 mod running;

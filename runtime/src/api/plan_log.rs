@@ -54,6 +54,13 @@ impl PlanEntry {
         }
     }
 
+    /// Records that the reconciler has paused the parent.
+    pub(crate) fn mark_paused(&self) {
+        if let Some(parent) = &self.parent {
+            self.log.with(|planner| planner.paused(parent));
+        }
+    }
+
     pub(super) fn is_finished(&self) -> bool {
         self.log.with(|_| ()).is_none()
     }

@@ -1,7 +1,7 @@
 //! [`ControllerBuilder`]: a controller's sources and settings.
 
 use super::caches::SourceCaches;
-use super::related::related_informer;
+use super::related::Related;
 use super::relists::Relists;
 use super::running::{ControllerCore, State};
 use super::shared::ControllerScope;
@@ -12,7 +12,7 @@ use crate::clock::random_seed;
 use crate::factory::{FactoryCore, Stoppable};
 use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
-use crate::informer::{AnyCache, InformerHandle};
+use crate::informer::{AnyCache, InformerHandle, InformerSpec};
 use crate::observe::Observed;
 use crate::operator::kinds::{ChildKind, child_kind};
 use crate::operator::read_source::{ReadSource, Stamp};
@@ -28,6 +28,7 @@ use informer_core::time::Duration;
 use informer_core::{DynamicObject, Key, Object, Resource};
 use serde::Serialize;
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// The default of `read_own_writes` in a controller with children.
 const CHILDREN_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
@@ -64,17 +65,18 @@ fn plan_reads<U: Object>(informer: &InformerHandle<U>, source: Arc<ReadSource>) 
 }
 
 #[track_caller]
-fn plan_children_as_json(
-    factory: &FactoryCore,
-    owners: Arc<dyn AnyCache>,
-    resource: Resource,
-) -> (Box<dyn ChildKind>, Planned) {
-    plan_children(&related_informer::<DynamicObject>(factory, &*owners, resource), owners)
+fn plan_children_as_json(related: &Related<'_>, resource: Resource) -> (Box<dyn ChildKind>, Planned) {
+    plan_children(&related.informer(InformerSpec::<DynamicObject>::of(resource)), Arc::clone(&related.primary))
 }
 
+/// Without a `namespace`, it watches those of the controller.
 #[track_caller]
-fn plan_fetches(factory: &FactoryCore, primary: &dyn AnyCache, resource: Resource) -> (Arc<ReadSource>, Planned) {
-    let informer = related_informer::<Stamp>(factory, primary, resource);
+fn plan_fetches(related: &Related<'_>, resource: Resource, namespace: Option<&str>) -> (Arc<ReadSource>, Planned) {
+    let spec = InformerSpec::<Stamp>::of(resource);
+    let informer = match namespace {
+        Some(namespace) => related.shared(spec.namespace(namespace)),
+        None => related.informer(spec),
+    };
     let source = ReadSource::fetching(&informer);
     (Arc::clone(&source), plan_reads(&informer, source))
 }
@@ -101,6 +103,7 @@ pub struct ControllerBuilder<T> {
     supports_plan: bool,
     skips_deletions: bool,
     reads: Vec<Arc<ReadSource>>,
+    namespaces: Option<BTreeSet<String>>,
 }
 
 impl<T: Object> ControllerBuilder<T> {
@@ -127,6 +130,7 @@ impl<T: Object> ControllerBuilder<T> {
             supports_plan: false,
             skips_deletions: false,
             reads: Vec::new(),
+            namespaces: None,
         }
     }
 
@@ -199,7 +203,7 @@ impl<T: Object> ControllerBuilder<T> {
     /// Declares a kind of children that is cached as JSON.
     #[track_caller]
     pub fn manages_kind(mut self, factory: &FactoryCore, resource: Resource) -> Self {
-        let (kind, source) = plan_children_as_json(factory, self.primary.0.clone(), resource);
+        let (kind, source) = plan_children_as_json(&self.related(factory), resource);
         self.kinds.push(kind);
         self.sources.push(source);
         self
@@ -207,11 +211,37 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Declares a kind whose objects are fetched when they are read.
     #[track_caller]
-    pub fn fetches(mut self, factory: &FactoryCore, resource: Resource) -> Self {
-        let (reads, source) = plan_fetches(factory, &*self.primary.0, resource);
+    pub fn fetches(self, factory: &FactoryCore, resource: Resource) -> Self {
+        self.fetches_in(factory, resource, None)
+    }
+
+    /// Like [`fetches`](Self::fetches), in one namespace if that is given.
+    #[track_caller]
+    pub fn fetches_in(mut self, factory: &FactoryCore, resource: Resource, namespace: Option<&str>) -> Self {
+        let (reads, source) = plan_fetches(&self.related(factory), resource, namespace);
         self.reads.push(reads);
         self.sources.push(source);
         self
+    }
+
+    /// Returns the informer of `spec` in the controller's namespaces.
+    #[track_caller]
+    pub fn related_informer<U: Send + Sync + 'static>(
+        &self,
+        factory: &FactoryCore,
+        spec: InformerSpec<U>,
+    ) -> InformerHandle<U> {
+        self.related(factory).informer(spec)
+    }
+
+    /// Limits the related kinds that are declared afterwards to the namespaces of an `Operator`.
+    pub(crate) fn in_namespaces(mut self, namespaces: Option<BTreeSet<String>>) -> Self {
+        self.namespaces = namespaces;
+        self
+    }
+
+    fn related<'a>(&'a self, factory: &'a FactoryCore) -> Related<'a> {
+        Related { factory, primary: self.primary.0.clone(), namespaces: self.namespaces.as_ref() }
     }
 
     /// Notes that the reconciler is not called for an object that is being deleted.

@@ -127,6 +127,33 @@ macro_rules! controller_methods {
                     self
                 }
 
+                /// Like [`fetches`](Self::fetches), for the objects in one further namespace, such as a registry's credentials in
+                /// the operator's own. Call both to fetch from the parents' namespaces too.
+                ///
+                /// # Panics
+                ///
+                /// Where [`Factory::informer`](crate::Factory::informer) does.
+                #[must_use]
+                #[track_caller]
+                pub fn fetches_in<U: Object>(mut self, namespace: &str) -> Self {
+                    const { assert!(!U::DYNAMIC, "this type has no resource of its own") };
+                    self.builder = self.builder.fetches_in(&self.factory.core, U::resource(), Some(namespace));
+                    self
+                }
+
+                /// Returns the informer of `spec` in this controller's namespaces, to pass to [`manages`](Self::manages),
+                /// [`reads`](Self::reads) or [`watches`](Self::watches). A spec that names a namespace keeps it. All shards share
+                /// the informer.
+                ///
+                /// # Panics
+                ///
+                /// Where [`Factory::informer_with`](crate::Factory::informer_with) does.
+                #[track_caller]
+                pub fn related<U: Send + Sync + 'static>(&self, spec: crate::InformerSpec<U>) -> Informer<U> {
+                    let handle = self.builder.related_informer(&self.factory.core, spec);
+                    Informer { handle, factory: self.factory.clone() }
+                }
+
                 /// Declares an informer for [`Context::read`](crate::Context::read). A change in it enqueues the keys that have
                 /// read the object.
                 #[must_use]

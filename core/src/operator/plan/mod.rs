@@ -101,6 +101,8 @@ struct Entry {
     incomplete: BTreeSet<String>,
     /// An annotation keeps the parent from being rolled out.
     is_held: bool,
+    /// The reconciler has paused the parent.
+    is_paused: bool,
 }
 
 /// The planned change to one object.

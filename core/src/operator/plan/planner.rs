@@ -94,6 +94,11 @@ impl Planner {
         self.entry(Some(parent)).is_held = true;
     }
 
+    /// Records that the reconciler has paused `parent`.
+    pub fn paused(&mut self, parent: &ObjectName) {
+        self.entry(Some(parent)).is_paused = true;
+    }
+
     /// Adds the end of a reconcile.
     pub fn reconciled(&mut self, parent: &ObjectName, ending: &Ending<'_>) {
         self.reconciled.insert(parent.clone());

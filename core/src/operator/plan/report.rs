@@ -79,6 +79,7 @@ impl fmt::Debug for Plan {
 /// Writes the text report of one parent, or of the operator itself if `parent` is `None`.
 fn write_entry(f: &mut fmt::Formatter<'_>, parent: Option<&ObjectName>, entry: &Entry) -> fmt::Result {
     match parent {
+        Some(parent) if entry.is_paused => writeln!(f, "{parent} (paused: it may change when it is resumed)")?,
         Some(parent) if entry.is_held => writeln!(f, "{parent} (held: its rollout waits until it is released)")?,
         Some(parent) => writeln!(f, "{parent}")?,
         None => writeln!(f, "Operator")?,
@@ -137,6 +138,7 @@ fn entry_json(parent: Option<&ObjectName>, entry: &Entry) -> Value {
     json!({
         "parent": parent.map(name_json),
         "held": entry.is_held,
+        "paused": entry.is_paused,
         "changes": Value::from_iter(changes),
         "statuses": Value::from_iter(statuses),
         "incomplete": entry.incomplete,

@@ -6,6 +6,7 @@ pub use crate::controller::backoff::Backoff;
 pub use crate::controller::dependencies::{Dependencies, Query, index_values};
 pub use crate::controller::dispatch::{cancel_delay, enqueue_after, skip_delays_until};
 pub use crate::controller::echoes::{Echoes, ParentUpdate, ParentWrite};
+pub use crate::controller::ending::{AfterCleanup, Conclusion, ReconcileFacts, failure_cause};
 pub use crate::controller::outcome::describe_failure;
 pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds};
 pub use crate::object::json::decode_json;
@@ -18,14 +19,14 @@ pub use crate::operator::children::{ImmutableField, built_in_immutable_fields, i
 pub use crate::operator::children::{
     Parent, Proof, Refusal, Stored, is_child_of, is_prunable_child_of, unlocated_parent,
 };
-pub use crate::operator::children::{Rewrites, Rival};
+pub use crate::operator::children::{Retention, Rewrites, Rival, is_workload, requires};
 pub use crate::operator::field_mask::FieldMask;
 pub use crate::operator::plan::{Effect, Ending, ObjectName, Planner, restrict_status, restrict_warning};
 pub use crate::operator::readiness::{CombinedReadiness, ReadinessRule, child_readiness, readiness_needs_status};
 pub use crate::operator::readiness::{NOT_APPLIED, READINESS_FIELDS, RECONCILE_FAILED};
 pub use crate::operator::rollout::{Admittance, Candidate, ParentCache, Phase, RolloutRules, RolloutState};
 pub use crate::operator::rollout::{ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, Setback, Slots};
-pub use crate::operator::status::{MigrationStep, ParentMigration, StatusFight, StatusTurn};
+pub use crate::operator::status::{MigrationStep, ParentMigration, StatusFight, StatusReport, StatusTurn, complete_definition};
 pub use crate::operator::status::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::redact::{MessageOrigin, redact};
 pub use crate::reflector::awaiting_install::DiscoveryCache;

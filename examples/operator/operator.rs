@@ -8,27 +8,24 @@
 //! ```
 
 use example_operator::cluster::Result;
-use example_operator::tasks::{Operator, Release};
-use example_operator::{demo, tasks};
-use informer_tokio::{Client, Config, InformerSpec, Manager, ManagerOptions, Plan};
+use example_operator::demo::{self, Options};
+use example_operator::tasks::{self, Release};
+use informer_tokio::{Client, Config, Manager, Plan};
 
 fn main() -> std::process::ExitCode {
     demo::main(demo::Program { main: tasks::main, start, plan })
 }
 
-fn manager(config: &Config, options: ManagerOptions, release: Release) -> Result<Manager> {
-    let manager = Manager::new(Client::connect(config.clone())?, options)?;
-    let apps = manager.factory().informer_with(InformerSpec::new().namespace(&config.namespace));
-    Operator::with_release(manager.factory(), release).start(apps);
-    Ok(manager)
+fn manager(config: &Config, options: Options, release: Release) -> Result<Manager> {
+    Ok(tasks::operator(release).options(options).manager(Client::connect(config.clone())?)?)
 }
 
-fn start(config: &Config, options: ManagerOptions, release: Release) -> Result<demo::Replica> {
+fn start(config: &Config, options: Options, release: Release) -> Result<demo::Replica> {
     let manager = manager(config, options, release)?;
     let runtime = tokio::runtime::Runtime::new()?;
     Ok((manager.handle(), std::thread::spawn(move || runtime.block_on(manager.run()))))
 }
 
-fn plan(config: &Config, options: ManagerOptions, release: Release) -> Result<Plan> {
+fn plan(config: &Config, options: Options, release: Release) -> Result<Plan> {
     Ok(tokio::runtime::Runtime::new()?.block_on(manager(config, options, release)?.plan())?)
 }

@@ -79,6 +79,7 @@ pub struct Controller<T> {
 }
 
 informer_runtime::controller_methods!();
+informer_runtime::__reconciler!();
 
 impl<T: Object> Controller<T> {
     /// Sets how long a reconcile may take before it is reported. Zero, the default, means no limit.
@@ -128,6 +129,7 @@ impl<T: Object> Controller<T> {
     /// being deleted, whose children Kubernetes deletes.
     ///
     /// A finalizer needs `start`. `Api::reconcile_finalizer` and `add_finalizer` say so if they are called here.
+    #[deprecated(note = "use `reconcile`, which also prunes, writes the status and can have a finalizer")]
     pub fn start_with_object<F>(mut self, reconcile: F) -> RunningController
     where
         F: Fn(Obj<T>, Context<T>) -> Result<Outcome, ReconcileError> + Send + Sync + 'static,

@@ -116,16 +116,18 @@ mod driver;
 mod factory;
 mod informer;
 mod manager;
+mod operator;
 mod request;
 mod shared;
 mod standalone;
 mod transport;
 
 pub use client::{Api, Client, ContextExt, EventRecorder};
-pub use controller::{Controller, RunningController};
+pub use controller::{Controller, Reconciler, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
 pub use manager::{Manager, TaskContext};
+pub use operator::Operator;
 pub use runtime::informer::source::ListerWatcher;
 pub use standalone::RunningInformer;
 
@@ -144,5 +146,6 @@ informer_manual::manual!();
 /// What a typical controller needs: `use informer_blocking::prelude::*;`.
 pub mod prelude {
     pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager, TaskContext};
+    pub use crate::{Operator, Reconciler};
     pub use informer_runtime::prelude::*;
 }

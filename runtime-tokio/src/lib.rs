@@ -146,16 +146,18 @@ mod factory;
 mod informer;
 mod items;
 mod manager;
+mod operator;
 mod standalone;
 mod time;
 mod transport;
 
 pub use client::{Api, Client, ContextExt, EventRecorder};
-pub use controller::{Controller, RunningController};
+pub use controller::{Controller, Reconciler, RunningController};
 pub use factory::Factory;
 pub use informer::Informer;
 pub use items::ItemStream;
 pub use manager::{Manager, TaskContext};
+pub use operator::Operator;
 pub use runtime::informer::source::AsyncListerWatcher;
 pub use standalone::RunningInformer;
 
@@ -173,6 +175,7 @@ informer_manual::manual!();
 /// What a typical controller needs: `use informer_tokio::prelude::*;`.
 pub mod prelude {
     pub use crate::{Api, Client, ContextExt, Controller, EventRecorder, Factory, Informer, Manager, TaskContext};
+    pub use crate::{Operator, Reconciler};
     pub use informer_runtime::prelude::*;
 }
 

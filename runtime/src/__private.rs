@@ -6,20 +6,28 @@ pub use crate::api::plan_log::{PlanEntry, PlanSwitch};
 pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
 pub use crate::controller::calls::{apply_child, delete_children, may_roll_out, prune_children, set_status};
 pub use crate::controller::context::context_controller;
-pub use crate::controller::context::{context_client, live_object, with_context_client};
+pub use crate::controller::context::{context_client, context_events, live_object, with_context_client};
 pub use crate::controller::failing_keys::{FailingKey, failing_keys};
 pub use crate::controller::fetch::fetch;
+pub use crate::controller::reconciler::{Call, Functions, UserFunction};
 pub use crate::controller::related::confine;
 pub use crate::controller::traced::{Subscription, last_reconciles, reconcile_again, subscription, trace_reconciles};
 pub use crate::factory::catch_up::FactoryCatchUp;
 pub use crate::factory::supervisor::is_sharded;
 pub use crate::informer::condition::ConditionWait;
-pub use crate::leader::host::{Host, Job, run_blocking};
+pub use crate::leader::host::{Host, Job};
 pub use crate::manager::lifecycle::exploration::{AnyManager, Explored, OnExit, prepare_exploration};
 pub use crate::manager::task::{Task, TaskBody, TaskFactory};
 pub use crate::observe::panics::PanicSite;
 pub use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
-pub use crate::operator::{Pending, SendRequest, finish_blocking};
+pub use crate::operator::{Pending, SendRequest, run_blocking};
+pub use crate::operator::policy::Policy;
+pub use crate::program::{AnyOperator, Placement, Program, Watched};
+#[cfg(feature = "main")]
+pub use {
+    crate::program::{Invocation, NoFlags, Step},
+    clap::Args,
+};
 pub use serde_json::Value as Json;
 
 use crate::api::adapter::ClientSettings;
@@ -53,6 +61,16 @@ pub fn remove_fences(settings: &mut ClientSettings) {
 /// Gives a controller the defaults of `informer-kube`.
 pub fn for_kube<T: informer_core::Object>(builder: ControllerBuilder<T>) -> ControllerBuilder<T> {
     builder.for_kube()
+}
+
+/// Makes the library end the controller's reconciles.
+pub fn with_policy<T: informer_core::Object>(builder: ControllerBuilder<T>, policy: Policy) -> ControllerBuilder<T> {
+    builder.with_policy(policy)
+}
+
+/// The resource that an informer of `spec` reads.
+pub fn resource_of<T>(spec: &crate::informer::InformerSpec<T>) -> informer_core::Resource {
+    spec.config.reflector.resource.clone()
 }
 
 /// Makes the related kinds of a controller follow the namespaces of its `Operator`.

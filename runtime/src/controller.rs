@@ -18,6 +18,7 @@ mod own_writes;
 mod plan;
 mod reads;
 mod reconcile;
+pub(crate) mod reconciler;
 pub(crate) mod related;
 mod relists;
 pub(crate) mod rollout;

@@ -15,12 +15,13 @@ pub mod __shown {
     pub use crate::manager::{ManagerError, ManagerHandle, ManagerOptions, RunWhen, StopReason};
     pub use crate::sharding::Sharding;
     pub use crate::{Config, Error};
-    pub use informer_core::controller::{Child, Outcome, Plan, Readiness, ReconcileError, Rollout};
+    pub use informer_core::controller::{Child, End, Outcome, Plan, Readiness, ReconcileError, Rollout};
     pub use informer_core::impl_object;
     pub use informer_core::listener::Notification;
     pub use informer_core::object::{
         Condition, DynamicObject, Key, Meta, Metadata, MetadataOnly, Obj, Object, Resource,
     };
+    pub use informer_core::operator::ParentStatus;
     pub use informer_core::selector::{FieldSelector, LabelSelector, ShardBy};
     pub use informer_core::store::Lookup;
     #[cfg(feature = "metrics")]

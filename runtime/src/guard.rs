@@ -4,10 +4,8 @@
 
 mod drop;
 pub(crate) mod lock_order;
-#[cfg(feature = "async")]
 mod task;
 
-#[cfg(feature = "async")]
 pub use task::{Guarded, guarded};
 
 pub use drop::Quiet;

@@ -29,6 +29,7 @@ pub mod manager;
 pub mod observe;
 mod operator;
 pub mod prelude;
+mod program;
 #[cfg(all(test, shuttle))]
 mod schedules;
 pub mod sharding;

@@ -8,6 +8,6 @@ pub use crate::exports::{
     Lookup, Meta, Notification, Obj, Object, Outcome, Predicate, ReconcileError, Resource, generation_changed, mapped,
 };
 pub use crate::exports::{LeaderElection, ManagerOptions, RunWhen};
-pub use crate::exports::{Readiness, Rollout, impl_object};
+pub use crate::exports::{End, ParentStatus, Readiness, Rollout, impl_object};
 pub use crate::exports::{ShardBy, Sharding};
 pub use std::time::Duration;

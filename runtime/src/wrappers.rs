@@ -19,6 +19,8 @@ mod factory;
 mod informer;
 mod items;
 mod manager;
+mod operator;
+mod reconciler;
 mod sharding;
 mod standalone;
 mod tasks;

@@ -36,7 +36,8 @@ pub use report::{Finding, Report};
 
 use crate::cluster::{Cluster, is_real_wanted};
 use crate::error::{BoxError, Error};
-use informer_runtime::__private::AnyManager;
+use crate::operator::install_definitions;
+use informer_runtime::__private::{AnyManager, AnyOperator};
 use informer_runtime::testing::AnyFactory;
 use invariant::Invariant;
 use plan::Plan;
@@ -79,6 +80,20 @@ impl<F: AnyFactory> Explorer<F> {
         M: AnyManager<Client = C, Factory = F>,
     {
         Explorer::starting(Box::new(move |host, timeout| Replica::managed(host, &build, timeout)))
+    }
+
+    /// Explores an `Operator` of any runtime, with its CRDs, as [`manager`](Self::manager) does. A sharded controller runs whole.
+    pub fn operator<O, M>(operator: &O) -> Self
+    where
+        O: AnyOperator<Manager = M>,
+        M: AnyManager<Factory = F>,
+    {
+        let mut operator = operator.clone();
+        operator.program().ignores_shards = true;
+        let installed = operator.clone();
+        let mut explorer = Explorer::manager(move |client| Ok(operator.build(client)?));
+        explorer.workload.fixtures.push(Box::new(move |cluster| install_definitions(cluster, &mut installed.clone())));
+        explorer
     }
 
     fn starting(start: run::Start<F>) -> Self {

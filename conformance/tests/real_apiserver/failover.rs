@@ -3,6 +3,7 @@
 use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use crate::late_watches::LateWatches;
 use example_operator::App;
+use example_operator::tasks::Release;
 use informer_blocking::prelude::*;
 use informer_blocking::{ManagerHandle, Observed, Tuning};
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
@@ -81,17 +82,17 @@ fn start(
             Ok(Outcome::done())
         });
     };
-    let example = example_operator::threads::Operator::new(manager.factory());
+    let example = |apps| _ = crate::example::threads::start(apps, Arc::new(Release::new(None)));
     let scope = namespace.to_string();
     let factory = manager.factory().clone();
     let typed = move || InformerSpec::new().namespace(&scope);
     if sharded {
         let sharding = |name| Sharding::new(name, 1).identity(identity).timing(lease, renew, retry);
         manager.sharded(sharding("lock"), spec, move |apps, _| setup(apps)).unwrap();
-        manager.sharded(sharding("example"), typed, move |apps, _| _ = Arc::clone(&example).start(apps)).unwrap();
+        manager.sharded(sharding("example"), typed, move |apps, _| example(apps)).unwrap();
     } else {
         setup(manager.factory().informer_with(spec()));
-        example.start(factory.informer_with(typed()));
+        example(factory.informer_with(typed()));
     }
     Replica { proxy, handle: manager.handle(), run: spawn(|| _ = manager.run().unwrap()), reconciled }
 }

@@ -21,6 +21,7 @@ mod credentials;
 mod definition;
 mod deletion;
 mod discovery;
+mod example;
 mod failover;
 mod frozen;
 mod harness;

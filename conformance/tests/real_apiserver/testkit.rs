@@ -57,7 +57,7 @@ fn the_example_operator_needs_the_rules_of_its_rbac_manifest() {
         let manager = Manager::new(client, options).unwrap();
         let factory = manager.factory().clone();
         let handle = manager.handle();
-        example_operator::threads::setup(&factory, "default");
+        crate::example::threads::setup(&factory, "default");
         let thread = std::thread::spawn(|| manager.run());
         let result = cluster.wait_idle(&factory);
         handle.stop();

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 const CORE: &str = "time rng escape redact object guard event selector queue wire store decode reflector fifo listener lister informer \
     operator controller credentials leader sharding __private compat";
 const RUNTIME: &str = "error sync clock guard observe config transport api cache handler informer events factory workqueue \
-    operator controller testing leader sharding manager executor __private wrappers exports prelude compat";
+    operator controller testing leader sharding manager program executor __private wrappers exports prelude compat";
 const ADAPTER: &str =
-    "time socket transport client shared request driver items informer factory controller standalone manager";
+    "time socket transport client shared request driver items informer factory controller standalone manager operator";
 
 fn stem(path: &Path) -> String {
     path.file_stem().unwrap().to_str().unwrap().to_string()

@@ -90,6 +90,7 @@ pub(crate) mod backoff;
 pub(crate) mod dependencies;
 pub(crate) mod dispatch;
 pub(crate) mod echoes;
+pub(crate) mod ending;
 pub(crate) mod outcome;
 mod overdue;
 mod predicate;
@@ -97,6 +98,7 @@ mod source;
 
 pub use crate::operator::{Child, IntoChild, Plan, Readiness, Rollout};
 pub use dispatch::{Controller, ControllerConfig, Counts, Finished, Run};
+pub use ending::End;
 pub use outcome::{Outcome, ReconcileError, Verdict};
 pub use overdue::Overdue;
 pub use predicate::{

@@ -98,6 +98,23 @@ impl Condition {
         }
         changed
     }
+
+    /// The OpenAPI schema of a condition.
+    pub(crate) fn schema() -> serde_json::Value {
+        serde_json::json!({
+            "description": "One aspect of the current state of this object.",
+            "type": "object",
+            "required": ["type", "status"],
+            "properties": {
+                "type": {"type": "string", "description": "What the condition describes, such as Ready."},
+                "status": {"type": "string", "enum": ["True", "False", "Unknown"]},
+                "reason": {"type": "string", "description": "The cause, as one CamelCase word."},
+                "message": {"type": "string", "description": "The cause, for people."},
+                "observedGeneration": {"type": "integer", "format": "int64", "minimum": 0},
+                "lastTransitionTime": {"type": "string", "format": "date-time"},
+            },
+        })
+    }
 }
 
 /// Written out, because a derived schema would give every field a default and require none.
@@ -112,19 +129,7 @@ impl schemars::JsonSchema for Condition {
     }
 
     fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({
-            "description": "One aspect of the current state of this object.",
-            "type": "object",
-            "required": ["type", "status"],
-            "properties": {
-                "type": {"type": "string", "description": "What the condition describes, such as Ready."},
-                "status": {"type": "string", "enum": ["True", "False", "Unknown"]},
-                "reason": {"type": "string", "description": "The cause, as one CamelCase word."},
-                "message": {"type": "string", "description": "The cause, for people."},
-                "observedGeneration": {"type": "integer", "format": "int64", "minimum": 0},
-                "lastTransitionTime": {"type": "string", "format": "date-time"},
-            },
-        })
+        Condition::schema().try_into().unwrap_or_default()
     }
 }
 

@@ -75,6 +75,36 @@ pub(super) fn hash(value: &Value) -> u64 {
     hasher.digest()
 }
 
+/// The JSON merge patch (RFC 7386) that turns the object `before` into `after`. Null counts as missing.
+pub(super) fn difference(before: &Value, after: &Value) -> Map<String, Value> {
+    let names = members(before).chain(members(after)).map(|(name, _)| name);
+    let change = |name: &String| match (&before[name], &after[name]) {
+        (before, after) if before == after => None,
+        (before @ Value::Object(_), after @ Value::Object(_)) => {
+            Some(difference(before, after)).filter(|patch| !patch.is_empty()).map(Value::Object)
+        }
+        (_, after) => Some(after.clone()),
+    };
+    names.filter_map(|name| Some((name.clone(), change(name)?))).collect()
+}
+
+/// Applies a JSON merge patch.
+pub(super) fn merge_patch(target: &mut Value, patch: &Value) {
+    if !patch.is_object() {
+        return target.clone_from(patch);
+    }
+    if !target.is_object() {
+        *target = Map::new().into();
+    }
+    for (name, value) in members(patch) {
+        if value.is_null() {
+            remove(target, name);
+        } else {
+            merge_patch(&mut target[name], value);
+        }
+    }
+}
+
 pub(super) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }

@@ -16,3 +16,4 @@ pub use children::{Child, IntoChild};
 pub use plan::Plan;
 pub use readiness::Readiness;
 pub use rollout::Rollout;
+pub use status::ParentStatus;

@@ -2,15 +2,14 @@
 
 use super::cluster::{Cluster, Result, wait_until};
 use super::tasks::Release;
-use super::upgrades;
+use super::{threads, upgrades};
 use clap::Parser;
 use informer_blocking::monitoring::Observed;
-use informer_blocking::{Client, Plan, StopReason};
+use informer_blocking::{Client, Manager, Plan, StopReason};
 use informer_blocking::{Config, FactoryOptions, LeaderElection, ManagerError, ManagerHandle, ManagerOptions};
 use informer_sim::Server;
 use informer_sim::serve::Served;
 use std::ffi::OsString;
-use std::io::Write;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -21,18 +20,36 @@ use std::time::Instant;
 /// A running replica, and the thread that returns the result of its manager.
 pub type Replica = (ManagerHandle, JoinHandle<Result<StopReason, ManagerError>>);
 
+/// Changes the options of a replica's manager.
+pub type Options = Box<dyn Fn(ManagerOptions) -> ManagerOptions + Send + Sync>;
+
 /// The operator on one runtime. It works in the namespace of the configuration.
 pub struct Program {
     /// Its own `main`.
-    pub main: fn() -> Result<ExitCode>,
+    pub main: fn() -> ExitCode,
     /// Starts a replica.
-    pub start: fn(&Config, ManagerOptions, Release) -> Result<Replica>,
+    pub start: fn(&Config, Options, Release) -> Result<Replica>,
     /// Makes a plan.
-    pub plan: fn(&Config, ManagerOptions, Release) -> Result<Plan>,
+    pub plan: fn(&Config, Options, Release) -> Result<Plan>,
+}
+
+/// The operator of [`threads`].
+pub const ON_THREADS: Program = Program {
+    main: threads::main,
+    start: |config, options, release| {
+        let manager = manager_on_threads(config, options, release)?;
+        Ok((manager.handle(), std::thread::spawn(move || manager.run())))
+    },
+    plan: |config, options, release| Ok(manager_on_threads(config, options, release)?.plan()?),
+};
+
+fn manager_on_threads(config: &Config, options: Options, release: Release) -> Result<Manager> {
+    Ok(threads::operator(release).options(options).manager(Client::connect(config.clone())?)?)
 }
 
 /// Takes an operator through a failover and three upgrades, and checks the result.
 #[derive(Parser)]
+#[command(after_help = "With --replica, --plan or a command, it is the operator itself. `--replica --help` lists its flags.")]
 struct Arguments {
     /// Use this cluster instead of the simulator. Creates a CRD and a namespace, and deletes them afterwards
     #[arg(long, value_name = "FILE")]
@@ -43,43 +60,27 @@ struct Arguments {
     /// The number of Apps to create. Each requests up to two pause Pods
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u16).range(1..=5_000))]
     apps: u16,
-    /// Skip the demo and run one replica until SIGTERM, on the cluster of the Pod or the default kubeconfig
-    #[arg(long, conflicts_with_all = ["kubeconfig", "apps"])]
-    replica: bool,
-    /// Skip the demo and print what a replica would change. Exits 0 without changes, 2 with changes, 3 if the plan is incomplete
-    #[arg(long, conflicts_with = "apps")]
-    plan: bool,
-    /// Print the plan as JSON
-    #[arg(long, requires = "plan")]
-    json: bool,
 }
 
-/// Parses the command line, and runs a replica, a plan or the demo.
+/// Runs the demo, or the operator's own `main` if the command line is meant for that.
 pub fn main(program: Program) -> ExitCode {
-    main_with(std::env::args_os(), program)
+    let arguments: Vec<_> = std::env::args_os().collect();
+    let is_command = arguments.get(1).is_some_and(|first| !first.as_encoded_bytes().starts_with(b"-"));
+    if is_command || arguments.iter().any(|argument| argument == "--replica" || argument == "--plan") {
+        return (program.main)();
+    }
+    main_with(arguments, program)
 }
 
-/// The same with this command line, which starts with the program's name.
+/// Runs the demo with this command line, which starts with the program's name.
 pub fn main_with(command_line: impl IntoIterator<Item = OsString>, program: Program) -> ExitCode {
     let result = match Arguments::try_parse_from(command_line) {
-        Ok(arguments) if arguments.plan => print_plan(&arguments, &program),
-        Ok(arguments) if arguments.replica => (program.main)(),
         Ok(arguments) => run(&arguments, &program).map(|()| ExitCode::SUCCESS),
         // clap's own exit code for a usage error is that of a plan with changes.
         Err(error) if error.use_stderr() => error.print().map(|()| ExitCode::FAILURE).map_err(Into::into),
         Err(help) => help.exit(),
     };
     result.inspect_err(|error| eprintln!("error: {error}")).unwrap_or(ExitCode::FAILURE)
-}
-
-fn print_plan(arguments: &Arguments, program: &Program) -> Result<ExitCode> {
-    let config = match &arguments.kubeconfig {
-        Some(file) => Config::from_kubeconfig(file, arguments.context.as_deref())?,
-        None => Client::connect_default()?.config().clone(),
-    };
-    let plan = (program.plan)(&config, ManagerOptions::new(), Release::new(std::env::var("SIDECAR_IMAGE").ok()))?;
-    writeln!(std::io::stdout(), "{}", if arguments.json { plan.to_json() } else { plan.to_string() })?;
-    Ok(plan.exit_code().into())
 }
 
 fn run(arguments: &Arguments, program: &Program) -> Result<()> {
@@ -121,14 +122,14 @@ impl Demo<'_> {
     }
 }
 
-fn options(name: &'static str) -> ManagerOptions {
+fn options(name: &'static str) -> Options {
     let log = FactoryOptions::observed(Arc::new(move |observed| {
         if observed.is_failure() || matches!(observed, Observed::Election { .. }) {
             println!("  {name}: {observed}");
         }
     }));
     let election = LeaderElection::new("app-operator").identity(name);
-    ManagerOptions::new().leader_election(election).standby_on_lease_loss().factory(log).handle_signals(false)
+    Box::new(move |options| options.leader_election(election.clone()).factory(log.clone()).handle_signals(false))
 }
 
 fn scenario(cluster: &mut Cluster, apps: usize, demo: &Demo<'_>) -> Result<()> {

@@ -1,8 +1,8 @@
 //! An operator on tokio: each `App` owns a Deployment and optionally a Service, and its Pods restart when its Secret changes.
 //! A new release of the operator changes two Apps at a time, and stops if they do not become ready.
 
+use informer_tokio::ErrorKind;
 use informer_tokio::prelude::*;
-use informer_tokio::{ErrorKind, RunningController};
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Secret, Service};
 use serde::{Deserialize, Serialize};
@@ -11,12 +11,12 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-/// The custom resource, defined in `deploy/crd.yaml`.
+/// The custom resource, defined in [`crd`].
 #[derive(Debug, Deserialize, Serialize)]
 pub struct App {
     pub(crate) metadata: Metadata,
     pub(crate) spec: AppSpec,
-    status: Option<AppStatus>,
+    status: Option<ParentStatus>,
 }
 
 #[derive(Debug, Deserialize, Serialize)]
@@ -30,21 +30,47 @@ pub(crate) struct AppSpec {
     service: Option<bool>,
 }
 
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[serde(default, rename_all = "camelCase")]
-struct AppStatus {
-    observed_generation: Option<i64>,
-    conditions: Vec<Condition>,
-}
-
 impl_object!(App, Resource::namespaced("example.com", "v1", "apps", "App"));
 
 impl App {
-    pub(crate) fn has_condition(&self, wanted: &Condition) -> bool {
-        let mut conditions = self.status.as_ref().map(|status| status.conditions.clone()).unwrap_or_default();
-        // `set_condition` returns true if it changes something, here in a copy.
-        !set_condition(&mut conditions, wanted.clone().observed_generation(self.metadata.generation))
+    pub(crate) fn has_deployed(&self, reason: &str, message: &str) -> bool {
+        self.status.as_ref().and_then(|status| status.condition("Deployed")).is_some_and(|deployed| {
+            deployed.reason == reason && deployed.message == message && deployed.observed_generation == self.metadata.generation
+        })
     }
+}
+
+/// The definition of [`App`]. The library adds the status. With `kube::CustomResource`, this is `App::crd()`.
+pub(crate) fn crd() -> Value {
+    let spec = json!({
+        "type": "object",
+        "required": ["image", "replicas", "secret"],
+        "properties": {
+            "image": {"type": "string", "minLength": 1},
+            "replicas": {"type": "integer", "format": "int32", "minimum": 0},
+            "secret": {"type": "string", "minLength": 1, "description": "The Secret that holds the container's environment."},
+            "args": {"type": "array", "items": {"type": "string"}},
+            "env": {"type": "object", "additionalProperties": {"type": "string"}},
+            "service": {"type": "boolean", "description": "Set it to false for an App without a Service."},
+        },
+    });
+    // The Service gets the same name.
+    let name = json!({"type": "string", "maxLength": 63, "pattern": "^[a-z][-a-z0-9]*$"});
+    let properties = json!({"metadata": {"type": "object", "properties": {"name": name}}, "spec": spec});
+    let deployed = r#".status.conditions[?(@.type=="Deployed")].status"#;
+    json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "apps.example.com"},
+        "spec": {
+            "group": "example.com",
+            "scope": "Namespaced",
+            "names": {"kind": "App", "listKind": "AppList", "plural": "apps", "singular": "app"},
+            "versions": [{
+                "name": "v1", "served": true, "storage": true,
+                "additionalPrinterColumns": [{"name": "Deployed", "type": "string", "jsonPath": deployed}],
+                "schema": {"openAPIV3Schema": {"type": "object", "required": ["spec"], "properties": properties}},
+            }],
+        },
+    })
 }
 
 /// Operator settings that affect the generated Pods.
@@ -64,127 +90,86 @@ impl Release {
     }
 }
 
-/// Runs one replica until SIGTERM, in the namespace of its Pod or kubeconfig context. With `--plan`, prints what it would change.
+/// Runs a Deployment and a Service for each App.
+#[derive(clap::Args)]
+pub(crate) struct Flags {
+    /// Add a container with this image to every App
+    #[arg(long, env = "SIDECAR_IMAGE", value_name = "IMAGE")]
+    pub(crate) sidecar_image: Option<String>,
+    /// The same as the command `run`
+    #[arg(long)]
+    replica: bool,
+}
+
+/// Runs the operator, prints a plan or prints the CRD.
 #[tokio::main]
-pub async fn main() -> Result<ExitCode, Box<dyn std::error::Error + Send + Sync>> {
-    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
-    let client = Client::connect_default()?;
-    let mut options =
-        ManagerOptions::new().leader_election(LeaderElection::new("app-operator")).standby_on_lease_loss();
-    if let Ok(address) = std::env::var("LISTEN") {
-        options = options.listen(address.parse::<std::net::SocketAddr>().map_err(|error| format!("LISTEN: {error}"))?);
-        // Anyone who can reach the port can read the page.
-        options = options.status_page(std::env::var_os("STATUS_PAGE").is_some());
-    }
-    let manager = Manager::new(client.clone(), options)?;
-    setup(manager.factory(), &client.config().namespace);
-    if std::env::args().any(|argument| argument == "--plan") {
-        let plan = manager.plan().await?;
-        println!("{plan}");
-        return Ok(plan.exit_code().into());
-    }
-    manager.run().await?;
-    Ok(ExitCode::SUCCESS)
+pub async fn main() -> ExitCode {
+    Operator::main_with(|flags: Flags| operator(Release::new(flags.sidecar_image))).await
 }
 
-/// Adds the informers and the controller to `factory`.
-pub fn setup(factory: &Factory, namespace: &str) -> RunningController {
-    Operator::new(factory).start(factory.informer_with(InformerSpec::new().namespace(namespace)))
+/// The operator, for `main` and for tests.
+pub fn operator(release: Release) -> Operator {
+    let release = Arc::new(release);
+    Operator::new("app-operator", env!("CARGO_PKG_VERSION"))
+        .crd(crd())
+        .own_namespace()
+        .controller(move |apps| declare(apps, Arc::clone(&release)))
 }
 
-/// What all reconciles share.
-pub struct Operator {
-    events: EventRecorder,
-    release: Release,
+/// Declares what the controller of the Apps uses.
+pub fn declare(apps: Controller<App>, release: Arc<Release>) -> Reconciler<App> {
+    apps.named("app")
+        .event_source("example.com/app-operator")
+        .manages_kind::<Deployment>()
+        .manages_kind::<Service>()
+        .fetches::<Secret>()
+        .rollout(release.rollout.clone())
+        // A plan runs the reconciler. Put any call to another system behind `if !cx.is_plan()`.
+        .supports_plan()
+        .reconcile(move |app, cx| reconcile(app, cx, Arc::clone(&release)))
+        .finalizer("example.com/cleanup", clean_up)
 }
 
-impl Operator {
-    /// Creates an operator with settings from the environment.
-    pub fn new(factory: &Factory) -> Arc<Self> {
-        Operator::with_release(factory, Release::new(std::env::var("SIDECAR_IMAGE").ok()))
+async fn reconcile(app: Obj<App>, cx: Context<App>, release: Arc<Release>) -> Result<End, ReconcileError> {
+    let Some(secret) = cx.fetch::<Secret>(&Key::new(app.key().namespace(), &app.spec.secret)).await? else {
+        let message = format!("Secret {} does not exist", app.spec.secret);
+        report_deployed(&app, &cx, false, "SecretNotFound", &message)?;
+        return Ok(End::waiting("SecretNotFound", message));
+    };
+    if !cx.may_roll_out(&app).await? {
+        return Ok(End::waiting("Rollout", "the children stay at their revision until this App's turn"));
     }
-
-    /// Creates an operator with the given settings.
-    pub fn with_release(factory: &Factory, release: Release) -> Arc<Self> {
-        Arc::new(Operator { events: factory.client().event_recorder("example.com/app-operator"), release })
-    }
-
-    /// Starts the controller, for all Apps or for those of one shard.
-    pub fn start(self: Arc<Self>, apps: Informer<App>) -> RunningController {
-        Controller::new(apps)
-            .named("app")
-            .field_manager("app-operator")
-            .manages_kind::<Deployment>()
-            .manages_kind::<Service>()
-            .fetches::<Secret>()
-            .rollout(self.release.rollout.clone())
-            // A plan runs the reconciler. Put any call to another system behind `if !cx.is_plan()`.
-            .supports_plan()
-            .start(move |key, cx| Arc::clone(&self).reconcile(key, cx))
-    }
-
-    async fn reconcile(self: Arc<Self>, key: Key, cx: Context<App>) -> Result<Outcome, ReconcileError> {
-        let Some(app) = cx.get(&key) else { return Ok(Outcome::done()) };
-        let cleanup = || async {
-            cx.delete_children(&app).await?;
-            // Release anything outside the cluster here. Without that, owner references are enough and no finalizer is needed.
-            Ok(())
-        };
-        let Some(app) = cx.client().api().reconcile_finalizer(&app, "example.com/cleanup", cleanup).await? else {
-            return Ok(Outcome::done());
-        };
-
-        let Some(secret) = cx.fetch::<Secret>(&Key::new(key.namespace(), &app.spec.secret)).await? else {
-            let message = format!("Secret {} does not exist", app.spec.secret);
-            let [deployed, ready] =
-                ["Deployed", "Ready"].map(|name| Condition::new(name, false, "SecretNotFound", &message));
-            self.report(&cx, &app, deployed, ready).await?;
-            return Ok(Outcome::done());
-        };
-        if !cx.may_roll_out(&app).await? {
-            // The App's children stay at their revision until its turn comes.
-            cx.set_status(&app, json!({}), [cx.readiness()?.into()]).await?;
-            return Ok(Outcome::done());
-        }
-        let result = match self.apply(&cx, &app, &secret).await {
-            // The write may have succeeded, or will on a retry, so do not set Deployed=False yet.
-            Err(error) if error.is_outcome_unknown() || error.kind() == ErrorKind::TryAgain => return Err(error.into()),
-            result => result,
-        };
-        let deployed = match &result {
-            Ok(()) => Condition::new("Deployed", true, "Applied", "the children are up to date"),
-            Err(error) => Condition::new("Deployed", false, "ApplyFailed", error.to_string()),
-        };
-        self.report(&cx, &app, deployed, cx.ready_condition(&result)).await?;
-        result?;
-        Ok(Outcome::done())
-    }
-
-    async fn apply(&self, cx: &Context<App>, app: &Obj<App>, secret: &Secret) -> Result<(), Error> {
-        for child in children(app, secret, &self.release) {
-            cx.apply_child(app, child).await?;
-        }
-        cx.prune_children(app).await
-    }
-
-    /// Writes both conditions, and an Event if the Deployed condition has changed.
-    async fn report(
-        &self,
-        cx: &Context<App>,
-        app: &Obj<App>,
-        deployed: Condition,
-        ready: Condition,
-    ) -> Result<(), Error> {
-        // The status has no fields besides its conditions and `observedGeneration`, which `set_status` adds.
-        if cx.set_status(app, json!({}), [deployed.clone(), ready]).await? && !app.has_condition(&deployed) {
-            if deployed.is_true() {
-                self.events.normal(app, &deployed.reason, "Deploy", &deployed.message);
-            } else {
-                self.events.warning(app, &deployed.reason, "Deploy", &deployed.message);
+    for child in children(&app, &secret, &release) {
+        if let Err(error) = cx.apply_child(&app, child).await {
+            if is_lasting(&error) {
+                report_deployed(&app, &cx, false, "ApplyFailed", &error.to_string())?;
             }
+            return Err(error.into());
         }
-        Ok(())
     }
+    report_deployed(&app, &cx, true, "Applied", "the children are up to date")?;
+    Ok(End::complete())
+}
+
+async fn clean_up(app: Obj<App>, cx: Context<App>) -> Result<End, ReconcileError> {
+    cx.delete_children(&app).await?;
+    // Release anything outside the cluster here. Without that, owner references are enough and no finalizer is needed.
+    Ok(End::complete())
+}
+
+/// Reports a condition of our own, with an Event if it has changed. The library adds `Ready`.
+fn report_deployed(app: &App, cx: &Context<App>, status: bool, reason: &str, message: &str) -> Result<(), Error> {
+    match (app.has_deployed(reason, message), status) {
+        (true, _) => {}
+        (false, true) => cx.events().normal(app, reason, "Deploy", message),
+        (false, false) => cx.events().warning(app, reason, "Deploy", message),
+    }
+    cx.report_condition(Condition::new("Deployed", status, reason, message))
+}
+
+/// False if the write may have succeeded, or will on a retry.
+pub(crate) fn is_lasting(error: &Error) -> bool {
+    !error.is_outcome_unknown() && error.kind() != ErrorKind::TryAgain
 }
 
 /// Returns everything that should exist for an App. Fields and children that are left out get removed.

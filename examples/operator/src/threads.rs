@@ -1,126 +1,73 @@
 //! The operator of [`tasks`](super::tasks) on plain threads. It shares the types and the functions that do no IO.
 
-use super::tasks::{App, Release, children};
+use super::tasks::{App, Flags, Release, children, crd, is_lasting};
 use informer_blocking::prelude::*;
-use informer_blocking::{ErrorKind, RunningController};
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Secret, Service};
-use serde_json::json;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-/// Runs one replica until SIGTERM, in the namespace of its Pod or kubeconfig context. With `--plan`, prints what it would change.
-pub fn main() -> Result<ExitCode, Box<dyn std::error::Error + Send + Sync>> {
-    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
-    let client = Client::connect_default()?;
-    let mut options =
-        ManagerOptions::new().leader_election(LeaderElection::new("app-operator")).standby_on_lease_loss();
-    if let Ok(address) = std::env::var("LISTEN") {
-        options = options.listen(address.parse::<std::net::SocketAddr>().map_err(|error| format!("LISTEN: {error}"))?);
-        // Anyone who can reach the port can read the page.
-        options = options.status_page(std::env::var_os("STATUS_PAGE").is_some());
-    }
-    let manager = Manager::new(client.clone(), options)?;
-    setup(manager.factory(), &client.config().namespace);
-    if std::env::args().any(|argument| argument == "--plan") {
-        let plan = manager.plan()?;
-        println!("{plan}");
-        return Ok(plan.exit_code().into());
-    }
-    manager.run()?;
-    Ok(ExitCode::SUCCESS)
+/// Runs the operator, prints a plan or prints the CRD.
+pub fn main() -> ExitCode {
+    Operator::main_with(|flags: Flags| operator(Release::new(flags.sidecar_image)))
 }
 
-/// Adds the informers and the controller to `factory`.
-pub fn setup(factory: &Factory, namespace: &str) -> RunningController {
-    Operator::new(factory).start(factory.informer_with(InformerSpec::new().namespace(namespace)))
+/// The operator, for `main` and for tests.
+pub fn operator(release: Release) -> Operator {
+    let release = Arc::new(release);
+    Operator::new("app-operator", env!("CARGO_PKG_VERSION"))
+        .crd(crd())
+        .own_namespace()
+        .controller(move |apps| declare(apps, Arc::clone(&release)))
 }
 
-/// What all reconciles share.
-pub struct Operator {
-    events: EventRecorder,
-    release: Release,
+/// Declares what the controller of the Apps uses.
+pub fn declare(apps: Controller<App>, release: Arc<Release>) -> Reconciler<App> {
+    apps.named("app")
+        .event_source("example.com/app-operator")
+        .manages_kind::<Deployment>()
+        .manages_kind::<Service>()
+        .fetches::<Secret>()
+        .rollout(release.rollout.clone())
+        // A plan runs the reconciler. Put any call to another system behind `if !cx.is_plan()`.
+        .supports_plan()
+        .reconcile(move |app, cx| reconcile(app, cx, &release))
+        .finalizer("example.com/cleanup", clean_up)
 }
 
-impl Operator {
-    /// Creates an operator with settings from the environment.
-    pub fn new(factory: &Factory) -> Arc<Self> {
-        Operator::with_release(factory, Release::new(std::env::var("SIDECAR_IMAGE").ok()))
+fn reconcile(app: Obj<App>, cx: Context<App>, release: &Release) -> Result<End, ReconcileError> {
+    let Some(secret) = cx.fetch::<Secret>(&Key::new(app.key().namespace(), &app.spec.secret))? else {
+        let message = format!("Secret {} does not exist", app.spec.secret);
+        report_deployed(&app, &cx, false, "SecretNotFound", &message)?;
+        return Ok(End::waiting("SecretNotFound", message));
+    };
+    if !cx.may_roll_out(&app)? {
+        return Ok(End::waiting("Rollout", "the children stay at their revision until this App's turn"));
     }
-
-    /// Creates an operator with the given settings.
-    pub fn with_release(factory: &Factory, release: Release) -> Arc<Self> {
-        Arc::new(Operator { events: factory.client().event_recorder("example.com/app-operator"), release })
-    }
-
-    /// Starts the controller, for all Apps or for those of one shard.
-    pub fn start(self: Arc<Self>, apps: Informer<App>) -> RunningController {
-        Controller::new(apps)
-            .named("app")
-            .field_manager("app-operator")
-            .manages_kind::<Deployment>()
-            .manages_kind::<Service>()
-            .fetches::<Secret>()
-            .rollout(self.release.rollout.clone())
-            // A plan runs the reconciler. Put any call to another system behind `if !cx.is_plan()`.
-            .supports_plan()
-            .start(move |key, cx| self.reconcile(key, cx))
-    }
-
-    fn reconcile(&self, key: Key, cx: Context<App>) -> Result<Outcome, ReconcileError> {
-        let Some(app) = cx.get(&key) else { return Ok(Outcome::done()) };
-        let cleanup = || {
-            cx.delete_children(&app)?;
-            // Release anything outside the cluster here. Without that, owner references are enough and no finalizer is needed.
-            Ok(())
-        };
-        let Some(app) = cx.client().api().reconcile_finalizer(&app, "example.com/cleanup", cleanup)? else {
-            return Ok(Outcome::done());
-        };
-
-        let Some(secret) = cx.fetch::<Secret>(&Key::new(key.namespace(), &app.spec.secret))? else {
-            let message = format!("Secret {} does not exist", app.spec.secret);
-            let [deployed, ready] =
-                ["Deployed", "Ready"].map(|name| Condition::new(name, false, "SecretNotFound", &message));
-            self.report(&cx, &app, deployed, ready)?;
-            return Ok(Outcome::done());
-        };
-        if !cx.may_roll_out(&app)? {
-            // The App's children stay at their revision until its turn comes.
-            cx.set_status(&app, json!({}), [cx.readiness()?.into()])?;
-            return Ok(Outcome::done());
-        }
-        let result = match self.apply(&cx, &app, &secret) {
-            // The write may have succeeded, or will on a retry, so do not set Deployed=False yet.
-            Err(error) if error.is_outcome_unknown() || error.kind() == ErrorKind::TryAgain => return Err(error.into()),
-            result => result,
-        };
-        let deployed = match &result {
-            Ok(()) => Condition::new("Deployed", true, "Applied", "the children are up to date"),
-            Err(error) => Condition::new("Deployed", false, "ApplyFailed", error.to_string()),
-        };
-        self.report(&cx, &app, deployed, cx.ready_condition(&result))?;
-        result?;
-        Ok(Outcome::done())
-    }
-
-    fn apply(&self, cx: &Context<App>, app: &Obj<App>, secret: &Secret) -> Result<(), Error> {
-        for child in children(app, secret, &self.release) {
-            cx.apply_child(app, child)?;
-        }
-        cx.prune_children(app)
-    }
-
-    /// Writes both conditions, and an Event if the Deployed condition has changed.
-    fn report(&self, cx: &Context<App>, app: &Obj<App>, deployed: Condition, ready: Condition) -> Result<(), Error> {
-        // The status has no fields besides its conditions and `observedGeneration`, which `set_status` adds.
-        if cx.set_status(app, json!({}), [deployed.clone(), ready])? && !app.has_condition(&deployed) {
-            if deployed.is_true() {
-                self.events.normal(app, &deployed.reason, "Deploy", &deployed.message);
-            } else {
-                self.events.warning(app, &deployed.reason, "Deploy", &deployed.message);
+    for child in children(&app, &secret, release) {
+        if let Err(error) = cx.apply_child(&app, child) {
+            if is_lasting(&error) {
+                report_deployed(&app, &cx, false, "ApplyFailed", &error.to_string())?;
             }
+            return Err(error.into());
         }
-        Ok(())
     }
+    report_deployed(&app, &cx, true, "Applied", "the children are up to date")?;
+    Ok(End::complete())
+}
+
+fn clean_up(app: Obj<App>, cx: Context<App>) -> Result<End, ReconcileError> {
+    cx.delete_children(&app)?;
+    // Release anything outside the cluster here. Without that, owner references are enough and no finalizer is needed.
+    Ok(End::complete())
+}
+
+/// Reports a condition of our own, with an Event if it has changed. The library adds `Ready`.
+fn report_deployed(app: &App, cx: &Context<App>, status: bool, reason: &str, message: &str) -> Result<(), Error> {
+    match (app.has_deployed(reason, message), status) {
+        (true, _) => {}
+        (false, true) => cx.events().normal(app, reason, "Deploy", message),
+        (false, false) => cx.events().warning(app, reason, "Deploy", message),
+    }
+    cx.report_condition(Condition::new("Deployed", status, reason, message))
 }

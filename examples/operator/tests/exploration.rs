@@ -1,9 +1,10 @@
 //! Reruns the operator with crashes, lost responses, stale caches and failovers.
 
-use example_operator::tasks::setup;
+use example_operator::tasks::{Release, declare, operator};
 use informer_testkit::Explorer;
 use informer_tokio::prelude::*;
 use serde_json::json;
+use std::sync::Arc;
 
 const APP: &str =
     "{apiVersion: example.com/v1, kind: App, metadata: {name: a}, spec: {image: i, replicas: 1, secret: s, args: [x]}}";
@@ -13,7 +14,6 @@ fn assert_passes(explorer: Explorer<Factory>) {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let _entered = runtime.enter();
     let report = explorer
-        .manifest(include_str!("../../deploy/crd.yaml"))
         .manifest(SECRET)
         .step("create", |cluster| cluster.apply(APP))
         .step("delete", |cluster| cluster.delete("apps", "a"))
@@ -30,16 +30,16 @@ fn assert_passes(explorer: Explorer<Factory>) {
 
 #[test]
 fn the_example_operator_passes_exploration() {
-    assert_passes(Explorer::new(|factory| Ok(setup(factory, "default"))));
+    let explorer = Explorer::new(|factory: &Factory| {
+        let apps = Controller::new(factory.informer()).field_manager("app-operator");
+        Ok(declare(apps, Arc::new(Release::new(None))).start())
+    });
+    assert_passes(explorer.manifest(include_str!("../../deploy/crd.yaml")));
 }
 
 #[test]
 fn the_example_operator_passes_exploration_as_a_manager() {
-    let explorer = Explorer::manager(|client| {
-        let manager = Manager::new(client, ManagerOptions::new().leader_election(LeaderElection::new("app-operator")))?;
-        setup(manager.factory(), "default");
-        Ok(manager)
-    });
+    let explorer = Explorer::operator(&operator(Release::new(None)));
     // A manager handles these as a plain factory does.
     assert_passes(explorer.skip("failed-read").skip("conflict").skip("long-crash"));
 }

@@ -3,6 +3,7 @@
 use super::operation::Operation;
 use super::options::PatchType;
 use super::verbs::Verbs;
+use crate::clock::{random_seed, system_wall_clock};
 use crate::error::Error;
 use informer_core::object::Meta;
 use informer_core::wire::rfc3339;
@@ -78,14 +79,14 @@ impl Event {
 }
 
 /// The program that reports events.
-pub(super) struct Reporter {
+pub(crate) struct Reporter {
     controller: String,
     instance: String,
     verbs: Verbs,
 }
 
 impl Reporter {
-    pub(super) fn new(controller: &str, field_manager: &str) -> Self {
+    pub(crate) fn new(controller: &str, field_manager: &str) -> Self {
         // In a Pod, HOSTNAME is the Pod's name.
         let host = std::env::var("HOSTNAME").unwrap_or_else(|_| std::process::id().to_string());
         let instance = truncate(&format!("{controller}-{host}"), MAX_WORD);
@@ -99,7 +100,24 @@ impl Reporter {
         seen: Occurrences,
         exists: bool,
     ) -> Result<Operation<DynamicObject>, Error> {
+        self.write_as(&event.key(seen.id), event, seen, exists)
+    }
+
+    /// Creates an Event that has happened once, just now. `namespace` replaces that of its object.
+    pub(crate) fn create(&self, event: &Event, namespace: Option<&str>) -> Result<Operation<DynamicObject>, Error> {
+        let now = system_wall_clock();
+        let seen = Occurrences { id: random_seed(), count: 1, first: now, last: now };
         let key = event.key(seen.id);
+        self.write_as(&Key::new(namespace.unwrap_or(key.namespace()), key.name()), event, seen, false)
+    }
+
+    fn write_as(
+        &self,
+        key: &Key,
+        event: &Event,
+        seen: Occurrences,
+        exists: bool,
+    ) -> Result<Operation<DynamicObject>, Error> {
         let series = (seen.count > 1).then(|| json!({"count": seen.count, "lastObservedTime": micro_time(seen.last)}));
         if exists {
             return self.verbs.patch(key.borrowed(), None, PatchType::Merge, &json!({"series": series}));

@@ -30,6 +30,8 @@ pub struct FinalizerEdit<'a, T> {
     rejection: Option<Error>,
     /// The server's object, once it has the added finalizer.
     added: Option<Obj<T>>,
+    /// The controller has declared the finalizer, and so removes it.
+    is_declared: bool,
 }
 
 /// What the edit does with the finalizer.
@@ -62,6 +64,11 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
         Self::new(verbs, object, name, Goal::Add)
     }
 
+    /// Like [`add`](Self::add), for the finalizer of a `Reconciler`.
+    pub(crate) fn add_declared(verbs: &'a Verbs, object: &'a Obj<T>, name: &'a str) -> Self {
+        FinalizerEdit { is_declared: true, ..Self::add(verbs, object, name) }
+    }
+
     /// Finds out whether the object on the server still has the finalizer.
     pub fn check(verbs: &'a Verbs, object: &'a Obj<T>, name: &'a str) -> Self {
         Self::new(verbs, object, name, Goal::Check)
@@ -82,7 +89,7 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
             (Goal::Check | Goal::Remove, false) if may_be_hidden => Next::Get,
             (Goal::Check | Goal::Remove, false) | (Goal::Add, true) => Next::Done,
         };
-        FinalizerEdit { verbs, object, name, goal, next, finalizers, patches: 0, rejection: None, added: None }
+        FinalizerEdit { verbs, object, name, goal, next, finalizers, patches: 0, rejection: None, added: None, is_declared: false }
     }
 
     /// True if the object had the finalizer when it was last seen.
@@ -104,11 +111,12 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
     pub fn operation(&self) -> Result<Option<Operation<Stored<T>>>, Error> {
         let key = self.object.key();
         if self.goal == Goal::Add
+            && !self.is_declared
             && super::scope::current().is_some_and(|scope| scope.skips_deletion_of(&self.verbs.resource, key))
         {
             return Err(Error::Context(format!(
-                "cannot add a finalizer to {key}: start_with_object does not reconcile an object that is being deleted, so the \
-                 finalizer would never be removed; use Controller::start"
+                "cannot add a finalizer to {key}: this reconciler is not called for an object that is being deleted, so the \
+                 finalizer would never be removed; declare it with Reconciler::finalizer, or use Controller::start"
             )));
         }
         let Operation::<T> { request, .. } = match self.next {

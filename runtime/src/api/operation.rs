@@ -68,6 +68,13 @@ impl<R> Operation<R> {
         Operation { request: self.request.accepting_whole_objects(), decode: ApiRequest::read_json }
     }
 
+    /// Decodes the body of a successful response to the [undecoded](Self::undecoded) request.
+    pub(crate) fn decoder(&self) -> impl Fn(&[u8]) -> Result<R, Error> + use<R> {
+        let request = self.request.clone();
+        let decode = self.decode;
+        move |body| decode(&request, 200, body)
+    }
+
     pub(crate) fn undecoded(self) -> Operation<Vec<u8>> {
         Operation { request: self.request, decode: UNDECODED }
     }

@@ -8,6 +8,7 @@ use super::shared::ControllerScope;
 use super::source::{self, Attached, Predicates, Sink};
 use super::startup::{Gate, Source};
 use super::trigger::PRIMARY;
+use super::workers::MAX_WORKERS;
 use crate::clock::random_seed;
 use crate::factory::{FactoryCore, Stoppable};
 use crate::guard::Quiet;
@@ -15,6 +16,7 @@ use crate::handler::HandlerLoop;
 use crate::informer::{AnyCache, InformerHandle, InformerSpec};
 use crate::observe::Observed;
 use crate::operator::kinds::{ChildKind, child_kind};
+use crate::operator::policy::Policy;
 use crate::operator::read_source::{ReadSource, Stamp};
 use crate::operator::staging::Staging;
 use crate::operator::state::OperatorState;
@@ -32,6 +34,9 @@ use std::collections::BTreeSet;
 
 /// The default of `read_own_writes` in a controller with children.
 const CHILDREN_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The default of `reconcile_deadline` for a `Reconciler`.
+const RECONCILER_DEADLINE: Duration = Duration::from_secs(300);
 
 type Attach = Box<dyn FnOnce(Sink) -> (Source, Box<dyn HandlerLoop>) + Send>;
 
@@ -87,7 +92,7 @@ pub struct ControllerBuilder<T> {
     name: Arc<str>,
     predicates: Predicates<T>,
     sources: Vec<Planned>,
-    workers: usize,
+    workers: Option<usize>,
     limiter: RateLimiter<Key>,
     deadline: Option<Duration>,
     debounce: Duration,
@@ -104,6 +109,8 @@ pub struct ControllerBuilder<T> {
     skips_deletions: bool,
     reads: Vec<Arc<ReadSource>>,
     namespaces: Option<BTreeSet<String>>,
+    policy: Option<Policy>,
+    event_source: Option<Arc<str>>,
 }
 
 impl<T: Object> ControllerBuilder<T> {
@@ -114,7 +121,7 @@ impl<T: Object> ControllerBuilder<T> {
             primary,
             predicates: Vec::new(),
             sources: Vec::new(),
-            workers: ControllerConfig::WORKERS,
+            workers: None,
             limiter: RateLimiter::default(),
             deadline: None,
             debounce: Duration::ZERO,
@@ -131,6 +138,8 @@ impl<T: Object> ControllerBuilder<T> {
             skips_deletions: false,
             reads: Vec::new(),
             namespaces: None,
+            policy: None,
+            event_source: None,
         }
     }
 
@@ -285,7 +294,7 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Sets how many reconciles can run at once.
     pub fn workers(mut self, workers: usize) -> Self {
-        self.workers = workers;
+        self.workers = Some(workers);
         self
     }
 
@@ -302,7 +311,7 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Limits how long a reconcile can take. Zero means no limit.
     pub fn reconcile_deadline(mut self, deadline: Duration) -> Self {
-        self.deadline = Some(deadline).filter(|deadline| !deadline.is_zero());
+        self.deadline = Some(deadline);
         self
     }
 
@@ -331,6 +340,23 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
+    /// Sets the `reportingController` of the controller's Events.
+    pub fn event_source(mut self, name: &str) -> Self {
+        self.event_source = Some(name.into());
+        self
+    }
+
+    /// Makes the library end each reconcile, and turns on what has not been set.
+    pub(crate) fn with_policy(mut self, policy: Policy) -> Self {
+        self.own_writes_timeout.get_or_insert(CHILDREN_WRITES_TIMEOUT);
+        self.deadline.get_or_insert(RECONCILER_DEADLINE);
+        // Its status has to say why it is not reconciled.
+        self.reconcile_undecodable = true;
+        self.skips_deletions = true;
+        self.policy = Some(policy);
+        self
+    }
+
     /// Declares that the adapter's workers [cancel](ControllerCore::cut_short) a reconcile at its deadline.
     pub fn cuts_short(mut self) -> Self {
         self.cuts_short = true;
@@ -340,12 +366,16 @@ impl<T: Object> ControllerBuilder<T> {
     /// Adds the sources. The caller runs the loops, and the workers on the core, which ends with its factory.
     pub fn build(mut self, factory: &FactoryCore) -> (Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>) {
         self.own_writes_timeout.take_if(|timeout| timeout.is_zero());
+        self.deadline.take_if(|deadline| deadline.is_zero());
+        let replaces_slow_workers = self.workers.is_none() && self.policy.is_some();
+        let workers = self.workers.unwrap_or(if replaces_slow_workers { MAX_WORKERS } else { ControllerConfig::WORKERS });
         let has_children = !self.kinds.is_empty();
         if has_children {
             self.own_writes_timeout.get_or_insert(CHILDREN_WRITES_TIMEOUT);
         }
-        let operator = self.take_operator(factory);
-        let mut config = ControllerConfig::new(random_seed()).workers(self.workers).limiter(self.limiter.bucket_only());
+        let event_source = self.event_source.take().or(self.field_manager.clone()).unwrap_or(Arc::clone(&self.name));
+        let operator = self.take_operator(factory, &event_source);
+        let mut config = ControllerConfig::new(random_seed()).workers(workers).limiter(self.limiter.bucket_only());
         (config.reconcile_deadline, config.cuts_short, config.debounce) =
             (self.deadline, self.cuts_short, self.debounce);
         let predicates = Arc::new(self.predicates);
@@ -386,13 +416,16 @@ impl<T: Object> ControllerBuilder<T> {
                 term: AtomicU64::new(0),
                 rejoins: factory.rejoins,
                 on_abort: Signal::new(),
+                event_source,
+                events: OnceLock::new(),
             }),
             fresh: Arc::clone(&factory.fresh),
             gate: Mutex::new(Gate::default()),
             ending: AtomicBool::new(false),
             registry: Arc::downgrade(factory.registry()),
             lives: Arc::clone(factory.lives()),
-            workers: self.workers.max(1),
+            workers: workers.max(1),
+            replaces_slow_workers,
             deadline: self.deadline,
             watch: Signal::new(),
             has_children,
@@ -400,7 +433,7 @@ impl<T: Object> ControllerBuilder<T> {
             plan: Arc::clone(&factory.plan),
             plan_progress: Mutex::default(),
         });
-        if self.workers == 0 {
+        if workers == 0 {
             core.observe(&Observed::Ignored(&format!(
                 "controller {}: workers(0) runs one reconcile at a time; for no limit, use workers(usize::MAX)",
                 core.name
@@ -417,8 +450,8 @@ impl<T: Object> ControllerBuilder<T> {
         (core, loops)
     }
 
-    fn take_operator(&mut self, factory: &FactoryCore) -> Option<Arc<OperatorState>> {
-        if self.field_manager.is_none() && self.reads.is_empty() && !factory.records_runs {
+    fn take_operator(&mut self, factory: &FactoryCore, event_source: &Arc<str>) -> Option<Arc<OperatorState>> {
+        if self.field_manager.is_none() && self.policy.is_none() && self.reads.is_empty() && !factory.records_runs {
             return None;
         }
         let primary = Arc::downgrade(&(Arc::clone(&self.primary.0) as Arc<dyn AnyCache>));
@@ -431,6 +464,8 @@ impl<T: Object> ControllerBuilder<T> {
             field_manager: self.field_manager.take(),
             writes_generation: self.writes_generation,
             has_reported_migration: AtomicBool::new(false),
+            policy: self.policy.take().map(|policy| Policy { own_namespace: factory.config().namespace.clone(), ..policy }),
+            event_source: Arc::clone(event_source),
             kinds: std::mem::take(&mut self.kinds),
             rules: std::mem::take(&mut self.rules),
             staging: self.staging.take(),

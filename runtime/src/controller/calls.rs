@@ -4,14 +4,17 @@ use super::context::Context;
 use crate::error::Error;
 use crate::observe::ChildChange;
 use crate::operator::host::Reconcile;
+use crate::operator::kinds::Cached;
 use crate::operator::session::Session;
+use crate::operator::set_status::report;
 use crate::operator::{AppliedChild, Pending, SendRequest, apply, gate, prune, readiness};
 use crate::sync::Arc;
-use informer_core::__private::RECONCILE_FAILED;
+use informer_core::__private::{READINESS_FIELDS, RECONCILE_FAILED, decode_json};
 use informer_core::object::{Condition, Meta};
 use informer_core::operator::{Child, Readiness};
 use informer_core::{Key, Obj, Object, Resource};
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use std::fmt::Display;
 
 /// Implements `ContextExt::apply_child`. Nothing can be pruned until it succeeds, or finds its kind not installed.
@@ -19,7 +22,7 @@ pub fn apply_child<T: Object>(
     cx: &Context<T>,
     parent: &Obj<T>,
     child: Child,
-    client: Box<dyn SendRequest>,
+    client: Arc<dyn SendRequest>,
 ) -> Pending<'static, AppliedChild> {
     cx.block_pruning();
     let is_alive = |latest: Obj<T>| latest.uid() == parent.uid() && !latest.metadata().is_terminating();
@@ -30,7 +33,7 @@ pub fn apply_child<T: Object>(
 pub fn may_roll_out<T: Object + Serialize>(
     cx: &Context<T>,
     parent: &Obj<T>,
-    client: Box<dyn SendRequest>,
+    client: Arc<dyn SendRequest>,
 ) -> Pending<'static, bool> {
     cx.block_pruning();
     gate::start(session(cx, parent, client), Box::new(parent.clone()))
@@ -40,7 +43,7 @@ pub fn may_roll_out<T: Object + Serialize>(
 pub fn prune_children<T: Object>(
     cx: &Context<T>,
     parent: &Obj<T>,
-    client: Box<dyn SendRequest>,
+    client: Arc<dyn SendRequest>,
 ) -> Pending<'static, ()> {
     prune::start_pruning(session(cx, parent, client))
 }
@@ -49,7 +52,7 @@ pub fn prune_children<T: Object>(
 pub fn delete_children<T: Object>(
     cx: &Context<T>,
     parent: &Obj<T>,
-    client: Box<dyn SendRequest>,
+    client: Arc<dyn SendRequest>,
 ) -> Pending<'static, ()> {
     prune::start_deleting(session(cx, parent, client))
 }
@@ -60,7 +63,7 @@ pub fn set_status<T: Object + Serialize>(
     parent: &Obj<T>,
     fields: impl Serialize,
     conditions: Vec<Condition>,
-    client: Box<dyn SendRequest>,
+    client: Arc<dyn SendRequest>,
 ) -> Pending<'static, bool> {
     let newer = cx
         .get(&parent.key())
@@ -69,8 +72,35 @@ pub fn set_status<T: Object + Serialize>(
     crate::operator::set_status::start(session(cx, parent, client), &fields, conditions, cached)
 }
 
-fn session<T: Object>(cx: &Context<T>, parent: &Obj<T>, client: Box<dyn SendRequest>) -> Result<Session, Error> {
+fn session<T: Object>(cx: &Context<T>, parent: &Obj<T>, client: Arc<dyn SendRequest>) -> Result<Session, Error> {
     Session::new(cx.scope.clone().map(|scope| scope as Arc<dyn Reconcile>), parent, client)
+}
+
+fn reported_fields(
+    scope: Option<&dyn Reconcile>,
+    parent: &dyn Cached,
+    defaults: &dyn erased_serde::Serialize,
+) -> Result<Vec<u8>, Error> {
+    let parent = parent.masked(READINESS_FIELDS)?;
+    let defaults = serde_json::to_value(defaults);
+    report(scope, |report| {
+        let defaults = defaults.map_err(|error| error.to_string())?;
+        Ok(report.fields(&parent["status"], defaults).to_string().into_bytes())
+    })
+}
+
+fn report_edit(
+    scope: Option<&dyn Reconcile>,
+    before: serde_json::Result<Vec<u8>>,
+    after: &dyn erased_serde::Serialize,
+) -> Result<(), Error> {
+    // Through text, which keeps the digits of an `f32`.
+    let parse = |json: serde_json::Result<Vec<u8>>| serde_json::from_slice(&json?);
+    let states = parse(before).and_then(|before| Ok((before, parse(serde_json::to_vec(after))?)));
+    report(scope, |report| {
+        let (before, after) = states.map_err(|error| error.to_string())?;
+        report.edit(&before, &after)
+    })
 }
 
 impl<T> Context<T> {
@@ -100,12 +130,52 @@ impl<T> Context<T> {
         }
     }
 
+    /// Makes a `Reconciler`'s reconcile fail with this error, even if its function goes on.
+    pub(super) fn record_failure(&self, error: &Error) {
+        if let Some(scope) = &self.scope {
+            scope.progress.lock().fail(error);
+        }
+    }
+
     fn reconcile(&self) -> Option<&dyn Reconcile> {
         self.scope.as_deref().map(|scope| scope as &dyn Reconcile)
     }
 }
 
 impl<T: Object> Context<T> {
+    /// Changes fields of the parent's status. The library writes them when the reconcile ends, however it ends.
+    ///
+    /// `edit` receives the stored fields, with defaults for those that are missing. Only what it changes is written, so a field
+    /// stays until it is set to `None`. To write at once, call `set_status(&parent, (), [])` afterwards.
+    ///
+    /// # Errors
+    ///
+    /// If the stored fields do not fit `F`, or the controller was not started with `Controller::reconcile`.
+    pub fn report<F>(&self, parent: &Obj<T>, edit: impl FnOnce(&mut F)) -> Result<(), Error>
+    where
+        T: Serialize,
+        F: Default + DeserializeOwned + Serialize,
+    {
+        let mut fields: F = reported_fields(self.reconcile(), parent, &F::default())
+            .and_then(|json| report(self.reconcile(), |_| decode_json(&json).map_err(|error| error.to_string())))?;
+        let before = serde_json::to_vec(&fields as &dyn erased_serde::Serialize);
+        edit(&mut fields);
+        report_edit(self.reconcile(), before, &fields)
+    }
+
+    /// Sets a condition of the parent, or removes an [absent](Condition::absent) one. The library writes it when the reconcile
+    /// ends, however it ends. A reported `Ready` counts only if it is not true.
+    ///
+    /// # Errors
+    ///
+    /// If the controller was not started with `Controller::reconcile`.
+    pub fn report_condition(&self, condition: Condition) -> Result<(), Error> {
+        report(self.reconcile(), |report| {
+            report.add_condition(condition);
+            Ok(())
+        })
+    }
+
     /// Combines the readiness of the children that this reconcile has applied or skipped so far. The message names the first one
     /// that has failed, or else the first one in progress.
     ///

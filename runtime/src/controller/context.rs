@@ -168,6 +168,14 @@ pub fn context_client<T, C: Any + Clone>(cx: &Context<T>, settings: fn(&mut C) -
     Some(client)
 }
 
+/// Implements `ContextExt::events`. `create` receives the name of the source.
+pub fn context_events<T, R: Any + Clone + Send + Sync>(cx: &Context<T>, create: impl Fn(&str) -> R) -> R {
+    let Some(scope) = &cx.scope else { return create("informer") };
+    let source = &scope.shared.event_source;
+    let recorder = scope.shared.events.get_or_init(|| Arc::new(create(source)));
+    recorder.downcast_ref::<R>().cloned().unwrap_or_else(|| create(source))
+}
+
 /// Implements `ContextExt::controller`: returns the controller, the wait group of its workers, and the adapter's factory.
 pub fn context_controller<T, F: Any + Send + Sync>(
     cx: &Context<T>,

@@ -27,7 +27,7 @@ enum Start {
 }
 
 /// Implements `ContextExt::fetch`.
-pub fn fetch<T, K: Object>(cx: &Context<T>, key: &Key, client: Box<dyn SendRequest>) -> Pending<'static, Option<K>> {
+pub fn fetch<T, K: Object>(cx: &Context<T>, key: &Key, client: Arc<dyn SendRequest>) -> Pending<'static, Option<K>> {
     let resource = K::resource();
     let key = if resource.namespaced { key.clone() } else { Key::new("", key.name()) };
     let json = finish(start(cx, &resource, &key), resource, key.clone(), client);
@@ -63,7 +63,7 @@ fn finish(
     start: Result<Start, Error>,
     resource: Resource,
     key: Key,
-    client: Box<dyn SendRequest>,
+    client: Arc<dyn SendRequest>,
 ) -> Pending<'static, Option<Json>> {
     Box::pin(async move {
         let source = match start? {

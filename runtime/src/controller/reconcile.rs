@@ -8,11 +8,17 @@ use crate::guard;
 use crate::informer::{AnyCache, InformerHandle};
 use crate::observe::trace::{Lookups, Trace};
 use crate::observe::tracing::Span;
+use crate::operator::run_blocking;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock};
 use informer_core::controller::{Outcome, ReconcileError, Run, Verdict};
 use informer_core::{Key, Object};
 use std::time::Duration;
+#[cfg(feature = "async")]
+use std::{
+    pin::{Pin, pin},
+    task::Poll,
+};
 
 impl ControllerCore {
     /// Runs a blocking reconciler and records its result.
@@ -28,7 +34,10 @@ impl ControllerCore {
         }
         let (scope, context) = self.begin(primary, &run);
         let result = scope.run(|| guard::call(|| reconciler(run.key().clone(), context)));
-        let verdict = scope.scope.override_verdict(result.map_or_else(Verdict::Panicked, Verdict::from));
+        let mut verdict = scope.scope.override_verdict(result.map_or_else(Verdict::Panicked, Verdict::from));
+        if let Some(conclusion) = self.conclude(&scope.scope, &verdict) {
+            verdict = scope.scope.override_verdict(scope.run(|| run_blocking(conclusion)));
+        }
         self.record_in_plan(&scope.scope, &verdict);
         self.record_in_trace(&primary.0.shared().trace, &scope, &verdict);
         self.end(run, verdict, scope.end());
@@ -43,9 +52,6 @@ impl ControllerCore {
         reconciler: impl FnOnce(Key, Context<T>) -> Fut,
         timeout: Option<impl Future>,
     ) {
-        use std::pin::pin;
-        use std::task::Poll;
-
         if !self.may_reconcile(primary, run.key()) {
             self.end(run, Verdict::Done, None);
             return;
@@ -55,28 +61,45 @@ impl ControllerCore {
             Err(panic) => Verdict::Panicked(panic),
             // The future is dropped at the end of this block, before its key can run again.
             Ok(future) => {
-                let (mut future, mut timeout) = (pin!(guard::guarded(future)), pin!(timeout));
-                let mut aborted = pin!(self.scope.on_abort.past(scope.scope.term));
-                let cancelled = || Poll::Ready(Verdict::Retry(super::scope::CANCELLED.into()));
-                std::future::poll_fn(|cx| {
-                    if scope.scope.is_cancelled() {
-                        return cancelled();
-                    }
-                    if let Poll::Ready(result) = scope.run(|| future.as_mut().poll(cx)) {
-                        return Poll::Ready(result.map_or_else(Verdict::Panicked, Verdict::from));
-                    }
-                    if timeout.as_mut().as_pin_mut().is_some_and(|timeout| timeout.poll(cx).is_ready()) {
-                        return Poll::Ready(self.timed_out());
-                    }
-                    if aborted.as_mut().poll(cx).is_ready() { cancelled() } else { Poll::Pending }
-                })
-                .await
+                let future = pin!(guard::guarded(future));
+                let result = self.drive(&scope, future, pin!(timeout).as_pin_mut()).await;
+                result.map_or_else(|verdict| verdict, |result| result.map_or_else(Verdict::Panicked, Verdict::from))
             }
         };
-        let verdict = scope.scope.override_verdict(verdict);
+        let mut verdict = scope.scope.override_verdict(verdict);
+        if let Some(mut conclusion) = self.conclude(&scope.scope, &verdict) {
+            let no_timeout = None::<Pin<&mut std::future::Pending<()>>>;
+            let result = self.drive(&scope, conclusion.as_mut(), no_timeout).await;
+            verdict = scope.scope.override_verdict(result.unwrap_or_else(|verdict| verdict));
+        }
         self.record_in_plan(&scope.scope, &verdict);
         self.record_in_trace(&primary.0.shared().trace, &scope, &verdict);
         self.end(run, verdict, scope.end());
+    }
+
+    /// Polls `future` in the reconcile's scope. Returns a verdict instead on cancellation, or when `timeout` completes.
+    #[cfg(feature = "async")]
+    async fn drive<R>(
+        &self,
+        scope: &Entered,
+        mut future: Pin<&mut (impl Future<Output = R> + ?Sized)>,
+        mut timeout: Option<Pin<&mut impl Future>>,
+    ) -> Result<R, Verdict> {
+        let mut aborted = pin!(self.scope.on_abort.past(scope.scope.term));
+        let cancelled = || Poll::Ready(Err(Verdict::Retry(super::scope::CANCELLED.into())));
+        std::future::poll_fn(|cx| {
+            if scope.scope.is_cancelled() {
+                return cancelled();
+            }
+            if let Poll::Ready(result) = scope.run(|| future.as_mut().poll(cx)) {
+                return Poll::Ready(Ok(result));
+            }
+            if timeout.as_mut().is_some_and(|timeout| timeout.as_mut().poll(cx).is_ready()) {
+                return Poll::Ready(Err(self.timed_out()));
+            }
+            if aborted.as_mut().poll(cx).is_ready() { cancelled() } else { Poll::Pending }
+        })
+        .await
     }
 
     /// The context to pass to the reconciler of `run`.

@@ -39,6 +39,11 @@ use std::time::Instant;
 /// A running reconcile is logged after this long, and again each time its age has doubled.
 pub(super) const SLOW_RECONCILE: Duration = Duration::from_secs(30);
 
+/// How many reconciles of a `Reconciler` run at once by default, not counting those older than [`FAST_RECONCILE`]. A fixed limit
+/// would let a few hung calls stop all parents, and none would send a request for every parent at once after a start.
+const FAST_WORKERS: usize = 8;
+const FAST_RECONCILE: Duration = Duration::from_millis(500);
+
 /// Returns the keys that the controller would reconcile if it started now.
 pub(super) type Selection = Box<dyn Fn() -> Vec<Key> + Send + Sync>;
 
@@ -75,6 +80,8 @@ pub struct ControllerCore {
     pub(super) registry: Weak<InformerRegistry>,
     pub(super) lives: Arc<Lives>,
     pub(super) workers: usize,
+    /// Only a few reconciles start at once, and slow ones do not count.
+    pub(super) replaces_slow_workers: bool,
     pub(super) deadline: Option<Duration>,
     /// Wakes the watchdog when the controller stops.
     pub(super) watch: Signal,
@@ -191,6 +198,13 @@ impl State {
             reports.extend(admission.held(HoldReason::Namespace).filter_map(|(key, _)| unwatched(caches, key)));
         }
         run
+    }
+
+    /// When another reconcile may start, if [`FAST_WORKERS`] have begun recently and are still running.
+    fn busy_until(&self, now: Time) -> Option<Time> {
+        // `running` is in the order of the starts.
+        let oldest = self.running.iter().rev().nth(FAST_WORKERS - 1)?;
+        Some(oldest.since + FAST_RECONCILE).filter(|until| *until > now)
     }
 
     pub(super) fn awaits_writes(&self) -> bool {
@@ -349,7 +363,10 @@ impl ControllerCore {
             }
             state.relists.tick(now);
             let conditions = self.conditions(state, leading);
-            if let Some(run) = state.next(now, conditions, &mut reports) {
+            let busy_until = state.busy_until(now).filter(|_| self.replaces_slow_workers);
+            if busy_until.is_none()
+                && let Some(run) = state.next(now, conditions, &mut reports)
+            {
                 if self.is_for_kube {
                     cancel_delay(&mut state.machine, &run);
                 }
@@ -358,6 +375,7 @@ impl ControllerCore {
                 return !state.machine.queue().is_empty() || state.awaits_writes();
             }
             let timers = match conditions.hold_reason() {
+                _ if busy_until.is_some() => [busy_until, None],
                 Some(_) => [state.relists.deadline(), None],
                 None => [state.machine.next_deadline().map(|deadline| deadline.at), state.admission.deadline()],
             };

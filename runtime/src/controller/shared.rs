@@ -3,7 +3,7 @@
 use crate::factory::{AnyClient, RunCondition};
 use crate::operator::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use crate::sync::{Signal, Weak};
+use crate::sync::{Arc, OnceLock, Signal, Weak};
 use informer_core::Resource;
 
 /// What all reconciles of a controller share. A context can keep it after the controller has ended.
@@ -21,6 +21,10 @@ pub(super) struct ControllerScope {
     pub(super) rejoins: bool,
     /// Notified on abort, and once at the end of each term. So its generation passes a term's number when that term ends.
     pub(super) on_abort: Signal,
+    /// The `reportingController` of the controller's Events.
+    pub(super) event_source: Arc<str>,
+    /// The adapter's `EventRecorder`, once a reconcile has asked for it.
+    pub(super) events: OnceLock<AnyClient>,
 }
 
 impl ControllerScope {

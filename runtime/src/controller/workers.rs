@@ -5,6 +5,9 @@
 use super::running::{ControllerCore, State};
 use informer_core::controller::ControllerConfig;
 
+/// The limit of a controller that replaces slow workers. On threads, each hung reconcile keeps one.
+pub(super) const MAX_WORKERS: usize = 512;
+
 impl ControllerCore {
     /// How many workers to start with the controller.
     pub fn permanent_workers(&self) -> usize {

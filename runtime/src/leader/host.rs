@@ -9,7 +9,6 @@ use crate::operator::Pending;
 use crate::sync::{Arc, Signal};
 use informer_core::{DynamicObject, Key};
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 /// A boxed future.
@@ -43,12 +42,4 @@ pub trait Host: Send + Sync {
     fn watch_lease(&self, elector: Arc<Elector>);
     /// Stops that informer. Jobs that were spawned continue.
     fn request_stop(&self);
-}
-
-/// Runs a future whose host blocks.
-pub fn run_blocking<R>(job: impl Future<Output = R>) -> R {
-    match std::pin::pin!(job).poll(&mut Context::from_waker(Waker::noop())) {
-        Poll::Ready(result) => result,
-        Poll::Pending => unreachable!("a blocking host has nothing to await"),
-    }
 }

@@ -147,6 +147,28 @@ impl ManagerOptions {
     }
 }
 
+/// For an `Operator`, whose address depends on where and how it runs.
+impl ManagerOptions {
+    #[cfg(feature = "http-server")]
+    pub(crate) fn is_listening(&self) -> bool {
+        self.http.address.is_some()
+    }
+
+    #[cfg(feature = "http-server")]
+    pub(crate) fn without_listener(self) -> Self {
+        ManagerOptions { http: HttpOptions::default(), ..self }
+    }
+
+    /// Drops the registry and the status page if there is no address to serve them at.
+    pub(crate) fn without_unused_endpoints(self) -> Self {
+        #[cfg(feature = "http-server")]
+        if !self.is_listening() {
+            return self.without_listener();
+        }
+        self
+    }
+}
+
 impl Default for ManagerOptions {
     fn default() -> Self {
         ManagerOptions::new()

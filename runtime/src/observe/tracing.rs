@@ -6,6 +6,7 @@
 use crate::error::ConfigError;
 use crate::guard;
 use crate::observe::Observed;
+use informer_core::__private::failure_cause;
 use informer_core::Escaped;
 use informer_core::controller::Run;
 use informer_core::informer::Notice;
@@ -36,7 +37,9 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         Observed::Reconcile(finished) => catching_panic(|| {
             let controller = Some(&*finished.controller).filter(|name| !name.is_empty());
             if observed.is_failure() {
-                tracing::warn!(target: TARGET, controller, "{observed}");
+                let key = finished.key.as_str();
+                let error = failure_cause(&finished.verdict);
+                tracing::warn!(target: TARGET, controller, key, attempt = finished.attempt, error, "{observed}");
             } else {
                 tracing::debug!(target: TARGET, controller, "{observed}");
             }

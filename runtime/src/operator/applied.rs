@@ -85,6 +85,16 @@ impl AppliedChild {
 }
 
 impl ChildState {
+    /// Null if only its metadata is known.
+    pub(super) fn object(&self) -> Result<Value, Error> {
+        match &self.state {
+            State::Cached(cached) => cached.to_json(),
+            State::Parsed(object) => Ok(object.clone()),
+            State::Response(body) => decode_masked(body, FieldMask::ALL),
+            State::MetadataOnly => Ok(Value::Null),
+        }
+    }
+
     pub(super) fn readiness(&self) -> Result<Readiness, Error> {
         if self.is_contested {
             return Ok(Readiness::in_progress("Contested", "another client keeps changing it"));

@@ -30,7 +30,13 @@ pub(crate) fn start(
 ) -> Pending<'static, AppliedChild> {
     Box::pin(async move {
         let session = session?;
-        let (mut call, desired) = Call::new(&session, child)?;
+        let applied = apply(&session, child, parent_is_alive).await;
+        applied.inspect_err(|error| session.scope.progress().lock().fail(error))
+    })
+}
+
+async fn apply(session: &Session, child: Child, parent_is_alive: bool) -> Result<AppliedChild, Error> {
+        let (mut call, desired) = Call::new(session, child)?;
         let mode = match session.scope.plan_entry() {
             _ if !parent_is_alive || session.parent.is_terminating => ApplyMode::ReadOnly,
             Some(_) => ApplyMode::Plan,
@@ -43,7 +49,6 @@ pub(crate) fn start(
         };
         session.scope.progress().lock().unapplied -= 1;
         applied
-    })
 }
 
 /// One call of `apply_child`.

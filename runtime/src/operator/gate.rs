@@ -47,7 +47,10 @@ pub(super) async fn finish_rollout(session: &Session) -> Result<(), Error> {
     let gate = session.scope.progress().lock().gate.clone();
     let Some(Gate::Open(Some(state))) = gate else { return Ok(()) };
     // A revision that changes nothing about a parent cannot have broken it.
-    let is_untouched = session.scope.progress().lock().is_untouched;
+    let is_untouched = {
+        let progress = session.scope.progress().lock();
+        progress.is_untouched && progress.leftover.is_none()
+    };
     if !state.phase.is_changing()
         || !(is_untouched || readiness(Some(&*session.scope), &session.parent.reference.uid)?.is_ready())
     {

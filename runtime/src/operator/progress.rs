@@ -1,9 +1,11 @@
 //! [`Progress`]: what one reconcile has done to its children so far.
 
 use super::applied::ChildState;
+use crate::error::{Error, ErrorKind};
 use crate::observe::ChildChange;
 use crate::sync::Arc;
-use informer_core::__private::{RolloutState, Setback};
+use informer_core::__private::{RolloutState, Setback, StatusReport};
+use informer_core::controller::End;
 use informer_core::{Key, Version};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,9 +36,44 @@ pub(crate) struct Progress {
     pub(crate) parent_response: Option<Box<[u8]>>,
     /// The reconciler has returned or was cancelled.
     pub(crate) has_ended: bool,
+    /// What a `Reconciler`'s function has returned.
+    pub(crate) end: Option<End>,
+    /// What it has reported.
+    pub(crate) report: StatusReport,
+    /// The server has refused the reported fields.
+    pub(super) is_report_refused: bool,
+    /// The first call about children or inputs that has failed.
+    pub(super) failed_call: Option<FailedCall>,
+    /// The last request met a conflict, or got no usable response.
+    pub(crate) is_last_request_transient: bool,
+    /// Describes the first child that pruning had to leave.
+    pub(super) leftover: Option<String>,
+}
+
+/// The error of a call, which the reconciler may wrap or ignore.
+pub(super) struct FailedCall {
+    pub(super) message: String,
+    /// A retry is likely to succeed.
+    pub(super) is_transient: bool,
+    pub(super) is_namespace_terminating: bool,
 }
 
 impl Progress {
+    /// Records the error of a call. A reconciler can go on without an optional kind.
+    pub(crate) fn fail(&mut self, error: &Error) {
+        use ErrorKind::{Conflict, NotSent, OutcomeUnknown, TooManyRequests, TryAgain};
+
+        if error.is_not_installed() || self.failed_call.is_some() {
+            return;
+        }
+        let message = error.to_string();
+        self.failed_call = Some(FailedCall {
+            is_transient: matches!(error.kind(), Conflict | NotSent | OutcomeUnknown | TooManyRequests | TryAgain),
+            is_namespace_terminating: error.has_status(403) && message.contains("because it is being terminated"),
+            message,
+        });
+    }
+
     /// True if `may_roll_out` has returned false.
     pub(crate) fn awaits_rollout(&self) -> bool {
         matches!(self.gate, Some(Gate::Closed { .. }))

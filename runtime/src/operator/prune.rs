@@ -3,23 +3,34 @@
 use super::gate::finish_rollout;
 use super::host::Reconcile;
 use super::kinds::Unwanted;
+use super::policy::Policy;
 use super::progress::Progress;
+use super::readiness::Workloads;
 use super::records::{ChildRecord, Spared};
 use super::session::{Deleted, MAX_CONFLICTS, Pending, Session};
 use crate::api::PatchType;
 use crate::error::Error;
 use crate::observe::ChildAction;
-use informer_core::__private::{ConfirmedParent, Deletion, Leftover, Note, Proof, Stored};
+use informer_core::__private::{ConfirmedParent, Deletion, Leftover, Note, Proof, Retention, Stored, is_workload};
 use informer_core::{Key, Resource};
 use std::collections::BTreeSet;
 
 // A future is compiled in the crate that boxes it. These are not generic, so that this is not the user's crate.
 pub(crate) fn start_pruning(session: Result<Session, Error>) -> Pending<'static, ()> {
-    Box::pin(prune(session))
+    Box::pin(async move {
+        let session = session?;
+        if session.state.policy.is_some() {
+            return Err(Error::Context("remove the call of prune_children: End::complete prunes".into()));
+        }
+        prune(&session).await
+    })
 }
 
 pub(crate) fn start_deleting(session: Result<Session, Error>) -> Pending<'static, ()> {
-    Box::pin(delete_all(session))
+    Box::pin(async move {
+        let session = session?;
+        delete_all(&session).await.inspect_err(|error| session.scope.progress().lock().fail(error))
+    })
 }
 
 /// Implements `cx.skip_child`.
@@ -41,31 +52,34 @@ pub(crate) fn skip_child(scope: Option<&dyn Reconcile>, resource: &Resource, chi
     };
     // As after a failed apply, nothing is pruned even if the caller ignores the error.
     progress.unapplied += 1;
-    Err(refused(problem))
+    let error = refused(problem);
+    progress.fail(&error);
+    Err(error)
 }
 
-async fn prune(session: Result<Session, Error>) -> Result<(), Error> {
-    let session = session?;
+pub(super) async fn prune(session: &Session) -> Result<(), Error> {
     // A parent that waits has not applied the children after the gate.
     let is_waiting = session.scope.progress().lock().awaits_rollout();
     if session.parent.is_terminating || is_waiting {
         return Ok(());
     }
-    let mut pruning = Pruning { session: &session, parent: None };
+    let mut pruning = Pruning { session, parent: None };
     pruning.delete_unwanted().await?;
-    pruning.remove_unwanted_notes().await?;
-    pruning.forget_deleted();
+    // A reconciler that has forgotten one child may have forgotten the Jobs of these notes too.
+    if session.scope.progress().lock().leftover.is_none() {
+        pruning.remove_unwanted_notes().await?;
+        pruning.forget_deleted();
+    }
     session.scope.progress().lock().has_finished_pruning = true;
-    finish_rollout(&session).await
+    finish_rollout(session).await
 }
 
-async fn delete_all(session: Result<Session, Error>) -> Result<(), Error> {
-    let session = session?;
+async fn delete_all(session: &Session) -> Result<(), Error> {
     let Some(parent) = session.parent.confirm_deletion() else {
         return Err(Error::Context(format!("{} is not being deleted; use prune_children", session.parent.key)));
     };
     session.scope.progress().lock().stated.clear();
-    let mut pruning = Pruning { session: &session, parent: Some(parent) };
+    let mut pruning = Pruning { session, parent: Some(parent) };
     match pruning.delete_unwanted().await? {
         Some(child) => Err(Error::TryAgain(format!("waiting for {child}, which is being deleted"))),
         None => Ok(()),
@@ -111,6 +125,9 @@ impl Pruning<'_> {
         for (kind, unwanted) in self.unwanted()? {
             candidates.extend(self.examine(kind, unwanted).await?);
         }
+        if let Some(policy) = self.session.state.policy.as_ref().filter(|_| !self.session.parent.is_terminating) {
+            candidates = self.without_retained(policy, candidates)?;
+        }
         if candidates.iter().any(|candidate| matches!(candidate.decision, Leftover::Delete(_))) {
             self.confirm().await?;
         }
@@ -125,6 +142,47 @@ impl Pruning<'_> {
             }
         }
         result.map(|()| remaining)
+    }
+
+    /// Takes out the children that hold data or that Pods may still use, and records one that needs a person.
+    fn without_retained(&self, policy: &Policy, candidates: Vec<Candidate>) -> Result<Vec<Candidate>, Error> {
+        if candidates.is_empty() {
+            return Ok(candidates);
+        }
+        let scope = &self.session.scope;
+        let holds_data = |resource: &Resource| {
+            Retention::of(resource) == Retention::HoldsData
+                && !policy.prunable.iter().any(|allowed| is_same_resource(allowed, resource))
+        };
+        // A plan deletes nothing, so it would wait for ever for a workload that it prunes.
+        let has_old_pods = candidates.iter().any(|candidate| {
+            let resource = self.resource(candidate.kind);
+            let is_going = matches!(candidate.decision, Leftover::Delete(_) | Leftover::AwaitDeletion);
+            is_workload(resource) && is_going && (holds_data(resource) || scope.plan_entry().is_none())
+        });
+        let workloads = Workloads::of(&**scope, &self.session.state);
+        let mut pruned = Vec::new();
+        for candidate in candidates {
+            let resource = self.resource(candidate.kind);
+            let name = candidate.key.name();
+            let why = match Retention::of(resource) {
+                _ if !matches!(candidate.decision, Leftover::Delete(_)) => None,
+                _ if holds_data(resource) => Some("it may hold data; delete it if it is no longer needed".into()),
+                Retention::WhileInUse if has_old_pods || !workloads.are_ready()? => continue,
+                Retention::WhileInUse => workloads.user_of(resource, name).map(|user| format!("{user} requires it")),
+                Retention::HoldsData | Retention::None => None,
+            };
+            let Some(why) = why else {
+                pruned.push(candidate);
+                continue;
+            };
+            let message = format!("{} {name} is no longer applied, and was kept because {why}", resource.kind);
+            if let Some(plan) = scope.plan_entry() {
+                plan.mark_incomplete(&message);
+            }
+            scope.progress().lock().leftover.get_or_insert(message);
+        }
+        Ok(pruned)
     }
 
     fn unwanted(&self) -> Result<Vec<(usize, Unwanted)>, Error> {

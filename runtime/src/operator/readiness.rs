@@ -5,8 +5,9 @@ use super::host::Reconcile;
 use super::progress::Gate;
 use super::state::OperatorState;
 use crate::error::Error;
-use informer_core::__private::{CombinedReadiness, NOT_APPLIED};
-use informer_core::Key;
+use crate::sync::Arc;
+use informer_core::__private::{CombinedReadiness, NOT_APPLIED, is_workload, requires};
+use informer_core::{Key, Resource};
 use informer_core::controller::Readiness;
 use std::collections::BTreeSet;
 
@@ -32,6 +33,7 @@ pub(crate) fn readiness(scope: Option<&dyn Reconcile>, parent_uid: &str) -> Resu
         }
         _ => None,
     };
+    let leftover = progress.leftover.as_ref().map(|message| Readiness::failed("LeftoverChild", message));
     drop(progress);
 
     let mut all = CombinedReadiness::default();
@@ -51,7 +53,42 @@ pub(crate) fn readiness(scope: Option<&dyn Reconcile>, parent_uid: &str) -> Resu
         }
     }
     let all = all.finish();
-    Ok(unfinished.filter(|_| is_waiting || !all.is_failed()).unwrap_or(all))
+    Ok(unfinished.or(leftover).filter(|_| is_waiting || !all.is_failed()).unwrap_or(all))
+}
+
+/// The applied and skipped children that run Pods.
+pub(super) struct Workloads(Vec<Arc<ChildState>>);
+
+impl Workloads {
+    pub(super) fn of(scope: &dyn Reconcile, state: &OperatorState) -> Self {
+        let progress = scope.progress().lock();
+        let mut children = progress.applied.clone();
+        let skipped = progress.skipped.clone();
+        drop(progress);
+        for (kind, key) in &skipped {
+            let cached = state.kinds[*kind].get(key);
+            children.extend(cached.map(|cached| Arc::new(state.child_state(*kind, key, State::Cached(cached)))));
+        }
+        children.retain(|child| is_workload(&child.resource));
+        Workloads(children)
+    }
+
+    pub(super) fn are_ready(&self) -> Result<bool, Error> {
+        for child in &self.0 {
+            if !child.readiness()?.is_ready() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Names a workload whose Pods cannot start without this ConfigMap, Secret or ServiceAccount.
+    pub(super) fn user_of(&self, resource: &Resource, name: &str) -> Option<String> {
+        // A Job that is ready has ended.
+        let mut running = self.0.iter().filter(|child| child.resource.kind != "Job");
+        let user = running.find(|child| child.object().is_ok_and(|object| requires(&object, resource, name)))?;
+        Some(format!("{} {}", user.resource.kind, user.key.name()))
+    }
 }
 
 impl OperatorState {

@@ -2,9 +2,10 @@
 #![cfg_attr(not(feature = "http-server"), allow(dead_code))]
 
 use super::kinds::{Cached, ChildKind};
+use super::run::Run;
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{ChildMemory, Rewrites, StatedFields, StatusDigest, StatusFight};
+use informer_core::__private::{ChildMemory, Rewrites, StatedFields, StatusDigest, StatusFight, StatusReport};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Uid, Version};
@@ -27,6 +28,21 @@ pub(crate) struct KeyRecord {
     pub(super) has_reached_gate: bool,
     /// The most lasting children that the parent has had while it waits for a rollout.
     pub(super) children_while_waiting: usize,
+    /// The run whose user code is running.
+    pub(super) run: Option<Box<Run>>,
+    pub(super) unsaved: Option<Box<UnsavedReport>>,
+    /// The end of the first of the latest failed runs in a row.
+    pub(super) failing_since: Option<Time>,
+    /// When this process first ran the cleanup.
+    pub(super) cleanup_since: Option<Time>,
+}
+
+/// Status fields that a run has reported, but could not write.
+pub(super) struct UnsavedReport {
+    pub(super) parent_uid: String,
+    pub(super) report: StatusReport,
+    /// The server has refused these fields, and accepted a status without them.
+    pub(super) was_refused: bool,
 }
 
 /// What a controller remembers about the status of one object.

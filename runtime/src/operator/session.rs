@@ -25,13 +25,15 @@ pub type Pending<'a, R> = Pin<Box<dyn Future<Output = Result<R, Error>> + Send +
 pub trait SendRequest: Send + Sync {
     /// `Client::execute`.
     fn send_request(&self, operation: Operation<Vec<u8>>) -> Pending<'_, Vec<u8>>;
+    /// Runs `job` on a task or thread of its own, and ignores its result.
+    fn spawn(&self, job: Pending<'static, ()>);
 }
 
-/// Runs a call whose client blocks.
-pub fn finish_blocking<R>(mut call: Pending<'_, R>) -> Result<R, Error> {
-    match call.as_mut().poll(&mut std::task::Context::from_waker(Waker::noop())) {
+/// Runs a future whose client and host block.
+pub fn run_blocking<R>(future: impl Future<Output = R>) -> R {
+    match std::pin::pin!(future).poll(&mut std::task::Context::from_waker(Waker::noop())) {
         Poll::Ready(result) => result,
-        Poll::Pending => unreachable!("a blocking client has nothing to await"),
+        Poll::Pending => unreachable!("a blocking adapter has nothing to await"),
     }
 }
 
@@ -40,7 +42,7 @@ pub(crate) struct Session {
     pub(super) state: Arc<OperatorState>,
     pub(super) primary: Arc<dyn AnyCache>,
     pub(super) parent: Parent,
-    client: Box<dyn SendRequest>,
+    client: Arc<dyn SendRequest>,
 }
 
 /// The result of a delete request.
@@ -55,7 +57,7 @@ impl Session {
     pub(crate) fn new<T: Object>(
         scope: Option<Arc<dyn Reconcile>>,
         parent: &Obj<T>,
-        client: Box<dyn SendRequest>,
+        client: Arc<dyn SendRequest>,
     ) -> Result<Self, Error> {
         let refused =
             |why: &str| Error::Context(format!("cannot write the children or status of {}: {why}", parent.key()));

@@ -1,10 +1,12 @@
 //! Implements `cx.set_status`.
 
+use super::host::Reconcile;
 use super::kinds::Cached;
 use super::migrate::is_rejection;
 use super::progress::Gate;
 use super::records::{Seen, StatusRecord};
 use super::response::decode;
+use super::run::write_report;
 use super::session::{MAX_CONFLICTS, Pending, Session};
 use crate::api::PatchType;
 use crate::api::adapter::Verbs;
@@ -12,7 +14,7 @@ use crate::clock::system_wall_clock;
 use crate::error::Error;
 use crate::observe::Observed;
 use informer_core::__private::{
-    ParentMigration, Refusal, Rival, StatedFields, StatusDigest, StatusFight, StatusSource, StatusStep, StatusTurn,
+    ParentMigration, Refusal, Rival, StatedFields, StatusDigest, StatusFight, StatusReport, StatusSource, StatusStep, StatusTurn,
     StatusUpdate, StatusWrite,
 };
 use informer_core::DynamicObject;
@@ -28,18 +30,54 @@ pub(crate) fn start(
     cached: Box<dyn Cached>,
 ) -> Pending<'static, bool> {
     let call = session.and_then(|session| {
-        let update = StatusUpdate::new(&fields, conditions, session.parent.generation, &session.parent.manager);
-        let mut update = update.map_err(|why| Error::Context(format!("invalid status: {why}")))?;
-        // `observedGeneration` would say that an edit was acted on.
-        let is_held = matches!(session.scope.progress().lock().gate, Some(Gate::Closed { has_pending_edit: true, .. }));
-        update.writes_generation = session.state.writes_generation && !is_held;
-        Ok((update, session))
+        let parent = &session.parent;
+        let update = StatusUpdate::new(&fields, conditions.clone(), parent.generation, &parent.manager);
+        Ok((update.map_err(|why| Error::Context(format!("invalid status: {why}")))?, session))
     });
-    Box::pin(write(call, cached))
+    Box::pin(async move {
+        let (mut update, session) = call?;
+        if session.state.policy.is_none() {
+            update.writes_generation = writes_generation(&session);
+            return write(&session, update, &*cached).await;
+        }
+        let stored = cached.to_json()?;
+        let report = report(Some(&*session.scope), |report| {
+            report.state(&stored["status"], &update);
+            for condition in conditions {
+                report.add_condition(condition);
+            }
+            Ok(report.clone())
+        })?;
+        write_report(&session, &*cached, &report, None).await
+    })
 }
 
-async fn write(call: Result<(StatusUpdate, Session), Error>, cached: Box<dyn Cached>) -> Result<bool, Error> {
-    let (update, session) = call?;
+/// Gives access to what a `Reconciler`'s function has reported. An error fails the reconcile, even if it is ignored.
+pub(crate) fn report<R>(
+    scope: Option<&dyn Reconcile>,
+    access: impl FnOnce(&mut StatusReport) -> Result<R, String>,
+) -> Result<R, Error> {
+    let refused = |why: &str| Error::Context(format!("cannot report a status: {why}"));
+    let scope = scope.ok_or_else(|| refused("the context has no controller; use informer-testkit"))?;
+    let state = scope.state();
+    let mut progress = scope.progress().lock();
+    let result = match state.as_ref().and_then(|state| state.policy.as_ref()) {
+        None => Err(refused("the controller was not started with Controller::reconcile; use set_status")),
+        Some(policy) if policy.ready_type.is_none() => Err(refused("the controller has without_status")),
+        Some(_) if progress.has_ended => Err(refused("the reconcile has ended")),
+        Some(_) => access(&mut progress.report).map_err(|why| refused(&why)),
+    };
+    result.inspect_err(|error| progress.fail(error))
+}
+
+/// False if `observedGeneration` is another controller's, or would say that a held edit was acted on.
+pub(super) fn writes_generation(session: &Session) -> bool {
+    let is_held = matches!(session.scope.progress().lock().gate, Some(Gate::Closed { has_pending_edit: true, .. }));
+    session.state.writes_generation && !is_held
+}
+
+/// Sends the requests that `update` needs. Returns true if the status has changed.
+pub(super) async fn write(session: &Session, update: StatusUpdate, cached: &dyn Cached) -> Result<bool, Error> {
     let uid = &session.parent.reference.uid;
     let fingerprint = Some(update.fingerprint());
     let last = session.state.record(&session.parent.key, |record| record.status.clone());
@@ -51,8 +89,8 @@ async fn write(call: Result<(StatusUpdate, Session), Error>, cached: Box<dyn Cac
         session.scope.progress().lock().parent_version.as_ref().is_some_and(|own| cached.identity().1.is_before(own));
     // The cache may still show the status from before the last write.
     let may_be_stale = is_behind_own_write
-        || last.as_ref().is_some_and(|last| last.fingerprint != fingerprint || last.seen.is_after(&*cached));
-    let is_unchanged = last.as_ref().is_some_and(|last| last.seen.is(&*cached, &*session.primary));
+        || last.as_ref().is_some_and(|last| last.fingerprint != fingerprint || last.seen.is_after(cached));
+    let is_unchanged = last.as_ref().is_some_and(|last| last.seen.is(cached, &*session.primary));
     if !may_be_stale && is_unchanged {
         return Ok(false);
     }
@@ -78,8 +116,8 @@ async fn write(call: Result<(StatusUpdate, Session), Error>, cached: Box<dyn Cac
 }
 
 /// Sends the requests that a [`StatusWrite`] asks for.
-struct Call {
-    session: Session,
+struct Call<'a> {
+    session: &'a Session,
     verbs: Verbs,
     write: StatusWrite,
     /// Those of the last successful call.
@@ -91,7 +129,7 @@ struct Call {
     has_migrated: bool,
 }
 
-impl Call {
+impl Call<'_> {
     /// Returns the object with the wanted status, or `None` if it is gone or the write has to wait. `known` replaces the first read.
     async fn converge(&mut self, mut known: Option<Value>) -> Result<Option<Value>, Error> {
         let mut conflicts = 0;
@@ -135,7 +173,7 @@ impl Call {
 
     fn count_repair(&mut self) -> Result<(), Error> {
         let Some(rival) = self.rival.take().filter(|_| self.has_changed) else { return Ok(()) };
-        let Session { parent, state, .. } = &self.session;
+        let Session { parent, state, .. } = self.session;
         let controller = self.session.controller()?;
         let now = controller.now();
         let description = rival.to_string();
@@ -147,7 +185,7 @@ impl Call {
     }
 
     fn is_migration_due(&self, object: &Value) -> bool {
-        let Session { parent, primary, .. } = &self.session;
+        let Session { parent, primary, .. } = self.session;
         !self.has_migrated && ParentMigration::is_due(object, &primary.scope().resource.api_version(), &parent.manager)
     }
 
@@ -221,7 +259,7 @@ impl Call {
     }
 
     fn remember(&self, object: &Value, fingerprint: Option<u64>, digest: Option<StatusDigest>) {
-        let Session { parent, primary, state, .. } = &self.session;
+        let Session { parent, primary, state, .. } = self.session;
         let version = object["metadata"]["resourceVersion"].as_str().unwrap_or_default();
         let seen = Seen::new(&parent.reference.uid, version, &**primary);
         let status =

@@ -2,6 +2,7 @@
 
 use super::former_parents::FormerParents;
 use super::kinds::ChildKind;
+use super::policy::Policy;
 use super::progress::Progress;
 use super::read_source::ReadSource;
 use super::records::KeyRecord;
@@ -26,6 +27,10 @@ pub(crate) struct OperatorState {
     pub(crate) writes_generation: bool,
     /// A rejected migration of a parent's `managedFields` was logged.
     pub(crate) has_reported_migration: AtomicBool,
+    /// Set if the library ends the controller's reconciles.
+    pub(crate) policy: Option<Policy>,
+    /// The `reportingController` of its Events.
+    pub(crate) event_source: Arc<str>,
     pub(crate) kinds: Vec<Box<dyn ChildKind>>,
     /// A later rule for a resource replaces an earlier one.
     pub(crate) rules: Vec<(Resource, ReadinessRule)>,

@@ -6,11 +6,13 @@
 macro_rules! __context_ext {
     (@returns $value:ty) => { Result<$value, Error> };
     (@returns $value:ty, $await:ident) => { impl Future<Output = Result<$value, Error>> + Send };
-    (@run $call:expr) => { __private::finish_blocking($call) };
+    (@run $call:expr) => { __private::run_blocking($call) };
     (@run $call:expr, $await:ident) => { $call };
+    (@spawn $job:ident) => { Client::spawn(move || _ = __private::run_blocking($job)) };
+    (@spawn $job:ident, $await:ident) => { Client::spawn(move || async { _ = $job.await }) };
     ($($await:ident)?) => {
         mod context_ext {
-            use super::Client;
+            use super::{Client, EventRecorder};
             use $crate::__private;
             use $crate::api::adapter::imports::Serialize;
             use $crate::exports::{AppliedChild, Child, Condition, Context, Error, IntoChild, Key, Obj, Object, Operation};
@@ -21,6 +23,14 @@ macro_rules! __context_ext {
                 fn send_request(&self, operation: Operation<Vec<u8>>) -> __private::Pending<'_, Vec<u8>> {
                     Box::pin(async { self.0.execute(operation)$(.$await)? })
                 }
+
+                fn spawn(&self, job: __private::Pending<'static, ()>) {
+                    $crate::__context_ext!(@spawn job $(, $await)?);
+                }
+            }
+
+            pub(crate) fn sender<T: Object>(cx: &Context<T>) -> $crate::sync::Arc<dyn __private::SendRequest> {
+                $crate::sync::Arc::new(Sender(cx.client()))
             }
 
             pub trait Sealed {}
@@ -34,6 +44,10 @@ macro_rules! __context_ext {
                 /// [`read_own_writes`](crate::Controller::read_own_writes) and fail once the controller is aborted or has
                 /// lost its Lease.
                 fn client(&self) -> Client;
+
+                /// Returns the controller's recorder of Kubernetes Events. It reports under the name of the field manager, or of
+                /// [`Controller::event_source`](crate::Controller::event_source).
+                fn events(&self) -> EventRecorder;
 
                 /// Sets the client. Without one, every request of a context from [`Context::new`] fails.
                 #[must_use]
@@ -86,7 +100,8 @@ macro_rules! __context_ext {
                 where
                     T: Serialize;
 
-                /// Deletes this controller's children of `parent` that this reconcile has not applied. Call it after the last
+                /// Deletes this controller's children of `parent` that this reconcile has not applied. A
+                /// [`Reconciler`](crate::Reconciler) returns `End::complete` instead. Otherwise, call it after the last
                 /// [`apply_child`](Self::apply_child), also if there was none. It does nothing while `parent` is being deleted
                 /// or waits for a rollout. If all children are ready, it also completes the parent's rollout.
                 ///
@@ -115,6 +130,9 @@ macro_rules! __context_ext {
                 /// are null ones. Pass `()` to write only conditions. Conditions of other types stay as they are;
                 /// [`Condition::absent`] removes one.
                 ///
+                /// In a [`Reconciler`](crate::Reconciler), it writes its arguments and what was [reported](Context::report) at once,
+                /// and nothing else: omitted and null fields stay, and `Ready` and `observedGeneration` wait for the end.
+                ///
                 /// # Errors
                 ///
                 /// If a request fails, the resource has no status subresource, or `fields` contains conditions.
@@ -135,6 +153,10 @@ macro_rules! __context_ext {
                         .unwrap_or_else(Client::offline)
                 }
 
+                fn events(&self) -> EventRecorder {
+                    __private::context_events(self, |source| self.client().event_recorder(source))
+                }
+
                 fn controller(&self) -> Option<crate::RunningController> {
                     crate::RunningController::of(self)
                 }
@@ -144,12 +166,12 @@ macro_rules! __context_ext {
                 }
 
                 fn apply_child(&self, parent: &Obj<T>, child: impl IntoChild) -> $crate::__context_ext!(@returns AppliedChild $(, $await)?) {
-                    let call = __private::apply_child(self, parent, Child::new(child), Box::new(Sender(self.client())));
+                    let call = __private::apply_child(self, parent, Child::new(child), sender(self));
                     $crate::__context_ext!(@run call $(, $await)?)
                 }
 
                 fn fetch<K: Object>(&self, key: &Key) -> $crate::__context_ext!(@returns Option<K> $(, $await)?) {
-                    let call = __private::fetch(self, key, Box::new(Sender(self.client())));
+                    let call = __private::fetch(self, key, sender(self));
                     $crate::__context_ext!(@run call $(, $await)?)
                 }
 
@@ -157,17 +179,17 @@ macro_rules! __context_ext {
                 where
                     T: Serialize,
                 {
-                    let call = __private::may_roll_out(self, parent, Box::new(Sender(self.client())));
+                    let call = __private::may_roll_out(self, parent, sender(self));
                     $crate::__context_ext!(@run call $(, $await)?)
                 }
 
                 fn prune_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?) {
-                    let call = __private::prune_children(self, parent, Box::new(Sender(self.client())));
+                    let call = __private::prune_children(self, parent, sender(self));
                     $crate::__context_ext!(@run call $(, $await)?)
                 }
 
                 fn delete_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?) {
-                    let call = __private::delete_children(self, parent, Box::new(Sender(self.client())));
+                    let call = __private::delete_children(self, parent, sender(self));
                     $crate::__context_ext!(@run call $(, $await)?)
                 }
 
@@ -180,11 +202,12 @@ macro_rules! __context_ext {
                 where
                     T: Serialize,
                 {
-                    let call = __private::set_status(self, parent, fields, Vec::from_iter(conditions), Box::new(Sender(self.client())));
+                    let call = __private::set_status(self, parent, fields, Vec::from_iter(conditions), sender(self));
                     $crate::__context_ext!(@run call $(, $await)?)
                 }
             }
         }
         pub use context_ext::ContextExt;
+        pub(crate) use context_ext::sender;
     };
 }

@@ -40,6 +40,14 @@ macro_rules! controller_methods {
                     self
                 }
 
+                /// Sets the `reportingController` of [`cx.events()`](crate::ContextExt::events), such as `example.com/operator`.
+                /// The default is the field manager.
+                #[must_use]
+                pub fn event_source(mut self, name: &str) -> Self {
+                    self.builder = self.builder.event_source(name);
+                    self
+                }
+
                 /// Keeps [`set_status`](crate::ContextExt::set_status) from writing `status.observedGeneration`.
                 ///
                 /// That field says that a spec was acted on, so only the main controller of a resource should write it. This
@@ -465,6 +473,7 @@ macro_rules! async_controller {
         }
 
         $crate::controller_methods!();
+        $crate::__reconciler!(Fut);
 
         impl<T: Object> Controller<T> {
             /// Limits how long a reconcile can take. Zero, the default, means no limit.
@@ -497,6 +506,7 @@ macro_rules! async_controller {
             /// gone or being deleted, whose children Kubernetes deletes.
             ///
             /// A finalizer needs `start`. `Api::reconcile_finalizer` and `add_finalizer` say so if they are called here.
+            #[deprecated(note = "use `reconcile`, which also prunes, writes the status and can have a finalizer")]
             pub fn start_with_object<F, Fut>(mut self, reconcile: F) -> RunningController
             where
                 F: Fn(crate::Obj<T>, Context<T>) -> Fut + Send + Sync + 'static,

@@ -1,6 +1,6 @@
 //! The programs that compete for the Lease. Ours are this test binary, started again.
 
-use example_operator::{tasks, threads};
+use crate::example::{tasks, threads};
 use informer_blocking::{Config, Context, FactoryOptions, InformerSpec, LeaderElection, ManagerOptions, Observed};
 use informer_blocking::{Outcome, ReconcileError};
 use k8s_openapi::api::core::v1::Secret;

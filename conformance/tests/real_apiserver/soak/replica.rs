@@ -3,7 +3,9 @@
 //! The example's children have fixed names and cannot be duplicated. So a second controller gives each App a token, which is a
 //! ConfigMap with a generated name.
 
-use example_operator::{App, tasks, threads};
+use crate::example::{tasks, threads};
+use example_operator::App;
+use example_operator::tasks::Release;
 use informer_blocking::prelude::{Config, FactoryOptions, InformerSpec, LeaderElection, ManagerOptions, Sharding};
 use informer_blocking::{Context, Key, Lister, Meta, Observed, Outcome, controller_reference};
 use informer_core::wire::Verb;
@@ -26,12 +28,12 @@ macro_rules! manager {
         let options = $options.standby_on_lease_loss();
         let mut manager = $runtime::Manager::new($runtime::Client::connect($config).unwrap(), options).unwrap();
         // Without a node no Deployment becomes ready, so each App would keep its slot until the timeout.
-        let mut release = tasks::Release::new(None);
+        let mut release = Release::new(None);
         release.rollout = release.rollout.repair_timeout(Duration::from_secs(1));
-        let operator = $example::Operator::with_release(manager.factory(), release);
+        let release = Arc::new(release);
         let tokens = manager.factory().informer_with(InformerSpec::<ConfigMap>::new().namespace(&namespace));
         let setup = move |apps: $runtime::Informer<App>| {
-            Arc::clone(&operator).start(apps.clone());
+            $example::start(apps.clone(), Arc::clone(&release));
             let controller = $runtime::Controller::new(apps).named("token").owns(&tokens);
             let tokens = tokens.lister();
             controller.read_own_writes(OWN_WRITES_TIMEOUT).start(move |key, cx| {

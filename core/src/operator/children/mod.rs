@@ -33,6 +33,7 @@ mod rehearsal;
 mod relation;
 mod release;
 mod repair;
+mod retention;
 mod selector;
 mod step;
 #[cfg(test)]
@@ -56,4 +57,5 @@ pub(super) use note::NOTE_PREFIX;
 pub use note::{Note, Notes};
 pub use parent::{ConfirmedParent, Parent};
 pub use refusal::Refusal;
+pub use retention::{Retention, is_workload, requires};
 pub use step::Stored;

@@ -113,7 +113,7 @@ impl StatusFight {
         let parts: Vec<_> = parts(update).collect();
         self.stated.retain(|old| match parts.iter().find(|new| (new.is_field, new.name) == (old.is_field, old.name)) {
             Some(new) => new == old,
-            None => !(old.is_field && update.fields.is_object()),
+            None => !(old.is_field && update.states_all_fields()),
         });
     }
 }

@@ -14,18 +14,25 @@
 //! records the other stated fields in `managedFields`, so that a later process can remove them when they are dropped.
 
 mod conditions;
+mod definition;
 mod digest;
 mod fields;
 mod fight;
 mod migration;
+mod parent_status;
+mod report;
 #[cfg(test)]
 mod tests;
 
+pub use definition::complete_definition;
 pub use digest::StatusDigest;
 pub use fight::{StatusFight, StatusTurn};
 pub use migration::{MigrationStep, ParentMigration};
+pub use parent_status::ParentStatus;
+pub use report::StatusReport;
 
-use super::json::{hash, items, managed_fields, members, remove, to_json};
+use super::children::Parent;
+use super::json::{difference, hash, items, managed_fields, members, merge_patch, remove, to_json};
 use crate::object::Condition;
 use alloc::boxed::Box;
 use alloc::format;
@@ -43,6 +50,8 @@ const RESERVED: [&str; 2] = ["conditions", "observedGeneration"];
 pub struct StatusUpdate {
     /// The wanted status fields; null if only conditions are written.
     fields: Value,
+    /// `fields` is a merge patch, and the fields that it omits stay. It needs no claim.
+    is_partial: bool,
     conditions: ConditionChanges,
     generation: Option<i64>,
     /// Differs from the controller's own, so that fields which it patches by other means are not removed.
@@ -69,11 +78,28 @@ impl StatusUpdate {
         remove(&mut fields, "observedGeneration");
         Ok(StatusUpdate {
             fields,
+            is_partial: false,
             conditions: ConditionChanges::new(conditions, generation),
             generation,
             manager: status_manager(manager),
             writes_generation: true,
         })
+    }
+
+    fn partial(patch: Map<String, Value>, conditions: Vec<Condition>, parent: &Parent) -> Self {
+        StatusUpdate {
+            fields: patch.into(),
+            is_partial: true,
+            conditions: ConditionChanges::new(conditions, parent.generation),
+            generation: parent.generation,
+            manager: status_manager(&parent.manager),
+            writes_generation: true,
+        }
+    }
+
+    /// True if `fields` has all of the controller's fields, so that it removes the others.
+    fn states_all_fields(&self) -> bool {
+        self.fields.is_object() && !self.is_partial
     }
 
     /// Equal for equal updates.
@@ -141,7 +167,7 @@ impl StatusWrite {
         let is_cache_tracked = !managed_fields(cached).is_empty();
         let has_lost_tracking = last.is_some_and(|last| last.was_tracked) && !is_cache_tracked;
         let has_other_fields = earlier.as_ref().is_some_and(|earlier| *earlier != shape(&update.fields));
-        let has_changed = update.fields.is_object() && (has_lost_tracking || has_other_fields);
+        let has_changed = update.states_all_fields() && (has_lost_tracking || has_other_fields);
         StatusWrite { update, now, earlier, is_cache_tracked, has_changed }
     }
 
@@ -194,7 +220,7 @@ impl StatusWrite {
 
     /// What to pass to the next call if this one succeeds. `None` if it writes only conditions.
     pub fn stated_fields(&self) -> Option<StatedFields> {
-        let fields = Some(&self.update.fields).filter(|fields| fields.is_object())?;
+        let fields = self.update.states_all_fields().then_some(&self.update.fields)?;
         Some(StatedFields { shape: shape(fields).to_string().into(), was_tracked: self.is_cache_tracked })
     }
 
@@ -202,12 +228,16 @@ impl StatusWrite {
     fn changes(&self, object: &Value, ownership: &Ownership, earlier: &Value) -> Map<String, Value> {
         let status = &object["status"];
         let mut changes = Map::new();
-        if self.update.fields.is_object() {
+        if self.update.states_all_fields() {
             changes = ownership.owners().changes(&self.update.fields, status, earlier);
             changes.retain(|name, _| !RESERVED.contains(&name.as_str()));
-            if self.update.changes_generation(object) {
-                changes.insert("observedGeneration".into(), self.update.generation.into());
-            }
+        } else if members(&self.update.fields).next().is_some() {
+            let mut wanted = status.clone();
+            merge_patch(&mut wanted, &self.update.fields);
+            changes = difference(status, &wanted);
+        }
+        if self.update.fields.is_object() && self.update.changes_generation(object) {
+            changes.insert("observedGeneration".into(), self.update.generation.into());
         }
         if let Some(conditions) = self.update.conditions.apply(&status["conditions"], &self.now) {
             changes.insert("conditions".into(), conditions);
@@ -227,14 +257,15 @@ impl StatusWrite {
 
     fn has_unowned_fields(&self, object: &Value, ownership: &Ownership) -> bool {
         let owners = ownership.owners();
-        members(&self.update.fields).any(|(name, wanted)| !owners.below(name).owns(wanted, &object["status"][name]))
+        let is_unowned = |(name, wanted): (&String, &Value)| !owners.below(name).owns(wanted, &object["status"][name]);
+        self.update.states_all_fields() && members(&self.update.fields).any(is_unowned)
     }
 
     /// True if this controller owns a field that it does not state, whether or not the cached type shows it.
     fn has_dropped_fields(&self, ownership: &Ownership) -> bool {
         let owners = ownership.owners();
         let mut names = owners.owned_names().filter(|name| !RESERVED.contains(name));
-        self.update.fields.is_object() && names.any(|name| owners.below(name).has_dropped(&self.update.fields[name]))
+        self.update.states_all_fields() && names.any(|name| owners.below(name).has_dropped(&self.update.fields[name]))
     }
 }
 

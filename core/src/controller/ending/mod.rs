@@ -1,0 +1,157 @@
+//! [`Conclusion`]: what the library does when a reconciler that returns an [`End`] has ended.
+//!
+//! ```text
+//! error, panic, timeout, or a failed call ─┬─ the namespace is being deleted ─► Waiting
+//!                                          ├─ a recent conflict or lost response ─► Retrying     Ready stays
+//!                                          └─► Failed
+//! the rollout has no slot for the parent ─► AwaitingRollout
+//! End ─► Complete, Waiting or Paused                                       only Complete prunes
+//! ```
+
+mod end;
+#[cfg(test)]
+mod tests;
+
+pub use end::End;
+
+use super::outcome::{Verdict, describe_failure};
+use crate::object::Condition;
+use crate::operator::Readiness;
+use crate::operator::readiness::RECONCILE_FAILED;
+use crate::time::Duration;
+use alloc::format;
+use alloc::string::String;
+use end::EndKind;
+
+/// How long conflicts and lost responses are retried before `Ready` shows them. The default backoff makes ten attempts in it.
+const TRANSIENT_FAILURE_TIME: Duration = Duration::from_secs(5);
+
+/// A reconciler may wait for something outside the cluster, of which no event tells.
+const WAITING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// How long one process tries a cleanup at least. The deadline may have passed while the operator was down.
+const MIN_CLEANUP_TIME: Duration = Duration::from_secs(60);
+
+/// What is known about a reconcile when its reconciler has ended.
+pub struct ReconcileFacts {
+    /// What it has returned, or how it has failed.
+    pub returned: Result<End, Verdict>,
+    /// The error of a call about children or inputs, which the reconciler may have ignored.
+    pub failed_call: Option<String>,
+    /// The last request or the failed call met a conflict, got no response, or came too early.
+    pub is_transient: bool,
+    /// How long ago the first of the parent's earlier failures in a row was.
+    pub failing_for: Duration,
+    /// The server has refused a child because its namespace is being deleted.
+    pub is_namespace_terminating: bool,
+    /// The rollout has not admitted the parent.
+    pub awaits_rollout: bool,
+}
+
+/// The decision about an ended reconcile. A duration is the delay of a requeue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Conclusion {
+    /// Prune, and report the readiness of the children.
+    Complete(Option<Duration>),
+    /// Report the readiness of the stored children.
+    AwaitingRollout(Option<Duration>),
+    /// Report this.
+    Waiting(Readiness, Duration),
+    /// Report that nothing is known.
+    Paused(Option<Duration>),
+    /// Retry, and leave `Ready` and `observedGeneration` as they are.
+    Retrying(Verdict),
+    /// Report the failure.
+    Failed(Verdict),
+}
+
+impl Conclusion {
+    /// Decides how a reconcile ends.
+    pub fn of(facts: ReconcileFacts) -> Self {
+        let end = match (facts.returned, facts.failed_call) {
+            (Ok(end), None) => end,
+            (Err(Verdict::Retry(_)), _) | (Ok(_), Some(_)) if facts.is_namespace_terminating => {
+                End::waiting("NamespaceTerminating", "no child can be created while its namespace is being deleted")
+            }
+            (Err(Verdict::Retry(error)), _) | (Ok(_), Some(error)) => {
+                let is_tolerated = facts.is_transient && facts.failing_for < TRANSIENT_FAILURE_TIME;
+                let verdict = Verdict::Retry(error);
+                return if is_tolerated { Conclusion::Retrying(verdict) } else { Conclusion::Failed(verdict) };
+            }
+            (Err(verdict), _) => return Conclusion::Failed(verdict),
+        };
+        match end.kind {
+            EndKind::Paused => Conclusion::Paused(end.requeue),
+            EndKind::Complete | EndKind::Waiting(_) if facts.awaits_rollout => Conclusion::AwaitingRollout(end.requeue),
+            EndKind::Complete => Conclusion::Complete(end.requeue),
+            EndKind::Waiting(readiness) => Conclusion::Waiting(readiness, end.requeue.unwrap_or(WAITING_INTERVAL)),
+        }
+    }
+
+    /// True if the condition `Ready` is that of the children.
+    pub fn needs_children(&self) -> bool {
+        matches!(self, Conclusion::Complete(_) | Conclusion::AwaitingRollout(_))
+    }
+
+    /// The condition `Ready`; `None` if it stays. `children` is their readiness if that is [needed](Self::needs_children).
+    pub fn ready(&self, children: Option<Readiness>) -> Option<Condition> {
+        match self {
+            Conclusion::Complete(_) | Conclusion::AwaitingRollout(_) => children.map(Condition::from),
+            Conclusion::Waiting(readiness, _) => Some(readiness.clone().into()),
+            Conclusion::Paused(_) => Some(Condition::new("Ready", None, "Paused", "the reconciler is paused")),
+            Conclusion::Retrying(_) => None,
+            Conclusion::Failed(verdict) => Some(Readiness::failed(RECONCILE_FAILED, failure_cause(verdict)).into()),
+        }
+    }
+
+    /// What the queue does with the key.
+    pub fn verdict(&self) -> Verdict {
+        match self {
+            Conclusion::Complete(requeue) | Conclusion::AwaitingRollout(requeue) | Conclusion::Paused(requeue) => {
+                requeue.map_or(Verdict::Done, Verdict::RequeueAfter)
+            }
+            Conclusion::Waiting(_, delay) => Verdict::RequeueAfter(*delay),
+            Conclusion::Retrying(verdict) | Conclusion::Failed(verdict) => verdict.clone(),
+        }
+    }
+
+    /// Decides about the finalizer after a cleanup. The parent's deletion began `deleted_for` ago, and this process first ran
+    /// the cleanup `tried_for` ago.
+    pub fn after_cleanup(&self, deadline: Option<Duration>, deleted_for: Duration, tried_for: Duration) -> AfterCleanup {
+        let obstacle = match self {
+            Conclusion::Complete(_) => return AfterCleanup::RemoveFinalizer,
+            Conclusion::Paused(_) | Conclusion::AwaitingRollout(_) => return AfterCleanup::Wait(None),
+            Conclusion::Waiting(readiness, _) => format!("{}: {readiness}", readiness.reason()),
+            Conclusion::Retrying(verdict) | Conclusion::Failed(verdict) => failure_cause(verdict),
+        };
+        let Some(deadline) = deadline else { return AfterCleanup::Wait(None) };
+        let left = deadline.saturating_sub(deleted_for).max(deadline.min(MIN_CLEANUP_TIME).saturating_sub(tried_for));
+        if left.is_zero() {
+            AfterCleanup::GiveUp(format!("gave up the cleanup after {deadline:?}, so resources may be left: {obstacle}"))
+        } else {
+            AfterCleanup::Wait(Some(left))
+        }
+    }
+}
+
+/// What happens to the finalizer after a cleanup has ended.
+#[derive(Debug, PartialEq, Eq)]
+pub enum AfterCleanup {
+    /// The cleanup is complete.
+    RemoveFinalizer,
+    /// Report this warning, and remove the finalizer.
+    GiveUp(String),
+    /// It stays. With a deadline, the cleanup runs again after this delay at the latest.
+    Wait(Option<Duration>),
+}
+
+/// Why a reconcile has failed, for a person who reads its parent.
+pub fn failure_cause(verdict: &Verdict) -> String {
+    match verdict {
+        Verdict::Retry(error) | Verdict::RetryAfter(error, _) | Verdict::GiveUp(error) => error.clone(),
+        Verdict::CutShort(deadline) => format!("the reconcile timed out after {deadline:?}"),
+        Verdict::Panicked(_) | Verdict::Unanswered | Verdict::Done | Verdict::RequeueAfter(_) => {
+            format!("the reconciler {}", describe_failure(verdict).unwrap_or_default())
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! [`Retention`]: why a child that a complete reconcile has not applied may have to stay.
+
+use super::coverage::is_built_in_group;
+use crate::object::Resource;
+use crate::operator::json::{items, members};
+use serde_json::Value;
+
+/// How careful pruning is with a kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Retention {
+    /// It is pruned at once.
+    None,
+    /// Pods read it, so it stays until the workloads are ready, and while one of them [requires](requires) it.
+    WhileInUse,
+    /// Deleting it can delete data, so it stays unless the controller allows its kind.
+    HoldsData,
+}
+
+impl Retention {
+    /// The retention of a kind.
+    pub fn of(resource: &Resource) -> Self {
+        match (&*resource.group, &*resource.plural) {
+            ("", "persistentvolumeclaims" | "persistentvolumes" | "namespaces")
+            | ("apps", "statefulsets")
+            | ("apiextensions.k8s.io", "customresourcedefinitions") => Retention::HoldsData,
+            ("", "configmaps" | "secrets" | "serviceaccounts") => Retention::WhileInUse,
+            _ => Retention::None,
+        }
+    }
+}
+
+/// True for the kinds that run Pods. Any custom resource may.
+pub fn is_workload(resource: &Resource) -> bool {
+    match (&*resource.group, &*resource.plural) {
+        ("apps", "deployments" | "statefulsets" | "daemonsets" | "replicasets")
+        | ("batch", "jobs" | "cronjobs")
+        | ("", "pods" | "replicationcontrollers") => true,
+        (group, _) => !is_built_in_group(group),
+    }
+}
+
+/// True if the Pods of `workload` cannot start without the ConfigMap, Secret or ServiceAccount of this name.
+pub fn requires(workload: &Value, resource: &Resource, name: &str) -> bool {
+    let holders: &[&str] = match &*resource.plural {
+        "configmaps" => &["configMap", "configMapRef", "configMapKeyRef"],
+        "secrets" => &["secret", "secretRef", "secretKeyRef"],
+        _ => &["serviceAccountName"],
+    };
+    refers(&workload["spec"], holders, name)
+}
+
+fn refers(value: &Value, holders: &[&str], name: &str) -> bool {
+    let is_required = |reference: &Value| {
+        reference["optional"] != true && [reference, &reference["name"], &reference["secretName"]].contains(&&name.into())
+    };
+    items(value).iter().any(|item| refers(item, holders, name))
+        || members(value)
+            .any(|(member, value)| (holders.contains(&member.as_str()) && is_required(value)) || refers(value, holders, name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn workload_requires_what_its_pods_refer_to_unless_that_is_optional() {
+        let pod = json!({
+            "serviceAccountName": "account",
+            "volumes": [
+                {"name": "volume", "secret": {"secretName": "tls"}},
+                {"projected": {"sources": [{"configMap": {"name": "settings"}}]}},
+                {"configMap": {"name": "extras", "optional": true}},
+            ],
+            "containers": [{"env": [{"valueFrom": {"secretKeyRef": {"name": "password", "key": "k"}}}]}],
+        });
+        let workload = json!({"spec": {"template": {"spec": pod}}});
+        let required = |plural| {
+            let resource = Resource::namespaced("", "v1", plural, "");
+            let names = ["account", "volume", "tls", "settings", "extras", "password"].into_iter();
+            names.filter(|name| requires(&workload, &resource, name)).collect::<alloc::vec::Vec<_>>()
+        };
+        assert_eq!(required("secrets"), ["tls", "password"]);
+        assert_eq!(required("configmaps"), ["settings"]);
+        assert_eq!(required("serviceaccounts"), ["account"]);
+    }
+}

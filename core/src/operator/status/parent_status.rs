@@ -1,0 +1,104 @@
+//! [`ParentStatus`]: a ready-made type for the status of a custom resource.
+
+use super::report::with_defaults;
+use crate::object::Condition;
+use crate::object::json::decode_json;
+use crate::operator::json::to_json;
+use alloc::string::ToString;
+use alloc::vec::Vec;
+use core::ops::Deref;
+use serde::de::{DeserializeOwned, Error};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::{Map, Value};
+
+/// The status of a custom resource: its conditions, `observedGeneration`, and your own fields `F`, to which it dereferences.
+///
+/// A field that is not stored yet has its default, so a release can add one. Change the fields with `cx.report`.
+///
+/// ```
+/// use informer_core::operator::ParentStatus;
+///
+/// #[derive(Default, serde::Deserialize, serde::Serialize)]
+/// struct Fields {
+///     bucket: Option<String>,
+///     members: u32,
+/// }
+///
+/// let json = r#"{"bucket": "b-1", "conditions": [{"type": "Ready", "status": "True"}]}"#;
+/// let status: ParentStatus<Fields> = serde_json::from_str(json)?;
+/// assert_eq!((status.bucket.as_deref(), status.members), (Some("b-1"), 0));
+/// assert!(status.condition("Ready").is_some_and(|ready| ready.is_true()));
+/// # Ok::<(), serde_json::Error>(())
+/// ```
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ParentStatus<F = ()> {
+    stored: Stored,
+    fields: F,
+}
+
+/// The status as the server has it. It is what is serialized, so that a default is never taken for a stored value.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Stored {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    observed_generation: Option<i64>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    conditions: Vec<Condition>,
+    #[serde(flatten)]
+    fields: Map<alloc::string::String, Value>,
+}
+
+impl<F> ParentStatus<F> {
+    /// The generation of the parent in the last reconcile that has ended.
+    pub fn observed_generation(&self) -> Option<i64> {
+        self.stored.observed_generation
+    }
+
+    /// The condition of this type, such as `Ready`.
+    pub fn condition(&self, type_: &str) -> Option<&Condition> {
+        self.stored.conditions.iter().find(|condition| condition.type_ == type_)
+    }
+}
+
+impl<F> Deref for ParentStatus<F> {
+    type Target = F;
+
+    fn deref(&self) -> &F {
+        &self.fields
+    }
+}
+
+impl<F> Serialize for ParentStatus<F> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.stored.serialize(serializer)
+    }
+}
+
+impl<'de, F: Default + DeserializeOwned + Serialize> Deserialize<'de> for ParentStatus<F> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let stored = Stored::deserialize(deserializer)?;
+        if stored.fields.is_empty() {
+            return Ok(ParentStatus { stored, fields: F::default() });
+        }
+        let fields = with_defaults(to_json(&F::default()).map_err(D::Error::custom)?, stored.fields.iter());
+        let fields = decode_json(fields.to_string().as_bytes()).map_err(D::Error::custom)?;
+        Ok(ParentStatus { stored, fields })
+    }
+}
+
+#[cfg(feature = "schemars")]
+impl<F: schemars::JsonSchema> schemars::JsonSchema for ParentStatus<F> {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> alloc::borrow::Cow<'static, str> {
+        alloc::format!("ParentStatus_{}", F::schema_name()).into()
+    }
+
+    fn json_schema(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        let mut schema = F::json_schema(generator).to_value();
+        super::definition::complete_status_schema(&mut schema);
+        schema.try_into().unwrap_or_default()
+    }
+}

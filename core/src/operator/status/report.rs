@@ -1,0 +1,125 @@
+//! [`StatusReport`]: the changes that a reconciler wants in its parent's status.
+//!
+//! A reconciler edits the stored fields, and only its edits are written. So a reconcile that ends early cannot remove a field,
+//! such as the id of a resource outside the cluster.
+
+use super::{RESERVED, StatusUpdate};
+use crate::object::Condition;
+use crate::operator::children::Parent;
+use crate::operator::json::{difference, members, merge_patch, normalize, remove};
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde_json::{Map, Value};
+
+/// What a reconcile has reported so far.
+#[derive(Clone, Default)]
+pub struct StatusReport {
+    /// The fields on the server. Null until a field is reported.
+    stored: Value,
+    /// Those fields with the reported changes.
+    wanted: Value,
+    conditions: Vec<Condition>,
+}
+
+impl StatusReport {
+    /// The fields as they will be written, with `defaults` for those that are missing. `status` is that of the parent.
+    pub fn fields(&mut self, status: &Value, defaults: Value) -> Value {
+        self.start(status);
+        with_defaults(defaults, members(&self.wanted))
+    }
+
+    /// Adds an edit of the [`fields`](Self::fields).
+    pub fn edit(&mut self, before: &Value, after: &Value) -> Result<(), String> {
+        if !after.is_object() {
+            return Err("the fields must be a struct".into());
+        }
+        let mut patch = difference(before, after);
+        if RESERVED.iter().any(|name| patch.contains_key(*name)) {
+            return Err("the library writes observedGeneration, and conditions go to report_condition".into());
+        }
+        let is_missing = |name: &str| self.wanted[name].is_null() && !RESERVED.contains(&name);
+        patch.extend(members(after).filter(|(name, _)| is_missing(name)).map(|(name, value)| (name.clone(), value.clone())));
+        self.patch(patch.into());
+        Ok(())
+    }
+
+    /// Adds the arguments of `set_status`. A null field counts as not set.
+    pub fn state(&mut self, status: &Value, update: &StatusUpdate) {
+        self.start(status);
+        for (name, value) in members(&update.fields).filter(|(_, value)| !value.is_null()) {
+            self.wanted[name] = value.clone();
+        }
+        normalize(&mut self.wanted);
+    }
+
+    /// Adds a condition. It replaces an earlier one of its type.
+    pub fn add_condition(&mut self, condition: Condition) {
+        self.conditions.retain(|earlier| earlier.type_ != condition.type_);
+        self.conditions.push(condition);
+    }
+
+    /// True if a field differs from the stored one.
+    pub fn has_unsaved_fields(&self) -> bool {
+        self.stored != self.wanted
+    }
+
+    /// True if there is nothing to write.
+    pub fn is_empty(&self) -> bool {
+        !self.has_unsaved_fields() && self.conditions.is_empty()
+    }
+
+    /// Records that the fields of `written`, an earlier state of this report, are stored.
+    pub fn saved(&mut self, written: &StatusReport) {
+        if written.wanted.is_object() {
+            self.stored = written.wanted.clone();
+        }
+    }
+
+    /// Keeps only the fields that could not be written, and that no other replica has changed since. `status` is the current one.
+    pub fn rebase(&mut self, status: &Value) {
+        let mut patch = difference(&self.stored, &self.wanted);
+        patch.retain(|name, _| status[name] == self.stored[name]);
+        *self = StatusReport::default();
+        self.start(status);
+        self.patch(patch.into());
+    }
+
+    /// The write of this report, and of the condition `ready` under the type `ready_type`.
+    ///
+    /// The reconciler can report that condition too, but only to say that the parent is not ready.
+    pub fn update(&self, parent: &Parent, ready_type: &str, ready: Option<Condition>) -> StatusUpdate {
+        let (own, mut conditions): (Vec<_>, Vec<_>) =
+            self.conditions.iter().cloned().partition(|condition| condition.type_ == ready_type);
+        let objection = own.into_iter().find(|own| !own.is_true() && !own.is_absent);
+        if let Some(ready) = ready {
+            let ready = objection.filter(|_| ready.is_true()).unwrap_or(ready);
+            conditions.push(Condition { type_: ready_type.into(), ..ready });
+        }
+        StatusUpdate::partial(difference(&self.stored, &self.wanted), conditions, parent)
+    }
+
+    fn start(&mut self, status: &Value) {
+        if self.stored.is_object() {
+            return;
+        }
+        self.stored = status.as_object().cloned().unwrap_or_default().into();
+        for name in RESERVED {
+            remove(&mut self.stored, name);
+        }
+        normalize(&mut self.stored);
+        self.wanted = self.stored.clone();
+    }
+
+    fn patch(&mut self, patch: Value) {
+        merge_patch(&mut self.wanted, &patch);
+        normalize(&mut self.wanted);
+    }
+}
+
+/// Sets `stored` in `defaults`, if that is an object.
+pub(super) fn with_defaults<'a>(mut defaults: Value, stored: impl Iterator<Item = (&'a String, &'a Value)>) -> Value {
+    if let Some(defaults) = defaults.as_object_mut() {
+        Map::extend(defaults, stored.map(|(name, value)| (name.clone(), value.clone())));
+    }
+    defaults
+}

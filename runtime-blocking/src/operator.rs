@@ -1,0 +1,3 @@
+//! [`Operator`]: the controllers and the `main` of an operator.
+
+informer_runtime::operator!(blocking);

@@ -1,0 +1,162 @@
+//! [`Run`]: a reconcile that the library begins and ends. `finalize` has its finalizers, and `conclude` its end.
+//!
+//! ```text
+//! save what the last run could not ─┬─► store the finalizer ─► reconciler ─► prune ─► status
+//!                                   └─ being deleted ─► cleanup ─► remove the finalizer, or status
+//! ```
+//!
+//! The run is kept in the key's record while the user's code runs, so that it can still be ended after a panic or a timeout.
+
+use super::host::Reconcile;
+use super::kinds::Cached;
+use super::migrate::is_rejection;
+use super::policy::Policy;
+use super::records::UnsavedReport;
+use super::session::{Pending, SendRequest, Session};
+use super::set_status;
+use super::state::OperatorState;
+use crate::api::adapter::Verbs;
+use crate::error::Error;
+use crate::sync::Arc;
+use informer_core::__private::StatusReport;
+use informer_core::object::{Condition, Meta};
+use informer_core::{DynamicObject, Obj, Object, Resource};
+use serde::Serialize;
+
+/// A parent of any type.
+pub(crate) trait AnyParent: Cached {
+    fn session(&self, scope: Arc<dyn Reconcile>, client: Arc<dyn SendRequest>) -> Result<Session, Error>;
+    fn finalizers(&self) -> Vec<&str>;
+}
+
+impl<T: Object + Serialize> AnyParent for Obj<T> {
+    fn session(&self, scope: Arc<dyn Reconcile>, client: Arc<dyn SendRequest>) -> Result<Session, Error> {
+        Session::new(Some(scope), self, client)
+    }
+
+    fn finalizers(&self) -> Vec<&str> {
+        self.metadata().finalizers().collect()
+    }
+}
+
+/// One reconcile of a controller that has a [`Policy`].
+#[derive(Clone)]
+pub(crate) struct Run {
+    pub(super) scope: Arc<dyn Reconcile>,
+    pub(super) client: Arc<dyn SendRequest>,
+    pub(super) parent: Arc<dyn AnyParent>,
+    /// Set in a cleanup: the parent on the server before it.
+    pub(super) deleted: Option<Obj<DynamicObject>>,
+}
+
+/// The user's function to call.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Function {
+    Reconciler,
+    Cleanup,
+}
+
+/// The result of [`Run::begin`].
+pub(crate) struct Begun {
+    pub(crate) function: Function,
+    /// The parent, if it was read or written since it was taken from the cache.
+    pub(crate) newer: Option<Obj<DynamicObject>>,
+}
+
+impl Run {
+    pub(crate) fn new(scope: Arc<dyn Reconcile>, client: Arc<dyn SendRequest>, parent: Arc<dyn AnyParent>) -> Self {
+        Run { scope, client, parent, deleted: None }
+    }
+
+    /// Begins the run of a parent that does not fit its type. No function of the user's can be called, but it gets a status.
+    pub(crate) fn begin_undecodable(scope: Arc<dyn Reconcile>, client: Arc<dyn SendRequest>) -> Pending<'static, ()> {
+        Box::pin(async move {
+            let primary = scope.state().and_then(|state| state.primary.upgrade()).ok_or(Error::Stopped)?;
+            let resource = &primary.scope().resource;
+            let get = Verbs::new(resource.clone(), "").get::<DynamicObject>(scope.key().borrowed(), None)?;
+            let parent = dynamic(&client.send_request(get.undecoded()).await?, resource)?;
+            let mut run = Run::new(scope, client, Arc::new(parent));
+            let session = run.session()?;
+            run.register(&session.state);
+            if session.parent.is_terminating {
+                run.begin_cleanup(&session).await?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Does what precedes the user's function. Returns `None` if there is none to call.
+    pub(crate) fn begin(mut self) -> Pending<'static, Option<Begun>> {
+        Box::pin(async move {
+            let session = self.session()?;
+            self.register(&session.state);
+            let saved = self.save_earlier_report(&session).await?;
+            if session.parent.is_terminating {
+                return self.begin_cleanup(&session).await;
+            }
+            let newer = self.store_finalizer(&session, saved).await?;
+            Ok(Some(Begun { function: Function::Reconciler, newer }))
+        })
+    }
+
+    pub(super) fn session(&self) -> Result<Session, Error> {
+        self.parent.session(Arc::clone(&self.scope), Arc::clone(&self.client))
+    }
+
+    pub(super) fn register(&self, state: &OperatorState) {
+        state.record(self.scope.key(), |record| record.run = Some(Box::new(self.clone())));
+    }
+
+    /// Without its last report, the reconciler would repeat what that records, such as creating a resource outside the cluster.
+    async fn save_earlier_report(&self, session: &Session) -> Result<Option<Obj<DynamicObject>>, Error> {
+        let unsaved = session.state.record(self.scope.key(), |record| record.unsaved.take());
+        let Some(UnsavedReport { mut report, was_refused, .. }) =
+            unsaved.map(|unsaved| *unsaved).filter(|unsaved| unsaved.parent_uid == session.parent.reference.uid)
+        else {
+            return Ok(None);
+        };
+        report.rebase(&self.parent.to_json()?["status"]);
+        if !report.has_unsaved_fields() {
+            return Ok(None);
+        }
+        self.scope.progress().lock().report = report.clone();
+        match write_report(session, &*self.parent, &report, None).await {
+            // Only the reconciler can report other values.
+            Err(error) if was_refused && is_rejection(&error) => {
+                self.scope.progress().lock().report = StatusReport::default();
+                return Ok(None);
+            }
+            result => _ = result?,
+        }
+        let stored = session.read_parent().await?.ok_or_else(|| session.parent_changed())?;
+        if stored["metadata"]["generation"].as_i64() != session.parent.generation {
+            return Err(session.parent_changed());
+        }
+        dynamic(stored.to_string().as_bytes(), &session.primary.scope().resource).map(Some)
+    }
+}
+
+/// Writes a report, and with `ready` also `observedGeneration`.
+pub(super) async fn write_report(
+    session: &Session,
+    cached: &dyn Cached,
+    report: &StatusReport,
+    ready: Option<Condition>,
+) -> Result<bool, Error> {
+    let Some(ready_type) = &policy(session)?.ready_type else { return Ok(false) };
+    let writes_generation = ready.is_some() && set_status::writes_generation(session);
+    let mut update = report.update(&session.parent, ready_type, ready);
+    update.writes_generation = writes_generation;
+    let has_changed = set_status::write(session, update, cached).await?;
+    session.scope.progress().lock().report.saved(report);
+    Ok(has_changed)
+}
+
+pub(super) fn policy(session: &Session) -> Result<&Policy, Error> {
+    session.state.policy.as_ref().ok_or_else(|| Error::Context("the controller has no Reconciler".into()))
+}
+
+pub(super) fn dynamic(json: &[u8], resource: &Resource) -> Result<Obj<DynamicObject>, Error> {
+    let object = DynamicObject::decode(json, resource).ok().and_then(Obj::of);
+    object.ok_or_else(|| Error::Context(format!("the response is not an object of {resource}")))
+}

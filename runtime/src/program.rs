@@ -1,0 +1,157 @@
+//! The parts of an `Operator` that are the same on every runtime: its settings, its CRDs, and what its `main` does.
+
+#[cfg(feature = "main")]
+mod command_line;
+#[cfg(feature = "main")]
+mod invocation;
+#[cfg(feature = "main")]
+mod logging;
+
+#[cfg(feature = "main")]
+pub use invocation::{Invocation, NoFlags, Step};
+
+use crate::config::Config;
+use crate::error::Error;
+use crate::informer::namespaces::checked_names;
+use crate::leader::LeaderElection;
+use crate::manager::lifecycle::exploration::AnyManager;
+use crate::manager::{ManagerError, ManagerOptions};
+use informer_core::__private::complete_definition;
+use informer_core::Resource;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Changes the options of a manager.
+pub type AdjustOptions = Arc<dyn Fn(ManagerOptions) -> ManagerOptions + Send + Sync>;
+
+/// An operator without its controllers. The adapters' `Operator` documents the fields.
+#[derive(Clone)]
+pub struct Program {
+    /// The default of the field manager, the Lease and the source of Events.
+    pub name: String,
+    /// For `--version`.
+    pub version: String,
+    /// Where the parents and their related objects are.
+    pub namespaces: Watched,
+    /// False after `without_leader_election`.
+    pub has_election: bool,
+    /// Applied in order, after the defaults.
+    pub adjustments: Vec<AdjustOptions>,
+    /// The resources that have a controller.
+    pub parents: Vec<Resource>,
+    /// The explorer runs a sharded controller whole.
+    pub ignores_shards: bool,
+    definitions: Vec<Result<Value, String>>,
+}
+
+/// The namespaces of an operator.
+#[derive(Clone)]
+pub enum Watched {
+    /// The whole cluster.
+    All,
+    /// That of its Pod or kubeconfig context.
+    Own,
+    /// These, which may be invalid.
+    Named(Vec<String>),
+}
+
+/// What each controller of one manager is set up with.
+#[derive(Clone)]
+pub struct Placement {
+    /// The operator's name.
+    pub name: String,
+    /// `None` means all.
+    pub namespaces: Option<BTreeSet<String>>,
+    /// A sharded controller runs whole.
+    pub ignores_shards: bool,
+}
+
+impl Program {
+    /// An operator with the defaults.
+    pub fn new(name: &str, version: &str) -> Self {
+        Program {
+            name: name.into(),
+            version: version.into(),
+            namespaces: Watched::All,
+            has_election: true,
+            adjustments: Vec::new(),
+            parents: Vec::new(),
+            ignores_shards: false,
+            definitions: Vec::new(),
+        }
+    }
+
+    /// Adds a CustomResourceDefinition.
+    pub fn add_definition(&mut self, definition: &dyn erased_serde::Serialize) {
+        let definition = serde_json::to_value(definition).map_err(|error| error.to_string()).and_then(|definition| {
+            let is_valid = definition["kind"] == "CustomResourceDefinition" && definition["spec"]["versions"].is_array();
+            if is_valid { Ok(definition) } else { Err("it is not a CustomResourceDefinition with spec.versions".into()) }
+        });
+        self.definitions.push(definition);
+    }
+
+    /// The CRDs. Those of parents have what the library's status needs.
+    ///
+    /// # Errors
+    ///
+    /// If an argument of `Operator::crd` was not a CRD.
+    pub fn definitions(&self) -> Result<Vec<Value>, Error> {
+        let mut definitions = Vec::new();
+        for definition in self.definitions.iter().cloned() {
+            let mut definition =
+                definition.map_err(|why| Error::InvalidSpec(format!("invalid argument of Operator::crd: {why}")))?;
+            let spec = &definition["spec"];
+            if self.parents.iter().any(|parent| spec["group"] == *parent.group && spec["names"]["plural"] == *parent.plural) {
+                complete_definition(&mut definition);
+            }
+            definitions.push(definition);
+        }
+        Ok(definitions)
+    }
+
+    /// The options of the operator's manager.
+    pub fn options(&self) -> ManagerOptions {
+        let mut options = ManagerOptions::new().standby_on_lease_loss();
+        if self.has_election {
+            options = options.leader_election(LeaderElection::new(&self.name));
+        }
+        for adjust in &self.adjustments {
+            options = adjust(options);
+        }
+        options.without_unused_endpoints()
+    }
+
+    /// Resolves the settings for a client with this configuration.
+    ///
+    /// # Errors
+    ///
+    /// If a namespace is invalid, or the list of them is empty.
+    pub fn placement(&self, config: &Config) -> Result<Placement, ManagerError> {
+        let names = match &self.namespaces {
+            Watched::All => None,
+            Watched::Own => Some(vec![config.namespace.clone()]),
+            Watched::Named(names) if names.is_empty() => {
+                return Err(ManagerError::InvalidOptions("the list of namespaces is empty".into()));
+            }
+            Watched::Named(names) => Some(names.clone()),
+        };
+        let namespaces = names.map(checked_names).transpose();
+        Ok(Placement {
+            name: self.name.clone(),
+            namespaces: namespaces.map_err(|error| ManagerError::InvalidOptions(error.to_string()))?,
+            ignores_shards: self.ignores_shards,
+        })
+    }
+}
+
+/// The `Operator` of any runtime, for `informer-testkit`.
+pub trait AnyOperator: Clone + 'static {
+    /// The runtime's `Manager`.
+    type Manager: AnyManager;
+
+    /// Its settings.
+    fn program(&mut self) -> &mut Program;
+    /// Calls `Operator::manager`.
+    fn build(&self, client: <Self::Manager as AnyManager>::Client) -> Result<Self::Manager, ManagerError>;
+}

@@ -1,0 +1,268 @@
+//! The adapters' `Operator`.
+
+/// Defines `Operator`: `operator!(async)` or `operator!(blocking)`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! operator {
+    (async) => {
+        $crate::operator!(@define " async", ".await", async await);
+    };
+    (blocking) => {
+        $crate::operator!(@define "", "",);
+    };
+    (@define $doc_async:literal, $doc_await:literal, $($async:ident $await:ident)?) => {
+        use crate::controller::placed;
+        use crate::{Client, Controller, InformerSpec, Manager, ManagerError, ManagerOptions, Object, Reconciler, Sharding};
+        use std::fmt;
+        use std::sync::Arc;
+        use $crate::__private::{AnyOperator, Placement, Program, Watched, confine};
+        use $crate::api::adapter::imports::Serialize;
+
+        type Setup = Arc<dyn Fn(&mut Manager, &Placement) -> Result<(), ManagerError> + Send + Sync>;
+
+        /// An operator: its name, its CRDs and its controllers. It runs as `main`, or in a test.
+        ///
+        /// Leader election, standby after an outage, probes, metrics, logging and a graceful shutdown are on.
+        ///
+        /// ```no_run
+        #[doc = $crate::doc_use!("Context, DynamicObject, End, InformerSpec, Obj, Operator, ReconcileError, Resource")]
+        ///
+        /// const SITES: Resource = Resource::namespaced("example.com", "v1", "sites", "Site");
+        ///
+        #[doc = concat!($doc_async, " fn reconcile(site: Obj<DynamicObject>, _: Context<DynamicObject>) -> Result<End, ReconcileError> {")]
+        ///     println!("{} exists", site.key());
+        ///     Ok(End::complete())
+        /// }
+        ///
+        /// fn operator() -> Operator {
+        ///     Operator::new("site-operator", env!("CARGO_PKG_VERSION"))
+        ///         .controller_with(|| InformerSpec::of(SITES), |sites| sites.reconcile(reconcile))
+        /// }
+        /// ```
+        #[derive(Clone)]
+        #[must_use = "an operator does nothing until `main`"]
+        pub struct Operator {
+            program: Program,
+            setups: Vec<Setup>,
+        }
+
+        impl Operator {
+            /// Creates an operator without controllers.
+            ///
+            /// `name` is that of its Lease, its field manager and the source of its Events, so keep it across releases. It must be
+            /// a lower-case DNS subdomain of at most 121 characters.
+            pub fn new(name: &str, version: &str) -> Self {
+                Operator { program: Program::new(name, version), setups: Vec::new() }
+            }
+
+            /// Adds a CustomResourceDefinition, for the command `crds` and the test kit.
+            ///
+            /// If a controller reconciles its kind, it gets the status subresource, the schema of the conditions, and printer
+            /// columns for them.
+            pub fn crd(mut self, definition: impl Serialize) -> Self {
+                self.program.add_definition(&definition);
+                self
+            }
+
+            /// Adds a controller for the objects of type `T`.
+            ///
+            /// `declare` names the kinds that it uses, and ends with [`Controller::reconcile`]. It is called for each manager, and
+            /// for each shard when that starts.
+            pub fn controller<T: Object + Serialize>(
+                self,
+                declare: impl Fn(Controller<T>) -> Reconciler<T> + Send + Sync + 'static,
+            ) -> Self {
+                self.controller_with(InformerSpec::new, declare)
+            }
+
+            /// Like [`controller`](Self::controller), for the parents that `spec` describes: those with a label, of an optional
+            /// kind, or of a dynamic type.
+            pub fn controller_with<T: Object + Serialize>(
+                mut self,
+                spec: impl Fn() -> InformerSpec<T> + Send + Sync + 'static,
+                declare: impl Fn(Controller<T>) -> Reconciler<T> + Send + Sync + 'static,
+            ) -> Self {
+                self.program.parents.push($crate::__private::resource_of(&spec()));
+                self.setups.push(Arc::new(move |manager, placement| start(manager, placement, spec(), &declare)));
+                self
+            }
+
+            /// Like [`controller_with`](Self::controller_with), and splits the controller into [shards](Manager::sharded) that
+            /// are spread over the replicas.
+            pub fn sharded<T: Object + Serialize>(
+                mut self,
+                sharding: Sharding,
+                spec: impl Fn() -> InformerSpec<T> + Send + Sync + 'static,
+                declare: impl Fn(Controller<T>) -> Reconciler<T> + Send + Sync + 'static,
+            ) -> Self {
+                self.program.parents.push($crate::__private::resource_of(&spec()));
+                let spec = Arc::new(spec);
+                let declare = Arc::new(declare);
+                self.setups.push(Arc::new(move |manager, placement| {
+                    if placement.ignores_shards {
+                        return start(manager, placement, spec(), &*declare);
+                    }
+                    let placed_spec = {
+                        let spec = Arc::clone(&spec);
+                        let placement = placement.clone();
+                        move || place(spec(), &placement)
+                    };
+                    let declare = Arc::clone(&declare);
+                    let placement = placement.clone();
+                    manager.sharded(sharding.clone(), placed_spec, move |parents, _| {
+                        declare(placed(parents, &placement)).start();
+                    })
+                }));
+                self
+            }
+
+            /// Works only in these namespaces, so that a Role in each is enough. Parents, children and fetched objects all follow
+            /// it. The default is the whole cluster, and `--watch-namespace` replaces it.
+            pub fn namespaces(mut self, namespaces: impl IntoIterator<Item = impl Into<String>>) -> Self {
+                self.program.namespaces = Watched::Named(namespaces.into_iter().map(Into::into).collect());
+                self
+            }
+
+            /// Like [`namespaces`](Self::namespaces), for the namespace of the operator's Pod or kubeconfig context.
+            pub fn own_namespace(mut self) -> Self {
+                self.program.namespaces = Watched::Own;
+                self
+            }
+
+            /// Reconciles on every replica, as an agent on each node does.
+            pub fn without_leader_election(mut self) -> Self {
+                self.program.has_election = false;
+                self
+            }
+
+            /// Changes the options of the manager, for example to keep an existing Lease with
+            /// [`leader_election`](ManagerOptions::leader_election). To turn off all of the defaults, return
+            /// [`ManagerOptions::new`].
+            pub fn options(mut self, adjust: impl Fn(ManagerOptions) -> ManagerOptions + Send + Sync + 'static) -> Self {
+                self.program.adjustments.push(Arc::new(adjust));
+                self
+            }
+
+            /// Calls `setup` with each new manager, to add [tasks](Manager::add_task), checks or other controllers.
+            pub fn setup(mut self, setup: impl Fn(&mut Manager) -> Result<(), ManagerError> + Send + Sync + 'static) -> Self {
+                self.setups.push(Arc::new(move |manager, _| setup(manager)));
+                self
+            }
+
+            /// Creates the operator's manager, for a program with its own `main`. Call [`run`](Manager::run) or
+            /// [`plan`](Manager::plan) on it. It sets up no logging, and listens only if the [options](Self::options) say so.
+            ///
+            /// # Errors
+            ///
+            /// If the name, a namespace or the options are invalid.
+            pub fn manager(&self, client: Client) -> Result<Manager, ManagerError> {
+                let placement = self.program.placement(client.config())?;
+                let mut manager = Manager::new(client, self.program.options())?;
+                for setup in &self.setups {
+                    setup(&mut manager, &placement)?;
+                }
+                Ok(manager)
+            }
+        }
+
+        /// These need the feature `main`.
+        #[cfg(feature = "main")]
+        impl Operator {
+            /// Does what the command line says, and returns the exit code: `run`, which is the default, `plan` or `crds`.
+            /// `--help` lists the flags and their environment variables.
+            ///
+            /// It logs to standard error, unless a `tracing` subscriber is installed already.
+            pub $($async)? fn main(self) -> std::process::ExitCode {
+                Operator::main_with(|_: $crate::__private::NoFlags| self)$(.$await)?
+            }
+
+            /// Like [`main`](Self::main), with flags of your own. `operator` creates the operator from them.
+            ///
+            /// Derive `clap::Args` for `F`. A required flag is also required by `crds` and `--version`, and must precede the command.
+            pub $($async)? fn main_with<F: $crate::__private::Args>(
+                operator: impl FnOnce(F) -> Operator,
+            ) -> std::process::ExitCode {
+                match $crate::__private::Invocation::parse() {
+                    Ok((invocation, flags)) => operator(flags).execute(invocation)$(.$await)?,
+                    Err(code) => code,
+                }
+            }
+        }
+
+        #[cfg(feature = "main")]
+        mod execution {
+            use super::Operator;
+            use crate::Client;
+            use std::process::ExitCode;
+            use $crate::__private::{Invocation, Step};
+
+            impl Operator {
+                /// The future is boxed here, so that it is not compiled in the user's crate.
+                pub(super) fn execute(self, invocation: Invocation) -> $crate::operator!(@pending ExitCode $(, $await)?) {
+                    $crate::operator!(@boxed { invocation.finish(self.try_execute(&invocation)$(.$await)?) } $(, $await)?)
+                }
+
+                $($async)? fn try_execute(
+                    mut self,
+                    invocation: &Invocation,
+                ) -> Result<ExitCode, Box<dyn std::error::Error + Send + Sync>> {
+                    match invocation.prepare(&mut self.program)? {
+                        Step::Run(config) => {
+                            let manager = self.manager(Client::connect(config)?)?;
+                            manager.run()$(.$await)??;
+                        }
+                        Step::Plan(config) => {
+                            let manager = self.manager(Client::connect(config)?)?;
+                            let plan = manager.plan()$(.$await)??;
+                            return invocation.print_plan(&plan);
+                        }
+                        Step::Done => {}
+                    }
+                    Ok(ExitCode::SUCCESS)
+                }
+            }
+        }
+
+        fn place<T: 'static>(spec: InformerSpec<T>, placement: &Placement) -> InformerSpec<T> {
+            match &placement.namespaces {
+                Some(namespaces) => confine(spec, namespaces),
+                None => spec,
+            }
+        }
+
+        fn start<T: Object + Serialize>(
+            manager: &Manager,
+            placement: &Placement,
+            spec: InformerSpec<T>,
+            declare: &dyn Fn(Controller<T>) -> Reconciler<T>,
+        ) -> Result<(), ManagerError> {
+            let parents = manager.factory().try_informer(place(spec, placement));
+            let parents = parents.map_err(|error| ManagerError::InvalidOptions(error.to_string()))?;
+            declare(placed(parents, placement)).start();
+            Ok(())
+        }
+
+        #[doc(hidden)]
+        impl AnyOperator for Operator {
+            type Manager = Manager;
+
+            fn program(&mut self) -> &mut Program {
+                &mut self.program
+            }
+
+            fn build(&self, client: Client) -> Result<Manager, ManagerError> {
+                self.manager(client)
+            }
+        }
+
+        impl fmt::Debug for Operator {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                write!(f, "Operator({} {})", self.program.name, self.program.version)
+            }
+        }
+    };
+    (@pending $value:ty) => { $value };
+    (@pending $value:ty, $await:ident) => { $crate::__private::Job<'static, $value> };
+    (@boxed $body:block) => { $body };
+    (@boxed $body:block, $await:ident) => { Box::pin(async move $body) };
+}

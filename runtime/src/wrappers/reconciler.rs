@@ -1,0 +1,153 @@
+//! The adapters' `Reconciler`.
+
+/// Defines `Controller::reconcile` and `Reconciler`, inside the module of `Controller`. An async adapter passes `Fut`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __reconciler {
+    (@returns) => { Result<End, ReconcileError> };
+    (@returns $Fut:ident) => { $Fut };
+    (@future $call:expr) => { std::future::ready($call) };
+    (@future $call:expr, $Fut:ident) => { $call };
+    (@run $call:expr) => { __private::run_blocking($call) };
+    (@run $call:expr, $Fut:ident) => { $call };
+    ($($Fut:ident)?) => {
+        mod reconciler {
+            use super::{Controller, RunningController};
+            use crate::{Context, End, Obj, Object, ReconcileError, Resource};
+            use std::fmt;
+            use std::time::Duration;
+            use $crate::__private::{self, Functions, Policy, UserFunction};
+            use $crate::api::adapter::imports::Serialize;
+            use $crate::sync::Arc;
+
+            fn erase<T $(, $Fut: Future<Output = Result<End, ReconcileError>> + Send + 'static)?>(
+                function: impl Fn(Obj<T>, Context<T>) -> $crate::__reconciler!(@returns $($Fut)?) + Send + Sync + 'static,
+            ) -> UserFunction<T> {
+                Box::new(move |parent, cx| Box::pin($crate::__reconciler!(@future function(parent, cx) $(, $Fut)?)))
+            }
+
+            impl<T: Object + Serialize> Controller<T> {
+                /// Sets the reconciler. It receives each parent that is not being deleted, applies its children, and returns how
+                /// it has [ended](End). The library then prunes, and writes the status.
+                ///
+                /// It also changes three defaults: [`read_own_writes`](Self::read_own_writes) is 5 s,
+                /// [`reconcile_deadline`](Self::reconcile_deadline) is 5 minutes, and without [`workers`](Self::workers), 8
+                /// reconciles run at once, not counting up to 504 that have taken more than half a second.
+                pub fn reconcile<$($Fut: Future<Output = Result<End, ReconcileError>> + Send + 'static)?>(
+                    self,
+                    reconciler: impl Fn(Obj<T>, Context<T>) -> $crate::__reconciler!(@returns $($Fut)?) + Send + Sync + 'static,
+                ) -> Reconciler<T> {
+                    let resource = self.handle.resource().clone();
+                    let functions = Functions { resource, reconciler: erase(reconciler), cleanup: None };
+                    Reconciler { controller: self, policy: Policy::default(), functions }
+                }
+            }
+
+            /// A controller with its reconciler, from [`Controller::reconcile`]. Return it to
+            /// [`Operator::controller`](crate::Operator::controller).
+            ///
+            /// Each reconcile ends with the condition `Ready` and `status.observedGeneration`, also after an error, a panic or a
+            /// timeout. If a call about a child or an input has failed, so does the reconcile, whatever it returns.
+            #[must_use = "return it to `Operator::controller`"]
+            pub struct Reconciler<T> {
+                controller: Controller<T>,
+                policy: Policy,
+                functions: Functions<T>,
+            }
+
+            impl<T: Object + Serialize> Reconciler<T> {
+                /// Delays the deletion of a parent until `cleanup` has returned [`End::complete`].
+                ///
+                /// The finalizer `name`, such as `example.com/backups`, is stored before the first reconcile. A parent that is
+                /// being deleted runs only `cleanup`, and its `Ready` says what that waits for. The cleanup can run again after it
+                /// has succeeded, so it must be idempotent.
+                ///
+                /// # Panics
+                ///
+                /// If the controller has a finalizer already.
+                #[track_caller]
+                pub fn finalizer<$($Fut: Future<Output = Result<End, ReconcileError>> + Send + 'static)?>(
+                    mut self,
+                    name: &str,
+                    cleanup: impl Fn(Obj<T>, Context<T>) -> $crate::__reconciler!(@returns $($Fut)?) + Send + Sync + 'static,
+                ) -> Self {
+                    assert!(self.policy.finalizer.is_none(), "a controller has one finalizer; do both cleanups in its function");
+                    self.policy.finalizer = Some(name.into());
+                    self.functions.cleanup = Some(erase(cleanup));
+                    self
+                }
+
+                /// Removes the finalizer of a parent that has been terminating for `deadline`, although its cleanup still fails
+                /// or waits. That is logged, and recorded in the warning Event `CleanupAbandoned`. By default it never gives up.
+                ///
+                /// After a restart, it first tries for a minute, or for `deadline` if that is shorter. A paused cleanup does not
+                /// give up.
+                pub fn cleanup_deadline(mut self, deadline: Duration) -> Self {
+                    self.policy.cleanup_deadline = Some(deadline);
+                    self
+                }
+
+                /// Removes a finalizer of an earlier release from every parent. Without this, they could never be deleted.
+                ///
+                /// If the controller has a [`finalizer`](Self::finalizer), that takes its place, also for a parent that is
+                /// already being deleted.
+                pub fn retired_finalizer(mut self, name: &str) -> Self {
+                    self.policy.retired_finalizers.push(name.into());
+                    self
+                }
+
+                /// Lets a complete reconcile prune this kind, although that can delete data.
+                ///
+                /// Otherwise a PersistentVolumeClaim, PersistentVolume, StatefulSet, Namespace or CustomResourceDefinition that
+                /// is no longer applied stays, and its parent is not ready until someone deletes it.
+                pub fn may_prune<U: Object>(mut self) -> Self {
+                    const { assert!(!U::DYNAMIC, "this type has no resource of its own") };
+                    let resource: Resource = U::resource();
+                    self.policy.prunable.push(resource);
+                    self
+                }
+
+                /// Renames the condition `Ready`, for a second controller of the same parents. That also leaves
+                /// `status.observedGeneration` to the main one.
+                pub fn condition_type(mut self, name: &str) -> Self {
+                    self.policy.ready_type = Some(name.into());
+                    self.controller = self.controller.without_observed_generation();
+                    self
+                }
+
+                /// Writes no status. Use it if the parents have none, or if every replica reconciles them, as an agent does.
+                pub fn without_status(mut self) -> Self {
+                    self.policy.ready_type = None;
+                    self
+                }
+
+                /// Starts the controller on the factory of its informer, for a program without an [`Operator`](crate::Operator).
+                /// The controller needs a [`field_manager`](Controller::field_manager).
+                pub fn start(self) -> RunningController {
+                    let Reconciler { mut controller, policy, functions } = self;
+                    controller.builder = __private::with_policy(controller.builder, policy);
+                    let functions = Arc::new(functions);
+                    controller.start(move |key, cx| {
+                        let client = crate::client::sender(&cx);
+                        $crate::__reconciler!(@run functions.reconcile(&key, cx, client) $(, $Fut)?)
+                    })
+                }
+            }
+
+            impl<T> fmt::Debug for Reconciler<T> {
+                fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                    write!(f, "Reconciler({})", self.functions.resource)
+                }
+            }
+
+            /// Creates the controller of an operator.
+            pub(crate) fn placed<T: Object>(parents: crate::Informer<T>, placement: &__private::Placement) -> Controller<T> {
+                let mut controller = Controller::new(parents).field_manager(&placement.name);
+                controller.builder = __private::in_namespaces(controller.builder, placement.namespaces.clone());
+                controller
+            }
+        }
+        pub use reconciler::Reconciler;
+        pub(crate) use reconciler::placed;
+    };
+}

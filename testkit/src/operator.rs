@@ -1,0 +1,84 @@
+//! [`RunningOperator`]: an `Operator` that runs on a test cluster.
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use informer_runtime::__private::{AnyManager, AnyOperator};
+use informer_runtime::manager::{ManagerError, ManagerHandle, StopReason};
+use informer_runtime::testing::AnyFactory;
+use std::fmt;
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+
+/// One replica of an operator, from [`Cluster::run`]. Dropping it begins its shutdown.
+pub struct RunningOperator<F> {
+    factory: F,
+    /// Runs the manager.
+    _host: F,
+    handle: ManagerHandle,
+    exit: mpsc::Receiver<Result<StopReason, ManagerError>>,
+    timeout: Duration,
+}
+
+impl Cluster {
+    /// Installs the CRDs of an `Operator` of any runtime, and starts one replica of it, as its `main` would.
+    ///
+    /// The replica handles no signals, sets up no logging and opens no port. On tokio, call this inside the runtime.
+    ///
+    /// # Errors
+    ///
+    /// If a CRD or a setting of the operator is invalid.
+    pub fn run<O, M, F>(&self, operator: &O) -> Result<RunningOperator<F>, Error>
+    where
+        O: AnyOperator<Manager = M>,
+        M: AnyManager<Factory = F>,
+        F: AnyFactory,
+    {
+        let mut operator = operator.clone();
+        install_definitions(self, &mut operator)?;
+        operator.program().adjustments.push(Arc::new(|options| options.handle_signals(false)));
+        let host: F = self.factory()?;
+        let mut manager = operator.build(M::client_of(&host)).map_err(|error| Error::setup("creating the manager", error))?;
+        let (core, factory) = manager.parts();
+        let handle = core.handle().clone();
+        let factory = factory.clone();
+        let (sender, exit) = mpsc::channel();
+        host.start_informers();
+        manager.run_on(&host, Box::new(move |result| _ = sender.send(result)));
+        Ok(RunningOperator { factory, _host: host, handle, exit, timeout: self.timeout })
+    }
+}
+
+impl<F> RunningOperator<F> {
+    /// The factory of its manager, for [`Cluster::wait_idle`].
+    pub fn factory(&self) -> &F {
+        &self.factory
+    }
+
+    /// Shuts it down gracefully, and blocks until it has released its Lease. On an async runtime, other threads must run the tasks.
+    ///
+    /// # Errors
+    ///
+    /// If its manager has failed, or does not stop within the cluster's [timeout](Cluster::timeout).
+    pub fn stop(self) -> Result<(), Error> {
+        self.handle.stop();
+        let result = self.exit.recv_timeout(self.timeout).map_err(|_| Error::Timeout("stopping the operator".into()))?;
+        result.map(drop).map_err(|error| Error::setup("the operator has failed", error))
+    }
+}
+
+impl<F> Drop for RunningOperator<F> {
+    fn drop(&mut self) {
+        self.handle.stop();
+    }
+}
+
+impl<F> fmt::Debug for RunningOperator<F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RunningOperator").field("is_leader", &self.handle.is_leader()).finish_non_exhaustive()
+    }
+}
+
+pub(crate) fn install_definitions(cluster: &Cluster, operator: &mut impl AnyOperator) -> Result<(), Error> {
+    let definitions = operator.program().definitions().map_err(|error| Error::setup("installing the CRDs", error))?;
+    definitions.iter().try_for_each(|definition| cluster.apply(&definition.to_string()))
+}

@@ -8,7 +8,7 @@
 use async_std::task::{block_on, spawn_blocking};
 use informer_examples::reconcile::{ConfigMap, Widget, desired};
 use informer_examples::world::World;
-use informer_smol::{Client, ContextExt, Controller, Factory, InformerSpec, Outcome};
+use informer_smol::{Client, ContextExt, Controller, End, Factory, InformerSpec};
 use std::error::Error;
 use std::time::{Duration, Instant};
 
@@ -29,11 +29,12 @@ async fn run() -> Result<(), Box<dyn Error + Send + Sync>> {
     let controller = Controller::new(widgets)
         .field_manager("informer-example")
         .manages_kind::<ConfigMap>()
-        .start_with_object(|widget, cx| async move {
+        .reconcile(|widget, cx| async move {
             cx.apply_child(&widget, &desired(&widget)).await?;
-            cx.prune_children(&widget).await?;
-            Ok(Outcome::done())
-        });
+            Ok(End::complete())
+        })
+        .without_status()
+        .start();
     factory.start();
     factory.synced(Duration::from_secs(30)).await?;
 

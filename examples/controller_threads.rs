@@ -4,7 +4,7 @@
 //! cargo run --release --example controller_threads [-- --kubeconfig FILE]
 //! ```
 
-use informer_blocking::{Client, ContextExt, Controller, Factory, InformerSpec, Outcome};
+use informer_blocking::{Client, ContextExt, Controller, End, Factory, InformerSpec};
 use informer_examples::reconcile::{ConfigMap, Widget, desired};
 use informer_examples::world::World;
 use std::error::Error;
@@ -22,11 +22,12 @@ fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
     let controller = Controller::new(widgets)
         .field_manager("informer-example")
         .manages_kind::<ConfigMap>()
-        .start_with_object(|widget, cx| {
+        .reconcile(|widget, cx| {
             cx.apply_child(&widget, &desired(&widget))?;
-            cx.prune_children(&widget)?;
-            Ok(Outcome::done())
-        });
+            Ok(End::complete())
+        })
+        .without_status()
+        .start();
     factory.start();
     factory.synced(Duration::from_secs(30))?;
 

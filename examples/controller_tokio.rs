@@ -7,7 +7,7 @@
 
 use informer_examples::reconcile::{ConfigMap, Widget, desired};
 use informer_examples::world::World;
-use informer_tokio::{Client, ContextExt, Controller, Factory, InformerSpec, Outcome};
+use informer_tokio::{Client, ContextExt, Controller, End, Factory, InformerSpec};
 use std::error::Error;
 use std::time::{Duration, Instant};
 
@@ -25,11 +25,12 @@ async fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
     let controller = Controller::new(widgets)
         .field_manager("informer-example")
         .manages_kind::<ConfigMap>()
-        .start_with_object(|widget, cx| async move {
+        .reconcile(|widget, cx| async move {
             cx.apply_child(&widget, &desired(&widget)).await?;
-            cx.prune_children(&widget).await?;
-            Ok(Outcome::done())
-        });
+            Ok(End::complete())
+        })
+        .without_status()
+        .start();
     factory.start();
     factory.synced(Duration::from_secs(30)).await?;
 

@@ -26,7 +26,9 @@ pub use crate::operator::readiness::{CombinedReadiness, ReadinessRule, child_rea
 pub use crate::operator::readiness::{NOT_APPLIED, READINESS_FIELDS, RECONCILE_FAILED};
 pub use crate::operator::rollout::{Admittance, Candidate, ParentCache, Phase, RolloutRules, RolloutState};
 pub use crate::operator::rollout::{ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, Setback, Slots};
-pub use crate::operator::status::{MigrationStep, ParentMigration, StatusFight, StatusReport, StatusTurn, complete_definition};
+pub use crate::operator::status::{
+    MigrationStep, ParentMigration, StatusFight, StatusReport, StatusTurn, complete_definition,
+};
 pub use crate::operator::status::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::redact::{MessageOrigin, redact};
 pub use crate::reflector::awaiting_install::DiscoveryCache;

@@ -5,9 +5,10 @@ use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret, Service, ServiceAccount};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use kube::CustomResourceExt;
 
 #[derive(kube::CustomResource, Clone, Debug, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
-#[kube(group = "example.com", version = "v1", kind = "Site", namespaced)]
+#[kube(group = "example.com", version = "v1", kind = "Site", namespaced, status = "ParentStatus")]
 struct SiteSpec {
     image: String,
 }
@@ -17,7 +18,7 @@ async fn apply<K: Object + Default + serde::Serialize>(site: &Obj<Site>, cx: &Co
     cx.apply_child(site, &K::default()).await?.parse()
 }
 
-async fn reconcile(site: Obj<Site>, cx: Context<Site>) -> Result<Outcome, ReconcileError> {
+async fn reconcile(site: Obj<Site>, cx: Context<Site>) -> Result<End, ReconcileError> {
     println!("EDITED LINE");
     apply::<Deployment>(&site, &cx).await?;
     apply::<StatefulSet>(&site, &cx).await?;
@@ -27,15 +28,11 @@ async fn reconcile(site: Obj<Site>, cx: Context<Site>) -> Result<Outcome, Reconc
     apply::<Secret>(&site, &cx).await?;
     apply::<ServiceAccount>(&site, &cx).await?;
     apply::<PodDisruptionBudget>(&site, &cx).await?;
-    cx.prune_children(&site).await?;
-    Ok(Outcome::done())
+    Ok(End::complete())
 }
 
-#[tokio::main]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let manager = Manager::new(Client::connect_default()?, ManagerOptions::new())?;
-    Controller::new(manager.factory().informer::<Site>())
-        .field_manager("site")
+fn declare(sites: Controller<Site>) -> Reconciler<Site> {
+    sites
         .manages_kind::<Deployment>()
         .manages_kind::<StatefulSet>()
         .manages_kind::<Job>()
@@ -44,7 +41,10 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .manages_kind::<Secret>()
         .manages_kind::<ServiceAccount>()
         .manages_kind::<PodDisruptionBudget>()
-        .start_with_object(reconcile);
-    manager.run().await?;
-    Ok(())
+        .reconcile(reconcile)
+}
+
+#[tokio::main]
+async fn main() -> std::process::ExitCode {
+    Operator::new("site", env!("CARGO_PKG_VERSION")).crd(Site::crd()).controller(declare).main().await
 }

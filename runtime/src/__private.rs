@@ -20,15 +20,15 @@ pub use crate::manager::lifecycle::exploration::{AnyManager, Explored, OnExit, p
 pub use crate::manager::task::{Task, TaskBody, TaskFactory};
 pub use crate::observe::panics::PanicSite;
 pub use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
-pub use crate::operator::{Pending, SendRequest, run_blocking};
 pub use crate::operator::policy::Policy;
+pub use crate::operator::{Pending, SendRequest, run_blocking};
 pub use crate::program::{AnyOperator, Placement, Program, Watched};
+pub use serde_json::Value as Json;
 #[cfg(feature = "main")]
 pub use {
     crate::program::{Invocation, NoFlags, Step},
     clap::Args,
 };
-pub use serde_json::Value as Json;
 
 use crate::api::adapter::ClientSettings;
 use crate::config::Config;

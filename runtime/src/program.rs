@@ -23,7 +23,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Changes the options of a manager.
-pub type AdjustOptions = Arc<dyn Fn(ManagerOptions) -> ManagerOptions + Send + Sync>;
+type AdjustOptions = Arc<dyn Fn(ManagerOptions) -> ManagerOptions + Send + Sync>;
 
 /// An operator without its controllers. The adapters' `Operator` documents the fields.
 #[derive(Clone)]
@@ -85,8 +85,13 @@ impl Program {
     /// Adds a CustomResourceDefinition.
     pub fn add_definition(&mut self, definition: &dyn erased_serde::Serialize) {
         let definition = serde_json::to_value(definition).map_err(|error| error.to_string()).and_then(|definition| {
-            let is_valid = definition["kind"] == "CustomResourceDefinition" && definition["spec"]["versions"].is_array();
-            if is_valid { Ok(definition) } else { Err("it is not a CustomResourceDefinition with spec.versions".into()) }
+            let is_valid =
+                definition["kind"] == "CustomResourceDefinition" && definition["spec"]["versions"].is_array();
+            if is_valid {
+                Ok(definition)
+            } else {
+                Err("it is not a CustomResourceDefinition with spec.versions".into())
+            }
         });
         self.definitions.push(definition);
     }
@@ -102,7 +107,11 @@ impl Program {
             let mut definition =
                 definition.map_err(|why| Error::InvalidSpec(format!("invalid argument of Operator::crd: {why}")))?;
             let spec = &definition["spec"];
-            if self.parents.iter().any(|parent| spec["group"] == *parent.group && spec["names"]["plural"] == *parent.plural) {
+            if self
+                .parents
+                .iter()
+                .any(|parent| spec["group"] == *parent.group && spec["names"]["plural"] == *parent.plural)
+            {
                 complete_definition(&mut definition);
             }
             definitions.push(definition);

@@ -37,7 +37,8 @@ impl Cluster {
         install_definitions(self, &mut operator)?;
         operator.program().adjustments.push(Arc::new(|options| options.handle_signals(false)));
         let host: F = self.factory()?;
-        let mut manager = operator.build(M::client_of(&host)).map_err(|error| Error::setup("creating the manager", error))?;
+        let mut manager =
+            operator.build(M::client_of(&host)).map_err(|error| Error::setup("creating the manager", error))?;
         let (core, factory) = manager.parts();
         let handle = core.handle().clone();
         let factory = factory.clone();
@@ -61,7 +62,8 @@ impl<F> RunningOperator<F> {
     /// If its manager has failed, or does not stop within the cluster's [timeout](Cluster::timeout).
     pub fn stop(self) -> Result<(), Error> {
         self.handle.stop();
-        let result = self.exit.recv_timeout(self.timeout).map_err(|_| Error::Timeout("stopping the operator".into()))?;
+        let result =
+            self.exit.recv_timeout(self.timeout).map_err(|_| Error::Timeout("stopping the operator".into()))?;
         result.map(drop).map_err(|error| Error::setup("the operator has failed", error))
     }
 }

@@ -33,6 +33,7 @@ mod late_watches;
 mod leader_task;
 mod namespaces;
 mod network;
+mod one_way;
 mod operator;
 mod optional;
 mod outage;

@@ -49,7 +49,9 @@ fn manager_on_threads(config: &Config, options: Options, release: Release) -> Re
 
 /// Takes an operator through a failover and three upgrades, and checks the result.
 #[derive(Parser)]
-#[command(after_help = "With --replica, --plan or a command, it is the operator itself. `--replica --help` lists its flags.")]
+#[command(
+    after_help = "With --replica, --plan or a command, it is the operator itself. `--replica --help` lists its flags."
+)]
 struct Arguments {
     /// Use this cluster instead of the simulator. Creates a CRD and a namespace, and deletes them afterwards
     #[arg(long, value_name = "FILE")]

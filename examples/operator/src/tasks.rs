@@ -35,7 +35,9 @@ impl_object!(App, Resource::namespaced("example.com", "v1", "apps", "App"));
 impl App {
     pub(crate) fn has_deployed(&self, reason: &str, message: &str) -> bool {
         self.status.as_ref().and_then(|status| status.condition("Deployed")).is_some_and(|deployed| {
-            deployed.reason == reason && deployed.message == message && deployed.observed_generation == self.metadata.generation
+            deployed.reason == reason
+                && deployed.message == message
+                && deployed.observed_generation == self.metadata.generation
         })
     }
 }

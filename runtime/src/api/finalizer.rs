@@ -89,7 +89,18 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
             (Goal::Check | Goal::Remove, false) if may_be_hidden => Next::Get,
             (Goal::Check | Goal::Remove, false) | (Goal::Add, true) => Next::Done,
         };
-        FinalizerEdit { verbs, object, name, goal, next, finalizers, patches: 0, rejection: None, added: None, is_declared: false }
+        FinalizerEdit {
+            verbs,
+            object,
+            name,
+            goal,
+            next,
+            finalizers,
+            patches: 0,
+            rejection: None,
+            added: None,
+            is_declared: false,
+        }
     }
 
     /// True if the object had the finalizer when it was last seen.

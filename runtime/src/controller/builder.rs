@@ -368,7 +368,8 @@ impl<T: Object> ControllerBuilder<T> {
         self.own_writes_timeout.take_if(|timeout| timeout.is_zero());
         self.deadline.take_if(|deadline| deadline.is_zero());
         let replaces_slow_workers = self.workers.is_none() && self.policy.is_some();
-        let workers = self.workers.unwrap_or(if replaces_slow_workers { MAX_WORKERS } else { ControllerConfig::WORKERS });
+        let workers =
+            self.workers.unwrap_or(if replaces_slow_workers { MAX_WORKERS } else { ControllerConfig::WORKERS });
         let has_children = !self.kinds.is_empty();
         if has_children {
             self.own_writes_timeout.get_or_insert(CHILDREN_WRITES_TIMEOUT);
@@ -464,7 +465,10 @@ impl<T: Object> ControllerBuilder<T> {
             field_manager: self.field_manager.take(),
             writes_generation: self.writes_generation,
             has_reported_migration: AtomicBool::new(false),
-            policy: self.policy.take().map(|policy| Policy { own_namespace: factory.config().namespace.clone(), ..policy }),
+            policy: self
+                .policy
+                .take()
+                .map(|policy| Policy { own_namespace: factory.config().namespace.clone(), ..policy }),
             event_source: Arc::clone(event_source),
             kinds: std::mem::take(&mut self.kinds),
             rules: std::mem::take(&mut self.rules),

@@ -132,7 +132,8 @@ impl RequestScope for ReconcileScope {
 
     fn report(&self, report: &RequestReport) {
         *self.retry_after.lock() = report.retry_after;
-        self.progress.lock().is_last_request_transient = report.code.is_none_or(|code| matches!(code, 409 | 429 | 500..));
+        self.progress.lock().is_last_request_transient =
+            report.code.is_none_or(|code| matches!(code, 409 | 429 | 500..));
         if let Some(written) = report.written.as_ref().filter(|written| self.is_parent(written)) {
             let mut progress = self.progress.lock();
             progress.parent_version.clone_from(&written.version);

@@ -36,19 +36,18 @@ pub(crate) fn start(
 }
 
 async fn apply(session: &Session, child: Child, parent_is_alive: bool) -> Result<AppliedChild, Error> {
-        let (mut call, desired) = Call::new(session, child)?;
-        let mode = match session.scope.plan_entry() {
-            _ if !parent_is_alive || session.parent.is_terminating => ApplyMode::ReadOnly,
-            Some(_) => ApplyMode::Plan,
-            None => ApplyMode::Write,
-        };
-        let applied = match [call.kind.cache(), &*session.primary].into_iter().find(|cache| cache.status().is_absent())
-        {
-            Some(cache) => Err(Error::NotInstalled(cache.scope().resource.to_string())),
-            None => Ok(call.run(desired, mode).await?),
-        };
-        session.scope.progress().lock().unapplied -= 1;
-        applied
+    let (mut call, desired) = Call::new(session, child)?;
+    let mode = match session.scope.plan_entry() {
+        _ if !parent_is_alive || session.parent.is_terminating => ApplyMode::ReadOnly,
+        Some(_) => ApplyMode::Plan,
+        None => ApplyMode::Write,
+    };
+    let applied = match [call.kind.cache(), &*session.primary].into_iter().find(|cache| cache.status().is_absent()) {
+        Some(cache) => Err(Error::NotInstalled(cache.scope().resource.to_string())),
+        None => Ok(call.run(desired, mode).await?),
+    };
+    session.scope.progress().lock().unapplied -= 1;
+    applied
 }
 
 /// One call of `apply_child`.

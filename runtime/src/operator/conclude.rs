@@ -108,7 +108,9 @@ impl Run {
                 format!("{cause}; and its status cannot be written: {error}")
             }
             Verdict::Done | Verdict::RequeueAfter(_) => format!("cannot write the status: {error}"),
-            interrupted @ (Verdict::Panicked(_) | Verdict::CutShort(_) | Verdict::Unanswered | _) => return interrupted,
+            interrupted @ (Verdict::Panicked(_) | Verdict::CutShort(_) | Verdict::Unanswered | _) => {
+                return interrupted;
+            }
         };
         if !is_rejection(&error) {
             return Verdict::Retry(message);
@@ -139,7 +141,10 @@ impl Run {
                 plan.mark_incomplete(&format!("the reconciler waits ({}): {readiness}", readiness.reason()));
             }
             // The verdict shows a failure.
-            Conclusion::Complete(_) | Conclusion::AwaitingRollout(_) | Conclusion::Retrying(_) | Conclusion::Failed(_) => {}
+            Conclusion::Complete(_)
+            | Conclusion::AwaitingRollout(_)
+            | Conclusion::Retrying(_)
+            | Conclusion::Failed(_) => {}
         }
     }
 }

@@ -4,8 +4,8 @@ use super::kinds::Cached;
 use super::run::{Begun, Function, Run, dynamic, policy};
 use super::session::Session;
 use crate::api::adapter::Verbs;
-use crate::api::finalizer::FinalizerEdit;
 use crate::api::event::{Event, Reporter};
+use crate::api::finalizer::FinalizerEdit;
 use crate::clock::system_wall_clock;
 use crate::error::Error;
 use informer_core::__private::{AfterCleanup, Conclusion};
@@ -25,7 +25,8 @@ impl Run {
         let policy = policy(session)?;
         let present = self.parent.finalizers();
         let missing = policy.finalizer.as_deref().filter(|name| !present.contains(name));
-        let retired: Vec<_> = policy.retired_finalizers.iter().filter(|name| present.contains(&name.as_str())).collect();
+        let retired: Vec<_> =
+            policy.retired_finalizers.iter().filter(|name| present.contains(&name.as_str())).collect();
         if missing.is_none() && retired.is_empty() {
             return Ok(newer);
         }

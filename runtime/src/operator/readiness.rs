@@ -7,8 +7,8 @@ use super::state::OperatorState;
 use crate::error::Error;
 use crate::sync::Arc;
 use informer_core::__private::{CombinedReadiness, NOT_APPLIED, is_workload, requires};
-use informer_core::{Key, Resource};
 use informer_core::controller::Readiness;
+use informer_core::{Key, Resource};
 use std::collections::BTreeSet;
 
 pub(crate) fn readiness(scope: Option<&dyn Reconcile>, parent_uid: &str) -> Result<Readiness, Error> {

@@ -14,8 +14,8 @@ use crate::clock::system_wall_clock;
 use crate::error::Error;
 use crate::observe::Observed;
 use informer_core::__private::{
-    ParentMigration, Refusal, Rival, StatedFields, StatusDigest, StatusFight, StatusReport, StatusSource, StatusStep, StatusTurn,
-    StatusUpdate, StatusWrite,
+    ParentMigration, Refusal, Rival, StatedFields, StatusDigest, StatusFight, StatusReport, StatusSource, StatusStep,
+    StatusTurn, StatusUpdate, StatusWrite,
 };
 use informer_core::DynamicObject;
 use informer_core::object::Condition;

@@ -114,6 +114,8 @@ fn parse_listen(text: &str) -> Result<Listen, String> {
     match text {
         "" => Ok(Listen::Default),
         "off" => Ok(Listen::Off),
-        _ => address.parse().map(Listen::At).map_err(|_| "use an address such as 127.0.0.1:8080 or :8080, or off".into()),
+        _ => {
+            address.parse().map(Listen::At).map_err(|_| "use an address such as 127.0.0.1:8080 or :8080, or off".into())
+        }
     }
 }

@@ -1,4 +1,5 @@
 //! Status writes that run their own key, or another controller's, again and again. A slow machine only lowers the counts.
+#![allow(deprecated)] // `start_with_object` keeps its behaviour
 
 use super::*;
 use k8s_openapi::api::batch::v1::Job;

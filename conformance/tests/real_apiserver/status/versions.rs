@@ -1,4 +1,5 @@
 //! A parent whose `managedFields` name an API version that its CRD drops.
+#![allow(deprecated)] // `start_with_object` keeps its behaviour
 
 use super::*;
 use informer_runtime::api::RequestReport;

@@ -117,7 +117,12 @@ impl Conclusion {
 
     /// Decides about the finalizer after a cleanup. The parent's deletion began `deleted_for` ago, and this process first ran
     /// the cleanup `tried_for` ago.
-    pub fn after_cleanup(&self, deadline: Option<Duration>, deleted_for: Duration, tried_for: Duration) -> AfterCleanup {
+    pub fn after_cleanup(
+        &self,
+        deadline: Option<Duration>,
+        deleted_for: Duration,
+        tried_for: Duration,
+    ) -> AfterCleanup {
         let obstacle = match self {
             Conclusion::Complete(_) => return AfterCleanup::RemoveFinalizer,
             Conclusion::Paused(_) | Conclusion::AwaitingRollout(_) => return AfterCleanup::Wait(None),
@@ -127,7 +132,9 @@ impl Conclusion {
         let Some(deadline) = deadline else { return AfterCleanup::Wait(None) };
         let left = deadline.saturating_sub(deleted_for).max(deadline.min(MIN_CLEANUP_TIME).saturating_sub(tried_for));
         if left.is_zero() {
-            AfterCleanup::GiveUp(format!("gave up the cleanup after {deadline:?}, so resources may be left: {obstacle}"))
+            AfterCleanup::GiveUp(format!(
+                "gave up the cleanup after {deadline:?}, so resources may be left: {obstacle}"
+            ))
         } else {
             AfterCleanup::Wait(Some(left))
         }

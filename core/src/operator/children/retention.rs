@@ -51,11 +51,13 @@ pub fn requires(workload: &Value, resource: &Resource, name: &str) -> bool {
 
 fn refers(value: &Value, holders: &[&str], name: &str) -> bool {
     let is_required = |reference: &Value| {
-        reference["optional"] != true && [reference, &reference["name"], &reference["secretName"]].contains(&&name.into())
+        reference["optional"] != true
+            && [reference, &reference["name"], &reference["secretName"]].contains(&&name.into())
     };
     items(value).iter().any(|item| refers(item, holders, name))
-        || members(value)
-            .any(|(member, value)| (holders.contains(&member.as_str()) && is_required(value)) || refers(value, holders, name))
+        || members(value).any(|(member, value)| {
+            (holders.contains(&member.as_str()) && is_required(value)) || refers(value, holders, name)
+        })
 }
 
 #[cfg(test)]

@@ -42,9 +42,7 @@ pub(super) fn complete_status_schema(status: &mut Value) {
 
 /// `Ready` comes first and `Age` last. A column of the user's replaces the one of its name.
 fn with_columns(own: &[Value]) -> Vec<Value> {
-    let condition = |name: &str, type_: &str, member: &str| {
-        json!({"name": name, "type": "string", "jsonPath": format!(r#".status.conditions[?(@.type=="{type_}")].{member}"#)})
-    };
+    let condition = |name: &str, type_: &str, member: &str| json!({"name": name, "type": "string", "jsonPath": format!(r#".status.conditions[?(@.type=="{type_}")].{member}"#)});
     let is_missing = |column: &Value| own.iter().all(|own| own["name"] != column["name"]);
     let first = [
         condition("Ready", "Ready", "status"),

@@ -38,7 +38,9 @@ impl StatusReport {
             return Err("the library writes observedGeneration, and conditions go to report_condition".into());
         }
         let is_missing = |name: &str| self.wanted[name].is_null() && !RESERVED.contains(&name);
-        patch.extend(members(after).filter(|(name, _)| is_missing(name)).map(|(name, value)| (name.clone(), value.clone())));
+        patch.extend(
+            members(after).filter(|(name, _)| is_missing(name)).map(|(name, value)| (name.clone(), value.clone())),
+        );
         self.patch(patch.into());
         Ok(())
     }

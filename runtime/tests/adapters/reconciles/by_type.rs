@@ -1,4 +1,5 @@
 //! Kinds that a controller declares by their type alone: children, and objects that are fetched.
+#![allow(deprecated)] // `start_with_object` keeps its behaviour
 
 use super::*;
 
@@ -214,7 +215,10 @@ fn start_with_object_skips_deletions_and_therefore_refuses_a_finalizer() {
         });
         running.enqueue(Key::new("ns", "gone"));
         cluster.factory.start();
-        until(|| running.counts().done == 2 && cluster.reported("would never be removed; use Controller::start") > 0);
+        until(|| {
+            running.counts().done == 2
+                && cluster.reported("would never be removed; declare it with Reconciler::finalizer") > 0
+        });
         assert_eq!(distinct(&seen), ["live"]);
     });
 }

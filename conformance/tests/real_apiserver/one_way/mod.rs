@@ -1,0 +1,212 @@
+//! An `Operator` of databases, on the simulator and on the live cluster.
+
+mod endings;
+mod finalizers;
+mod pruning;
+mod runtimes;
+
+use crate::failover::until;
+use informer_testkit::{Cluster, Fault, PodState, RunningOperator};
+use informer_tokio::prelude::*;
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{ConfigMap, Secret, Service};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Instant;
+
+#[derive(Deserialize, Serialize)]
+pub(crate) struct Db {
+    metadata: Metadata,
+    pub(crate) spec: Value,
+    status: Option<ParentStatus<Fields>>,
+}
+
+#[derive(Default, Deserialize, Serialize)]
+struct Fields {
+    bucket: Option<String>,
+    members: u32,
+}
+
+impl_object!(Db, Resource::namespaced("example.com", "v1", "dbs", "Db"));
+
+/// A type that only some specs fit.
+#[derive(Deserialize, Serialize)]
+struct StrictDb {
+    metadata: Metadata,
+    spec: StrictSpec,
+    status: Option<ParentStatus>,
+}
+
+#[derive(Deserialize, Serialize)]
+struct StrictSpec {
+    size: u8,
+}
+
+impl_object!(StrictDb, Resource::namespaced("example.com", "v1", "dbs", "Db"));
+
+pub(crate) fn crd() -> Value {
+    let fields = json!({"bucket": {"type": "string", "maxLength": 10}, "members": {"type": "integer"}});
+    let properties = json!({
+        "spec": {"type": "object", "x-kubernetes-preserve-unknown-fields": true},
+        "status": {"type": "object", "required": ["members"], "properties": fields},
+    });
+    let schema = json!({"openAPIV3Schema": {"type": "object", "properties": properties}});
+    json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "dbs.example.com"},
+        "spec": {
+            "group": "example.com", "scope": "Namespaced", "names": {"kind": "Db", "plural": "dbs"},
+            "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
+        },
+    })
+}
+
+pub(crate) fn config_map(name: &str, value: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"value": value}})
+}
+
+pub(crate) fn service(name: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": {"clusterIP": "None"}})
+}
+
+pub(crate) fn stateful_set(name: &str, image: &str, config: &str) -> Value {
+    let labels = json!({"db": name});
+    let container = json!({"name": "db", "image": image, "envFrom": [{"configMapRef": {"name": config}}]});
+    let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [container]}});
+    let spec = json!({"replicas": 1, "selector": {"matchLabels": labels}, "template": template});
+    json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": name}, "spec": spec})
+}
+
+pub(crate) fn declare(dbs: Controller<Db>) -> Controller<Db> {
+    dbs.manages_kind::<ConfigMap>()
+        .manages_kind::<StatefulSet>()
+        .manages_kind::<Service>()
+        .fetches::<Secret>()
+        .supports_plan()
+}
+
+/// One namespace of a cluster, and a runtime for its operators.
+pub(crate) struct Site {
+    pub(crate) cluster: Cluster,
+    pub(crate) namespace: String,
+    is_live: bool,
+    runtime: tokio::runtime::Runtime,
+}
+
+impl Site {
+    pub(crate) fn simulated() -> Site {
+        Site::on(Cluster::simulated().unwrap(), "shop", false)
+    }
+
+    /// Its Pods become ready, unless their image is `broken`.
+    pub(crate) fn live(namespace: &str) -> Site {
+        static CLUSTER: OnceLock<Cluster> = OnceLock::new();
+        let cluster = CLUSTER.get_or_init(|| Cluster::real().unwrap());
+        cluster.clear_faults();
+        let is_broken = |pod: &Value| pod["spec"]["containers"][0]["image"] == "broken";
+        cluster.run_pods(move |pod| if is_broken(pod) { PodState::Failing } else { PodState::Ready }).unwrap();
+        Site::on(cluster.clone(), namespace, true)
+    }
+
+    fn on(cluster: Cluster, namespace: &str, is_live: bool) -> Site {
+        cluster
+            .apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}).to_string())
+            .unwrap();
+        Site { cluster, namespace: namespace.into(), is_live, runtime: tokio::runtime::Runtime::new().unwrap() }
+    }
+
+    /// An operator without controllers, whose Lease no other test uses.
+    pub(crate) fn operator(&self) -> Operator {
+        let election = LeaderElection::new(&self.namespace);
+        let operator = Operator::new("db-operator", "1").crd(crd()).namespaces([&self.namespace]);
+        operator.options(move |options| options.leader_election(election.clone()))
+    }
+
+    pub(crate) fn run(&self, operator: &Operator) -> RunningOperator<Factory> {
+        let _entered = self.runtime.enter();
+        self.cluster.run(operator).unwrap()
+    }
+
+    pub(crate) fn plan(&self, operator: &Operator) -> informer_tokio::Plan {
+        let operator = operator.clone().options(|options| options.handle_signals(false));
+        self.runtime
+            .block_on(operator.manager(Client::connect(self.cluster.config()).unwrap()).unwrap().plan())
+            .unwrap()
+    }
+
+    pub(crate) fn key(&self, name: &str) -> String {
+        format!("{}/{name}", self.namespace)
+    }
+
+    pub(crate) fn create(&self, name: &str, spec: Value) {
+        let metadata = json!({"name": name, "namespace": self.namespace});
+        let db = json!({"apiVersion": "example.com/v1", "kind": "Db", "metadata": metadata, "spec": spec});
+        self.cluster.apply(&db.to_string()).unwrap();
+    }
+
+    fn create_secret(&self, name: &str) {
+        let secret =
+            json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "namespace": self.namespace}});
+        self.cluster.apply(&secret.to_string()).unwrap();
+    }
+
+    pub(crate) fn edit(&self, name: &str, spec: Value) {
+        self.cluster.patch("dbs", &self.key(name), &json!({"spec": spec})).unwrap();
+    }
+
+    /// Null if it does not exist.
+    pub(crate) fn get(&self, resource: &str, name: &str) -> Value {
+        self.cluster.get(resource, &self.key(name)).unwrap().unwrap_or_default()
+    }
+
+    pub(crate) fn list(&self, resource: &str) -> Vec<Value> {
+        let mut objects = self.cluster.list(resource).unwrap();
+        objects.retain(|object| object["metadata"]["namespace"] == self.namespace);
+        objects
+    }
+
+    /// The condition `Ready` as `status reason: message`, if it and `observedGeneration` are current.
+    pub(crate) fn ready(&self, name: &str) -> String {
+        let db = self.get("dbs", name);
+        let ready = condition(&db, "Ready");
+        let generation = &db["metadata"]["generation"];
+        if ready["observedGeneration"] != *generation || db["status"]["observedGeneration"] != *generation {
+            return format!("outdated: {}", db["status"]);
+        }
+        let [status, reason, message] =
+            ["status", "reason", "message"].map(|name| ready[name].as_str().unwrap_or_default());
+        format!("{status} {reason}: {message}")
+    }
+
+    #[track_caller]
+    pub(crate) fn await_ready(&self, name: &str, expected: &str) {
+        crate::harness::eventually(&format!("{name} to be {expected}"), || {
+            self.simulate_workloads();
+            let ready = self.ready(name);
+            if ready.contains(expected) { Ok(()) } else { Err(ready) }
+        });
+    }
+
+    /// Stands in for the StatefulSet controller on the simulator.
+    pub(crate) fn simulate_workloads(&self) {
+        for set in self.list("statefulsets").into_iter().filter(|_| !self.is_live) {
+            let replicas = set["spec"]["replicas"].as_i64().unwrap();
+            let ready =
+                if set["spec"]["template"]["spec"]["containers"][0]["image"] == "broken" { 0 } else { replicas };
+            let status = json!({
+                "observedGeneration": set["metadata"]["generation"], "replicas": replicas, "updatedReplicas": replicas,
+                "readyReplicas": ready, "availableReplicas": ready,
+            });
+            _ = self.cluster.patch(
+                "statefulsets",
+                &self.key(set["metadata"]["name"].as_str().unwrap()),
+                &json!({"status": status}),
+            );
+        }
+    }
+}
+
+pub(crate) fn condition(db: &Value, type_: &str) -> Value {
+    let mut conditions = db["status"]["conditions"].as_array().into_iter().flatten();
+    conditions.find(|condition| condition["type"] == type_).cloned().unwrap_or_default()
+}

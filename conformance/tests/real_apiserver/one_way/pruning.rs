@@ -1,0 +1,141 @@
+//! What a complete reconcile prunes, and what it keeps.
+
+use super::*;
+
+async fn reconcile(db: Obj<Db>, cx: Context<Db>) -> Result<End, ReconcileError> {
+    let text = |member: &str| db.spec[member].as_str().unwrap_or("db");
+    if db.spec["paused"] == true {
+        return Ok(End::paused());
+    }
+    if db.spec["forgets"] != "config" {
+        cx.apply_child(&db, config_map(text("config"), "")).await?;
+    }
+    if db.spec["forgets"] != "set" {
+        cx.apply_child(&db, stateful_set("db", text("image"), text("config"))).await?;
+        cx.apply_child(&db, service("db")).await?;
+    }
+    Ok(End::complete())
+}
+
+fn assert_data_is_kept(site: &Site) {
+    let operator = site.operator().controller(|dbs| declare(dbs).reconcile(reconcile));
+    let running = site.run(&operator);
+    let exists = |resource, name| !site.get(resource, name).is_null();
+    site.create("db", json!({}));
+    site.await_ready("db", "True Ready");
+
+    site.edit("db", json!({"forgets": "config"}));
+    site.await_ready(
+        "db",
+        "False LeftoverChild: ConfigMap db is no longer applied, and was kept because StatefulSet db requires it",
+    );
+    site.edit("db", json!({"forgets": "set", "config": "renamed"}));
+    site.await_ready(
+        "db",
+        "False LeftoverChild: StatefulSet db is no longer applied, and was kept because it may hold data",
+    );
+    assert!(exists("statefulsets", "db") && exists("configmaps", "db") && !exists("services", "db"));
+    let plan = site.plan(&operator);
+    assert!(!plan.is_complete() && plan.to_string().contains("StatefulSet db is no longer applied"), "{plan}");
+    site.edit("db", json!({"paused": true}));
+    let plan = site.plan(&operator);
+    assert!(plan.is_complete() && plan.to_string().contains("(paused"), "{plan}");
+
+    site.edit("db", json!({"paused": null, "forgets": null, "image": "broken"}));
+    site.await_ready("db", ": StatefulSet db: ");
+    site.cluster.wait_idle(running.factory()).unwrap();
+    assert!(exists("configmaps", "db"), "old Pods may still read it");
+    site.edit("db", json!({"image": "db"}));
+    until("the corrected template", || {
+        site.get("statefulsets", "db")["spec"]["template"]["spec"]["containers"][0]["image"] == "db"
+    });
+    _ = site.cluster.delete("pods", &site.key("db-0"));
+    site.await_ready("db", "True Ready");
+    assert!(!exists("configmaps", "db") && exists("configmaps", "renamed"));
+
+    running.stop().unwrap();
+    let _running =
+        site.run(&site.operator().controller(|dbs| declare(dbs).reconcile(reconcile).may_prune::<StatefulSet>()));
+    site.edit("db", json!({"forgets": "set"}));
+    site.await_ready("db", "True Ready");
+    assert!(!exists("statefulsets", "db"));
+}
+
+#[test]
+fn data_and_configuration_in_use_are_kept() {
+    assert_data_is_kept(&Site::simulated());
+}
+
+mod live {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn data_and_configuration_in_use_are_kept() {
+        assert_data_is_kept(&Site::live("pruning"));
+    }
+
+    /// The reconciler of the manual of 9c0085d.
+    async fn released(key: Key, cx: Context<Db>) -> Result<Outcome, ReconcileError> {
+        let Some(db) = cx.get(&key) else { return Ok(Outcome::done()) };
+        let cleanup = || async { Ok(()) };
+        let Some(db) = cx.client().api().reconcile_finalizer(&db, "example.com/backups", cleanup).await? else {
+            return Ok(Outcome::done());
+        };
+        if cx.may_roll_out(&db).await? {
+            apply(&db, &cx).await?;
+            cx.prune_children(&db).await?;
+        }
+        cx.set_status(&db, json!({"members": 1}), [cx.readiness()?.into()]).await?;
+        Ok(Outcome::done())
+    }
+
+    async fn apply(db: &Obj<Db>, cx: &Context<Db>) -> Result<(), Error> {
+        let name = db.key().name();
+        for child in [config_map(name, ""), stateful_set(name, "db", name), service(name)] {
+            cx.apply_child(db, child).await?;
+        }
+        Ok(())
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn released_operator_moves_to_a_reconciler_and_back_without_touching_a_child() {
+        let site = Site::live("moving");
+        let old = site.operator().controller(|dbs: Controller<Db>| dbs.reconcile(|_, _| async { Ok(End::paused()) }));
+        site.run(&old).stop().unwrap(); // installs the CRD
+        let old = Operator::new("db-operator", "1").without_leader_election().setup(|manager| {
+            let dbs = manager.factory().informer_with(InformerSpec::new().namespace("moving"));
+            declare(Controller::new(dbs).field_manager("db-operator")).rollout(Rollout::new("1")).start(released);
+            Ok(())
+        });
+        let new = site.operator().controller(|dbs| {
+            let reconciler = declare(dbs).rollout(Rollout::new("2")).reconcile(|db, cx| async move {
+                cx.may_roll_out(&db).await?;
+                apply(&db, &cx).await?;
+                cx.report(&db, |status: &mut Fields| status.members = 1)?;
+                Ok(End::complete())
+            });
+            reconciler.finalizer("example.com/backups", |_, _| async { Ok(End::complete()) })
+        });
+        let names = ["a", "b", "c"];
+        for name in names {
+            site.create(name, json!({}));
+        }
+        let mut first = None;
+        for (operator, revision) in [(&old, "1"), (&new, "2"), (&old, "1")] {
+            let running = site.run(operator);
+            for name in names {
+                until("the revision", || condition(&site.get("dbs", name), "RolledOut")["message"] == revision);
+                site.await_ready(name, "True Ready");
+                assert_eq!(site.get("dbs", name)["metadata"]["finalizers"], json!(["example.com/backups"]));
+            }
+            assert!(site.cluster.wait_idle(running.factory()).unwrap().problems.is_empty());
+            running.stop().unwrap();
+            let objects =
+                ["configmaps", "statefulsets", "services", "pods"].into_iter().flat_map(|kind| site.list(kind));
+            let versions: Vec<_> = objects.map(|object| object["metadata"]["resourceVersion"].clone()).collect();
+            assert_eq!(*first.get_or_insert(versions.clone()), versions, "revision {revision}");
+        }
+    }
+}

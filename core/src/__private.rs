@@ -7,7 +7,7 @@ pub use crate::controller::dependencies::{Dependencies, Query, index_values};
 pub use crate::controller::dispatch::{cancel_delay, enqueue_after, skip_delays_until};
 pub use crate::controller::echoes::{Echoes, ParentUpdate, ParentWrite};
 pub use crate::controller::outcome::describe_failure;
-pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds};
+pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds, cluster_wide_with_fallback};
 pub use crate::object::json::decode_json;
 pub use crate::operator::children::{Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyResponse};
 pub use crate::operator::children::{ApplyStep, CacheEntry, ChildObject, PatchFormat, PlannedWrite, Purpose, Setting};

@@ -23,7 +23,7 @@ use crate::guard;
 use crate::informer::decode_pool::DecodePool;
 use crate::informer::driver::Drive;
 use crate::informer::manual::{FedSpec, Feeder};
-use crate::informer::namespaces::{Namespaces, checked_names};
+use crate::informer::namespaces::{NamespaceSet, Namespaces, SetKind, checked_names};
 use crate::informer::rollbacks::SharedRollbacks;
 use crate::informer::source::Source;
 use crate::informer::{Health, InformerHandle, InformerSpec, Shared, Status};
@@ -204,6 +204,24 @@ impl FactoryCore {
             Some((registry, shared)) => registry.informer(spec, &shared, Hold::Pinned),
             None => self.informer(spec),
         }
+    }
+
+    /// Returns a cluster-wide informer that falls back to the namespaces of `parents` if its first list is forbidden. `parents`
+    /// belongs to an informer of this factory that has `name` as the namespace of its scope. The result stops with that informer.
+    pub(crate) fn informer_with_fallback<T: Send + Sync + 'static>(
+        &self,
+        spec: InformerSpec<T>,
+        parents: &NamespaceSet,
+        name: &str,
+    ) -> Result<InformerHandle<T>, Error> {
+        let spec = self.shared.defaults.apply(spec);
+        // With a default namespace, there is no cluster-wide list.
+        if spec.config.reflector.namespace.is_some() {
+            return self.shared_informer(spec);
+        }
+        let (handle, lease) = self.lease(spec.in_set(SetKind::Fallback(name.into())))?;
+        parents.add_follower(handle.0.namespaces.clone().expect("the spec has namespaces"), Box::new(lease));
+        Ok(handle)
     }
 
     /// Makes a factory with these options a shard of this one.

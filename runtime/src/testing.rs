@@ -89,10 +89,14 @@ impl Probe {
         let Some(namespaces) = self.cache.namespaces() else { return vec![scope.clone()] };
         let in_namespace = |name| {
             let mut scope = scope.clone();
-            scope.namespace = Some(name);
+            scope.namespace = name;
             scope
         };
-        namespaces.wanted().into_iter().map(in_namespace).collect()
+        // Until it has listed, it may still fall back to the namespaces.
+        if namespaces.is_ready("") && namespaces.is_cluster_wide() {
+            return vec![in_namespace(None)];
+        }
+        namespaces.wanted().into_iter().map(Some).map(in_namespace).collect()
     }
 
     /// Whether the object belongs to this cache's shard. True for a cache without shards.

@@ -152,6 +152,9 @@ pub enum Notice {
     NotInstalled,
     /// A resource that was not installed has been listed, and that list is in the store.
     Installed,
+    /// The informer of a controller's related kind may not list in all namespaces, and watches those of the controller's parents
+    /// from now on. Reported at most once, in place of that failure.
+    NamespaceFallback,
 }
 
 /// Formats the notice as a log line.
@@ -164,6 +167,9 @@ impl fmt::Display for Notice {
             Notice::Synced => f.write_str("synced"),
             Notice::NotInstalled => f.write_str("not installed"),
             Notice::Installed => f.write_str("installed"),
+            Notice::NamespaceFallback => {
+                f.write_str("listing in all namespaces is forbidden, so only the namespaces of the parents are watched")
+            }
             Notice::ResyncRaised { handler: HandlerId(id), asked } => {
                 write!(f, "the resync period of handler {id}, {asked:?}, was raised to the minimum")
             }

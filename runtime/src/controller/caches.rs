@@ -74,11 +74,13 @@ impl SourceCaches {
     }
 
     fn source_without(&self, namespace: &str) -> Option<&Arc<NamespaceSet>> {
-        self.namespaces.iter().find(|set| !set.contains(namespace)).filter(|_| self.primary_watches(namespace))
+        // A source that follows the primary can complete a removal first.
+        let is_wanted = || self.primary_namespaces().is_none_or(|set| set.wants(namespace));
+        self.namespaces.iter().find(|set| !set.contains(namespace)).filter(|_| is_wanted())
     }
 
-    fn primary_watches(&self, namespace: &str) -> bool {
-        self.all.first().and_then(|primary| primary.namespaces()).is_none_or(|set| set.contains(namespace))
+    fn primary_namespaces(&self) -> Option<&Arc<NamespaceSet>> {
+        self.all.first()?.namespaces()
     }
 
     /// The cache whose undecodable objects are not reconciled.
@@ -107,7 +109,7 @@ impl Caches for SourceCaches {
     }
 
     fn is_namespace_watched(&self, key: &Key) -> bool {
-        self.primary_watches(key.namespace())
+        self.primary_namespaces().is_none_or(|set| set.contains(key.namespace()))
     }
 
     fn is_undecodable(&self, key: &Key) -> bool {

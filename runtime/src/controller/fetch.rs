@@ -10,7 +10,7 @@
 use crate::api::adapter::Verbs;
 use crate::controller::Context;
 use crate::error::Error;
-use crate::operator::read_source::{FetchedCopy, Json, ReadSource, Stamp};
+use crate::operator::read_source::{Fetched, FetchedCopy, Json, ReadSource, Stamp};
 use crate::operator::response::{Header, Revision, decode};
 use crate::operator::{Pending, SendRequest};
 use crate::sync::Arc;
@@ -44,18 +44,48 @@ fn start<T>(cx: &Context<T>, resource: &Resource, key: &Key) -> Result<Start, Er
     }
     let Some(scope) = &cx.scope else { return Ok(Start::Request(None)) };
     let state = scope.shared.operator.upgrade();
-    let mut sources =
-        state.iter().flat_map(|state| &state.reads).filter(|source| source.cache.scope().resource == *resource);
-    let Some((source, fetched)) = sources.find_map(|source| Some((source, source.fetched.as_ref()?))) else {
-        let kind = &resource.kind;
-        return Err(Error::Context(format!("cannot fetch {kind} {key}: call Controller::fetches::<{kind}>()")));
-    };
+    let reads = state.as_ref().map_or(&[][..], |state| &state.reads);
+    let (source, fetched) = choose_source(reads, resource, key).inspect_err(|_| {
+        // The read fails too, but is tracked, so the key runs again if the namespace is added to the parents'.
+        for (_, fetched) in sources_of(reads, resource) {
+            _ = cx.read(&fetched.stamps, key);
+        }
+    })?;
     let stamp = cx.read(&fetched.stamps, key)?;
     Ok(match (stamp, fetched.copies.lock().get(key)) {
         (None, None) => Start::Done(None),
         (Some(stamp), Some(copy)) if copy.is_current(&stamp, source) => Start::Done(Some(copy.json.clone())),
         (Some(_), _) | (None, Some(_)) => Start::Request(Some(Arc::clone(source))),
     })
+}
+
+/// Returns the source of `resource` that watches the key's namespace.
+fn choose_source<'a>(
+    reads: &'a [Arc<ReadSource>],
+    resource: &Resource,
+    key: &Key,
+) -> Result<(&'a Arc<ReadSource>, &'a Fetched), Error> {
+    let covering = sources_of(reads, resource).filter(|(source, _)| source.cache.covers(key.namespace()));
+    // A namespace can leave a set. Of equal sources it takes the first, as `Context::read` does if they share an informer.
+    if let Some(chosen) = covering.min_by_key(|(source, _)| source.cache.namespaces().is_some()) {
+        return Ok(chosen);
+    }
+    let kind = &resource.kind;
+    let advice = match sources_of(reads, resource).next() {
+        Some(_) => {
+            format!("its namespace is not watched; call Controller::fetches_in::<{kind}>({:?})", key.namespace())
+        }
+        None => format!("call Controller::fetches::<{kind}>()"),
+    };
+    Err(Error::Context(format!("cannot fetch {kind} {key}: {advice}")))
+}
+
+fn sources_of<'a>(
+    reads: &'a [Arc<ReadSource>],
+    resource: &Resource,
+) -> impl Iterator<Item = (&'a Arc<ReadSource>, &'a Fetched)> {
+    let of_resource = reads.iter().filter(move |source| source.cache.scope().resource == *resource);
+    of_resource.filter_map(|source| Some((source, source.fetched.as_ref()?)))
 }
 
 /// Sends the GET, if one is needed. Not generic, so that it is compiled once.

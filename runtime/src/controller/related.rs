@@ -3,7 +3,9 @@
 //! Kinds that are declared by their type alone cache types of this crate, so an informer's code is compiled once here, and not
 //! for each of the user's types.
 
+use crate::error::Error;
 use crate::factory::FactoryCore;
+use crate::informer::namespaces::{NamespaceSet, SetKind};
 use crate::informer::{AnyCache, InformerHandle, InformerSpec};
 use crate::sync::Arc;
 use std::collections::BTreeSet;
@@ -16,39 +18,69 @@ pub(super) struct Related<'a> {
     pub(super) namespaces: Option<&'a BTreeSet<String>>,
 }
 
+/// The namespaces that a controller's related kinds are watched in.
+enum Extent<'a> {
+    /// The namespace of the spec, or else the factory's default.
+    Default,
+    /// One namespace, or all if it is empty.
+    Single(&'a str),
+    Fixed(&'a BTreeSet<String>),
+    /// All namespaces, or those of the parents if that is forbidden.
+    Fallback {
+        parents: &'a NamespaceSet,
+        name: &'a str,
+    },
+}
+
 impl Related<'_> {
-    /// Returns the informer of `spec` in the controller's namespaces. All shards share it.
+    /// Returns the informer of `spec` in the controller's namespaces, unless `spec` has its own. All shards share it.
     #[track_caller]
     pub(super) fn informer<T: Send + Sync + 'static>(&self, spec: InformerSpec<T>) -> InformerHandle<T> {
-        let scope = self.primary.scope();
-        let is_confined =
-            spec.codec.resource().namespaced && scope.resource.namespaced && self.primary.namespaces().is_none();
-        match self.namespaces {
-            Some(namespaces) => self.shared(confine(spec, namespaces)),
-            None if is_confined => self.shared(spec.namespace(scope.namespace.as_deref().unwrap_or_default())),
-            None => self.shared(spec),
+        let extent = if spec.lacks_namespace() { self.extent() } else { Extent::Default };
+        match extent {
+            Extent::Default => self.shared(spec),
+            Extent::Single(namespace) => self.shared(spec.namespace(namespace)),
+            Extent::Fixed(namespaces) => self.shared(confine(spec, namespaces)),
+            Extent::Fallback { parents, name } => or_panic(self.factory.informer_with_fallback(spec, parents, name)),
         }
     }
 
     /// Returns the informer of `spec` as it is. All shards share it.
     #[track_caller]
     pub(super) fn shared<T: Send + Sync + 'static>(&self, spec: InformerSpec<T>) -> InformerHandle<T> {
-        match self.factory.shared_informer(spec) {
-            Ok(informer) => informer,
-            Err(error) => panic!("{error}"),
+        or_panic(self.factory.shared_informer(spec))
+    }
+
+    /// The result covers every namespace that the parents are watched in, even if their spec has one outside the operator's set.
+    /// Otherwise their children would look deleted.
+    fn extent(&self) -> Extent<'_> {
+        let scope = self.primary.scope();
+        let name = scope.namespace.as_deref().unwrap_or_default();
+        if let Some(parents) = self.primary.namespaces() {
+            return parents.fixed().map_or(Extent::Fallback { parents, name }, Extent::Fixed);
+        }
+        match self.namespaces {
+            Some(namespaces) if !scope.resource.namespaced || namespaces.contains(name) => Extent::Fixed(namespaces),
+            Some(_) | None if scope.resource.namespaced => Extent::Single(name),
+            Some(_) | None => Extent::Default,
         }
     }
 }
 
-/// Limits `spec` to a set of valid namespaces that never changes. The spec of a cluster-scoped resource stays as it is.
+#[track_caller]
+fn or_panic<T>(informer: Result<T, Error>) -> T {
+    match informer {
+        Ok(informer) => informer,
+        Err(error) => panic!("{error}"),
+    }
+}
+
+/// Limits `spec` to a set of valid namespaces that never changes. Requests for the same set share an informer, and an empty set
+/// watches nothing. A spec that has its own namespace, or a cluster-scoped resource, stays as it is.
 pub fn confine<T: 'static>(spec: InformerSpec<T>, namespaces: &BTreeSet<String>) -> InformerSpec<T> {
     match namespaces.first() {
-        _ if !spec.codec.resource().namespaced => spec,
+        _ if !spec.lacks_namespace() => spec,
         Some(namespace) if namespaces.len() == 1 => spec.namespace(namespace),
-        Some(_) | None => {
-            let mut spec = spec;
-            spec.namespaces = Some(namespaces.clone());
-            spec
-        }
+        Some(_) | None => spec.in_set(SetKind::Fixed(namespaces.clone())),
     }
 }

@@ -18,6 +18,7 @@ use crate::error::Error;
 use crate::guard::drop_catching_panic;
 use crate::informer::driver::{Drive, InformerDriver};
 use crate::informer::manual::{FedSpec, Feeder};
+use crate::informer::namespaces::{SetKind, checked_names};
 use crate::informer::source::Source;
 use crate::informer::{AnyCache, InformerHandle, InformerSpec, Inner, RegistryRef, Round, Shared, Status};
 use crate::observe::Observed;
@@ -25,6 +26,10 @@ use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{Arc, Mutex, Weak};
 use informer_core::informer::registry::{Fingerprint, Registry, Scope};
 use std::any::Any;
+use std::collections::BTreeSet;
+
+/// How many namespaces of a fixed set an informer's name lists. The name is in every log line, and in metrics.
+const NAMED_NAMESPACES: usize = 4;
 
 /// The informers of one factory.
 pub(crate) struct InformerRegistry {
@@ -89,6 +94,9 @@ impl InformerRegistry {
         shared: &Arc<Shared>,
         hold: Hold,
     ) -> Result<InformerHandle<T>, Error> {
+        if let Some(SetKind::Fixed(names)) = &spec.namespaces {
+            checked_names(names)?;
+        }
         let mut spec = shared.defaults.apply(spec);
         spec.config.accept = spec.codec.accept();
         let options = options(&spec);
@@ -189,15 +197,31 @@ impl InformerRegistry {
 
     /// The informer's key in the registry, and its name in reports.
     ///
-    /// A multi-namespace informer is never shared, because one user could remove a namespace that another needs. Its key has
-    /// a unique string that is not a valid namespace, and it is called `pods in namespace set 1`.
+    /// The key of a multi-namespace informer has a string that is not a valid namespace.
+    ///
+    /// | Set | Shared | Name |
+    /// |---|---|---|
+    /// | Editable | Never, because one user could remove a namespace that another needs | `pods in namespace set 1` |
+    /// | Fixed | For the same namespaces | `pods in namespaces "a", "b"` |
+    /// | Fallback | For the same parents, because other users rely on all namespaces | `pods` |
     fn identify<T>(&self, spec: &InformerSpec<T>) -> (Scope, String) {
         let mut scope = Scope::of(&spec.config.reflector);
         let mut subject = scope.to_string();
-        if spec.namespaces.is_some() {
-            let set = format!("set {}", self.namespace_sets.fetch_add(1, Ordering::Relaxed) + 1);
-            scope.namespace = Some(set.clone());
-            subject = scope.to_string().replacen(&format!("{set:?}"), &set, 1);
+        let mut rename = |key: String, name: &str| {
+            let quoted = format!("namespace {key:?}");
+            scope.namespace = Some(key);
+            subject = scope.to_string().replacen(&quoted, name, 1);
+        };
+        match &spec.namespaces {
+            Some(SetKind::Editable(_)) => {
+                let number = self.namespace_sets.fetch_add(1, Ordering::Relaxed) + 1;
+                rename(format!("set {number}"), &format!("namespace set {number}"));
+            }
+            Some(SetKind::Fixed(names)) => {
+                rename(format!("set of {}", Vec::from_iter(names.iter().cloned()).join(", ")), &describe(names));
+            }
+            Some(SetKind::Fallback(parents)) => scope.namespace = Some(format!("all or {parents}")),
+            None => {}
         }
         if let Some(shard) = spec.config.reflector.shard {
             subject = format!("{subject} ({shard})");
@@ -305,6 +329,16 @@ impl<T: Send + Sync + 'static> RegistryRef<T> for InformerRegistry {
 
     fn is_stopping(&self) -> bool {
         InformerRegistry::is_stopping(self)
+    }
+}
+
+/// As in `namespaces "a", "b", "c", "d" and 2 more`.
+fn describe(namespaces: &BTreeSet<String>) -> String {
+    let named: Vec<_> = namespaces.iter().take(NAMED_NAMESPACES).map(|name| format!("{name:?}")).collect();
+    match namespaces.len() - named.len() {
+        _ if named.is_empty() => "no namespace".into(),
+        0 => format!("namespaces {}", named.join(", ")),
+        more => format!("namespaces {} and {more} more", named.join(", ")),
     }
 }
 

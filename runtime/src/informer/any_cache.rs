@@ -19,7 +19,7 @@ pub(crate) trait AnyCache: Send + Sync {
     fn shared(&self) -> &Shared;
     fn scope(&self) -> &Scope;
     fn shard(&self) -> Option<Shard>;
-    /// The namespaces of a multi-namespace informer.
+    /// The namespaces of a multi-namespace informer, or of one that can fall back to several namespaces.
     fn namespaces(&self) -> Option<&Arc<NamespaceSet>>;
     /// Why the newest version of the object does not decode, if it does not.
     fn undecodable(&self, key: &Key) -> Option<BadItem>;
@@ -59,14 +59,19 @@ impl dyn AnyCache {
 
     /// Asks for the writes in one namespace. The other namespaces of a multi-namespace informer send no request.
     pub(crate) fn request_catch_up_in(&self, namespace: &str, round: Round) {
-        match self.namespaces() {
+        match self.separate_namespaces() {
             Some(namespaces) => namespaces.request_catch_up(namespace, round),
             None => self.request_catch_up(round),
         }
     }
 
     pub(crate) fn has_caught_up_in(&self, namespace: &str, round: Round) -> bool {
-        self.namespaces().map_or_else(|| self.has_caught_up(round), |set| set.has_caught_up(namespace, round))
+        self.separate_namespaces().map_or_else(|| self.has_caught_up(round), |set| set.has_caught_up(namespace, round))
+    }
+
+    /// The namespaces, if each has its own watch.
+    fn separate_namespaces(&self) -> Option<&Arc<NamespaceSet>> {
+        self.namespaces().filter(|set| !set.is_cluster_wide())
     }
 
     /// Lets a manager go on without this cache. The controllers that have it as a source wait until it has caught up.

@@ -2,9 +2,9 @@
 
 use super::namespaces::NamespaceSet;
 use crate::sync::Arc;
-use informer_core::__private::{DiscoveryCache, MachineExt, NamespaceRounds, Relist};
+use informer_core::__private::{DiscoveryCache, MachineExt, NamespaceRounds, Relist, cluster_wide_with_fallback};
 use informer_core::informer::manual::{Change, Fed};
-use informer_core::informer::{Informer, InformerConfig, Input, MultiNamespace, Output};
+use informer_core::informer::{Informer, InformerConfig, Input, MultiNamespace, Notice, Output};
 use informer_core::reflector::{Health, Phase};
 use informer_core::time::Time;
 
@@ -28,6 +28,9 @@ macro_rules! either {
 impl<T> Machine<T> {
     pub(super) fn new(config: InformerConfig, seed: u64, namespaces: Option<Arc<NamespaceSet>>) -> Self {
         match namespaces {
+            Some(namespaces) if namespaces.is_cluster_wide() => {
+                Machine::Multi(Box::new(cluster_wide_with_fallback(config, seed)), namespaces)
+            }
             Some(namespaces) => Machine::Multi(Box::new(MultiNamespace::new(config, seed)), namespaces),
             None => Machine::Single(Informer::new(config, seed)),
         }
@@ -55,6 +58,9 @@ impl<T> Machine<T> {
     pub(super) fn poll_output(&mut self) -> Output<T> {
         let output = either!(self.poll_output());
         if let Machine::Multi(machine, namespaces) = self {
+            if matches!(output, Output::Notice(Notice::NamespaceFallback)) {
+                namespaces.fall_back();
+            }
             while let Some((namespace, status)) = machine.poll_change() {
                 namespaces.publish(&namespace, status);
             }

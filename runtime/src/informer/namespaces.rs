@@ -56,10 +56,7 @@ impl Namespaces {
     pub fn set(&self, namespaces: impl IntoIterator<Item = impl AsRef<str>>) -> Result<(), Error> {
         let names = checked_names(namespaces)?;
         self.check_running()?;
-        self.0.edit(|entries| {
-            entries.values_mut().for_each(|entry| entry.wanted = false);
-            names.into_iter().for_each(|name| entries.entry(name).or_default().wanted = true);
-        });
+        self.0.edit(|entries| want_only(entries, names));
         Ok(())
     }
 
@@ -113,8 +110,30 @@ fn check_count(count: usize) -> Result<(), Error> {
     Err(Error::InvalidSpec(format!("an informer can watch at most {MAX_NAMESPACES} namespaces separately")))
 }
 
-/// What the handles, the driver and the controllers share. No other lock is taken while `state` is held.
+fn want_only(entries: &mut BTreeMap<String, Entry>, names: impl IntoIterator<Item = String>) {
+    for entry in entries.values_mut() {
+        entry.wanted = false;
+    }
+    for name in names {
+        entries.entry(name).or_default().wanted = true;
+    }
+}
+
+/// Where a multi-namespace informer gets its namespaces from.
+#[derive(Clone)]
+pub(crate) enum SetKind {
+    /// It starts with these, and a [`Namespaces`] handle changes them.
+    Editable(BTreeSet<String>),
+    /// They never change.
+    Fixed(BTreeSet<String>),
+    /// It watches the whole cluster, or, if that is forbidden, [follows](NamespaceSet::add_follower) the set that has this name in
+    /// the registry.
+    Fallback(String),
+}
+
+/// What the handles, the driver and the controllers share. While `state` is held, no lock is taken but that of a follower.
 pub(crate) struct NamespaceSet {
+    kind: SetKind,
     state: Mutex<State>,
     /// The driver has to call `take_update`.
     edited: AtomicBool,
@@ -130,11 +149,22 @@ pub(crate) struct NamespaceSet {
 #[derive(Default)]
 struct State {
     entries: BTreeMap<String, Entry>,
+    /// The status of the one watch of all namespaces. While it is set, the entries are not watched. It is cleared only before
+    /// that watch has synced, so never under a guard.
+    cluster_wide: Option<NamespaceStatus>,
+    followers: Vec<Follower>,
     /// Guards that cover every namespace.
     guards_of_all: usize,
     listeners: Vec<Weak<Signal>>,
     /// The namespaces that were asked to catch up since the driver last looked.
     rounds: BTreeMap<String, u64>,
+}
+
+/// The set of another informer of the same factory, which has the same namespaces.
+struct Follower {
+    set: Arc<NamespaceSet>,
+    /// Keeps that informer running. Dropping it takes the registry's lock.
+    _lease: Box<dyn Send>,
 }
 
 /// The state of one namespace. Only the driver deletes an entry, when it removes the namespace, so a new entry always
@@ -152,7 +182,9 @@ struct Entry {
 impl State {
     fn is_ready(&self, namespace: &str) -> bool {
         let is_ready = |entry: &Entry| entry.wanted && entry.status.is_ready();
-        if namespace.is_empty() {
+        if let Some(status) = &self.cluster_wide {
+            status.is_ready()
+        } else if namespace.is_empty() {
             self.entries.values().all(is_ready)
         } else {
             self.entries.get(namespace).is_some_and(is_ready)
@@ -160,19 +192,37 @@ impl State {
     }
 
     fn guards(&mut self, namespace: &str) -> &mut usize {
-        if namespace.is_empty() {
+        if namespace.is_empty() || self.cluster_wide.is_some() {
             return &mut self.guards_of_all;
         }
         &mut self.entries.get_mut(namespace).expect("a guarded namespace stays in the set").guards
     }
+
+    fn wanted(&self) -> impl Iterator<Item = String> {
+        self.entries.iter().filter(|(_, entry)| entry.wanted).map(|(name, _)| name.clone())
+    }
+
+    /// Copies the wanted namespaces to the followers. The caller wakes the factory's drivers.
+    fn update_followers(&self) {
+        for Follower { set, .. } in &self.followers {
+            let mut state = set.state.lock();
+            want_only(&mut state.entries, self.wanted());
+            state.update_followers();
+            set.edited.store(true, Ordering::Release);
+        }
+    }
 }
 
 impl NamespaceSet {
-    pub(super) fn new(names: &BTreeSet<String>, status: Arc<Status>, shared: Arc<Shared>) -> Self {
-        let entries = names.iter().map(|name| (name.clone(), Entry { wanted: true, ..Entry::default() })).collect();
-        let state = Mutex::new(State { entries, ..State::default() });
+    pub(super) fn new(kind: &SetKind, status: Arc<Status>, shared: Arc<Shared>) -> Self {
+        let mut state = State::default();
+        match kind {
+            SetKind::Editable(names) | SetKind::Fixed(names) => want_only(&mut state.entries, names.iter().cloned()),
+            SetKind::Fallback(_) => state.cluster_wide = Some(NamespaceStatus::default()),
+        }
         NamespaceSet {
-            state,
+            kind: kind.clone(),
+            state: Mutex::new(state),
             edited: AtomicBool::new(true),
             has_rounds: AtomicBool::new(false),
             generation: AtomicU64::new(0),
@@ -182,9 +232,54 @@ impl NamespaceSet {
     }
 
     fn edit<R>(&self, edit: impl FnOnce(&mut BTreeMap<String, Entry>) -> R) -> R {
-        let result = edit(&mut self.state.lock().entries);
+        let mut state = self.state.lock();
+        let result = edit(&mut state.entries);
+        state.update_followers();
+        drop(state);
         self.wake_driver();
         result
+    }
+
+    /// Gives `set` the same namespaces from now on, and holds the `lease` of its informer until this informer stops.
+    pub(crate) fn add_follower(&self, set: Arc<NamespaceSet>, lease: Box<dyn Send>) {
+        let mut state = self.state.lock();
+        // A stop sets its flag before it takes the followers, so either it finds this one or the flag is seen here.
+        if self.status.stopped.load(Ordering::Acquire) {
+            return;
+        }
+        let is_replaced =
+            |known: &mut Follower| Arc::ptr_eq(&known.set, &set) || known.set.status.stopped.load(Ordering::Acquire);
+        let replaced: Vec<_> = state.followers.extract_if(.., is_replaced).collect();
+        state.followers.push(Follower { set, _lease: lease });
+        state.update_followers();
+        drop(state);
+        drop(replaced);
+        self.shared.wake.notify();
+    }
+
+    /// Drops the leases of the followers. Call it when the informer has stopped.
+    pub(super) fn release_followers(&self) {
+        let followers = std::mem::take(&mut self.state.lock().followers);
+        drop(followers);
+    }
+
+    /// Records that the cluster-wide list was forbidden, and that each namespace has its own watch from now on.
+    pub(super) fn fall_back(&self) {
+        self.state.lock().cluster_wide = None;
+        self.changed();
+    }
+
+    /// True if one watch covers all namespaces. Until the informer has synced, it can still fall back.
+    pub(crate) fn is_cluster_wide(&self) -> bool {
+        self.state.lock().cluster_wide.is_some()
+    }
+
+    /// The namespaces, if they never change.
+    pub(crate) fn fixed(&self) -> Option<&BTreeSet<String>> {
+        match &self.kind {
+            SetKind::Fixed(names) => Some(names),
+            SetKind::Editable(_) | SetKind::Fallback(_) => None,
+        }
     }
 
     fn wake_driver(&self) {
@@ -209,9 +304,13 @@ impl NamespaceSet {
 
     /// Records a namespace's status. The driver calls this after the cache reflects it.
     pub(super) fn publish(&self, namespace: &str, status: NamespaceStatus) {
-        if let Some(entry) = self.state.lock().entries.get_mut(namespace) {
+        let mut state = self.state.lock();
+        if let Some(cluster_wide) = &mut state.cluster_wide {
+            *cluster_wide = status;
+        } else if let Some(entry) = state.entries.get_mut(namespace) {
             entry.status = status;
         }
+        drop(state);
         self.changed();
     }
 
@@ -253,8 +352,11 @@ impl NamespaceSet {
         let listeners: Vec<_> = state.listeners.iter().filter_map(Weak::upgrade).collect();
         // The informer's failure must not be that of a namespace that has recovered or was removed.
         let failure = state.entries.values().find_map(|entry| entry.status.failure.clone());
+        let is_cluster_wide = state.cluster_wide.is_some();
         drop(state);
-        *self.status.failure.lock() = failure;
+        if !is_cluster_wide {
+            *self.status.failure.lock() = failure;
+        }
         self.generation.fetch_add(1, Ordering::Release);
         self.status.store_changed.notify();
         self.status.freshness.notify();
@@ -276,17 +378,28 @@ impl NamespaceSet {
         &self.status.subject
     }
 
-    /// True if the namespace is in the set, or its removal has not begun.
+    /// True if the namespace is in the set, its removal has not begun, or the watch is cluster-wide.
     pub(crate) fn contains(&self, namespace: &str) -> bool {
-        self.state.lock().entries.contains_key(namespace)
+        let state = self.state.lock();
+        state.cluster_wide.is_some() || state.entries.contains_key(namespace)
+    }
+
+    /// Like [`contains`](Self::contains), but false as soon as a removal was requested.
+    pub(crate) fn wants(&self, namespace: &str) -> bool {
+        let state = self.state.lock();
+        state.cluster_wide.is_some() || state.entries.get(namespace).is_some_and(|entry| entry.wanted)
     }
 
     pub(crate) fn wanted(&self) -> Vec<String> {
-        self.state.lock().entries.iter().filter(|(_, entry)| entry.wanted).map(|(name, _)| name.clone()).collect()
+        self.state.lock().wanted().collect()
     }
 
     pub(super) fn all_synced(&self) -> bool {
-        self.state.lock().entries.values().all(|entry| entry.status.synced)
+        let state = self.state.lock();
+        match &state.cluster_wide {
+            Some(status) => status.synced,
+            None => state.entries.values().all(|entry| entry.status.synced),
+        }
     }
 
     /// True if the namespace is in the set, synced and not forbidden. The empty name means all namespaces in the set.

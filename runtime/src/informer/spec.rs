@@ -1,5 +1,6 @@
 //! [`InformerSpec`]: what an informer reads, and its settings.
 
+use super::namespaces::SetKind;
 use crate::cache::mutation_detector::MutationCheck;
 use crate::error::Error;
 use crate::guard::Quiet;
@@ -33,8 +34,8 @@ pub struct InformerSpec<T> {
     /// The user's name for the format of saved objects.
     pub(crate) schema: Option<String>,
     pub(crate) mutations: Option<MutationCheck<T>>,
-    /// The initial namespaces of a multi-namespace informer.
-    pub(crate) namespaces: Option<BTreeSet<String>>,
+    /// Set for a multi-namespace informer.
+    pub(crate) namespaces: Option<SetKind>,
     pub(super) explicit: Explicit,
     /// A transform is a function pointer or captures values, so its type does not identify it.
     opaque_transform: bool,
@@ -382,9 +383,23 @@ impl<T: 'static> InformerSpec<T> {
         } else if self.config.fed {
             "InformerConfig::fed is set"
         } else {
-            return Ok(InformerSpec { namespaces: Some(namespaces), ..self });
+            return Ok(InformerSpec { namespaces: Some(SetKind::Editable(namespaces)), ..self });
         };
         Err(Error::InvalidSpec(format!("cannot watch {} in several namespaces: {problem}", reflector.resource)))
+    }
+
+    /// True if the resource is namespaced, and the user has not chosen a namespace or all of them.
+    pub(crate) fn lacks_namespace(&self) -> bool {
+        self.config.reflector.resource.namespaced && !self.explicit.namespace && self.namespaces.is_none()
+    }
+
+    /// Turns this into the spec of a multi-namespace informer that follows a controller's namespaces.
+    pub(crate) fn in_set(mut self, kind: SetKind) -> Self {
+        // Saved state has only one resource version.
+        if self.saved.take().is_some() {
+            self.ignored.push("saved state is ignored because the controller has several namespaces".to_string());
+        }
+        InformerSpec { namespaces: Some(kind), ..self }
     }
 
     /// Takes the messages about settings that have no effect on any informer.

@@ -54,7 +54,7 @@ pub(crate) struct Inner<T> {
     pub(crate) scope: Scope,
     /// The part of the scope that is cached, if not all of it.
     pub(crate) shard: Option<Shard>,
-    /// Set if each namespace has its own watch.
+    /// Set if each namespace has its own watch, or gets one when a cluster-wide list is forbidden.
     pub(crate) namespaces: Option<Arc<NamespaceSet>>,
     pub(crate) registry: Weak<dyn RegistryRef<T>>,
     /// The name of the format of saved objects.
@@ -93,7 +93,7 @@ impl<T: Send + Sync + 'static> Inner<T> {
                 }
             }));
         }
-        let namespaces = |names| Arc::new(NamespaceSet::new(names, Arc::clone(&status), Arc::clone(shared)));
+        let namespaces = |kind| Arc::new(NamespaceSet::new(kind, Arc::clone(&status), Arc::clone(shared)));
         Inner {
             namespaces: spec.namespaces.as_ref().map(namespaces),
             resource,
@@ -152,6 +152,9 @@ impl<T> Inner<T> {
             Command::Remove(_) | Command::Room(_) | Command::Refresh => None,
         });
         added.chain(attached).for_each(|channel| channel.close());
+        if let Some(namespaces) = &self.namespaces {
+            namespaces.release_followers();
+        }
         self.status.blocking_handlers.lock().clear();
         self.status.store_changed.notify();
         self.status.freshness.notify();

@@ -117,7 +117,9 @@ impl Span {
             self.0.in_scope(|| match notice {
                 Notice::Phase(phase) => tracing::debug!(target: TARGET, %phase, "phase"),
                 Notice::Progress(progress) => tracing::debug!(target: TARGET, "{progress}"),
-                Notice::Synced | Notice::NotInstalled | Notice::Installed => tracing::info!(target: TARGET, "{notice}"),
+                Notice::Synced | Notice::NotInstalled | Notice::Installed | Notice::NamespaceFallback => {
+                    tracing::info!(target: TARGET, "{notice}")
+                }
                 Notice::Failure(failure @ Failure { code, reason, message, repeats, retry_in, .. }) => {
                     let [reason, message] = [reason, message].map(|text| Escaped(text).to_string());
                     let advice = failure.advice().map(|text| tracing::field::display(Escaped(&text).to_string()));

@@ -1,6 +1,7 @@
 //! Multi-namespace informers, driven manually.
 
 mod controller;
+mod related;
 mod restore;
 
 use super::*;
@@ -16,7 +17,7 @@ struct Multi {
     informer: InformerHandle<DynamicObject>,
     namespaces: Namespaces,
     drive: Box<dyn Drive>,
-    /// The open request of each namespace.
+    /// The open request of each namespace. That of all namespaces has the empty name.
     requests: BTreeMap<String, Request>,
     paused: BTreeSet<RequestId>,
     now: Time,
@@ -31,6 +32,11 @@ impl Multi {
         let picky =
             |pod: DynamicObject| if pod.json().contains("u-bad") { Err(DecodeError::new("no")) } else { Ok(pod) };
         let (informer, namespaces) = factory.multi_namespace(spec().transform(picky), names).unwrap();
+        Multi::drive(factory, informer, namespaces)
+    }
+
+    /// Starts `informer`, which is the factory's only unstarted one.
+    fn drive(factory: &FactoryCore, informer: InformerHandle<DynamicObject>, namespaces: Namespaces) -> Self {
         let drive = TestDriver::take(factory).drive;
         let mut multi =
             Multi { informer, namespaces, drive, requests: BTreeMap::new(), paused: BTreeSet::new(), now: Time::ZERO };
@@ -49,7 +55,7 @@ impl Multi {
         loop {
             match self.drive.poll(self.now) {
                 IoAction::Send(request) => {
-                    let namespace = request.path.split('/').nth(4).unwrap().to_string();
+                    let namespace = request.path.split('/').nth(4).unwrap_or_default().to_string();
                     assert!(self.requests.insert(namespace, request).is_none(), "one request per namespace");
                 }
                 IoAction::Cancel(id) => self.requests.retain(|_, request| request.id != id),

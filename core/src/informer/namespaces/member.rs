@@ -48,6 +48,7 @@ impl fmt::Display for NamespaceStatus {
 
 /// The informer of one namespace within a multi-namespace informer.
 pub(super) struct Member<T> {
+    /// Empty for the member that watches all namespaces.
     pub(super) namespace: Arc<str>,
     pub(super) machine: Informer<T>,
     pub(super) deadline: Option<Deadline>,
@@ -79,7 +80,15 @@ impl<T> Member<T> {
         }
     }
 
+    pub(super) fn is_cluster_wide(&self) -> bool {
+        self.namespace.is_empty()
+    }
+
     pub(super) fn record_failure(&mut self, now: Time, failure: &Failure) {
+        // A cluster-wide watch fails as an ordinary informer does: it stays ready, and no catch-up skips it.
+        if self.is_cluster_wide() {
+            return;
+        }
         if failure.code == 403 {
             self.forbidden_since.get_or_insert(now);
         }

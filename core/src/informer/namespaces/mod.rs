@@ -5,6 +5,14 @@
 //!  namespace b: Informer ──┼─ to its namespace ─────► one store ──► one set of handlers
 //!  namespace c: Informer ──┘
 //! ```
+//!
+//! For a controller's related kinds, it can try one cluster-wide watch first. Both outcomes are final, and the store is empty until
+//! then, so it never mixes the two.
+//!
+//! ```text
+//! undecided ── first commit ──► cluster-wide
+//!     └─────── 403 ───────────► per namespace
+//! ```
 
 mod member;
 pub(crate) mod plumbing;
@@ -30,6 +38,14 @@ const BACKPRESSURE: HandlerId = HandlerId(0);
 /// Identifies a member. A namespace that is removed and added again gets a new id, so a late response cannot reach it.
 type MemberId = u32;
 
+/// Whether there is one watch for each namespace, or one for all.
+enum Mode {
+    PerNamespace,
+    /// The cluster-wide list has neither completed nor been forbidden. Holds the namespaces to fall back to.
+    Undecided(BTreeSet<String>),
+    ClusterWide,
+}
+
 /// An informer over a changing set of namespaces.
 ///
 /// It is driven like an [`Informer`], except that many requests are in flight, and that each `Decode` and `Commit` must be
@@ -38,6 +54,7 @@ type MemberId = u32;
 pub struct MultiNamespace<T> {
     config: InformerConfig,
     seed: u64,
+    mode: Mode,
     /// Attaches and resyncs the handlers. It is never started.
     handlers: Informer<T>,
     members: BTreeMap<MemberId, Box<Member<T>>>,
@@ -78,6 +95,7 @@ impl<T> MultiNamespace<T> {
             handlers: Informer::new(config.clone(), seed),
             config,
             seed,
+            mode: Mode::PerNamespace,
             members: BTreeMap::new(),
             next_member: 0,
             active: BTreeSet::new(),
@@ -101,6 +119,14 @@ impl<T> MultiNamespace<T> {
         if self.is_stopped() {
             return;
         }
+        match &mut self.mode {
+            Mode::PerNamespace => {}
+            Mode::Undecided(fallback) => {
+                *fallback = namespaces;
+                return;
+            }
+            Mode::ClusterWide => return,
+        }
         for (id, member) in self.members.iter_mut().filter(|(_, member)| !member.removed) {
             if !namespaces.remove(&*member.namespace) {
                 member.removed = true;
@@ -117,7 +143,7 @@ impl<T> MultiNamespace<T> {
     fn add(&mut self, now: Time, namespace: String) {
         let name = Arc::from(namespace.as_str());
         let mut config = self.config.clone();
-        config.reflector.namespace = Some(namespace);
+        config.reflector.namespace = Some(namespace).filter(|namespace| !namespace.is_empty());
         let mut machine = Informer::new(config, self.seed);
         if let Some(WallClock { unix, at }) = self.wall_clock {
             machine.handle(now, Input::WallClock(unix.saturating_add(now.since(at))));
@@ -142,6 +168,9 @@ impl<T> MultiNamespace<T> {
         match input {
             Input::Tick => {}
             Input::Start => {
+                if matches!(self.mode, Mode::Undecided(_)) && !self.started && !self.is_stopped() {
+                    self.add(now, String::new());
+                }
                 self.started = true;
                 self.broadcast(now, || Input::Start);
             }
@@ -273,6 +302,11 @@ impl<T> MultiNamespace<T> {
                 self.waiting = Some(id);
                 Some(Output::Decode(job))
             }
+            Output::Commit(commit) if member.is_cluster_wide() => {
+                self.waiting = Some(id);
+                self.mode = Mode::ClusterWide;
+                Some(Output::Commit(commit))
+            }
             Output::Commit(commit) => {
                 self.waiting = Some(id);
                 Some(Output::Commit(commit.in_namespace(&member.namespace)))
@@ -286,6 +320,12 @@ impl<T> MultiNamespace<T> {
             output @ Output::Notice(Notice::NotInstalled) => {
                 (!core::mem::replace(&mut self.is_absent, true)).then_some(output)
             }
+            Output::Notice(Notice::Failure(failure))
+                if failure.code == 403 && matches!(self.mode, Mode::Undecided(_)) =>
+            {
+                self.fall_back();
+                Some(Output::Notice(Notice::NamespaceFallback))
+            }
             Output::Notice(Notice::Failure(failure)) => {
                 member.record_failure(self.handlers.clock.now(), &failure);
                 Some(Output::Notice(Notice::Failure(failure)))
@@ -294,7 +334,9 @@ impl<T> MultiNamespace<T> {
             Output::Wait(_) if member.removed => {
                 self.active.remove(&id);
                 self.waiting = None;
-                self.members.remove(&id).map(|member| Output::Commit(Commit::remove_namespace(member.namespace)))
+                // A cluster-wide member is removed only before its first commit.
+                let member = self.members.remove(&id).filter(|member| !member.is_cluster_wide())?;
+                Some(Output::Commit(Commit::remove_namespace(member.namespace)))
             }
             Output::Wait(deadline) => {
                 member.clear_past_failures();
@@ -305,6 +347,13 @@ impl<T> MultiNamespace<T> {
                 self.changes.extend(member.take_change().map(|status| (Arc::clone(&member.namespace), status)));
                 None
             }
+        }
+    }
+
+    /// Replaces the cluster-wide member with one for each namespace.
+    fn fall_back(&mut self) {
+        if let Mode::Undecided(namespaces) = core::mem::replace(&mut self.mode, Mode::PerNamespace) {
+            self.set_namespaces(self.handlers.clock.now(), namespaces);
         }
     }
 

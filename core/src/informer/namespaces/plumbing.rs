@@ -1,11 +1,18 @@
 //! What the runtime needs from the informer machines beyond their public interface.
 
-use super::MultiNamespace;
-use crate::informer::{Informer, Input};
+use super::{Mode, MultiNamespace};
+use crate::informer::{Informer, InformerConfig, Input};
 use crate::reflector::awaiting_install::DiscoveryCache;
 use crate::reflector::rollback::Relist;
 use crate::time::Time;
+use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
+
+/// Creates a machine that watches all namespaces with one request, and reports its status under the empty name. If that is
+/// forbidden before the first list, it reports `Notice::NamespaceFallback` and watches the namespaces that were set.
+pub fn cluster_wide_with_fallback<T>(config: InformerConfig, seed: u64) -> MultiNamespace<T> {
+    MultiNamespace { mode: Mode::Undecided(BTreeSet::new()), ..MultiNamespace::new(config, seed) }
+}
 
 /// Implemented by both machines.
 pub trait MachineExt {

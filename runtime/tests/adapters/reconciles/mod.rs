@@ -2,6 +2,7 @@
 
 mod by_type;
 mod freshness;
+mod namespaces;
 mod operator;
 mod outages;
 mod parent_writes;

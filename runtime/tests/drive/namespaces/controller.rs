@@ -11,14 +11,14 @@ pub(super) struct Worker(pub(super) Arc<ControllerCore>, Vec<Box<dyn HandlerLoop
 
 impl Worker {
     /// A child enqueues the parent of the same name.
-    fn new(factory: &FactoryCore, parents: &InformerHandle<DynamicObject>, children: &mut Multi) -> Self {
+    pub(super) fn new(factory: &FactoryCore, parents: &InformerHandle<DynamicObject>, children: &mut Multi) -> Self {
         let (core, sources) =
             ControllerBuilder::new(parents.clone()).watches(&children.informer, itself()).build(factory);
         children.tick();
         Worker(core, sources)
     }
 
-    fn next(&mut self) -> Option<Run> {
+    pub(super) fn next(&mut self) -> Option<Run> {
         for source in &mut self.1 {
             while source.step() == Step::Delivered {}
         }

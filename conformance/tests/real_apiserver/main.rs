@@ -42,6 +42,7 @@ mod protobuf;
 mod proxy;
 mod recovery;
 mod refused;
+mod related_namespaces;
 mod restart;
 mod restore;
 mod rollouts;

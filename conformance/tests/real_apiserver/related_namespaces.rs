@@ -88,12 +88,15 @@ fn role_in_each_of_two_namespaces_is_enough_for_children_and_fetches() {
         let failures = Arc::new(Mutex::new(Vec::new()));
         let count = Arc::clone(&fallbacks);
         let log = Arc::clone(&failures);
-        let observer = move |observed: &Observed<'_>| match observed {
-            Observed::Notice { notice: Notice::NamespaceFallback, .. } => _ = count.fetch_add(1, Ordering::Relaxed),
+        let observer = move |observed: &Observed<'_>| {
             // A server with an old etcd refuses streaming lists.
-            Observed::Notice { notice: Notice::Failure(failure), .. } if failure.code != 403 => {}
-            _ if observed.is_failure() => log.lock().unwrap().push(observed.to_string()),
-            _ => {}
+            let is_harmless =
+                matches!(observed, Observed::Notice { notice: Notice::Failure(failure), .. } if failure.code != 403);
+            if matches!(observed, Observed::Notice { notice: Notice::NamespaceFallback, .. }) {
+                count.fetch_add(1, Ordering::Relaxed);
+            } else if observed.is_failure() && !is_harmless {
+                log.lock().unwrap().push(observed.to_string());
+            }
         };
         let factory = Factory::with_options(client.clone(), FactoryOptions::observed(Arc::new(observer)));
         let spec = InformerSpec::of(SITES);

@@ -57,12 +57,31 @@ const PHRASES: [&str; 3] = [
     "field not declared in schema",
 ];
 
-const WARNINGS: [&str; 5] = [
-    "Validation failed for ValidatingAdmissionPolicy '{}' with binding '{}'",
-    "would violate PodSecurity \"{}\"",
-    "{} {} is deprecated in {}",
-    "unknown field \"{}\"",
-    "duplicate field \"{}\"",
+const POLICY_WARNING: &str = "Validation failed for ValidatingAdmissionPolicy '{}' with binding '{}'";
+const POD_SECURITY_WARNING: &str = "would violate PodSecurity \"{}\"";
+const DEPRECATION_WARNING: &str = "{} {} is deprecated in v1.{}";
+const FIELD_WARNINGS: [&str; 2] = ["unknown field \"{}\"", "duplicate field \"{}\""];
+
+/// How PodSecurity names its checks. The details that follow each in parentheses can quote ports, users and annotations.
+const POD_SECURITY_CHECKS: [&str; 18] = [
+    "allowPrivilegeEscalation != false",
+    "forbidden AppArmor profile",
+    "forbidden AppArmor profiles",
+    "forbidden sysctls",
+    "host namespaces",
+    "hostPath volumes",
+    "hostPort",
+    "hostProcess",
+    "non-default capabilities",
+    "privileged",
+    "probe or lifecycle host",
+    "procMount",
+    "restricted volume types",
+    "runAsNonRoot != true",
+    "runAsUser=0",
+    "seLinuxOptions",
+    "seccompProfile",
+    "unrestricted capabilities",
 ];
 
 /// The reasons that differ from the standard one of their code. A webhook can put any text there.
@@ -111,9 +130,49 @@ pub fn restrict_status(status: &mut Status, body: &[u8]) {
 
 /// The parts of a `Warning` header's text that have no values.
 pub fn restrict_warning(warning: &str) -> String {
+    if let Some(violations) = pod_security_violations(warning) {
+        return violations;
+    }
+    // A webhook's warning has no prefix that tells it from the server's own, so the names must have the right form too.
+    let deprecation = beginning(warning, &[DEPRECATION_WARNING]).filter(|shown| starts_with_api_version(shown));
+    let quoted_field =
+        beginning(warning, &FIELD_WARNINGS).filter(|shown| shown.split('"').nth(1).is_some_and(is_field_path));
     let is_field = |path: &&str| path.starts_with("spec.") || path.starts_with("metadata.");
     let field = warning.split_once(": ").and_then(|(path, _)| field_path(path)).filter(is_field);
-    with_notice(beginning(warning, &WARNINGS).or(field).unwrap_or_default().into(), warning)
+    let shown = beginning(warning, &[POLICY_WARNING]).or(deprecation).or(quoted_field).or(field);
+    with_notice(shown.unwrap_or_default().into(), warning)
+}
+
+/// PodSecurity's warning with the level and the names of the failed checks, but without their details.
+fn pod_security_violations(warning: &str) -> Option<String> {
+    let heading = beginning(warning, &[POD_SECURITY_WARNING])?;
+    let (level, version) = heading.split('"').nth(1)?.split_once(':')?;
+    let is_version =
+        version == "latest" || version.strip_prefix("v1.").is_some_and(|minor| minor.parse::<u16>().is_ok());
+    if !matches!(level, "baseline" | "restricted") || !is_version {
+        return None;
+    }
+    let mut checks = Vec::new();
+    let mut has_unknown = false;
+    for violation in warning[heading.len()..].trim_start_matches(": ").split("), ") {
+        let name = violation.split(" (").next().unwrap_or_default();
+        match POD_SECURITY_CHECKS.into_iter().find(|check| *check == name) {
+            Some(check) => checks.push(check),
+            None => has_unknown = true,
+        }
+    }
+    let shown = format!("{heading}: {}", checks.join(", "));
+    Some(if has_unknown { with_notice(shown, warning) } else { shown })
+}
+
+/// True if the first word is like `v1` or `batch/v1beta1`.
+fn starts_with_api_version(message: &str) -> bool {
+    let version = message.split(' ').next().and_then(|word| word.rsplit('/').next()?.strip_prefix('v'));
+    version.is_some_and(|version| version.replace("alpha", "").replace("beta", "").parse::<u16>().is_ok())
+}
+
+fn is_field_path(path: &str) -> bool {
+    field_path(path) == Some(path)
 }
 
 fn with_notice(shown: String, original: &str) -> String {
@@ -227,6 +286,21 @@ mod tests {
             ("unknown field \"spec.x\"", "unknown field \"spec.x\""),
             ("spec.containers[0].env[1]: hides \"hunter2\"", "spec.containers[0].env[1] …"),
             ("hunter2: is weak", "…"),
+            ("unknown field \"it was hunter2\"", "…"),
+            (
+                "batch/v1beta1 CronJob is deprecated in v1.21+, use hunter2",
+                "batch/v1beta1 CronJob is deprecated in v1.21+ …",
+            ),
+            ("password hunter2 is deprecated in v1.2", "…"),
+            ("would violate PodSecurity \"hunter2\": privileged", "…"),
+            (
+                "would violate PodSecurity \"baseline:v1.30\": hostPort (container \"a\" uses hostPorts 1, 2), privileged (b)",
+                "would violate PodSecurity \"baseline:v1.30\": hostPort, privileged",
+            ),
+            (
+                "would violate PodSecurity \"restricted:latest\": seLinuxOptions (user \"a), hunter2 (\"), procMount (c)",
+                "would violate PodSecurity \"restricted:latest\": seLinuxOptions, procMount …",
+            ),
         ] {
             assert_eq!(restrict_warning(warning).replace(OMITTED, "…"), expected);
         }

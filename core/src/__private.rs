@@ -21,6 +21,7 @@ pub use crate::operator::children::{
 pub use crate::operator::children::{Rewrites, Rival};
 pub use crate::operator::field_mask::FieldMask;
 pub use crate::operator::plan::{Effect, Ending, ObjectName, Planner, restrict_status, restrict_warning};
+pub use crate::operator::plan::{mark_if_changed, restore_preconditions, stored_version};
 pub use crate::operator::readiness::{CombinedReadiness, ReadinessRule, child_readiness, readiness_needs_status};
 pub use crate::operator::readiness::{NOT_APPLIED, READINESS_FIELDS, RECONCILE_FAILED};
 pub use crate::operator::rollout::{Admittance, Candidate, ParentCache, Phase, RolloutRules, RolloutState};

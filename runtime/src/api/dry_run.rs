@@ -3,6 +3,7 @@
 use super::external::REVIEW_GROUPS;
 use super::request::{ApiRequest, JSON};
 use super::tracked_write::TargetPath;
+use informer_core::__private::restore_preconditions;
 use informer_core::wire::Verb;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
@@ -39,6 +40,7 @@ impl ApiRequest {
             return Err("this subresource has no dry run");
         }
         let mut request = self.clone().accepting_whole_objects();
+        request.restore_preconditions();
         // The server ignores the query of a delete that has a body.
         if request.verb == Verb::Delete {
             request.edit_body(|options| options["dryRun"] = json!(["All"]))?;
@@ -55,6 +57,15 @@ impl ApiRequest {
             request.dry_run = true;
         }
         Ok(request)
+    }
+
+    /// The server does not know the placeholder that an earlier dry run has returned as its object's version.
+    fn restore_preconditions(&mut self) {
+        if let Ok(mut body) = serde_json::from_slice(&self.body)
+            && restore_preconditions(&mut body)
+        {
+            self.body = body.to_string().into_bytes();
+        }
     }
 
     fn edit_body(&mut self, edit: impl FnOnce(&mut Value)) -> Result<(), &'static str> {

@@ -11,13 +11,13 @@
 use super::call::{Call, TooLarge, append};
 use super::operation::{Decoder, Operation};
 use super::plan_log::PlanEntry;
-use super::planned_write::PlannedWrite;
+use super::planned_write::{Next, PlannedWrite};
 use super::report::{RequestReport, Written};
 use super::scope::RequestScope;
 use super::settings::ClientSettings;
 use super::tracked_write::TrackedWrite;
 use crate::clock::{random_seed, system_wall_clock};
-use crate::config::Config;
+use crate::config::{Config, WarningListener};
 use crate::error::{ApiError, Error};
 use crate::sync::deadline;
 use crate::transport::error::Fault;
@@ -72,8 +72,8 @@ struct InFlight {
 enum Mode {
     /// The request is unchanged so far. Holds the plan of the current reconcile, if that has one.
     Unchanged(Option<PlanEntry>),
-    /// The request was replaced with a dry run. Holds the write, unless the plan does not list it.
-    DryRun(Option<Box<PlannedWrite>>),
+    /// The request was replaced with a dry run.
+    DryRun(Box<PlannedWrite>),
 }
 
 /// What the adapter does next.
@@ -89,6 +89,8 @@ pub struct Attempt {
     call: Call,
     gate: Arc<SendGate>,
     is_in_plan: bool,
+    /// Adds the warnings about a dry run to the plan.
+    warning_listener: Option<WarningListener>,
     /// When the call times out.
     pub deadline: Instant,
     /// An adapter that cannot drop a call checks this at least every [`CANCEL_POLL`].
@@ -108,7 +110,7 @@ impl Attempt {
         let mut outgoing = self.call.outgoing(config)?;
         outgoing.gate = Some(Arc::clone(&self.gate));
         if self.is_in_plan {
-            outgoing.warnings.restrict();
+            outgoing.warnings.restrict(self.warning_listener.clone());
         }
         if !config.disable_compression {
             outgoing.head.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
@@ -227,6 +229,10 @@ impl<R> Execution<R> {
             call: self.call.clone(),
             gate,
             is_in_plan: self.is_in_plan(),
+            warning_listener: match &*self.mode {
+                Mode::DryRun(write) => write.warning_listener(),
+                Mode::Unchanged(_) => None,
+            },
             deadline: self.deadline,
             cancellation,
         }))
@@ -259,9 +265,11 @@ impl<R> Execution<R> {
             return Ok(None);
         }
         if (200..300).contains(&code) {
-            if self.continues_plan(Ok(body)) {
-                return Ok(None);
-            }
+            let replacement = match self.report_to_plan(Ok(body)) {
+                Next::Write => return Ok(None),
+                Next::Return(replacement) => replacement,
+            };
+            let body = replacement.as_ref().unwrap_or(body);
             let mut result = (self.decode)(&self.call.request, code, body);
             // The response to a delete can report a failure with the code 200.
             if let (Err(Error::Api(error)), true) = (&mut result, self.is_in_plan()) {
@@ -280,7 +288,10 @@ impl<R> Execution<R> {
         let left = self.deadline.saturating_duration_since(now);
         self.retry_delay = error.status.retry_after.or(at_once).filter(|delay| retryable && *delay < left);
         if self.retry_delay.is_none() {
-            return if self.continues_plan(Err(&error)) { Ok(None) } else { Err(error.into()) };
+            return match self.report_to_plan(Err(&error)) {
+                Next::Write => Ok(None),
+                Next::Return(_) => Err(error.into()),
+            };
         }
         self.retries += 1;
         self.maybe_applied |= may_be_applied(&error.status);
@@ -307,12 +318,14 @@ impl<R> Execution<R> {
         Ok(())
     }
 
-    /// Passes a final response to the plan. Returns true if it was that of the read, so that the dry run comes next.
-    fn continues_plan(&mut self, response: Result<&[u8], &ApiError>) -> bool {
-        let Mode::DryRun(Some(write)) = &mut *self.mode else { return false };
-        let Some(next) = write.responded(response) else { return false };
-        self.call = Call::new(next);
-        true
+    /// Passes a final response to the plan. After that of the read, it prepares the dry run.
+    fn report_to_plan(&mut self, response: Result<&[u8], &ApiError>) -> Next {
+        let Mode::DryRun(write) = &mut *self.mode else { return Next::Return(None) };
+        let next = write.responded(response);
+        if matches!(next, Next::Write) {
+            self.call = Call::new(write.dry_run());
+        }
+        next
     }
 
     /// A collection delete is complete when its response begins, and the list in it is not used.

@@ -37,6 +37,11 @@ impl PlanEntry {
         self.log.with(|planner| planner.write(self.parent.as_ref(), object, effect));
     }
 
+    /// Records a warning about a dry run of `object`, from which the values have been removed.
+    pub(super) fn record_warning(&self, object: &ObjectName, restricted: &str) {
+        self.log.with(|planner| planner.warning(self.parent.as_ref(), object, restricted));
+    }
+
     /// True if this entry already lists a change to `object`.
     pub(crate) fn has_change(&self, object: &ObjectName) -> bool {
         self.log.with(|planner| planner.has_change(self.parent.as_ref(), object)) == Some(true)

@@ -2,11 +2,14 @@
 
 use super::plan_log::PlanEntry;
 use super::request::ApiRequest;
+use crate::config::WarningListener;
 use crate::error::{ApiError, Error};
-use informer_core::__private::{Effect, ObjectName};
+use informer_core::__private::{Effect, ObjectName, mark_if_changed};
 use informer_core::Key;
 use informer_core::wire::Verb;
 use serde_json::Value;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
 
 /// One write of a plan. Dropping it without a response makes the plan incomplete.
 pub(super) struct PlannedWrite {
@@ -23,6 +26,16 @@ enum Stage {
     Reading,
     Writing,
     Recorded,
+    /// An Event, or a request that was a dry run already. The plan does not list it.
+    Unlisted,
+}
+
+/// What follows a response.
+pub(super) enum Next {
+    /// Send the [dry run](PlannedWrite::dry_run).
+    Write,
+    /// Return the response to the caller, with this body if there is one.
+    Return(Option<Vec<u8>>),
 }
 
 /// Marks the plan as incomplete, and returns the error for the caller.
@@ -35,8 +48,8 @@ pub(super) fn refuse(plan: &PlanEntry, request: &ApiRequest, why: &str) -> Error
 }
 
 impl PlannedWrite {
-    /// Returns the first request to send in place of `request`, and the write if the plan has to list it.
-    pub(super) fn start(plan: PlanEntry, request: &ApiRequest) -> Result<(ApiRequest, Option<Box<Self>>), Error> {
+    /// Returns the first request to send in place of `request`, and the write that takes the responses.
+    pub(super) fn start(plan: PlanEntry, request: &ApiRequest) -> Result<(ApiRequest, Box<Self>), Error> {
         if plan.is_finished() {
             return Err(refuse(&plan, request, "this client has made one; connect a new client"));
         }
@@ -44,35 +57,60 @@ impl PlannedWrite {
         let resource = &write.resource;
         let is_event = resource.plural == "events" && matches!(&*resource.group, "" | "events.k8s.io");
         if request.dry_run || is_event {
-            return Ok((write, None));
+            let planned = PlannedWrite { plan, write: write.clone(), stage: Stage::Unlisted, before: None };
+            return Ok((write, Box::new(planned)));
         }
         if write.name.is_empty() {
             let planned = PlannedWrite { plan, write: write.clone(), stage: Stage::Writing, before: Some(Value::Null) };
-            return Ok((write, Some(Box::new(planned))));
+            return Ok((write, Box::new(planned)));
         }
         // The other subresources respond with the object itself, and need not be readable.
         let subresource = Some("scale").filter(|scale| write.subresource == *scale);
         let key = Key::new(&write.namespace, &write.name);
         let read = ApiRequest::object(Verb::Get, resource, key.borrowed(), subresource)?;
-        Ok((read, Some(Box::new(PlannedWrite { plan, write, stage: Stage::Reading, before: None }))))
+        Ok((read, Box::new(PlannedWrite { plan, write, stage: Stage::Reading, before: None })))
     }
 
-    /// Takes the final response to a request. Returns the next request, if there is one.
-    pub(super) fn responded(&mut self, response: Result<&[u8], &ApiError>) -> Option<ApiRequest> {
+    pub(super) fn dry_run(&self) -> ApiRequest {
+        self.write.clone()
+    }
+
+    /// Where the warnings about the next request go, unless that is the read.
+    ///
+    /// An unlisted write has one too, because `apply_child` sends its own dry runs, and lists their result itself.
+    pub(super) fn warning_listener(&self) -> Option<WarningListener> {
+        if self.stage == Stage::Reading {
+            return None;
+        }
+        let plan = self.plan.clone();
+        let object = self.object();
+        Some(Arc::new(AssertUnwindSafe(Box::new(move |warning| plan.record_warning(&object, warning)))))
+    }
+
+    /// Takes the final response to a request.
+    pub(super) fn responded(&mut self, response: Result<&[u8], &ApiError>) -> Next {
+        if self.stage == Stage::Unlisted {
+            return Next::Return(None);
+        }
         let response = response.map(|body| serde_json::from_slice(body).ok().filter(Value::is_object));
         if self.stage == Stage::Reading {
             self.before = response.unwrap_or_else(|error| error.is_not_found().then_some(Value::Null));
             self.stage = Stage::Writing;
-            return Some(self.write.clone());
+            return Next::Write;
         }
         self.stage = Stage::Recorded;
         match response {
             Ok(Some(after)) if self.write.is_collection_delete() => self.record_collection(&after),
-            Ok(Some(after)) => self.record(&after),
+            Ok(Some(mut after)) => {
+                self.record(&after);
+                if !self.is_delete() && mark_if_changed(self.before.as_ref(), &mut after) {
+                    return Next::Return(Some(after.to_string().into_bytes()));
+                }
+            }
             Ok(None) => self.record_unknown("the response is not an object"),
             Err(error) => self.record_rejection(error),
         }
-        None
+        Next::Return(None)
     }
 
     fn is_delete(&self) -> bool {
@@ -82,9 +120,9 @@ impl PlannedWrite {
     fn record(&self, after: &Value) {
         let effect = match &self.before {
             Some(before) if self.is_delete() && !before["metadata"]["deletionTimestamp"].is_null() => return,
-            _ if self.is_delete() => Effect::Delete,
+            _ if self.is_delete() => return self.record_delete(&self.object(), self.before.as_ref()),
             None => return self.record_unknown("the object cannot be read"),
-            Some(Value::Null) => Effect::Create,
+            Some(Value::Null) => Effect::Create { after },
             Some(before) if self.write.subresource == "status" => Effect::Status { before, after },
             Some(before) => Effect::Change { before, after },
         };
@@ -95,8 +133,21 @@ impl PlannedWrite {
         let Some(items) = list.get("items") else { return self.record_unknown("the response is not a list") };
         for item in items.as_array().into_iter().flatten() {
             let key = Key::new(&self.write.namespace, item["metadata"]["name"].as_str().unwrap_or_default());
-            self.plan.record_write(&ObjectName::new(&self.write.resource, key), Effect::Delete);
+            let mut object = ObjectName::new(&self.write.resource, key);
+            // The resource may lack its kind, by which a workload is recognised.
+            if let Some(kind) = list["kind"].as_str().and_then(|kind| kind.strip_suffix("List"))
+                && self.write.resource.kind.is_empty()
+            {
+                object.kind = kind.into();
+            }
+            self.record_delete(&object, Some(item));
         }
+    }
+
+    /// An eviction has other options, but they do not decide whether its Pod stops.
+    fn record_delete(&self, object: &ObjectName, before: Option<&Value>) {
+        let options = serde_json::from_slice(&self.write.body).unwrap_or_default();
+        self.plan.record_write(object, Effect::Delete { before: before.unwrap_or(&Value::Null), options: &options });
     }
 
     fn record_rejection(&self, error: &ApiError) {
@@ -116,8 +167,8 @@ impl PlannedWrite {
         self.mark_incomplete(why);
         let effect = match &self.before {
             _ if self.write.subresource == "status" => return,
-            _ if self.is_delete() => Effect::Delete,
-            Some(Value::Null) => Effect::Create,
+            _ if self.is_delete() => return self.record_delete(&self.object(), self.before.as_ref()),
+            Some(Value::Null) => Effect::Create { after: &Value::Null },
             Some(_) | None => Effect::UnknownChange,
         };
         self.plan.record_write(&self.object(), effect);
@@ -146,7 +197,7 @@ impl PlannedWrite {
 
 impl Drop for PlannedWrite {
     fn drop(&mut self) {
-        if self.stage != Stage::Recorded {
+        if matches!(self.stage, Stage::Reading | Stage::Writing) {
             self.mark_incomplete("no response arrived");
         }
     }

@@ -39,7 +39,7 @@ pub use file::{MAX_CREDENTIAL_FILE, MAX_KUBECONFIG};
 pub use http_version::{ALPN_HTTP2, HttpVersion, Pings};
 pub(crate) use proxy::Proxy;
 pub use tls::{TlsFiles, TlsSettings};
-pub(crate) use warnings::Warnings;
+pub(crate) use warnings::{WarningListener, Warnings};
 
 use auth::{ExitGuard, Plugin, Source};
 use proxy::ProxySetting;

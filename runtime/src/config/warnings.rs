@@ -15,6 +15,9 @@ const MAX_REMEMBERED: usize = 4096;
 
 type Handler = Box<dyn Fn(&str) + Send + Sync>;
 
+/// Receives the warnings of one request.
+pub(crate) type WarningListener = Arc<AssertUnwindSafe<Handler>>;
+
 /// Where warnings go. Clones share the record of what has been reported.
 #[derive(Clone, Default)]
 pub(crate) struct Warnings {
@@ -23,6 +26,8 @@ pub(crate) struct Warnings {
     secret: Option<Arc<Value>>,
     /// The request is part of a plan, which shows no values.
     is_restricted: bool,
+    /// Receives each warning of this request, even one that was reported before.
+    listener: Option<WarningListener>,
 }
 
 /// The warning handler, and the hashes of the warnings that it has received.
@@ -35,7 +40,7 @@ struct Shared {
 impl Warnings {
     pub(super) fn with_handler(handler: Handler) -> Self {
         let shared = Shared { handler: AssertUnwindSafe(Some(handler)), reported: Mutex::default() };
-        Warnings { shared: Arc::new(shared), secret: None, is_restricted: false }
+        Warnings { shared: Arc::new(shared), ..Warnings::default() }
     }
 
     /// Removes the values of this Secret from the warnings.
@@ -43,9 +48,10 @@ impl Warnings {
         self.secret = Some(Arc::new(secret));
     }
 
-    /// Reports only the parts of the warnings that are known to have no values.
-    pub(crate) fn restrict(&mut self) {
+    /// Reports only the parts of the warnings that are known to have no values, and passes them to `listener` too.
+    pub(crate) fn restrict(&mut self, listener: Option<WarningListener>) {
         self.is_restricted = true;
+        self.listener = listener;
     }
 
     /// Reports the new warnings among the headers of a response.
@@ -57,7 +63,13 @@ impl Warnings {
             Some(secret) => redact(&text, MessageOrigin::Secret(secret)),
             None => text,
         });
-        for text in redacted.filter(|text| self.is_new(text)) {
+        for text in redacted {
+            if let Some(listener) = &self.listener {
+                listener.0(&text);
+            }
+            if !self.is_new(&text) {
+                continue;
+            }
             tracing::warn!("API server warning: {text}");
             if let Some(Err(panic)) = self.shared.handler.as_ref().map(|handler| guard::call(|| handler(&text))) {
                 tracing::error!(?panic, "the warning handler panicked");

@@ -19,6 +19,7 @@ use crate::guard::lock_order::Level;
 use crate::informer::Inner;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, deadline};
+use informer_core::__private::stored_version;
 use informer_core::store::{Goal, Seen, Store, Unreachable};
 use informer_core::{Key, Version};
 use std::fmt;
@@ -37,7 +38,7 @@ pub struct CatchUp<T, R = ()> {
 impl<T: Send + Sync + 'static> CatchUp<T> {
     /// Waits until the whole cache is synced to `version`.
     pub(crate) fn to(inner: &Arc<Inner<T>>, version: &Version) -> Self {
-        let mut goal = Goal::new(version.clone());
+        let mut goal = goal(version);
         let wanted = Wanted { key: None, version: version.clone() };
         // The store's version covers only the namespaces that have been listed.
         let namespaces = inner.namespaces.clone();
@@ -49,11 +50,16 @@ impl<T: Send + Sync + 'static> CatchUp<T> {
 impl<T: Send + Sync + 'static> CatchUp<T, Seen<T>> {
     /// Waits until the cache has `version` of one object.
     pub(crate) fn with(inner: &Arc<Inner<T>>, key: &Key, version: &Version) -> Self {
-        let mut goal = Goal::new(version.clone());
+        let mut goal = goal(version);
         let wanted = Wanted { key: Some(key.clone()), version: version.clone() };
         let key = inner.store.key(key.clone());
         CatchUp::new(inner, wanted, Box::new(move |store| goal.seen(store, &key)))
     }
+}
+
+/// The version that a plan's dry run has returned never arrives, so the wait is for the stored one.
+fn goal(version: &Version) -> Goal {
+    Goal::new(Version::new(stored_version(version.as_str())))
 }
 
 impl<T, R> CatchUp<T, R> {

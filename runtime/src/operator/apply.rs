@@ -192,7 +192,7 @@ impl<'a> Call<'a> {
 
     fn record_in_plan(&self, write: &PlannedWrite) {
         let effect = match write {
-            PlannedWrite::Create => Effect::Create,
+            PlannedWrite::Create { after } => Effect::Create { after },
             PlannedWrite::UnknownChange => Effect::UnknownChange,
             PlannedWrite::Change { before, after } => Effect::Change { before, after },
             PlannedWrite::Recreate { before, after, dependents } => {

@@ -4,7 +4,7 @@
 use super::kinds::{Cached, ChildKind};
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{ChildMemory, Rewrites, StatedFields, StatusDigest, StatusFight};
+use informer_core::__private::{ChildMemory, Rewrites, StatedFields, StatusDigest, StatusFight, stored_version};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Uid, Version};
@@ -78,12 +78,14 @@ pub(super) struct Seen {
 
 impl Seen {
     pub(super) fn new(uid: &str, version: &str, cache: &dyn AnyCache) -> Self {
-        Seen { uid: Uid::new(uid), version: Version::new(version), lists: cache.status().lists.load(Ordering::Relaxed) }
+        let version = Version::new(stored_version(version));
+        Seen { uid: Uid::new(uid), version, lists: cache.status().lists.load(Ordering::Relaxed) }
     }
 
     pub(super) fn is(&self, object: &dyn Cached, cache: &dyn AnyCache) -> bool {
         let (uid, version) = object.identity();
-        uid == self.uid && version == self.version && cache.status().lists.load(Ordering::Relaxed) == self.lists
+        let version = stored_version(version.as_str());
+        uid == self.uid && self.version == *version && cache.status().lists.load(Ordering::Relaxed) == self.lists
     }
 
     pub(super) fn is_after(&self, object: &dyn Cached) -> bool {

@@ -30,7 +30,7 @@ fn upgrades_of_a_deployment_list_their_fields_and_restarts() {
         (vec![("APP/imagePullPolicy", json!("IfNotPresent"))], String::new()),
         (vec![drop_replicas.clone()], String::new()),
         (vec![("/metadata/annotations/team", json!("b"))], "change Deployment web: metadata.annotations.team".into()),
-        (vec![("APP/image", json!("app:2"))], format!("{restart}.image")),
+        (vec![("APP/image", json!("app:2"))], format!("{restart}.image\n  image of app: app:1 -> app:2")),
         (vec![("APP/readinessProbe", Value::Null)], format!("{restart}.readinessProbe")),
         (vec![drop_replicas.clone(), ("APP/readinessProbe", Value::Null)], format!("{restart}.readinessProbe")),
         (
@@ -108,6 +108,45 @@ fn field_that_the_server_does_not_know_is_incomplete() {
 
 #[test]
 #[ignore = "needs kube-apiserver"]
+fn pod_security_warning_is_shown_under_the_change_of_each_parent() {
+    let scene = Scene::new("pod-security");
+    let release_of = |children: &dyn Fn(&str) -> Value| -> Release {
+        ["a", "b"].into_iter().map(|name| (name.into(), vec![children(name)])).collect()
+    };
+    scene.install(&release_of(&|name| workload(&DEPLOYMENTS, name)));
+    let labels = json!({"metadata": {"labels": {"pod-security.kubernetes.io/warn": "baseline"}}});
+    scene.admin.must("PATCH", "/api/v1/namespaces/pod-security", &labels.to_string());
+    let unsafe_workload = |name: &str| {
+        let mut deployment = workload(&DEPLOYMENTS, name);
+        set(&mut deployment, "APP/ports", json!([{"containerPort": 80, "hostPort": 31337}]));
+        set(&mut deployment, "APP/securityContext", json!({"privileged": true}));
+        deployment
+    };
+    let changed = "\
+Site pod-security/a, pod-security/b
+  change Deployment <name> (restarts Pods): spec.template.spec.containers[app].ports, spec.template.spec.containers[app].securityContext
+    warning: would violate PodSecurity \"baseline:latest\": hostPort, privileged
+Plan for 2 parents: 2 to change; 2 workloads restart.";
+    // Admission reads the namespace from a cache.
+    until("the warning", || scene.plan(&release_of(&unsafe_workload)).to_string().contains("warning"));
+    assert_eq!(scene.plan(&release_of(&unsafe_workload)).to_string(), changed);
+
+    let recreated = scene.plan(&release_of(&|name| {
+        let mut deployment = unsafe_workload(name);
+        set(&mut deployment, "/spec/selector/matchLabels/tier", json!("front"));
+        set(&mut deployment, "/spec/template/metadata/labels/tier", json!("front"));
+        set(&mut deployment, "/option", json!("recreate"));
+        deployment
+    }));
+    let created = scene.plan(&release_of(&|name| unsafe_workload(&format!("{name}-new"))));
+    for plan in [recreated, created] {
+        assert_eq!(plan.to_json().matches("hostPort, privileged").count(), 2, "{plan}");
+        assert!(!plan.to_json().contains("31337"), "{plan}");
+    }
+}
+
+#[test]
+#[ignore = "needs kube-apiserver"]
 fn rejections_and_warnings_show_no_values() {
     let scene = Scene::new("values");
     let pod = |value: &str| {
@@ -151,7 +190,7 @@ fn rejections_and_warnings_show_no_values() {
     for shown in [
         "422 Invalid: Pod \"web\" is invalid: spec (FieldValueForbidden)",
         ".testkit.invalid\" denied the request, data.password (FieldValueInvalid)",
-        "spec.template.spec.containers[0].env[1] (a plan omits",
+        "\n    warning: spec.template.spec.containers[0].env[1] (a plan omits",
     ] {
         assert!(all.contains(shown), "{shown}: {all}");
     }

@@ -4,6 +4,7 @@ mod accounts;
 mod benchmark;
 mod children;
 mod live;
+mod restarts;
 mod verbs;
 
 use crate::failover::until;
@@ -49,6 +50,10 @@ fn new_cluster() -> Cluster {
 fn cluster() -> &'static Cluster {
     static CLUSTER: OnceLock<Cluster> = OnceLock::new();
     CLUSTER.get_or_init(new_cluster)
+}
+
+fn new_manager(config: Config) -> Manager {
+    Manager::new(Client::connect(config).unwrap(), ManagerOptions::new().handle_signals(false)).unwrap()
 }
 
 fn object(resource: &Resource, name: &str, mut fields: Value) -> Value {
@@ -153,8 +158,7 @@ impl Scene {
 
     /// Returns the operator, and the parents whose reconcile has succeeded.
     fn operator(&self, config: Config, release: &Release) -> (Manager, Arc<Mutex<BTreeSet<String>>>) {
-        let manager =
-            Manager::new(Client::connect(config).unwrap(), ManagerOptions::new().handle_signals(false)).unwrap();
+        let manager = new_manager(config);
         let mut controller = Controller::new(self.informer(&manager, &SITES)).named("sites").field_manager("test");
         for resource in &CHILDREN {
             controller = controller.manages(&self.informer(&manager, resource));

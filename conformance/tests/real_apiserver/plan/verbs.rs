@@ -126,16 +126,19 @@ Site verbs/web
   change ConfigMap metadata: data.v
   change ConfigMap strategic: data.v
   change ConfigMap update: data.v, metadata.labels.name
-  delete Pod evict
-  delete Pod evict-body
+  delete Pod evict (stops Pods)
+    image of app: app -> (none)
+  delete Pod evict-body (stops Pods)
+    image of app: app -> (none)
   change Site finalized: metadata.finalizers
   change Site scaled: spec.replicas
+    replicas: 1 -> 3
   change Site web: metadata.finalizers
   status: applied, merged, observedGeneration, set, updated
   incomplete: DELETE /api/v1/namespaces/verbs/configmaps/raw was not sent: a raw request cannot be turned into a dry run
   incomplete: GET /api/v1/namespaces/verbs/pods/evict/proxy/flush was not sent: a raw request cannot be turned into a dry run
   incomplete: POST /api/v1/namespaces/verbs/serviceaccounts/pods/token was not sent: this subresource has no dry run
-INCOMPLETE plan for 3 parents: 2 to create, 9 to change, 6 to delete; no restarts found.";
+INCOMPLETE plan for 3 parents: 2 to create, 9 to change, 6 to delete; 2 workloads stop.";
     assert_eq!(plan.to_string(), expected, "{plan}");
 }
 

@@ -5,6 +5,7 @@ use super::note::{NOTE_PREFIX, Notes};
 use crate::object::{
     Key, LossyObjectMeta, Meta, Obj, Object, OwnerError, OwnerReference, Version, controller_reference,
 };
+use crate::operator::plan::stored_version;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -24,7 +25,7 @@ pub struct Parent {
     pub generation: Option<i64>,
     /// The parent has a deletion timestamp.
     pub is_terminating: bool,
-    /// The parent's `metadata.resourceVersion`.
+    /// The parent's `metadata.resourceVersion`. In a plan it is the stored one, and not a placeholder.
     pub version: Version,
     /// What this controller has recorded on it.
     pub notes: Notes,
@@ -56,7 +57,7 @@ impl Parent {
             generation: metadata.generation(),
             is_terminating: metadata.is_terminating(),
             is_orphaning: metadata.finalizers().any(|name| name == "orphan"),
-            version: object.version().to_version(),
+            version: Version::new(stored_version(object.version().as_str())),
             labels_and_annotations: labels_and_annotations(metadata),
         })
     }

@@ -1,15 +1,21 @@
 //! [`Plan`]: what a run of an operator would write, worked out from the responses to dry runs.
 
 mod diff;
+mod group;
+mod json;
 mod message;
 mod planner;
 mod report;
 mod restart;
 #[cfg(test)]
 mod tests;
+mod values;
+mod version;
 
 pub use message::{restrict_status, restrict_warning};
 pub use planner::{Effect, Ending, Planner};
+pub(crate) use version::mark_changed;
+pub use version::{mark_if_changed, restore_preconditions, stored_version};
 
 use crate::escape::Escaped;
 use crate::object::Key;
@@ -18,11 +24,12 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 use restart::Restart;
+use values::Values;
 
 /// What an operator would create, change, recreate and delete if it ran now. `Manager::plan` returns it.
 ///
-/// `Display` prints it by parent, and ends with a summary. It names the changed fields, but not their values. `Debug` prints
-/// the same text.
+/// `Display` prints it by parent, groups parents that have the same changes, and ends with a summary. It names the changed
+/// fields, and shows no values but container images and replica counts. `Debug` prints the same text.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Plan {
     /// The key `None` has what belongs to no parent. No entry is empty.
@@ -42,14 +49,12 @@ impl Plan {
         self.entries.values().all(|entry| entry.incomplete.is_empty())
     }
 
-    /// The workloads whose Pods would be replaced, sorted, as in `Deployment shop/web`.
+    /// The workloads whose Pods would be replaced, or stopped by a deletion, sorted, as in `Deployment shop/web`.
     ///
     /// It includes those that wait for something first: a paused Deployment, the strategy `OnDelete`, or a partition.
     /// An [incomplete](Self::is_complete) plan may miss some.
     pub fn restarts(&self) -> Vec<String> {
-        let restarted = self.changes().filter(|(_, change)| change.restart.is_some());
-        let names: BTreeSet<_> = restarted.map(|(object, _)| object.to_string()).collect();
-        names.into_iter().collect()
+        self.workloads(|change| change.restart.is_some() || change.stops_pods).into_iter().collect()
     }
 
     /// The exit status for a command: 0 for no changes, 2 for changes, and 3 for an incomplete plan. That leaves 1 to errors.
@@ -63,6 +68,24 @@ impl Plan {
 
     fn changes(&self) -> impl Iterator<Item = (&ObjectName, &Change)> {
         self.entries.values().flat_map(|entry| &entry.changes)
+    }
+
+    fn count(&self, action: Action) -> usize {
+        self.changes().filter(|(_, change)| change.action == action).count()
+    }
+
+    /// How many workloads replace their Pods.
+    fn count_restarted(&self) -> usize {
+        self.workloads(|change| change.restart.is_some()).len()
+    }
+
+    /// How many workloads are deleted with their Pods.
+    fn count_stopped(&self) -> usize {
+        self.workloads(|change| change.stops_pods).len()
+    }
+
+    fn workloads(&self, is_included: fn(&Change) -> bool) -> BTreeSet<String> {
+        self.changes().filter(|(_, change)| is_included(change)).map(|(object, _)| object.to_string()).collect()
     }
 }
 
@@ -92,7 +115,7 @@ impl fmt::Display for ObjectName {
 }
 
 /// What the reconciles of one parent would do.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Entry {
     changes: BTreeMap<ObjectName, Change>,
     /// The changed fields of each status.
@@ -106,15 +129,34 @@ struct Entry {
 }
 
 /// The planned change to one object.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Change {
     action: Action,
     fields: BTreeSet<String>,
     restart: Option<Restart>,
+    /// It deletes a workload together with its Pods.
+    stops_pods: bool,
+    values: Values,
+    /// The parts of the server's warnings that have no values.
+    warnings: BTreeSet<String>,
+}
+
+impl Change {
+    /// A change of which only the action is known.
+    fn new(action: Action) -> Self {
+        Change {
+            action,
+            fields: BTreeSet::new(),
+            restart: None,
+            stops_pods: false,
+            values: Values::default(),
+            warnings: BTreeSet::new(),
+        }
+    }
 }
 
 /// The kind of a planned change.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Action {
     Create,
     Change,

@@ -1,19 +1,25 @@
 //! [`Planner`]: builds a [`Plan`] from the results of dry runs and reconciles.
 
 use super::diff::{content_fields, status_fields};
-use super::restart::Restart;
+use super::restart::{Restart, deletion_stops_pods};
+use super::values::Values;
 use super::{Action, Change, Entry, ObjectName, Plan};
+use crate::object::Resource;
 use crate::operator::children::Dependents;
 use crate::redact::{MessageOrigin, redact};
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
+use alloc::string::String;
 use serde_json::Value;
 
 /// What one write would do. `before` is the stored object, and `after` is the response to the dry run.
 #[derive(Clone, Copy)]
 #[allow(missing_docs)]
 pub enum Effect<'a> {
-    Create,
+    /// `after` is null if it is not known.
+    Create {
+        after: &'a Value,
+    },
     Change {
         before: &'a Value,
         after: &'a Value,
@@ -30,7 +36,11 @@ pub enum Effect<'a> {
         after: &'a Value,
         dependents: Dependents,
     },
-    Delete,
+    /// `before` is null if it is not known. `options` are the request's `DeleteOptions`.
+    Delete {
+        before: &'a Value,
+        options: &'a Value,
+    },
 }
 
 /// How a reconcile has ended.
@@ -48,21 +58,27 @@ pub struct Ending<'a> {
 pub struct Planner {
     plan: Plan,
     reconciled: BTreeSet<ObjectName>,
+    /// By parent and object. They arrive before it is known whether the object changes.
+    warnings: BTreeMap<(Option<ObjectName>, ObjectName), BTreeSet<String>>,
 }
 
 impl Planner {
     /// Adds a write.
     pub fn write(&mut self, parent: Option<&ObjectName>, object: &ObjectName, effect: Effect<'_>) {
-        let without_fields = |action| Change { action, fields: BTreeSet::new(), restart: None };
+        let with_values =
+            |action, before, after| Change { values: Values::of(object, before, after), ..Change::new(action) };
         let change = match effect {
-            Effect::Create => without_fields(Action::Create),
-            Effect::UnknownChange => without_fields(Action::Change),
-            Effect::Delete => without_fields(Action::Delete),
+            Effect::Create { after } => with_values(Action::Create, &Value::Null, after),
+            Effect::UnknownChange => Change::new(Action::Change),
+            Effect::Delete { before, options } => Change {
+                stops_pods: deletion_stops_pods(object, before, options),
+                ..with_values(Action::Delete, before, &Value::Null)
+            },
             Effect::Status { before, after } => return self.add_status(parent, object, before, after),
             Effect::Recreate { before, after, dependents } => Change {
-                action: Action::Recreate,
                 fields: content_fields(before, after),
                 restart: Restart::of_recreation(object, before, after, dependents),
+                ..with_values(Action::Recreate, before, after)
             },
             Effect::Change { before, after } => {
                 // With another version, the status is that of a write by someone else between the two requests.
@@ -73,10 +89,17 @@ impl Planner {
                 if fields.is_empty() && !self.has_change(parent, object) {
                     return;
                 }
-                Change { action: Action::Change, fields, restart: Restart::of_change(object, before, after) }
+                let restart = Restart::of_change(object, before, after);
+                Change { fields, restart, ..with_values(Action::Change, before, after) }
             }
         };
         self.add_change(parent, object, change);
+    }
+
+    /// Adds a warning about a dry run of `object`, as [`restrict_warning`](super::restrict_warning) has returned it. The plan
+    /// shows it if the object changes.
+    pub fn warning(&mut self, parent: Option<&ObjectName>, object: &ObjectName, restricted: &str) {
+        self.warnings.entry((parent.cloned(), object.clone())).or_default().insert(restricted.into());
     }
 
     /// True if the plan already has a change of `object` for this parent.
@@ -87,6 +110,17 @@ impl Planner {
     /// Records why the plan may lack changes. Values that the server has quoted are removed from `reason`.
     pub fn incomplete(&mut self, parent: Option<&ObjectName>, reason: &str) {
         self.entry(parent).incomplete.insert(redact(reason, MessageOrigin::Secret(&Value::Null)));
+    }
+
+    /// Records that the first list of `resource` has failed with `code`, which is 403 or 404.
+    pub fn missing_kind(&mut self, resource: &Resource, namespace: Option<&str>, code: u16) {
+        let kind = if resource.kind.is_empty() { String::new() } else { format!(" (kind {})", resource.kind) };
+        let cause = match (code, namespace) {
+            (404, _) => format!(": 404 NotFound; install a CRD that serves {}", resource.api_version()),
+            (_, Some(namespace)) => format!(" in the namespace {namespace}: 403 Forbidden; grant list and watch"),
+            (_, None) => ": 403 Forbidden; grant list and watch for the whole cluster".into(),
+        };
+        self.incomplete(None, &format!("cannot list {resource}{kind}{cause}"));
     }
 
     /// Records that an annotation keeps `parent` from being rolled out.
@@ -116,7 +150,12 @@ impl Planner {
     }
 
     /// The plan.
-    pub fn finish(self) -> Plan {
+    pub fn finish(mut self) -> Plan {
+        for ((parent, object), warnings) in self.warnings {
+            if let Some(change) = self.plan.entries.get_mut(&parent).and_then(|entry| entry.changes.get_mut(&object)) {
+                change.warnings = warnings;
+            }
+        }
         Plan { parents: self.reconciled.len(), ..self.plan }
     }
 
@@ -135,10 +174,12 @@ impl Planner {
         };
         let is_exact = *earlier == change || are_independent(earlier, &change);
         if change.action == Action::Delete {
-            *earlier = change;
+            // If an earlier delete has stopped the Pods, this one cannot keep them.
+            *earlier = Change { stops_pods: earlier.stops_pods || change.stops_pods, ..change };
         } else {
             earlier.fields.extend(change.fields);
             earlier.restart = earlier.restart.or(change.restart);
+            earlier.values.extend(change.values);
         }
         if !is_exact {
             self.incomplete(parent, &format!("{object} is written more than once, and dry runs do not see each other"));

@@ -1,48 +1,22 @@
-//! Writes a [`Plan`] as text and as JSON.
+//! Writes a [`Plan`] as text.
 
-use super::{Action, Entry, ObjectName, Plan};
+use super::group::Group;
+use super::values::Transition;
+use super::{Action, Change, ObjectName, Plan};
 use crate::escape::Escaped;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
-use serde_json::{Value, json};
-
-/// The version of the JSON format. Raise it when a member is removed or changes its meaning.
-const JSON_VERSION: u32 = 1;
 
 /// How many fields of one object the text lists. The JSON has all of them.
 const MAX_FIELDS: usize = 8;
 
+/// How many parents of one group the text names. The JSON has an entry for each.
+const MAX_PARENTS: usize = 3;
+
 impl Plan {
-    /// The plan as one line of JSON. The manual's page "Plans" describes its members.
-    ///
-    /// Its member `version` is 1. Later releases may add members without changing that.
-    pub fn to_json(&self) -> String {
-        let mut summary = json!({"parents": self.parents, "restart": self.restarts().len()});
-        for action in Action::ALL {
-            summary[action.as_str()] = self.count(action).into();
-        }
-        let entries: Vec<_> = self.entries.iter().map(|(parent, entry)| entry_json(parent.as_ref(), entry)).collect();
-        let plan =
-            json!({"version": JSON_VERSION, "complete": self.is_complete(), "summary": summary, "entries": entries});
-        // JSON allows some of the characters that a terminal interprets.
-        let mut text = String::new();
-        for character in plan.to_string().chars() {
-            if Escaped::applies_to(character) {
-                text += &format!("\\u{:04x}", u32::from(character));
-            } else {
-                text.push(character);
-            }
-        }
-        text
-    }
-
-    fn count(&self, action: Action) -> usize {
-        self.changes().filter(|(_, change)| change.action == action).count()
-    }
-
     fn write_summary(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let title = if self.is_complete() { "Plan" } else { "INCOMPLETE plan" };
         write!(f, "{title} for {} {}: ", self.parents, if self.parents == 1 { "parent" } else { "parents" })?;
@@ -52,19 +26,25 @@ impl Plan {
         let counts = Action::ALL.into_iter().map(|action| (self.count(action), action.as_str()));
         let counts = counts.filter(|(count, _)| *count > 0).map(|(count, action)| format!("{count} to {action}"));
         f.write_str(&Vec::from_iter(counts).join(", "))?;
-        match self.restarts().len() {
-            0 if self.is_complete() => f.write_str("; no workload restarts."),
-            0 => f.write_str("; no restarts found."),
-            1 => f.write_str("; 1 workload restarts."),
-            count => write!(f, "; {count} workloads restart."),
+        let workloads = |count, verb| match count {
+            0 => None,
+            1 => Some(format!("1 workload {verb}s")),
+            count => Some(format!("{count} workloads {verb}")),
+        };
+        match (workloads(self.count_restarted(), "restart"), workloads(self.count_stopped(), "stop")) {
+            (None, None) if self.is_complete() => f.write_str("; no workload restarts."),
+            (None, None) => f.write_str("; no restarts found."),
+            (Some(only), None) | (None, Some(only)) => write!(f, "; {only}."),
+            (Some(restarted), Some(stopped)) => write!(f, "; {restarted}, {stopped}."),
         }
     }
 }
 
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (parent, entry) in &self.entries {
-            write_entry(f, parent.as_ref(), entry)?;
+        for group in self.groups() {
+            write_heading(f, &group)?;
+            write_entry(f, &group)?;
         }
         self.write_summary(f)
     }
@@ -76,20 +56,33 @@ impl fmt::Debug for Plan {
     }
 }
 
-/// Writes the text report of one parent, or of the operator itself if `parent` is `None`.
-fn write_entry(f: &mut fmt::Formatter<'_>, parent: Option<&ObjectName>, entry: &Entry) -> fmt::Result {
-    match parent {
-        Some(parent) if entry.is_paused => writeln!(f, "{parent} (paused: it may change when it is resumed)")?,
-        Some(parent) if entry.is_held => writeln!(f, "{parent} (held: its rollout waits until it is released)")?,
-        Some(parent) => writeln!(f, "{parent}")?,
-        None => writeln!(f, "Operator")?,
+/// Writes the line that names up to [`MAX_PARENTS`] parents and the number of further ones.
+fn write_heading(f: &mut fmt::Formatter<'_>, group: &Group<'_>) -> fmt::Result {
+    let Some((first, others)) = group.parents.split_first() else { return writeln!(f, "Operator") };
+    write!(f, "{first}")?;
+    for parent in others.iter().take(MAX_PARENTS - 1) {
+        write!(f, ", {}", Escaped(&parent.key))?;
     }
+    if group.parents.len() > MAX_PARENTS {
+        write!(f, " and {} more", group.parents.len() - MAX_PARENTS)?;
+    }
+    let entry = &group.pattern.entry;
+    let note = match others {
+        [] if entry.is_paused => " (paused: it may change when it is resumed)",
+        [] if entry.is_held => " (held: its rollout waits until it is released)",
+        _ if entry.is_paused => " (paused: they may change when they are resumed)",
+        _ if entry.is_held => " (held: their rollouts wait until they are released)",
+        _ => "",
+    };
+    writeln!(f, "{note}")
+}
+
+/// Writes the lines under a heading.
+fn write_entry(f: &mut fmt::Formatter<'_>, group: &Group<'_>) -> fmt::Result {
+    let parent = group.pattern.parent.as_ref();
+    let entry = &group.pattern.entry;
     for (object, change) in &entry.changes {
-        write!(f, "  {} {}", change.action.as_str(), short_name(object, parent))?;
-        if let Some(restart) = change.restart {
-            write!(f, " ({})", restart.describe())?;
-        }
-        write_fields(f, &change.fields)?;
+        write_change(f, &short_name(object, parent), change)?;
     }
     for (object, fields) in &entry.statuses {
         f.write_str("  status")?;
@@ -103,6 +96,33 @@ fn write_entry(f: &mut fmt::Formatter<'_>, parent: Option<&ObjectName>, entry: &
         writeln!(f, "  incomplete: {}", Escaped(reason))?;
     }
     Ok(())
+}
+
+fn write_change(f: &mut fmt::Formatter<'_>, object: &str, change: &Change) -> fmt::Result {
+    write!(f, "  {} {object}", change.action.as_str())?;
+    if change.stops_pods {
+        f.write_str(" (stops Pods)")?;
+    } else if let Some(restart) = change.restart {
+        write!(f, " ({})", restart.describe())?;
+    }
+    write_fields(f, &change.fields)?;
+    for (container, image) in &change.values.images {
+        writeln!(f, "    image of {}: {}", Escaped(container), Escaped(image))?;
+    }
+    if let Some(replicas) = &change.values.replicas {
+        writeln!(f, "    replicas: {replicas}")?;
+    }
+    for warning in &change.warnings {
+        writeln!(f, "    warning: {}", Escaped(warning))?;
+    }
+    Ok(())
+}
+
+impl<T: fmt::Display> fmt::Display for Transition<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [old, new] = [&self.old, &self.new].map(|value| value.as_ref().map_or("(none)".into(), T::to_string));
+        write!(f, "{old} -> {new}")
+    }
 }
 
 /// Leaves out the namespace if it is the parent's.
@@ -123,28 +143,4 @@ fn write_fields(f: &mut fmt::Formatter<'_>, fields: &BTreeSet<String>) -> fmt::R
         write!(f, " and {} more", fields.len() - MAX_FIELDS)?;
     }
     writeln!(f)
-}
-
-fn entry_json(parent: Option<&ObjectName>, entry: &Entry) -> Value {
-    let changes = entry.changes.iter().map(|(object, change)| {
-        json!({
-            "object": name_json(object),
-            "action": change.action.as_str(),
-            "fields": change.fields,
-            "restart": change.restart.map(|restart| restart.as_str()),
-        })
-    });
-    let statuses = entry.statuses.iter().map(|(object, fields)| json!({"object": name_json(object), "fields": fields}));
-    json!({
-        "parent": parent.map(name_json),
-        "held": entry.is_held,
-        "paused": entry.is_paused,
-        "changes": Value::from_iter(changes),
-        "statuses": Value::from_iter(statuses),
-        "incomplete": entry.incomplete,
-    })
-}
-
-fn name_json(object: &ObjectName) -> Value {
-    json!({"group": object.group, "kind": object.kind, "namespace": object.key.namespace(), "name": object.key.name()})
 }

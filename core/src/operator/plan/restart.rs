@@ -1,4 +1,4 @@
-//! [`Restart`]: decides whether a change replaces a workload's Pods.
+//! [`Restart`]: decides whether a change replaces a workload's Pods, and whether a deletion stops them.
 
 use super::ObjectName;
 use crate::operator::children::Dependents;
@@ -6,7 +6,7 @@ use crate::operator::json::items;
 use serde_json::Value;
 
 /// When the Pods are replaced.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Restart {
     Now,
     /// The update strategy is `OnDelete`.
@@ -91,6 +91,32 @@ impl Restart {
             Restart::Partitioned => "restarts Pods once its partition is lowered",
         }
     }
+}
+
+/// True if deleting `stored` with these `DeleteOptions` stops Pods. If it is null, the object is assumed to have some.
+pub(super) fn deletion_stops_pods(object: &ObjectName, stored: &Value, options: &Value) -> bool {
+    let status = &stored["status"];
+    let has_pods = match (Workload::of(object), object.group.as_str(), object.kind.as_str()) {
+        (Some(Workload::Pod), ..) => return status["phase"] != "Succeeded" && status["phase"] != "Failed",
+        (Some(Workload::Rolling | Workload::ReplicaSet), ..) => stored["spec"]["replicas"] != 0,
+        (None, "batch", "Job") => stored.is_null() || status["active"].as_i64().is_some_and(|active| active > 0),
+        (None, "batch", "CronJob") => stored.is_null() || !items(&status["active"]).is_empty(),
+        (None, ..) => false,
+    };
+    has_pods && dependents(object, stored, options) == Dependents::Delete
+}
+
+/// The server goes by the options, then by the object's finalizers, and then by the default of its kind.
+fn dependents(object: &ObjectName, stored: &Value, options: &Value) -> Dependents {
+    let has_finalizer = |name: &str| items(&stored["metadata"]["finalizers"]).iter().any(|entry| entry == name);
+    let orphans = match (options["orphanDependents"].as_bool(), options["propagationPolicy"].as_str()) {
+        (Some(orphans), _) => orphans,
+        (None, Some(policy)) => policy == "Orphan",
+        (None, None) if has_finalizer("orphan") => true,
+        (None, None) if has_finalizer("foregroundDeletion") => false,
+        (None, None) => matches!(object.kind.as_str(), "Job" | "ReplicationController"),
+    };
+    if orphans { Dependents::Orphan } else { Dependents::Delete }
 }
 
 fn keeps_running(before: &Value, after: &Value) -> bool {

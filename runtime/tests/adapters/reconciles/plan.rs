@@ -94,11 +94,8 @@ fn plan_covers_all_shards_and_namespaces_without_a_lease_task_or_event() {
 
         let plan = plan(manager);
         let expected = "\
-Widget ns/a
-  change ConfigMap a: data.v
-  status: release
-Widget ns/b
-  change ConfigMap b: data.v
+Widget ns/a, ns/b
+  change ConfigMap <name>: data.v
   status: release
 Widget ns/c
   create ConfigMap c
@@ -226,12 +223,9 @@ fn plan_passes_the_rollout_gate_and_counts_changed_children_as_ready() {
             });
 
         let expected = "\
-Widget ns/a
-  change ConfigMap a: data.v
-  create ConfigMap a-next
-Widget ns/b
-  change ConfigMap b: data.v
-  create ConfigMap b-next
+Widget ns/a, ns/b
+  change ConfigMap <name>: data.v
+  create ConfigMap <name>-next
 Widget ns/held (held: its rollout waits until it is released)
   change ConfigMap held: data.v
   create ConfigMap held-next
@@ -299,6 +293,42 @@ fn plan_that_is_stopped_is_incomplete() {
         let plan = plan(manager);
         assert!(plan.to_string().contains("stopped before the plan was finished"), "{plan}");
         assert_eq!(plan.exit_code(), 3);
+    });
+}
+
+#[test]
+fn plan_prunes_for_a_parent_without_a_generation_that_has_a_placeholder_version() {
+    with_cluster(|cluster| {
+        cluster.put::<ConfigMap>("parent", json!({}));
+        let start = |manager: &Manager, name: &'static str| {
+            let maps = InformerSpec::<DynamicObject>::of(ConfigMap::resource());
+            let parents = InformerSpec::<ConfigMap>::new().fields(&"metadata.name=parent".parse().unwrap());
+            let controller = Controller::new(manager.factory().informer_with(parents)).field_manager("test");
+            controller.manages(&manager.factory().informer_with(maps)).supports_plan().start(move |key, cx| {
+                reconcile!({
+                    let mut parent = cx.get(&key).unwrap();
+                    assert_eq!(parent.metadata().generation(), None);
+                    if cx.is_plan() {
+                        parent = wait!(cx.client().api::<ConfigMap>().add_finalizer(&parent, "example.com/a"))?;
+                    }
+                    wait!(cx.apply_child(&parent, child(name, "1")))?;
+                    wait!(cx.prune_children(&parent))?;
+                    Ok(Outcome::done())
+                })
+            });
+        };
+        let manager = cluster.new_manager(ManagerOptions::new());
+        start(&manager, "old");
+        let handle = manager.handle();
+        let run = background!(wait!(manager.run()));
+        until(|| cluster.count(ConfigMap::resource()) == 2);
+        handle.stop();
+        run.join().unwrap().unwrap();
+
+        let manager = cluster.new_manager(ManagerOptions::new());
+        start(&manager, "new");
+        let plan = plan(manager);
+        assert!(plan.is_complete() && plan.to_string().contains("delete ConfigMap old\n"), "{plan}");
     });
 }
 

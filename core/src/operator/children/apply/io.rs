@@ -169,7 +169,7 @@ pub enum ApplyEvent {
 #[derive(Debug, PartialEq)]
 #[allow(missing_docs)]
 pub enum PlannedWrite {
-    Create,
+    Create { after: Value },
     Change { before: Value, after: Value },
     UnknownChange,
     Recreate { before: Value, after: Value, dependents: Dependents },

@@ -7,7 +7,7 @@ use crate::operator::children::refusal::Refusal;
 use crate::operator::children::rehearsal::Rehearsal;
 use crate::operator::children::repair::renamed;
 use crate::operator::children::step::Stored;
-use crate::operator::json::remove;
+use crate::operator::plan::mark_changed;
 use serde_json::Value;
 
 impl Apply<'_> {
@@ -66,10 +66,8 @@ impl Apply<'_> {
         }
     }
 
-    fn plan_creation(&mut self, mut created: Value) -> ApplyStep {
-        // The server returns the version that was sent, which is the largest possible one.
-        remove(&mut created["metadata"], "resourceVersion");
-        self.plan(PlannedWrite::Create, created)
+    fn plan_creation(&mut self, created: Value) -> ApplyStep {
+        self.plan(PlannedWrite::Create { after: created.clone() }, created)
     }
 
     fn plan_change(&mut self, after: Value) -> ApplyStep {
@@ -104,7 +102,8 @@ impl Apply<'_> {
         self.rehearsal.as_ref().map_or(self.stored.object(), Rehearsal::stored)
     }
 
-    fn plan(&mut self, write: PlannedWrite, child: Value) -> ApplyStep {
+    fn plan(&mut self, write: PlannedWrite, mut child: Value) -> ApplyStep {
+        mark_changed(self.before(), &mut child);
         self.events.push(ApplyEvent::Planned(write));
         self.effort.writes = Writes::Effective;
         self.succeed(ChildObject::Parsed(child))

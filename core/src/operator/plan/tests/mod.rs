@@ -1,3 +1,7 @@
+mod deletions;
+mod groups;
+mod values;
+
 use super::diff::content_fields;
 use super::*;
 use crate::controller::outcome::{Verdict, describe_failure};
@@ -5,8 +9,15 @@ use crate::operator::children::Dependents;
 use alloc::format;
 use serde_json::{Value, json};
 
+const CREATE: Effect<'_> = Effect::Create { after: &Value::Null };
+const DELETE: Effect<'_> = Effect::Delete { before: &Value::Null, options: &Value::Null };
+
 fn name(kind: &str, name: &str) -> ObjectName {
-    let group = if matches!(kind, "Deployment" | "StatefulSet" | "DaemonSet") { "apps" } else { "" };
+    let group = match kind {
+        "Deployment" | "StatefulSet" | "DaemonSet" => "apps",
+        "Job" | "CronJob" => "batch",
+        _ => "",
+    };
     ObjectName { kind: kind.into(), group: group.into(), key: Key::new("shop", name) }
 }
 
@@ -22,6 +33,10 @@ fn plan_of(writes: &[(ObjectName, Effect<'_>)]) -> Plan {
     }
     planner.reconciled(&app(), &Ending { controller: "apps", failure: None, has_skipped_prune: false });
     planner.finish()
+}
+
+fn json_of(plan: &Plan) -> Value {
+    serde_json::from_str(&plan.to_json()).unwrap()
 }
 
 fn workload(image: &str, mut spec: Value) -> Value {
@@ -124,15 +139,16 @@ fn text_and_json_list_each_action() {
     let before = workload("1", json!({}));
     let after = workload("2", json!({}));
     let plan = plan_of(&[
-        (name("Service", "web"), Effect::Create),
+        (name("Service", "web"), CREATE),
         (name("Deployment", "web"), Effect::Change { before: &before, after: &after }),
-        (name("ConfigMap", "old"), Effect::Delete),
+        (name("ConfigMap", "old"), DELETE),
         (app(), Effect::Status { before: &json!({}), after: &json!({"status": {"url": "x"}}) }),
     ]);
     let expected = "\
 App shop/web
   delete ConfigMap old
   change Deployment web (restarts Pods): spec.template.spec.containers[app].image
+    image of app: 1 -> 2
   create Service web
   status: url
 Plan for 1 parent: 1 to create, 1 to change, 1 to delete; 1 workload restarts.";
@@ -141,24 +157,34 @@ Plan for 1 parent: 1 to create, 1 to change, 1 to delete; 1 workload restarts.";
     assert_eq!(plan.exit_code(), 2);
 
     let object = |group, kind, name| json!({"group": group, "kind": kind, "namespace": "shop", "name": name});
+    let plain_change = |object: Value, action: &str| {
+        json!({
+            "object": object, "action": action, "fields": [], "restart": null,
+            "stop": false, "images": [], "replicas": null, "warnings": [],
+        })
+    };
     let image = "spec.template.spec.containers[app].image";
     let expected = json!({
         "version": 1,
         "complete": true,
-        "summary": {"parents": 1, "create": 1, "change": 1, "recreate": 0, "delete": 1, "restart": 1},
+        "summary": {"parents": 1, "create": 1, "change": 1, "recreate": 0, "delete": 1, "restart": 1, "stop": 0},
         "entries": [{
             "parent": object("", "App", "web"),
             "held": false,
+            "paused": false,
             "changes": [
-                {"object": object("", "ConfigMap", "old"), "action": "delete", "fields": [], "restart": null},
-                {"object": object("apps", "Deployment", "web"), "action": "change", "fields": [image], "restart": "now"},
-                {"object": object("", "Service", "web"), "action": "create", "fields": [], "restart": null},
+                plain_change(object("", "ConfigMap", "old"), "delete"),
+                {
+                    "object": object("apps", "Deployment", "web"), "action": "change", "fields": [image], "restart": "now",
+                    "stop": false, "images": [{"container": "app", "old": "1", "new": "2"}], "replicas": null, "warnings": [],
+                },
+                plain_change(object("", "Service", "web"), "create"),
             ],
             "statuses": [{"object": object("", "App", "web"), "fields": ["status.url"]}],
             "incomplete": [],
         }],
     });
-    assert_eq!(serde_json::from_str::<Value>(&plan.to_json()).unwrap(), expected);
+    assert_eq!(json_of(&plan), expected);
 }
 
 #[test]
@@ -224,7 +250,7 @@ fn second_write_to_an_object_is_incomplete_unless_it_is_independent() {
         (change(&stored), change(&scaled), true),
         (change(&scaled), change(&labelled), false),
         (change(&labelled), change(&stored), false),
-        (Effect::Delete, change(&scaled), false),
+        (DELETE, change(&scaled), false),
     ] {
         let plan = plan_of(&[(app(), first), (app(), second)]);
         assert_eq!(plan.is_complete(), is_complete, "{plan}");

@@ -39,10 +39,11 @@ mod workers;
 pub use crate::observe::Awaited;
 pub use crate::operator::AppliedChild;
 pub use added::SourceHandle;
-pub(crate) use barrier::{Barrier, SyncLimits, start_without_failing_informers};
+pub(crate) use barrier::{Barrier, SyncLimits, missing_kind_code, start_without_failing_informers};
 #[doc(hidden)]
 pub use builder::ControllerBuilder;
 pub use context::Context;
+pub(crate) use plan::record_if_missing;
 #[doc(hidden)]
 pub use running::{ControllerCore, Work};
 pub use startup::GATE_PATIENCE;

@@ -7,6 +7,7 @@ use crate::informer::{AnyCache, Round};
 use crate::observe::{Awaited, Observed};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
+use informer_core::reflector::Phase;
 use informer_core::time::{Duration, Time};
 
 /// What a manager does about caches that do not sync or catch up.
@@ -62,7 +63,7 @@ impl Barrier {
         if limits.holds_controllers && waited >= skip_after(limits.timeout) {
             caches.retain(|cache| !self.skip_if_refused(cache, factory));
         }
-        let behind: Vec<_> = caches.iter().filter_map(|cache| self.lag(cache, limits.timeout)).collect();
+        let behind: Vec<_> = caches.iter().filter_map(|cache| self.lag(cache, factory, limits.timeout)).collect();
         if behind.is_empty() {
             factory.fresh.store(true, Ordering::SeqCst);
             factory.controllers().iter().for_each(|controller| controller.signal().notify());
@@ -93,18 +94,35 @@ impl Barrier {
     }
 
     /// An informer that has never synced and keeps failing is skipped. Only the controllers that have it as a source wait for it.
-    fn lag(&self, cache: &Arc<dyn AnyCache>, timeout: Duration) -> Option<Lagging> {
+    fn lag(&self, cache: &Arc<dyn AnyCache>, factory: &FactoryCore, timeout: Duration) -> Option<Lagging> {
         let lag = cache.poll_catch_up(self.round).filter(|lag| lag.started)?;
         if !cache.fails_to_sync(skip_after(timeout)) {
             return Some(lag);
         }
-        // After a 403 or 404, a reconciler may rely on an empty lister for a kind that it treats as optional.
-        if !cache.status().cannot_sync() {
+        let is_plan = factory.plan.get().is_some();
+        let is_refused = cache.status().cannot_sync();
+        if is_plan && is_refused && missing_kind_code(&**cache).is_none() {
+            return Some(lag);
+        }
+        // After a 403 or 404, a reconciler may rely on an empty lister for a kind that it treats as optional. A plan would list
+        // changes that do not happen once the kind can be read.
+        if is_plan || !is_refused {
             cache.fail_early_readers();
         }
         cache.skip(self.round);
         None
     }
+}
+
+/// The code with which the cache's first list has failed, if that means that its CRD (404) or its permission (403) is missing.
+pub(crate) fn missing_kind_code(cache: &dyn AnyCache) -> Option<u16> {
+    let failure = cache.status().lagging(false)?.failure?;
+    // A paged list follows at once, which needs no permission to watch.
+    let falls_back =
+        failure.phase == Phase::Streaming && failure.retry_in == Some(Duration::ZERO) && failure.repeats == 0;
+    // A multi-namespace informer syncs without its forbidden namespaces.
+    let is_missing = failure.code == 404 || (failure.code == 403 && cache.namespaces().is_none());
+    (is_missing && !falls_back).then_some(failure.code)
 }
 
 /// How long an informer must have been failing to be skipped. One failed list is no reason.

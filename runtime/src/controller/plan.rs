@@ -1,5 +1,6 @@
 //! A controller's part in a plan: it reconciles each parent once, and reports those that it could not.
 
+use super::barrier::missing_kind_code;
 use super::running::ControllerCore;
 use super::scope::ReconcileScope;
 use super::trigger::PRIMARY;
@@ -60,6 +61,29 @@ impl ControllerCore {
         self.is_idle()
     }
 
+    /// Stops the controller, and records why, if the CRD or the permission of a source is missing. Returns true if it did.
+    pub(crate) fn leave_plan_if_blocked(&self, log: &PlanLog) -> bool {
+        let sources = self.state.lock().caches.all.clone();
+        let mut missing = BTreeSet::new();
+        for source in &sources {
+            if record_if_missing(&**source, log) {
+                missing.insert(source.scope().resource.to_string());
+            }
+        }
+        if missing.is_empty() {
+            return false;
+        }
+        if self.supports_plan {
+            let missing = Vec::from_iter(missing).join(", ");
+            let reason = format!("controller {} did not run, because it needs {missing}", self.name_without_shard());
+            log.with(|planner| planner.incomplete(None, &reason));
+        } else {
+            self.finish_plan(log);
+        }
+        self.stop();
+        true
+    }
+
     /// Records what the controller has left out.
     pub(crate) fn finish_plan(&self, log: &PlanLog) {
         let name = self.name_without_shard();
@@ -95,6 +119,14 @@ impl ControllerCore {
     fn name_without_shard(&self) -> &str {
         self.shard.and_then(|shard| self.name.strip_suffix(&format!("/{shard}"))).unwrap_or(&self.name)
     }
+}
+
+/// Makes the plan incomplete if the CRD or the permission of the cache is missing. Returns true if it did.
+pub(crate) fn record_if_missing(cache: &dyn AnyCache, log: &PlanLog) -> bool {
+    let Some(code) = missing_kind_code(cache) else { return false };
+    let scope = cache.scope();
+    log.with(|planner| planner.missing_kind(&scope.resource, scope.namespace.as_deref(), code));
+    true
 }
 
 fn unreadable_namespaces(cache: &dyn AnyCache) -> Vec<String> {

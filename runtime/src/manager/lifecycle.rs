@@ -329,7 +329,7 @@ impl ManagerCore {
         let has_shards = !self.groups.is_empty();
         let skip =
             || start_without_failing_informers(self.handle.factory(), has_shards, self.started, self.sync_timeout);
-        if lagging.is_empty() || (may_skip && skip()) {
+        if lagging.is_empty() || (may_skip && skip()) || self.can_plan_without_missing_kinds() {
             self.handle.0.hooks.synced.store(true, Ordering::Release);
             self.start_tasks(RunWhen::AfterSync, now);
             self.phase = Phase::Running;

@@ -96,3 +96,48 @@ Operator
 INCOMPLETE plan for 1 parent: no changes found.";
     assert_eq!(manager.plan().unwrap().to_string(), expected);
 }
+
+#[test]
+#[ignore = "needs kube-apiserver"]
+fn missing_crd_or_permission_is_named_and_other_controllers_are_planned() {
+    let scene = Scene::new("missing");
+    scene.create(&SITES, "web", json!({}));
+    let rbac = "
+{apiVersion: v1, kind: ServiceAccount, metadata: {name: old-release}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: old-release}
+rules: [{apiGroups: [plan.test], resources: ['*'], verbs: ['*']}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: old-release}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: old-release}
+subjects: [{kind: ServiceAccount, name: old-release, namespace: default}]
+";
+    cluster().apply(rbac).unwrap();
+    let config = cluster().as_service_account("old-release").unwrap().config();
+    until("the binding", || Endpoint(config.clone()).ask("GET", &scene.path(&SITES), "").status == 200);
+
+    let manager = new_manager(config);
+    let sites = || Controller::new(scene.informer(&manager, &SITES)).supports_plan();
+    let backups = scene.informer(&manager, &Resource::namespaced("plan.test", "v1", "backups", "Backup"));
+    Controller::new(backups).named("backups").supports_plan().start(|_, _| panic!("it has no CRD"));
+    sites().named("secrets").owns(&scene.informer(&manager, &SECRETS)).start(|_, _| panic!("it has no permission"));
+    let optional = InformerSpec::<DynamicObject>::of(Resource::namespaced("plan.test", "v1", "extras", "Extra"));
+    sites().named("sites").owns(&manager.factory().informer_with(optional.optional())).start(|key, cx| {
+        cx.client().api_of::<DynamicObject>(SITES).add_finalizer(&cx.get(&key).unwrap(), "plan.test/a")?;
+        Ok(Outcome::done())
+    });
+    let expected = "\
+Operator
+  incomplete: cannot list backups.plan.test (kind Backup): 404 NotFound; install a CRD that serves plan.test/v1
+  incomplete: cannot list secrets (kind Secret) in the namespace missing: 403 Forbidden; grant list and watch
+  incomplete: controller backups did not run, because it needs backups.plan.test
+  incomplete: controller secrets did not run, because it needs secrets
+Site missing/web
+  change Site web: metadata.finalizers
+INCOMPLETE plan for 1 parent: 1 to change; no restarts found.";
+    assert_eq!(manager.plan().unwrap().to_string(), expected);
+}

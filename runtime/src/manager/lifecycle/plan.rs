@@ -2,10 +2,10 @@
 
 use super::{ManagerCore, ManagerStep, POLL_INTERVAL};
 use crate::api::plan_log::{PlanLog, PlanSwitch};
-use crate::controller::{Barrier, SyncLimits};
+use crate::controller::{Barrier, ControllerCore, SyncLimits, missing_kind_code, record_if_missing};
 use crate::error::Error;
 use crate::factory::FactoryCore;
-use crate::informer::Round;
+use crate::informer::{AnyCache, Round};
 use crate::leader::host::Host;
 use crate::manager::exit::{ManagerError, StopReason};
 use crate::manager::progress::ProgressLine;
@@ -25,6 +25,8 @@ pub(super) struct Planning {
     shards: Vec<Arc<dyn ManagedFactory>>,
     /// One for the manager's factory, and then one for each shard. Empty until the manager's caches have synced.
     barriers: Vec<Barrier>,
+    /// The controllers that were stopped, because the CRD or the permission of a source is missing.
+    blocked: Vec<Arc<ControllerCore>>,
     /// When the sources of all controllers must have synced.
     sync_deadline: Option<Instant>,
     is_finished: bool,
@@ -49,6 +51,7 @@ impl ManagerCore {
             groups: mem::take(&mut self.groups),
             shards: Vec::new(),
             barriers: Vec::new(),
+            blocked: Vec::new(),
             sync_deadline: None,
             is_finished: false,
             progress,
@@ -60,6 +63,14 @@ impl ManagerCore {
         }
         let plan = log.finish();
         result.map(|_| plan)
+    }
+
+    /// True in a plan if each cache has synced, or lacks its CRD or permission. That is normal before a release is installed.
+    pub(super) fn can_plan_without_missing_kinds(&self) -> bool {
+        let is_settled = |cache: &Arc<dyn AnyCache>| {
+            cache.status().synced.load(Ordering::Acquire) || missing_kind_code(&**cache).is_some()
+        };
+        self.planning.is_some() && self.handle.factory().registry().caches().iter().all(is_settled)
     }
 
     pub(super) fn supervise_plan(&mut self, seen: u64, now: Instant) -> Option<ManagerStep> {
@@ -98,7 +109,16 @@ impl Planning {
             barrier
                 .poll(factory, SyncLimits { timeout, holds_controllers: false })
                 .map_err(ManagerError::CachesBehind)?;
-            controllers.extend(factory.controllers());
+            for cache in factory.registry().caches() {
+                record_if_missing(&*cache, &self.log);
+            }
+            for controller in factory.controllers() {
+                if controller.leave_plan_if_blocked(&self.log) {
+                    self.blocked.push(controller);
+                } else if !self.blocked.iter().any(|blocked| Arc::ptr_eq(blocked, &controller)) {
+                    controllers.push(controller);
+                }
+            }
         }
         if is_late && let Some(source) = controllers.iter().flat_map(|controller| controller.unsynced_sources()).next()
         {

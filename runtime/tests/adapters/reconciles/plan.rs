@@ -297,6 +297,56 @@ fn plan_that_is_stopped_is_incomplete() {
 }
 
 #[test]
+fn plan_names_a_missing_kind_of_a_sharded_controller_once() {
+    for (resource, kind) in [("widgets", Widget::resource()), ("configmaps", ConfigMap::resource())] {
+        with_cluster(move |cluster| {
+            cluster.put::<Widget>("a", json!({}));
+            cluster.inject(Fault::fail(403).resource(resource).always());
+            let mut manager = cluster.new_manager(ManagerOptions::new());
+            let setup = |widgets, _| {
+                let controller = Controller::<Widget>::new(widgets).named("widgets").field_manager("test");
+                controller.manages_kind::<ConfigMap>().supports_plan().start(|_, _| reconcile!(Err("it ran".into())));
+            };
+            manager.sharded(Sharding::new("shards", 3), InformerSpec::new, setup).unwrap();
+            let expected = format!(
+                "\
+Operator
+  incomplete: cannot list {kind} (kind {}): 403 Forbidden; grant list and watch for the whole cluster
+  incomplete: controller widgets did not run, because it needs {kind}
+INCOMPLETE plan for 0 parents: no changes found.",
+                kind.kind
+            );
+            assert_eq!(plan(manager).to_string(), expected);
+        });
+    }
+}
+
+#[test]
+fn plan_lists_no_change_that_is_based_on_the_empty_cache_of_a_missing_kind() {
+    with_cluster(|cluster| {
+        cluster.put::<Widget>("a", json!({}));
+        cluster.inject(Fault::fail(404).resource("configmaps").always());
+        let manager = cluster.new_manager(ManagerOptions::new());
+        let spec = InformerSpec::<DynamicObject>::of(ConfigMap::resource());
+        let maps = manager.factory().multi_namespace(spec, ["ns", "other"]).unwrap().0.lister();
+        Controller::new(manager.factory().informer::<Widget>()).supports_plan().start(move |key, cx| {
+            let is_configured = maps.get(&key).is_some();
+            reconcile!({
+                if !is_configured {
+                    _ = wait!(cx.client().api::<Widget>().delete(&key, DeleteOptions::default()))?;
+                }
+                Ok(Outcome::done())
+            })
+        });
+        let plan = plan(manager);
+        assert!(!plan.has_changes(), "{plan}");
+        for reason in ["cannot list configmaps (kind ConfigMap): 404 NotFound", "it read the cache of configmaps"] {
+            assert!(plan.to_string().contains(reason), "{plan}");
+        }
+    });
+}
+
+#[test]
 fn plan_prunes_for_a_parent_without_a_generation_that_has_a_placeholder_version() {
     with_cluster(|cluster| {
         cluster.put::<ConfigMap>("parent", json!({}));
@@ -335,7 +385,7 @@ fn plan_prunes_for_a_parent_without_a_generation_that_has_a_placeholder_version(
 #[test]
 fn plan_fails_if_a_cache_does_not_sync() {
     with_cluster(|cluster| {
-        cluster.inject(Fault::fail(403).resource("widgets").always());
+        cluster.inject(Fault::fail(500).resource("widgets").always());
         let manager = cluster.new_manager(ManagerOptions::new().sync_timeout(Duration::from_millis(50)));
         manager.factory().informer::<Widget>();
         let result = background!(wait!(manager.plan())).join().unwrap();

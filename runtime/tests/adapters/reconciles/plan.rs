@@ -94,11 +94,8 @@ fn plan_covers_all_shards_and_namespaces_without_a_lease_task_or_event() {
 
         let plan = plan(manager);
         let expected = "\
-Widget ns/a
-  change ConfigMap a: data.v
-  status: release
-Widget ns/b
-  change ConfigMap b: data.v
+Widget ns/a, ns/b
+  change ConfigMap <name>: data.v
   status: release
 Widget ns/c
   create ConfigMap c
@@ -226,12 +223,9 @@ fn plan_passes_the_rollout_gate_and_counts_changed_children_as_ready() {
             });
 
         let expected = "\
-Widget ns/a
-  change ConfigMap a: data.v
-  create ConfigMap a-next
-Widget ns/b
-  change ConfigMap b: data.v
-  create ConfigMap b-next
+Widget ns/a, ns/b
+  change ConfigMap <name>: data.v
+  create ConfigMap <name>-next
 Widget ns/held (held: its rollout waits until it is released)
   change ConfigMap held: data.v
   create ConfigMap held-next
@@ -303,9 +297,95 @@ fn plan_that_is_stopped_is_incomplete() {
 }
 
 #[test]
+fn plan_names_a_missing_kind_of_a_sharded_controller_once() {
+    for (resource, kind) in [("widgets", Widget::resource()), ("configmaps", ConfigMap::resource())] {
+        with_cluster(move |cluster| {
+            cluster.put::<Widget>("a", json!({}));
+            cluster.inject(Fault::fail(403).resource(resource).always());
+            let mut manager = cluster.new_manager(ManagerOptions::new());
+            let setup = |widgets, _| {
+                let controller = Controller::<Widget>::new(widgets).named("widgets").field_manager("test");
+                controller.manages_kind::<ConfigMap>().supports_plan().start(|_, _| reconcile!(Err("it ran".into())));
+            };
+            manager.sharded(Sharding::new("shards", 3), InformerSpec::new, setup).unwrap();
+            let expected = format!(
+                "\
+Operator
+  incomplete: cannot list {kind} (kind {}): 403 Forbidden; grant list and watch for the whole cluster
+  incomplete: controller widgets did not run, because it needs {kind}
+INCOMPLETE plan for 0 parents: no changes found.",
+                kind.kind
+            );
+            assert_eq!(plan(manager).to_string(), expected);
+        });
+    }
+}
+
+#[test]
+fn plan_lists_no_change_that_is_based_on_the_empty_cache_of_a_missing_kind() {
+    with_cluster(|cluster| {
+        cluster.put::<Widget>("a", json!({}));
+        cluster.inject(Fault::fail(404).resource("configmaps").always());
+        let manager = cluster.new_manager(ManagerOptions::new());
+        let spec = InformerSpec::<DynamicObject>::of(ConfigMap::resource());
+        let maps = manager.factory().multi_namespace(spec, ["ns", "other"]).unwrap().0.lister();
+        Controller::new(manager.factory().informer::<Widget>()).supports_plan().start(move |key, cx| {
+            let is_configured = maps.get(&key).is_some();
+            reconcile!({
+                if !is_configured {
+                    _ = wait!(cx.client().api::<Widget>().delete(&key, DeleteOptions::default()))?;
+                }
+                Ok(Outcome::done())
+            })
+        });
+        let plan = plan(manager);
+        assert!(!plan.has_changes(), "{plan}");
+        for reason in ["cannot list configmaps (kind ConfigMap): 404 NotFound", "it read the cache of configmaps"] {
+            assert!(plan.to_string().contains(reason), "{plan}");
+        }
+    });
+}
+
+#[test]
+fn plan_prunes_for_a_parent_without_a_generation_that_has_a_placeholder_version() {
+    with_cluster(|cluster| {
+        cluster.put::<ConfigMap>("parent", json!({}));
+        let start = |manager: &Manager, name: &'static str| {
+            let maps = InformerSpec::<DynamicObject>::of(ConfigMap::resource());
+            let parents = InformerSpec::<ConfigMap>::new().fields(&"metadata.name=parent".parse().unwrap());
+            let controller = Controller::new(manager.factory().informer_with(parents)).field_manager("test");
+            controller.manages(&manager.factory().informer_with(maps)).supports_plan().start(move |key, cx| {
+                reconcile!({
+                    let mut parent = cx.get(&key).unwrap();
+                    assert_eq!(parent.metadata().generation(), None);
+                    if cx.is_plan() {
+                        parent = wait!(cx.client().api::<ConfigMap>().add_finalizer(&parent, "example.com/a"))?;
+                    }
+                    wait!(cx.apply_child(&parent, child(name, "1")))?;
+                    wait!(cx.prune_children(&parent))?;
+                    Ok(Outcome::done())
+                })
+            });
+        };
+        let manager = cluster.new_manager(ManagerOptions::new());
+        start(&manager, "old");
+        let handle = manager.handle();
+        let run = background!(wait!(manager.run()));
+        until(|| cluster.count(ConfigMap::resource()) == 2);
+        handle.stop();
+        run.join().unwrap().unwrap();
+
+        let manager = cluster.new_manager(ManagerOptions::new());
+        start(&manager, "new");
+        let plan = plan(manager);
+        assert!(plan.is_complete() && plan.to_string().contains("delete ConfigMap old\n"), "{plan}");
+    });
+}
+
+#[test]
 fn plan_fails_if_a_cache_does_not_sync() {
     with_cluster(|cluster| {
-        cluster.inject(Fault::fail(403).resource("widgets").always());
+        cluster.inject(Fault::fail(500).resource("widgets").always());
         let manager = cluster.new_manager(ManagerOptions::new().sync_timeout(Duration::from_millis(50)));
         manager.factory().informer::<Widget>();
         let result = background!(wait!(manager.plan())).join().unwrap();

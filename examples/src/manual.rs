@@ -30,4 +30,5 @@ page!(simulator, "simulator.md");
 page!(large_clusters, "large-clusters.md");
 page!(sharding, "sharding.md");
 page!(children, "children.md");
+page!(reconciler, "reconciler.md");
 page!(plan, "plan.md");

@@ -1,4 +1,5 @@
 //! An operator whose ServiceAccount has a Role in each of two namespaces, and no cluster-wide rights.
+#![allow(deprecated)] // the fallback is for released forms, such as `start_with_object`
 
 use informer_blocking::prelude::*;
 use informer_blocking::{Observed, RunningController};

@@ -75,21 +75,19 @@ pub(super) fn hash(value: &Value) -> u64 {
     hasher.digest()
 }
 
-/// The JSON merge patch (RFC 7386) that turns the object `before` into `after`. Null counts as missing.
-pub(super) fn difference(before: &Value, after: &Value) -> Map<String, Value> {
-    let names = members(before).chain(members(after)).map(|(name, _)| name);
-    let change = |name: &String| match (&before[name], &after[name]) {
-        (before, after) if before == after => None,
-        (before @ Value::Object(_), after @ Value::Object(_)) => {
-            Some(difference(before, after)).filter(|patch| !patch.is_empty()).map(Value::Object)
-        }
-        (_, after) => Some(after.clone()),
+/// The JSON merge patch (RFC 7386) that turns the object `old` into `new`.
+pub(super) fn difference(old: &Value, new: &Value) -> Map<String, Value> {
+    let change = |old: &Value, new: &Value| {
+        if old.is_object() && new.is_object() { difference(old, new).into() } else { new.clone() }
     };
-    names.filter_map(|name| Some((name.clone(), change(name)?))).collect()
+    let changed = members(new).filter(|(name, value)| old[name] != **value);
+    let changed = changed.map(|(name, value)| (name.clone(), change(&old[name], value)));
+    let removed = members(old).filter(|(name, _)| new.get(name).is_none());
+    changed.chain(removed.map(|(name, _)| (name.clone(), Value::Null))).collect()
 }
 
 /// Applies a JSON merge patch.
-pub(super) fn merge_patch(target: &mut Value, patch: &Value) {
+pub(super) fn merge(target: &mut Value, patch: &Value) {
     if !patch.is_object() {
         return target.clone_from(patch);
     }
@@ -100,7 +98,7 @@ pub(super) fn merge_patch(target: &mut Value, patch: &Value) {
         if value.is_null() {
             remove(target, name);
         } else {
-            merge_patch(&mut target[name], value);
+            merge(&mut target[name], value);
         }
     }
 }
@@ -137,7 +135,7 @@ pub(super) fn is_leaf(set: &Value) -> bool {
 
 /// The union of the sets of these `managedFields` entries.
 pub(super) fn union<'a>(entries: impl IntoIterator<Item = &'a Value>) -> Value {
-    fn merge(into: &mut Value, set: &Value) {
+    fn add(into: &mut Value, set: &Value) {
         if !into.is_object() {
             *into = set.clone();
             return;
@@ -145,10 +143,10 @@ pub(super) fn union<'a>(entries: impl IntoIterator<Item = &'a Value>) -> Value {
         if is_leaf(into) != is_leaf(set) {
             into["."] = Map::new().into();
         }
-        members(set).for_each(|(name, below)| merge(&mut into[name], below));
+        members(set).for_each(|(name, below)| add(&mut into[name], below));
     }
     let mut all = Value::Null;
-    entries.into_iter().for_each(|entry| merge(&mut all, &entry["fieldsV1"]));
+    entries.into_iter().for_each(|entry| add(&mut all, &entry["fieldsV1"]));
     all
 }
 

@@ -130,13 +130,6 @@ impl<T> Context<T> {
         }
     }
 
-    /// Makes a `Reconciler`'s reconcile fail with this error, even if its function goes on.
-    pub(super) fn record_failure(&self, error: &Error) {
-        if let Some(scope) = &self.scope {
-            scope.progress.lock().fail(error);
-        }
-    }
-
     fn reconcile(&self) -> Option<&dyn Reconcile> {
         self.scope.as_deref().map(|scope| scope as &dyn Reconcile)
     }

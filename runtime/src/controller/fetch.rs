@@ -7,6 +7,7 @@
 //! A GET can be ahead of the watch, so a copy may be of an object that was created after the deletion that the informer shows.
 //! An object that has a copy therefore counts as deleted only after a 404.
 
+use super::scope::record_failure;
 use crate::api::adapter::Verbs;
 use crate::controller::Context;
 use crate::error::Error;
@@ -31,9 +32,13 @@ pub fn fetch<T, K: Object>(cx: &Context<T>, key: &Key, client: Arc<dyn SendReque
     let resource = K::resource();
     let key = if resource.namespaced { key.clone() } else { Key::new("", key.name()) };
     let json = finish(start(cx, &resource, &key), resource, key.clone(), client);
+    let scope = cx.scope.clone();
     Box::pin(async move {
-        let object = json.await?.map(|json| decode_json(&json)).transpose();
-        object.map_err(|error| Error::Context(format!("cannot decode {key}: {error}")))
+        let object = json.await.and_then(|json| {
+            let object = json.map(|json| decode_json(&json)).transpose();
+            object.map_err(|error| Error::Context(format!("cannot decode {key}: {error}")))
+        });
+        object.inspect_err(|error| record_failure(scope.as_deref(), error))
     })
 }
 
@@ -48,7 +53,7 @@ fn start<T>(cx: &Context<T>, resource: &Resource, key: &Key) -> Result<Start, Er
     let (source, fetched) = choose_source(reads, resource, key).inspect_err(|_| {
         // The read fails too, but is tracked, so the key runs again if the namespace is added to the parents'.
         for (_, fetched) in sources_of(reads, resource) {
-            _ = cx.read(&fetched.stamps, key);
+            _ = cx.try_read(&fetched.stamps, key);
         }
     })?;
     let stamp = cx.read(&fetched.stamps, key)?;

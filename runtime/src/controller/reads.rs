@@ -3,6 +3,7 @@
 use crate::cache::lister::{Index, Lister};
 use crate::cache::store::SharedStore;
 use crate::controller::Context;
+use crate::controller::scope::record_failure;
 use crate::controller::source::{self, Attached, Sink};
 use crate::error::Error;
 use crate::informer::{ForAdapters, InformerHandle};
@@ -27,6 +28,11 @@ impl<T> Context<T> {
     /// forbidden, the object does not decode, or the resource [is not installed](Error::is_not_installed).
     #[doc(alias = "Fetch", alias = "Track")]
     pub fn read<K>(&self, lister: &Lister<K>, key: &Key) -> Result<Option<Obj<K>>, Error> {
+        self.try_read(lister, key).inspect_err(|error| self.failed(error))
+    }
+
+    /// Like [`read`](Self::read), but its error does not fail a `Reconciler`'s reconcile.
+    pub(super) fn try_read<K>(&self, lister: &Lister<K>, key: &Key) -> Result<Option<Obj<K>>, Error> {
         let key = lister.store.key(key.clone());
         match self.tracked(&lister.store, key.namespace(), Query::Key(key.clone()), || lister.lookup(&key))? {
             Lookup::Present(object) => Ok(Some(object)),
@@ -43,12 +49,14 @@ impl<T> Context<T> {
     /// As [`read`](Self::read), for any object that matches.
     pub fn read_matching<K: Object>(&self, lister: &Lister<K>, selector: &LabelSelector) -> Result<Vec<Obj<K>>, Error> {
         let query = Query::Selector(lister.scope().into(), selector.clone());
-        let (bad, objects) =
-            self.tracked(&lister.store, lister.scope(), query, || (lister.undecodable(), lister.matching(selector)))?;
-        match bad.iter().find(|object| selector.matches(object.metadata())) {
-            Some(object) => Err(undecodable(object)),
-            None => sorted(&objects, &bad),
-        }
+        let read =
+            self.tracked(&lister.store, lister.scope(), query, || (lister.undecodable(), lister.matching(selector)));
+        let objects =
+            read.and_then(|(bad, objects)| match bad.iter().find(|object| selector.matches(object.metadata())) {
+                Some(object) => Err(undecodable(object)),
+                None => sorted(&objects, &bad),
+            });
+        objects.inspect_err(|error| self.failed(error))
     }
 
     /// Like [`read`](Self::read), for the objects that have `value` in `index`, sorted by key. An object that has never decoded
@@ -59,9 +67,12 @@ impl<T> Context<T> {
     /// As [`read`](Self::read), for any object in the result, and if the index does not exist.
     pub fn read_indexed<K, V: IndexValue>(&self, index: &Index<K, V>, value: &V::Query) -> Result<Vec<Obj<K>>, Error> {
         let query = Query::Index(index.name().into(), V::to_text(value).into());
-        let (bad, objects) =
-            self.tracked(&index.store, "", query, || (index.store.undecodable(), index.try_get(value)))?;
-        sorted(&objects?, &bad)
+        let read = self.tracked(&index.store, "", query, || (index.store.undecodable(), index.try_get(value)));
+        read.and_then(|(bad, objects)| sorted(&objects?, &bad)).inspect_err(|error| self.failed(error))
+    }
+
+    fn failed(&self, error: &Error) {
+        record_failure(self.scope.as_deref(), error);
     }
 
     /// Registers `query`, and then reads while the namespace cannot leave the cache. An empty `namespace` means all.

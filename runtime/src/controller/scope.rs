@@ -13,6 +13,7 @@ use super::running::{ControllerCore, State};
 use super::shared::ControllerScope;
 use crate::api::plan_log::PlanEntry;
 use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget, Written};
+use crate::error::Error;
 use crate::operator::host::{Host, Reconcile};
 use crate::operator::progress::Progress;
 use crate::operator::state::OperatorState;
@@ -187,6 +188,13 @@ impl ControllerCore {
             admission.write_ended(now, key, expected);
             admission.recheck_key(now, machine, key, HoldReason::OwnWrites)
         });
+    }
+}
+
+/// Makes the reconcile of a `Reconciler` fail with this error, even if its function goes on.
+pub(super) fn record_failure(scope: Option<&ReconcileScope>, error: &Error) {
+    if let Some(scope) = scope {
+        scope.progress.lock().fail(error);
     }
 }
 

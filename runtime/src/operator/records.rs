@@ -5,7 +5,9 @@ use super::kinds::{Cached, ChildKind};
 use super::run::Run;
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{ChildMemory, Rewrites, StatedFields, StatusDigest, StatusFight, StatusReport, stored_version};
+use informer_core::__private::{
+    ChildMemory, Rewrites, StatedFields, StatusDigest, StatusFight, StatusReport, stored_version,
+};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Uid, Version};

@@ -81,6 +81,8 @@ pub(super) fn command(own: Command) -> Command {
             .default_value("text")
             .help("The format of the log on standard error. $RUST_LOG sets its levels"),
     )
+    // Before the command, as in `--json --plan`.
+    .arg(flag("json").hide(true))
     .arg(flag("version").short('V').help("Print the version"))
 }
 
@@ -88,7 +90,7 @@ impl CommandLine {
     pub(super) fn of(matches: &ArgMatches) -> Self {
         let action = match matches.subcommand() {
             _ if matches.get_flag("version") => Action::PrintVersion,
-            Some(("plan", plan)) => Action::Plan { as_json: plan.get_flag("json") },
+            Some(("plan", plan)) => Action::Plan { as_json: plan.get_flag("json") || matches.get_flag("json") },
             Some(("crds", _)) => Action::PrintDefinitions,
             Some(_) | None => Action::Run,
         };

@@ -77,7 +77,7 @@ macro_rules! __context_ext {
 
                 /// Returns a related object, and reconciles this key again when that object is created, changed or deleted.
                 ///
-                /// Declare its kind with [`Controller::fetches`](crate::Controller::fetches). It sends a request only if no current copy
+                /// Declare its kind with [`Controller::fetches`](crate::Controller::fetches) or `fetches_in`. It sends a request only if no current copy
                 /// is kept. The result is at least as new as that of [`Context::read`] would be.
                 ///
                 /// # Errors

@@ -62,8 +62,7 @@ macro_rules! controller_methods {
                 /// [`prune_children`](crate::ContextExt::prune_children).
                 ///
                 /// It includes [`owns`](Self::owns), and [`read_own_writes`](Self::read_own_writes) with a default of 5 s. The
-                /// objects are cached as JSON, in the namespace of the primary informer if that has exactly one, and otherwise in all.
-                /// All controllers and shards of a factory share that cache.
+                /// objects are cached as JSON, in the [controller's namespaces](Self::related).
                 ///
                 /// # Panics
                 ///
@@ -76,8 +75,8 @@ macro_rules! controller_methods {
                     self
                 }
 
-                /// Like [`manages_kind`](Self::manages_kind), with an informer of your own: one with a selector or other namespaces, or
-                /// of an optional kind.
+                /// Like [`manages_kind`](Self::manages_kind), with an informer of your own from [`related`](Self::related): one with a
+                /// selector, or of an optional kind.
                 ///
                 /// The informer should keep `managedFields`; without them, every child is read once after a restart. Each type of
                 /// informer adds seconds to the build, so prefer one of `DynamicObject`. Children can still be typed.
@@ -150,8 +149,10 @@ macro_rules! controller_methods {
                 }
 
                 /// Returns the informer of `spec` in this controller's namespaces, to pass to [`manages`](Self::manages),
-                /// [`reads`](Self::reads) or [`watches`](Self::watches). A spec that names a namespace keeps it. All shards share
-                /// the informer.
+                /// [`reads`](Self::reads) or [`watches`](Self::watches). All shards share the informer.
+                ///
+                /// Those are the namespaces of the [`Operator`](crate::Operator), or else of the parents' informer. If that comes
+                /// from `multi_namespace`, the whole cluster is watched unless that is forbidden. A spec that names a namespace keeps it.
                 ///
                 /// # Panics
                 ///

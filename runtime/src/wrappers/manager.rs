@@ -149,8 +149,8 @@ macro_rules! manager {
             ///
             /// # Errors
             ///
-            /// If the caches do not sync, an informer panics or the shutdown times out. A failed reconcile, or a stop by a
-            /// signal, is not an error, but makes the plan [incomplete](Plan::is_complete).
+            /// If the caches do not sync, an informer panics or the shutdown times out. A missing CRD or permission, a
+            /// failed reconcile, or a stop by a signal, is not an error, but makes the plan [incomplete](Plan::is_complete).
             ///
             /// # Panics
             ///

@@ -16,8 +16,8 @@ macro_rules! manager_sharding {
             /// to `Controller::new` and starts the controller; it must not block. Both stop when the shard moves away.
             ///
             /// Request informers of related objects from [`factory`](Self::factory); all shards share them. One that `setup`
-            /// requests starts with the first shard, so request it before `run` to keep it warm. Those of `manages_kind` and
-            /// `fetches` also start with the first shard, and then keep running.
+            /// requests starts with the first shard, so request it before `run` to keep it warm. Those of `manages_kind`,
+            /// `fetches` and `related` also start with the first shard, and then keep running.
             /// Shards run on every replica, regardless of leader election. `docs/sharding.md` has an example.
             ///
             /// # Errors

@@ -1,10 +1,10 @@
 //! [`Rehearsal`]: folds the dependent writes to one child into a single patch, because dry runs do not see each other.
 
 use super::parent::Parent;
-use super::repair::{applied, difference, editable};
+use super::repair::{applied, editable};
 use super::step::guarded;
-use crate::operator::json::{items, members, remove, text};
-use serde_json::{Map, Value};
+use crate::operator::json::{difference, items, merge, text};
+use serde_json::Value;
 
 /// A stored object, and what the writes so far would have made of it.
 pub(super) struct Rehearsal {
@@ -48,23 +48,6 @@ impl Rehearsal {
             Some(body) => applied(body, &self.current, &parent.manager),
             None => editable(&self.current),
         };
-        guarded(difference(&editable(&self.stored), &wanted), &self.stored)
-    }
-}
-
-/// Applies a JSON merge patch (RFC 7386).
-pub(super) fn merge(target: &mut Value, patch: &Value) {
-    if !patch.is_object() {
-        return target.clone_from(patch);
-    }
-    if !target.is_object() {
-        *target = Map::new().into();
-    }
-    for (name, value) in members(patch) {
-        if value.is_null() {
-            remove(target, name);
-        } else {
-            merge(&mut target[name], value);
-        }
+        guarded(difference(&editable(&self.stored), &wanted).into(), &self.stored)
     }
 }

@@ -32,7 +32,7 @@ pub use parent_status::ParentStatus;
 pub use report::StatusReport;
 
 use super::children::Parent;
-use super::json::{difference, hash, items, managed_fields, members, merge_patch, remove, to_json};
+use super::json::{difference, hash, items, managed_fields, members, merge, remove, to_json};
 use crate::object::Condition;
 use alloc::boxed::Box;
 use alloc::format;
@@ -233,7 +233,7 @@ impl StatusWrite {
             changes.retain(|name, _| !RESERVED.contains(&name.as_str()));
         } else if members(&self.update.fields).next().is_some() {
             let mut wanted = status.clone();
-            merge_patch(&mut wanted, &self.update.fields);
+            merge(&mut wanted, &self.update.fields);
             changes = difference(status, &wanted);
         }
         if self.update.fields.is_object() && self.update.changes_generation(object) {

@@ -6,7 +6,7 @@
 use super::{RESERVED, StatusUpdate};
 use crate::object::Condition;
 use crate::operator::children::Parent;
-use crate::operator::json::{difference, members, merge_patch, normalize, remove};
+use crate::operator::json::{difference, members, merge, normalize, remove};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::{Map, Value};
@@ -113,7 +113,7 @@ impl StatusReport {
     }
 
     fn patch(&mut self, patch: Value) {
-        merge_patch(&mut self.wanted, &patch);
+        merge(&mut self.wanted, &patch);
         normalize(&mut self.wanted);
     }
 }

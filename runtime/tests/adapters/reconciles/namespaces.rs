@@ -1,4 +1,5 @@
 //! Children and fetched objects follow the namespaces of their parents.
+#![allow(deprecated)] // the fallback is for released forms, such as `start_with_object`
 
 use super::*;
 use informer_runtime::__private::confine;

@@ -2,7 +2,7 @@
 
 use super::compare::includes;
 use crate::operator::children::fieldset::{ListKeys, describe, is_apply_of, pair};
-use crate::operator::json::{field, is_leaf, items, managed_fields, members, remove, text, union};
+use crate::operator::json::{difference, field, is_leaf, items, managed_fields, members, remove, text, union};
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
@@ -311,18 +311,7 @@ pub(super) fn with_stored_values(
 
 /// The merge patch that turns the contents of `live` into `wanted`.
 pub(super) fn merge_patch(live: &Value, wanted: &Value) -> Value {
-    difference(&contents(live), wanted)
-}
-
-/// The merge patch that turns `old` into `new`.
-pub(in crate::operator::children) fn difference(old: &Value, new: &Value) -> Value {
-    if !old.is_object() || !new.is_object() {
-        return new.clone();
-    }
-    let changed = members(new).filter(|(name, value)| old[name] != **value);
-    let changed = changed.map(|(name, value)| (name.clone(), difference(&old[name], value)));
-    let removed = members(old).filter(|(name, _)| new.get(name).is_none());
-    changed.chain(removed.map(|(name, _)| (name.clone(), Value::Null))).collect::<Map<_, _>>().into()
+    difference(&contents(live), wanted).into()
 }
 
 /// The [editable] part of `live` after an apply of `body`, before the server adds its defaults.

@@ -19,7 +19,7 @@ mod draft;
 mod own_change;
 mod search;
 
-pub(super) use draft::{applied, difference, editable, has_contents};
+pub(super) use draft::{applied, editable, has_contents};
 pub(super) use own_change::ImmutableChange;
 
 use super::coverage::is_built_in;

@@ -10,6 +10,7 @@ pub use crate::controller::ending::{AfterCleanup, Conclusion, ReconcileFacts, fa
 pub use crate::controller::outcome::describe_failure;
 pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds, cluster_wide_with_fallback};
 pub use crate::object::json::decode_json;
+pub use crate::operator::children::{Alteration, Retention, Rewrites, Rival, is_workload, requires, restoration};
 pub use crate::operator::children::{Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyResponse};
 pub use crate::operator::children::{ApplyStep, CacheEntry, ChildObject, PatchFormat, PlannedWrite, Purpose, Setting};
 pub use crate::operator::children::{
@@ -19,14 +20,15 @@ pub use crate::operator::children::{ImmutableField, built_in_immutable_fields, i
 pub use crate::operator::children::{
     Parent, Proof, Refusal, Stored, is_child_of, is_prunable_child_of, unlocated_parent,
 };
-pub use crate::operator::children::{Retention, Rewrites, Rival, is_workload, requires};
 pub use crate::operator::field_mask::FieldMask;
 pub use crate::operator::plan::{Effect, Ending, ObjectName, Planner, restrict_status, restrict_warning};
 pub use crate::operator::plan::{mark_if_changed, restore_preconditions, stored_version};
 pub use crate::operator::readiness::{CombinedReadiness, ReadinessRule, child_readiness, readiness_needs_status};
 pub use crate::operator::readiness::{NOT_APPLIED, READINESS_FIELDS, RECONCILE_FAILED};
-pub use crate::operator::rollout::{Admittance, Candidate, ParentCache, Phase, RolloutRules, RolloutState};
-pub use crate::operator::rollout::{ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, Setback, Slots};
+pub use crate::operator::rollout::{Candidate, ChildWrite, Decision, RolloutEnding, RolloutEvent, StoredChild};
+pub use crate::operator::rollout::{HELD, ROLLOUT_ANNOTATION, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS};
+pub use crate::operator::rollout::{ParentCache, Phase, RolloutRules, RolloutState, Slots, StuckPod};
+pub use crate::operator::rollout::{child_id, is_restored_child_of, stuck_pod_selector};
 pub use crate::operator::status::{
     MigrationStep, ParentMigration, StatusFight, StatusReport, StatusTurn, complete_definition,
 };

@@ -73,6 +73,14 @@ pub fn resource_of<T>(spec: &crate::informer::InformerSpec<T>) -> informer_core:
     spec.config.reflector.resource.clone()
 }
 
+/// Gives a controller's rollout the adapter's client.
+pub fn connecting<T: informer_core::Object>(
+    builder: ControllerBuilder<T>,
+    connect: crate::controller::rollout::Connect,
+) -> ControllerBuilder<T> {
+    builder.connecting(connect)
+}
+
 /// Makes the related kinds of a controller follow the namespaces of its `Operator`.
 pub fn in_namespaces<T: informer_core::Object>(
     builder: ControllerBuilder<T>,

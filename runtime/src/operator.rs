@@ -1,6 +1,6 @@
 //! Children, status, readiness and rollouts: the state that a controller keeps for them, and the requests that the core asks for.
 //!
-//! `state`, `staging`, `progress`, `kinds`, `records` and `read_source` hold the state. `run`, `finalize` and `conclude` begin and end
+//! `state`, `fleet`, `progress`, `kinds`, `records` and `read_source` hold the state. `run`, `finalize` and `conclude` begin and end
 //! a reconcile. The other files implement the calls of a reconciler. All reach the controller only through the traits in `host`.
 //!
 //! The request sequences are written once, as futures. On threads every request blocks, so they finish in their first poll.
@@ -10,8 +10,8 @@ pub(crate) mod apply;
 mod conclude;
 pub(crate) mod details;
 mod finalize;
+pub(crate) mod fleet;
 mod former_parents;
-pub(crate) mod gate;
 pub(crate) mod host;
 pub(crate) mod kinds;
 mod migrate;
@@ -23,10 +23,11 @@ pub(crate) mod readiness;
 mod records;
 mod requests;
 pub(crate) mod response;
+pub(crate) mod rollout;
+pub(crate) mod rollout_repairs;
 pub(crate) mod run;
 pub(crate) mod session;
 pub(crate) mod set_status;
-pub(crate) mod staging;
 pub(crate) mod state;
 
 pub use applied::AppliedChild;

@@ -57,10 +57,17 @@ groups:
           summary: A reconcile of {{ $labels.controller }} on {{ $labels.instance }} has run for 10 minutes.
       # Only a parent that was ready before counts, so this means that the release has broken it.
       - alert: OperatorRolloutStuck
-        expr: max by (job, controller) (informer_rollout_oldest_change_seconds{job="app-operator"}) > 1800
+        # A parent is stuck, or parents have waited all that time and are no fewer. One that is meant to wait is held.
+        expr: >-
+          max by (job, controller) (informer_rollout_oldest_change_seconds{job="app-operator"}) > 1800
+          or (
+            max by (job, controller) (informer_rollout_parents{job="app-operator", state="Waiting"})
+              >= max by (job, controller) (informer_rollout_parents{job="app-operator", state="Waiting"} offset 30m)
+            and min by (job, controller) (min_over_time(informer_rollout_parents{job="app-operator", state="Waiting"}[30m])) > 0
+          )
         labels: {severity: warning}
         annotations:
-          summary: A parent of {{ $labels.controller }} has not become ready within 30 minutes of its upgrade.
+          summary: The rollout of {{ $labels.controller }} has made no progress for 30 minutes.
       # A standby queues every key, so paused controllers are left out.
       - alert: OperatorQueueBacklog
         expr: >-

@@ -138,9 +138,6 @@ async fn reconcile(app: Obj<App>, cx: Context<App>, release: Arc<Release>) -> Re
         report_deployed(&app, &cx, false, "SecretNotFound", &message)?;
         return Ok(End::waiting("SecretNotFound", message));
     };
-    if !cx.may_roll_out(&app).await? {
-        return Ok(End::waiting("Rollout", "the children stay at their revision until this App's turn"));
-    }
     for child in children(&app, &secret, &release) {
         if let Err(error) = cx.apply_child(&app, child).await {
             if is_lasting(&error) {

@@ -3,6 +3,7 @@
 use super::caches::SourceCaches;
 use super::related::Related;
 use super::relists::Relists;
+use super::rollout::Connect;
 use super::running::{ControllerCore, State};
 use super::shared::ControllerScope;
 use super::source::{self, Attached, Predicates, Sink};
@@ -15,15 +16,15 @@ use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
 use crate::informer::{AnyCache, InformerHandle, InformerSpec};
 use crate::observe::Observed;
+use crate::operator::fleet::Fleet;
 use crate::operator::kinds::{ChildKind, child_kind};
 use crate::operator::policy::Policy;
 use crate::operator::read_source::{ReadSource, Stamp};
-use crate::operator::staging::Staging;
 use crate::operator::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, AtomicU64};
 use crate::sync::{Arc, Mutex, OnceLock, Signal};
 use crate::workqueue::RateLimiter;
-use informer_core::__private::{Admission, ReadinessRule};
+use informer_core::__private::{Admission, ReadinessRule, RolloutRules};
 use informer_core::controller::{Controller, ControllerConfig, Mapper, Predicate, Readiness, Rollout};
 use informer_core::queue::Limiter;
 use informer_core::time::Duration;
@@ -86,6 +87,12 @@ fn plan_fetches(related: &Related<'_>, resource: Resource, namespace: Option<&st
     (Arc::clone(&source), plan_reads(&informer, source))
 }
 
+/// A rollout whose rules depend on how the controller is started.
+struct PlannedRollout<T> {
+    settings: Rollout,
+    index: fn(&InformerHandle<T>, RolloutRules, &str) -> Fleet,
+}
+
 /// A controller's sources and settings. The adapters' `Controller` documents each method.
 pub struct ControllerBuilder<T> {
     primary: InformerHandle<T>,
@@ -104,12 +111,13 @@ pub struct ControllerBuilder<T> {
     writes_generation: bool,
     kinds: Vec<Box<dyn ChildKind>>,
     rules: Vec<(Resource, ReadinessRule)>,
-    staging: Option<Staging>,
+    rollout: Option<PlannedRollout<T>>,
     supports_plan: bool,
     skips_deletions: bool,
     reads: Vec<Arc<ReadSource>>,
     namespaces: Option<BTreeSet<String>>,
     policy: Option<Policy>,
+    connect: Option<Connect>,
     event_source: Option<Arc<str>>,
 }
 
@@ -133,12 +141,13 @@ impl<T: Object> ControllerBuilder<T> {
             writes_generation: true,
             kinds: Vec::new(),
             rules: Vec::new(),
-            staging: None,
+            rollout: None,
             supports_plan: false,
             skips_deletions: false,
             reads: Vec::new(),
             namespaces: None,
             policy: None,
+            connect: None,
             event_source: None,
         }
     }
@@ -270,11 +279,17 @@ impl<T: Object> ControllerBuilder<T> {
     }
 
     /// Limits how many parents change at once.
-    pub fn rollout(mut self, rollout: Rollout) -> Self
+    pub fn rollout(mut self, settings: Rollout) -> Self
     where
         T: Serialize,
     {
-        self.staging = Some(Staging::new(&self.primary, rollout));
+        self.rollout = Some(PlannedRollout { settings, index: Fleet::new::<T> });
+        self
+    }
+
+    /// Lets the rollout write after a reconciler has returned.
+    pub(crate) fn connecting(mut self, connect: Connect) -> Self {
+        self.connect = Some(connect);
         self
     }
 
@@ -430,6 +445,7 @@ impl<T: Object> ControllerBuilder<T> {
             deadline: self.deadline,
             watch: Signal::new(),
             has_children,
+            connect: self.connect,
             supports_plan: self.supports_plan,
             plan: Arc::clone(&factory.plan),
             plan_progress: Mutex::default(),
@@ -458,6 +474,10 @@ impl<T: Object> ControllerBuilder<T> {
         let primary = Arc::downgrade(&(Arc::clone(&self.primary.0) as Arc<dyn AnyCache>));
         let running = factory.controllers().into_iter().filter(|other| !other.is_stopping());
         let mut others = running.filter_map(|other| other.scope.operator.upgrade());
+        let ready_type = self.policy.as_ref().and_then(|policy| policy.ready_type.as_deref()).unwrap_or("Ready");
+        let fleet = self.rollout.take().map(|PlannedRollout { settings, index }| {
+            index(&self.primary, RolloutRules::new(settings, self.policy.is_some()), ready_type)
+        });
         Some(Arc::new(OperatorState {
             is_duplicate: others
                 .any(|other| other.primary.ptr_eq(&primary) && other.field_manager == self.field_manager),
@@ -472,7 +492,7 @@ impl<T: Object> ControllerBuilder<T> {
             event_source: Arc::clone(event_source),
             kinds: std::mem::take(&mut self.kinds),
             rules: std::mem::take(&mut self.rules),
-            staging: self.staging.take(),
+            fleet,
             reads: std::mem::take(&mut self.reads),
             records_runs: factory.records_runs,
             records: Mutex::default(),

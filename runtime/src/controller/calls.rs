@@ -7,7 +7,7 @@ use crate::operator::host::Reconcile;
 use crate::operator::kinds::Cached;
 use crate::operator::session::Session;
 use crate::operator::set_status::report;
-use crate::operator::{AppliedChild, Pending, SendRequest, apply, gate, prune, readiness};
+use crate::operator::{AppliedChild, Pending, SendRequest, apply, prune, readiness, rollout};
 use crate::sync::Arc;
 use informer_core::__private::{READINESS_FIELDS, RECONCILE_FAILED, decode_json};
 use informer_core::object::{Condition, Meta};
@@ -36,7 +36,7 @@ pub fn may_roll_out<T: Object + Serialize>(
     client: Arc<dyn SendRequest>,
 ) -> Pending<'static, bool> {
     cx.block_pruning();
-    gate::start(session(cx, parent, client), Box::new(parent.clone()))
+    rollout::start_gate(session(cx, parent, client))
 }
 
 /// Implements `ContextExt::prune_children`.
@@ -186,9 +186,10 @@ impl<T: Object> Context<T> {
     /// Returns the condition `Ready` for `set_status`: false with the message of an error, and otherwise as
     /// [`readiness`](Self::readiness) says. `result` is that of the code which has applied the children.
     pub fn ready_condition<R, E: Display>(&self, result: &Result<R, E>) -> Condition {
+        let is_waiting = self.scope.as_ref().is_some_and(|scope| scope.progress.lock().was_refused_a_slot);
         let readiness = match result {
-            Ok(_) => self.readiness().map_err(|error| error.to_string()),
-            Err(error) => Err(error.to_string()),
+            Err(error) if !is_waiting => Err(error.to_string()),
+            Ok(_) | Err(_) => self.readiness().map_err(|error| error.to_string()),
         };
         readiness.unwrap_or_else(|message| Readiness::failed(RECONCILE_FAILED, message)).into()
     }

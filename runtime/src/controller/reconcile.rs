@@ -38,6 +38,7 @@ impl ControllerCore {
         if let Some(conclusion) = self.conclude(&scope.scope, &verdict) {
             verdict = scope.scope.override_verdict(scope.run(|| run_blocking(conclusion)));
         }
+        self.record_in_rollout(&scope.scope);
         self.record_in_plan(&scope.scope, &verdict);
         self.record_in_trace(&primary.0.shared().trace, &scope, &verdict);
         self.end(run, verdict, scope.end());
@@ -72,6 +73,7 @@ impl ControllerCore {
             let result = self.drive(&scope, conclusion.as_mut(), no_timeout).await;
             verdict = scope.scope.override_verdict(result.unwrap_or_else(|verdict| verdict));
         }
+        self.record_in_rollout(&scope.scope);
         self.record_in_plan(&scope.scope, &verdict);
         self.record_in_trace(&primary.0.shared().trace, &scope, &verdict);
         self.end(run, verdict, scope.end());
@@ -119,6 +121,9 @@ impl ControllerCore {
             install_changes: self.scope.operator.upgrade().map_or(0, |state| state.install_changes()),
             plan: self.plan_entry(informer, run.key()),
         });
+        if let Some(fleet) = self.scope.operator.upgrade().as_ref().and_then(|state| state.fleet.as_ref()) {
+            fleet.enter_term(scope.term, &self.selection);
+        }
         let context = Context {
             attempt: run.attempt(),
             deadline: self.until(run),

@@ -31,6 +31,9 @@ pub struct Functions<T> {
     pub cleanup: Option<UserFunction<T>>,
 }
 
+/// The library's part at the end of a reconcile.
+pub(super) type Concluding = Pin<Box<dyn Future<Output = Verdict> + Send>>;
+
 /// Calls the user's function for one parent, given its newer state if there is one.
 type Invoke = Box<dyn FnOnce(Begun) -> Call<End> + Send>;
 
@@ -100,13 +103,13 @@ fn failed(error: Error) -> Call<End> {
 }
 
 impl ControllerCore {
-    /// Ends the reconcile if the controller has a `Reconciler`. `verdict` is that of the user's function.
-    pub(super) fn conclude(
-        &self,
-        scope: &ReconcileScope,
-        verdict: &Verdict,
-    ) -> Option<Pin<Box<dyn Future<Output = Verdict> + Send>>> {
-        let run = EndsRun(scope.state().filter(|state| state.policy.is_some())?.take_run(&scope.key)?);
+    /// Ends the reconcile, if the library has a part in that. `verdict` is that of the user's function.
+    pub(super) fn conclude(&self, scope: &Arc<ReconcileScope>, verdict: &Verdict) -> Option<Concluding> {
+        let state = scope.state()?;
+        if state.policy.is_none() {
+            return self.conclude_rollout(scope, state.fleet.as_ref()?, verdict);
+        }
+        let run = EndsRun(state.take_run(&scope.key)?);
         let verdict = verdict.clone();
         Some(Box::pin(async move {
             // Moves the guard, and not only its field.

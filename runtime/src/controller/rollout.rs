@@ -1,20 +1,31 @@
 //! How a running controller acts on its rollout, and reports it.
 
+use super::context::Context;
+use super::reconciler::Concluding;
+use super::scope::ReconcileScope;
+use super::trigger::PRIMARY;
+use crate::cache::lister::Lister;
+use crate::clock::system_wall_clock;
 use crate::controller::ControllerCore;
-use crate::controller::trigger::PRIMARY;
-use crate::operator::staging::Staging;
-use informer_core::__private::ROLLOUT_ANNOTATION;
-use informer_core::Object;
+use crate::operator::SendRequest;
+use crate::operator::fleet::Fleet;
+use crate::operator::run::Run;
+use crate::sync::Arc;
+use informer_core::__private::{ROLLOUT_ANNOTATION, describe_failure};
+use informer_core::controller::Verdict;
 use informer_core::listener::Notification;
 use informer_core::object::Meta;
 use informer_core::queue::Priority;
+use informer_core::{DynamicObject, Object};
 #[cfg(feature = "metrics")]
 use {
-    crate::clock::system_wall_clock,
-    informer_core::__private::{Phase, RolloutState},
+    informer_core::__private::{ParentCache, Phase, RolloutState},
     informer_core::Key,
     informer_core::time::Duration,
 };
+
+/// Returns the adapter's client for a reconcile.
+pub type Connect = fn(&Context<DynamicObject>) -> Arc<dyn SendRequest>;
 
 /// A rollout's progress, for metrics and the status page.
 #[cfg(feature = "metrics")]
@@ -26,39 +37,85 @@ pub(crate) struct RolloutStatus {
     pub(crate) changing: Vec<(Key, RolloutState, Duration)>,
 }
 
-impl Staging {
+impl Fleet {
     /// Acts on a change of a parent, whether or not it passes the controller's predicates.
     pub(super) fn parent_changed<T: Object>(&self, controller: &ControllerCore, event: &Notification<T>) {
         let key = event.key().to_key();
-        let is_annotated = event.old().is_some_and(|old| {
-            old.metadata().annotation(ROLLOUT_ANNOTATION) != event.object().metadata().annotation(ROLLOUT_ANNOTATION)
+        let metadata = event.object().metadata();
+        let is_marked = event.old().map(|old| old.metadata()).is_some_and(|old| {
+            old.annotation(ROLLOUT_ANNOTATION) != metadata.annotation(ROLLOUT_ANNOTATION)
+                || old.label(ROLLOUT_ANNOTATION) != metadata.label(ROLLOUT_ANNOTATION)
         });
-        if matches!(event, Notification::Deleted { .. }) {
+        let is_selected = || {
+            controller.scope.operator.upgrade().is_some_and(|state| state.is_in_rollout(&key))
+                || self.state_of(&key).is_some_and(|state| state.phase.is_changing())
+        };
+        if matches!(event, Notification::Deleted { .. }) || metadata.is_terminating() {
             self.slots.lock().forget(&key);
-        } else if is_annotated && controller.scope.operator.upgrade().is_some_and(|state| state.has_reached_gate(&key))
-        {
+        } else if is_marked && is_selected() {
             controller.enqueue_from([key], Priority::Normal, PRIMARY);
+        } else if controller.scope.is_cancelled() {
+            self.watch_revision(&key);
         }
         controller.fill_rollout_slots(self);
     }
 }
 
 impl ControllerCore {
+    /// Enqueues a waiting parent for each free slot of the rollout.
+    pub(super) fn fill_rollout_slots(&self, fleet: &Fleet) {
+        let keys = fleet.slots.lock().wake(system_wall_clock(), &fleet.rules, fleet);
+        if !keys.is_empty() {
+            self.enqueue_from(keys, Priority::Normal, PRIMARY);
+        }
+    }
+
+    /// Tells the rollout that a reconcile has ended. Call it before the key can run again.
+    pub(super) fn record_in_rollout(&self, scope: &ReconcileScope) {
+        let Some(state) = self.scope.operator.upgrade() else { return };
+        let Some(fleet) = &state.fleet else { return };
+        let is_waiting = scope.progress.lock().awaits_rollout();
+        fleet.slots.lock().reconciled(system_wall_clock(), &scope.key, is_waiting);
+    }
+
+    /// Ends the reconcile of a reconciler that calls the gate itself.
+    pub(super) fn conclude_rollout(
+        &self,
+        scope: &Arc<ReconcileScope>,
+        fleet: &Fleet,
+        verdict: &Verdict,
+    ) -> Option<Concluding> {
+        let progress = scope.progress.lock();
+        if progress.was_refused_a_slot && matches!(verdict, Verdict::Retry(_)) {
+            return Some(Box::pin(std::future::ready(Verdict::Done)));
+        }
+        let has_returned_early = !progress.has_reached_gate && describe_failure(verdict).is_none();
+        drop(progress);
+        if !has_returned_early || !fleet.state_of(&scope.key)?.phase.is_changing() {
+            return None;
+        }
+        let cx = Context { scope: Some(Arc::clone(scope)), ..Context::new(Lister::of([])) };
+        let run = Run::new(scope.clone(), self.connect?(&cx), fleet.parent(&scope.key)?);
+        let conclusion = crate::guard::guarded(run.conclude_before_gate(verdict.clone()));
+        Some(Box::pin(async move { conclusion.await.unwrap_or_else(Verdict::Panicked) }))
+    }
+
     /// `None` if the controller has no rollout.
     #[cfg(feature = "metrics")]
     pub(crate) fn rollout_status(&self) -> Option<RolloutStatus> {
         let state = self.scope.operator.upgrade()?;
-        let staging = state.staging.as_ref()?;
+        let fleet = state.fleet.as_ref()?;
         let now = system_wall_clock();
         let phases = Phase::ALL.into_iter().filter(|phase| phase.is_changing());
         let with_age = |(key, state): (Key, RolloutState)| {
             let age = now.saturating_sub(Duration::from_secs(state.since));
             (key, state, age)
         };
+        let limit = fleet.slots.lock().limit(&fleet.rules, fleet);
         Some(RolloutStatus {
-            summary: format!("{}, {} at a time", staging.rules.revision(), staging.rules.max_parents()),
-            counts: Phase::ALL.map(|phase| (phase, staging.count(phase))),
-            changing: phases.flat_map(|phase| staging.changing(phase)).map(with_age).collect(),
+            summary: format!("{}, {limit} at a time", fleet.rules.revision()),
+            counts: Phase::ALL.map(|phase| (phase, fleet.count(phase))),
+            changing: phases.flat_map(|phase| fleet.states(phase.name())).map(with_age).collect(),
         })
     }
 }

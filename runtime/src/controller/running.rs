@@ -4,6 +4,7 @@ use super::caches::SourceCaches;
 use super::failures::Failures;
 use super::own_writes::ExpectedWrite;
 use super::relists::Relists;
+use super::rollout::Connect;
 use super::shared::ControllerScope;
 use super::startup::{Ended, Gate, GateCheck};
 use super::trigger::{ADDED, EXTERNAL, PRIMARY, TIMER};
@@ -18,7 +19,6 @@ use crate::informer::namespaces::NamespaceGuard;
 use crate::observe::panics::{PanicLog, PanicSite};
 use crate::observe::{Observed, Observer, notify_observer};
 use crate::operator::host::Host;
-use crate::operator::staging::Staging;
 use crate::operator::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
@@ -86,6 +86,8 @@ pub struct ControllerCore {
     /// Wakes the watchdog when the controller stops.
     pub(super) watch: Signal,
     pub(super) has_children: bool,
+    /// Set if the controller has a rollout.
+    pub(super) connect: Option<Connect>,
     pub(super) supports_plan: bool,
     /// Set if its manager makes a plan.
     pub(super) plan: Arc<OnceLock<Arc<PlanLog>>>,
@@ -302,14 +304,6 @@ impl ControllerCore {
         });
     }
 
-    /// Enqueues a waiting parent for each free slot of the rollout.
-    pub(super) fn fill_rollout_slots(&self, staging: &Staging) {
-        let keys = staging.slots.lock().wake(staging);
-        if !keys.is_empty() {
-            self.enqueue_from(keys, Priority::Normal, PRIMARY);
-        }
-    }
-
     /// Enqueues a key if it was held because its object did not decode.
     pub(super) fn release(&self, key: &Key) {
         self.update(|State { admission, machine, .. }| {
@@ -510,8 +504,8 @@ impl ControllerCore {
         }
         if let Some(operator) = operator {
             operator.finished(&finished, trigger);
-            if let Some(staging) = &operator.staging {
-                self.fill_rollout_slots(staging);
+            if let Some(fleet) = &operator.fleet {
+                self.fill_rollout_slots(fleet);
             }
         }
         finished.controller = Arc::clone(&self.name);

@@ -220,8 +220,8 @@ fn attach<T: Object>(
             if matches!(event, Notification::Deleted { .. }) {
                 state.forget_if_deleted(&event.key().to_key());
             }
-            if let Some(staging) = &state.staging {
-                staging.parent_changed(&sink.core, event);
+            if let Some(fleet) = &state.fleet {
+                fleet.parent_changed(&sink.core, event);
             }
         }
         sink.child_changed(&resource, event);

@@ -15,18 +15,26 @@ impl ControllerCore {
         self.deadline.is_some()
     }
 
-    /// Reports slow and overdue runs. Call it again past this generation of [`watch_signal`](Self::watch_signal), or at the
+    /// Reports slow and overdue runs, and hands out slots that have timed out. Call it again past this generation of [`watch_signal`](Self::watch_signal), or at the
     /// instant. Returns `None` once the controller has ended.
     pub fn watch(&self) -> Option<(u64, Instant)> {
         let seen = self.watch.generation();
         self.report_overdue();
         self.report_slow();
+        let operator = self.scope.operator.upgrade();
+        let fleet = operator.as_ref().and_then(|state| state.fleet.as_ref());
+        if let Some(fleet) = fleet {
+            self.fill_rollout_slots(fleet);
+        }
+        let recheck = fleet.map(|fleet| fleet.rules.recheck_interval());
+        drop(operator);
         let state = self.state.lock();
         if state.machine.is_stopped() {
             return None;
         }
         // A run that starts later is not due within this interval, so starting one need not wake the watchdog.
-        let interval = self.deadline.unwrap_or(Duration::MAX).clamp(MIN_INTERVAL, SLOW_RECONCILE);
+        let interval =
+            self.deadline.into_iter().chain(recheck).min().unwrap_or(Duration::MAX).clamp(MIN_INTERVAL, SLOW_RECONCILE);
         let due =
             state.running.iter().map(|run| run.report_at).chain(state.machine.overdue_deadline().map(|due| due.at));
         Some((

@@ -4,19 +4,22 @@ use super::applied::{AppliedChild, ChildState, State};
 use super::kinds::{Cached, ChildKind};
 use super::records::ChildRecord;
 use super::requests::Requests;
+use super::rollout::require_slot;
+use super::rollout_repairs::replace_stuck_pod;
 use super::session::{Pending, Session};
 use crate::error::Error;
 use crate::observe::{ChildAction, Observed};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
+use informer_core::__private::{Alteration, ChildWrite, RolloutEvent, child_id};
 use informer_core::__private::{
     Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyResponse, ApplyStep,
 };
 use informer_core::__private::{CacheEntry, ChildObject, Desired, Effect, ObjectName, PlannedWrite, Query, Setting};
-use informer_core::Key;
 use informer_core::operator::Child;
 use informer_core::selector::{FieldSelector, LabelSelector};
 use informer_core::time::Duration;
+use informer_core::{Escaped, Key};
 use serde_json::Value;
 
 /// How often to check whether a name has become free, if no event would show it.
@@ -44,7 +47,11 @@ async fn apply(session: &Session, child: Child, parent_is_alive: bool) -> Result
     };
     let applied = match [call.kind.cache(), &*session.primary].into_iter().find(|cache| cache.status().is_absent()) {
         Some(cache) => Err(Error::NotInstalled(cache.scope().resource.to_string())),
-        None => Ok(call.run(desired, mode).await?),
+        None => {
+            let applied = call.run(desired, mode).await?;
+            replace_stuck_pod(session, &applied.child).await?;
+            Ok(applied)
+        }
     };
     session.scope.progress().lock().unapplied -= 1;
     applied
@@ -120,12 +127,23 @@ impl<'a> Call<'a> {
         };
         let (memory, deleted) = self.record(|record| (record.memory.clone(), record.deleted.take()));
         let cached = self.kind.get(&self.key);
+        let hash = desired.hash();
         let mut machine = Apply::new(setting, desired, memory);
         let entry = self.cache_entry(cached.as_deref(), deleted.as_deref())?;
         let mut step = machine.start(session.controller()?.now(), entry);
         loop {
+            let events = machine.take_events();
+            for event in &events {
+                if let ApplyEvent::Writing(alteration) = event
+                    && let Err(error) = self.require_slot(hash, *alteration).await
+                {
+                    // Nothing was written, so the last state of a deleted child is still needed.
+                    self.record(|record| record.deleted = record.deleted.take().or(deleted));
+                    return Err(error);
+                }
+            }
             self.record(|record| record.memory.clone_from(machine.memory()));
-            for event in machine.take_events() {
+            for event in events {
                 self.handle(event)?;
             }
             let response = match step {
@@ -146,6 +164,29 @@ impl<'a> Call<'a> {
         }
     }
 
+    async fn require_slot(&self, hash: u64, alteration: Alteration) -> Result<(), Error> {
+        let Session { parent, state, .. } = self.session;
+        let Some(fleet) = &state.fleet else { return Ok(()) };
+        let id = child_id(&parent.key, self.kind.resource(), &self.key);
+        let earlier = fleet.state_of(&parent.key).filter(|state| state.completed != fleet.rules.revision());
+        require_slot(self.session, RolloutEvent::Write(ChildWrite { id, hash, alteration })).await?;
+
+        // Which kinds the previous release has is not known. But it has given this parent none of this one.
+        let is_new_kind = alteration == Alteration::Create
+            && earlier.is_some_and(|state| !state.notes.has_kind(self.kind.resource()))
+            && self.has_owner
+            && self.kind.children(&parent.reference.uid, &parent.manager)?.is_empty();
+        if is_new_kind && fleet.new_kinds.lock().insert(self.index) {
+            let kind = &self.kind.resource().kind;
+            tracing::warn!(
+                "revision {} gives {} its first {kind}; if the previous release does not declare that kind, a rollback leaves it",
+                fleet.rules.revision(),
+                Escaped(&parent.key),
+            );
+        }
+        Ok(())
+    }
+
     fn cache_entry<'c>(
         &self,
         cached: Option<&'c dyn Cached>,
@@ -163,7 +204,7 @@ impl<'a> Call<'a> {
         let session = self.session;
         let resource = self.kind.resource();
         match event {
-            ApplyEvent::Writing => session.scope.progress().lock().is_untouched = false,
+            ApplyEvent::Writing(_) => session.scope.progress().lock().is_untouched = false,
             ApplyEvent::Adopted(reason) => session.report(ChildAction::Adopted, resource, &self.key, reason),
             ApplyEvent::Repaired(reason) => session.report(ChildAction::Repaired, resource, &self.key, reason),
             ApplyEvent::Recreated(reason) => session.report(ChildAction::Recreated, resource, &self.key, reason),

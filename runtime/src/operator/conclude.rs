@@ -4,11 +4,13 @@ use super::migrate::is_rejection;
 use super::prune::prune;
 use super::readiness::readiness;
 use super::records::UnsavedReport;
+use super::rollout;
+use super::rollout_repairs::restore_missing_children;
 use super::run::{Run, write_report};
 use super::session::Session;
 use super::state::OperatorState;
 use crate::error::Error;
-use informer_core::__private::{Conclusion, ReconcileFacts, StatusReport};
+use informer_core::__private::{Conclusion, ReconcileFacts, RolloutEnding, StatusReport};
 use informer_core::Key;
 use informer_core::controller::{End, Readiness, Verdict};
 use informer_core::time::Duration;
@@ -45,13 +47,22 @@ impl Run {
             Ok(Effect::None) => {}
             Err(error) => {
                 self.scope.progress().lock().fail(&error);
-                conclusion = self.decide(&session, Verdict::Retry(error.to_string()));
+                conclusion = self.decide_after(&session, conclusion, &error);
+                if conclusion.needs_children() {
+                    children = readiness(Some(&*self.scope), &session.parent.reference.uid).ok();
+                }
             }
         }
         self.note_in_plan(&conclusion);
         let verdict = self.write_status(&session, &conclusion, children).await;
         self.count_failure(&session, &conclusion);
         verdict
+    }
+
+    /// Ends the run of a reconciler that calls the gate itself, and has returned before it although its parent is changing.
+    pub(crate) async fn conclude_before_gate(self, verdict: Verdict) -> Verdict {
+        let result = async { rollout::end(&self.session()?, RolloutEnding::Paused).await };
+        result.await.map_or_else(|error| Verdict::Retry(error.to_string()), |()| verdict)
     }
 
     /// Keeps the fields that were reported but not written, for the next run. Call it however this one has ended.
@@ -77,7 +88,20 @@ impl Run {
             failing_for: now.zip(since).map(|(now, since)| now.since(since)).unwrap_or_default(),
             is_namespace_terminating: failed_call.is_some_and(|call| call.is_namespace_terminating),
             awaits_rollout: progress.awaits_rollout(),
+            was_refused_a_slot: progress.was_refused_a_slot,
         })
+    }
+
+    /// Decides again after a step of the conclusion has failed. The reconciler's own failure matters more.
+    fn decide_after(&self, session: &Session, earlier: Conclusion, error: &Error) -> Conclusion {
+        match earlier {
+            Conclusion::Failed(_) => earlier,
+            Conclusion::Complete(_)
+            | Conclusion::AwaitingRollout(_)
+            | Conclusion::Waiting(..)
+            | Conclusion::Paused(_)
+            | Conclusion::Retrying(_) => self.decide(session, Verdict::Retry(error.to_string())),
+        }
     }
 
     async fn carry_out(&self, session: &Session, conclusion: &Conclusion) -> Result<Effect, Error> {
@@ -85,8 +109,14 @@ impl Run {
             let is_removed = self.end_cleanup(session, parent, conclusion).await?;
             return Ok(if is_removed { Effect::Removed } else { Effect::None });
         }
-        if matches!(conclusion, Conclusion::Complete(_)) {
-            prune(session).await?;
+        // Before the status, whose `Ready` shows the rollout that a parent was ready.
+        match conclusion {
+            Conclusion::Complete(_) => prune(session).await?,
+            Conclusion::AwaitingRollout(_) => restore_missing_children(session).await?,
+            Conclusion::Waiting(..) => rollout::end(session, RolloutEnding::Waiting).await?,
+            Conclusion::Paused(_) => rollout::end(session, RolloutEnding::Paused).await?,
+            Conclusion::Failed(_) => rollout::end(session, RolloutEnding::Failed).await?,
+            Conclusion::Retrying(_) => {}
         }
         if !conclusion.needs_children() {
             return Ok(Effect::None);

@@ -6,7 +6,8 @@ use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::atomic::AtomicBool;
 use crate::sync::{Arc, Mutex};
 use informer_core::__private::{
-    Dependencies, FieldMask, ImmutableField, Parent, is_child_of, is_prunable_child_of, unlocated_parent,
+    Dependencies, FieldMask, ImmutableField, Parent, is_child_of, is_prunable_child_of, is_restored_child_of,
+    unlocated_parent,
 };
 use informer_core::object::{DecodeError, Meta};
 use informer_core::time::Time;
@@ -184,12 +185,10 @@ impl<K: Object + Serialize> ChildKind for Managed<K> {
         Ok(children.map(|child| (child.key().to_key(), Box::new(child.clone()) as _)).collect())
     }
 
-    /// The marker has only the earlier parent's uid. But children are named after their parents.
     fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Error> {
         let orphans = self.informer.by_index(OWNER_INDEX).try_get(NO_OWNER)?;
         let is_similar = |child: &&Obj<K>| {
-            ["", child.key().namespace()].contains(&parent.namespace())
-                && child.key().name().contains(parent.name())
+            is_restored_child_of(parent, child.key().namespace(), child.key().name())
                 && is_prunable_child_of(child.metadata(), Some(manager))
         };
         Ok(orphans

@@ -4,9 +4,10 @@ use super::applied::ChildState;
 use crate::error::{Error, ErrorKind};
 use crate::observe::ChildChange;
 use crate::sync::Arc;
-use informer_core::__private::{RolloutState, Setback, StatusReport};
-use informer_core::controller::End;
+use informer_core::__private::StatusReport;
+use informer_core::controller::{End, Readiness};
 use informer_core::{Key, Version};
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What one reconcile has done so far.
@@ -21,9 +22,14 @@ pub(crate) struct Progress {
     pub(crate) changes: Vec<ChildChange>,
     /// The results of `apply_child`.
     pub(super) applied: Vec<Arc<ChildState>>,
-    /// The result of `may_roll_out`.
-    pub(super) gate: Option<Gate>,
-    /// This reconcile has admitted the parent to a rollout, and has not written a child since.
+    pub(super) admission: Admission,
+    /// `may_roll_out` has returned.
+    pub(crate) has_reached_gate: bool,
+    /// A call has failed because the parent has to wait for a rollout.
+    pub(crate) was_refused_a_slot: bool,
+    /// What the rollout reads of the parent, after its last write in this reconcile.
+    pub(super) rollout_parent: Option<Value>,
+    /// `may_roll_out` has taken a slot in this reconcile, and no child was written since.
     pub(super) is_untouched: bool,
     /// Calls of `apply_child` that have not succeeded.
     pub(crate) unapplied: usize,
@@ -59,11 +65,12 @@ pub(super) struct FailedCall {
 }
 
 impl Progress {
-    /// Records the error of a call. A reconciler can go on without an optional kind.
+    /// Records the error of a call. A reconciler can go on without an optional kind, and waiting for a slot is no failure.
     pub(crate) fn fail(&mut self, error: &Error) {
         use ErrorKind::{Conflict, NotSent, OutcomeUnknown, TooManyRequests, TryAgain};
 
-        if error.is_not_installed() || self.failed_call.is_some() {
+        let is_waiting = self.was_refused_a_slot && error.kind() == TryAgain;
+        if error.is_not_installed() || is_waiting || self.failed_call.is_some() {
             return;
         }
         let message = error.to_string();
@@ -74,20 +81,22 @@ impl Progress {
         });
     }
 
-    /// True if `may_roll_out` has returned false.
+    /// True if the rollout has refused a call.
     pub(crate) fn awaits_rollout(&self) -> bool {
-        matches!(self.gate, Some(Gate::Closed { .. }))
+        matches!(self.admission, Admission::Refused { .. })
     }
 }
 
-/// Whether a reconcile may change the parent's children.
-#[derive(Clone)]
-pub(super) enum Gate {
-    /// With the parent's state, unless it is being deleted or this is a plan.
-    Open(Option<RolloutState>),
-    Closed {
-        /// The parent's spec has changed since it last passed the gate.
-        has_pending_edit: bool,
-        setback: Option<Setback>,
+/// What the rollout has said to a reconcile.
+#[derive(Default, PartialEq)]
+pub(super) enum Admission {
+    /// Each call is decided on its own.
+    #[default]
+    Undecided,
+    Admitted,
+    /// With the details of the core's first refusal.
+    Refused {
+        obstacle: Option<Readiness>,
+        missing: Vec<String>,
     },
 }

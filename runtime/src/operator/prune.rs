@@ -1,17 +1,19 @@
 //! Implements `cx.prune_children`, `cx.delete_children` and `cx.skip_child`.
 
-use super::gate::finish_rollout;
 use super::host::Reconcile;
 use super::kinds::Unwanted;
 use super::policy::Policy;
 use super::progress::Progress;
 use super::readiness::Workloads;
 use super::records::{ChildRecord, Spared};
+use super::rollout::{end_complete, require_slot};
 use super::session::{Deleted, MAX_CONFLICTS, Pending, Session};
 use crate::api::PatchType;
 use crate::error::Error;
 use crate::observe::ChildAction;
-use informer_core::__private::{ConfirmedParent, Deletion, Leftover, Note, Proof, Retention, Stored, is_workload};
+use informer_core::__private::{
+    ConfirmedParent, Deletion, Leftover, Note, Proof, Retention, RolloutEvent, Stored, is_workload,
+};
 use informer_core::{Key, Resource};
 use std::collections::BTreeSet;
 
@@ -71,7 +73,8 @@ pub(super) async fn prune(session: &Session) -> Result<(), Error> {
         pruning.forget_deleted();
     }
     session.scope.progress().lock().has_finished_pruning = true;
-    finish_rollout(session).await
+    let is_staged = session.state.policy.is_some() || session.scope.progress().lock().has_reached_gate;
+    if is_staged { end_complete(session).await } else { Ok(()) }
 }
 
 async fn delete_all(session: &Session) -> Result<(), Error> {
@@ -124,6 +127,10 @@ impl Pruning<'_> {
         let mut candidates = Vec::new();
         for (kind, unwanted) in self.unwanted()? {
             candidates.extend(self.examine(kind, unwanted).await?);
+        }
+        // Also for a child that is going to be retained, so that a release which has forgotten it stops at the first parents.
+        if candidates.iter().any(|candidate| matches!(candidate.decision, Leftover::Delete(_))) {
+            require_slot(self.session, RolloutEvent::Prune).await?;
         }
         if let Some(policy) = self.session.state.policy.as_ref().filter(|_| !self.session.parent.is_terminating) {
             candidates = self.without_retained(policy, candidates)?;

@@ -2,7 +2,7 @@
 
 use super::applied::{ChildState, State};
 use super::host::Reconcile;
-use super::progress::Gate;
+use super::progress::Admission;
 use super::state::OperatorState;
 use crate::error::Error;
 use crate::sync::Arc;
@@ -20,14 +20,13 @@ pub(crate) fn readiness(scope: Option<&dyn Reconcile>, parent_uid: &str) -> Resu
     let progress = scope.progress().lock();
     let applied = progress.applied.clone();
     let skipped = progress.skipped.clone();
-    let stated = progress.stated.keys().cloned().collect();
-    let is_waiting = matches!(progress.gate, Some(Gate::Closed { .. }));
-    let unfinished = match progress.gate {
-        Some(Gate::Closed { setback: Some(setback), .. }) => Some(setback.readiness()),
-        Some(Gate::Closed { has_pending_edit: true, .. }) => {
-            Some(Readiness::in_progress("Held", "the latest spec is not applied while it is held"))
+    let stated: BTreeSet<_> = progress.stated.keys().cloned().collect();
+    let is_waiting = progress.awaits_rollout();
+    let unfinished = match &progress.admission {
+        Admission::Refused { obstacle: Some(obstacle), .. } => Some(obstacle.clone()),
+        _ if progress.unapplied > 0 && (!progress.was_refused_a_slot || progress.failed_call.is_some()) => {
+            Some(Readiness::in_progress(NOT_APPLIED, "a child could not be applied"))
         }
-        _ if progress.unapplied > 0 => Some(Readiness::in_progress(NOT_APPLIED, "a child could not be applied")),
         _ if applied.is_empty() && !progress.has_pruned && !is_waiting => {
             Some(Readiness::in_progress(NOT_APPLIED, "no child was applied"))
         }
@@ -47,8 +46,11 @@ pub(crate) fn readiness(scope: Option<&dyn Reconcile>, parent_uid: &str) -> Resu
         all.add(state.kinds[*kind].resource(), key, &readiness?);
     }
     if is_waiting {
-        let children = state.other_children(parent_uid, &stated)?;
-        for child in if children.is_empty() { state.orphans(scope.key())? } else { children } {
+        let mut children = state.other_children(parent_uid, &applied)?;
+        if !children.iter().chain(applied.iter().map(|child| &**child)).any(|child| is_workload(&child.resource)) {
+            children.extend(state.orphans(scope.key())?);
+        }
+        for child in children {
             all.add(&child.resource, &child.key, &child.readiness()?);
         }
     }
@@ -109,7 +111,7 @@ impl OperatorState {
     }
 
     /// The restored children that `parent` will probably adopt.
-    pub(super) fn orphans(&self, parent: &Key) -> Result<Vec<ChildState>, Error> {
+    fn orphans(&self, parent: &Key) -> Result<Vec<ChildState>, Error> {
         let manager = self.field_manager.as_deref().unwrap_or_default();
         let mut children = Vec::new();
         for (index, kind) in self.kinds.iter().enumerate() {
@@ -119,17 +121,14 @@ impl OperatorState {
         Ok(children)
     }
 
-    /// The cached children of a parent, sorted by kind and key, except those in `stated`.
-    pub(super) fn other_children(
-        &self,
-        parent_uid: &str,
-        stated: &BTreeSet<(usize, Key)>,
-    ) -> Result<Vec<ChildState>, Error> {
+    /// The cached children of a parent, sorted by kind and key, except those that were applied.
+    fn other_children(&self, parent_uid: &str, applied: &[Arc<ChildState>]) -> Result<Vec<ChildState>, Error> {
+        let applied: BTreeSet<_> = applied.iter().map(|child| (&child.resource.kind, &child.key)).collect();
         let manager = self.field_manager.as_deref().unwrap_or_default();
         let mut children = Vec::new();
         for (index, kind) in self.kinds.iter().enumerate() {
             let mut cached = kind.children(parent_uid, manager)?;
-            cached.retain(|(key, _)| !stated.contains(&(index, key.clone())));
+            cached.retain(|(key, _)| !applied.contains(&(&kind.resource().kind, key)));
             cached.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
             children.extend(cached.into_iter().map(|(key, child)| self.child_state(index, &key, State::Cached(child))));
         }

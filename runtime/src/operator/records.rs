@@ -3,6 +3,7 @@
 
 use super::kinds::{Cached, ChildKind};
 use super::run::Run;
+use crate::error::Error;
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
 use informer_core::__private::{
@@ -11,6 +12,7 @@ use informer_core::__private::{
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Uid, Version};
+use serde_json::Value;
 use std::collections::VecDeque;
 
 const MAX_RUNS: usize = 8;
@@ -26,10 +28,10 @@ pub(crate) struct KeyRecord {
     pub(super) status: Option<StatusRecord>,
     pub(super) status_fight: StatusFight,
     pub(super) runs: VecDeque<RunRecord>,
-    /// A reconcile has called `may_roll_out`.
-    pub(super) has_reached_gate: bool,
-    /// The most lasting children that the parent has had while it waits for a rollout.
-    pub(super) children_while_waiting: usize,
+    /// A reconcile has asked the rollout about the parent.
+    pub(super) is_in_rollout: bool,
+    /// A reconcile of a controller with a rollout has failed.
+    pub(super) has_failed: bool,
     /// The run whose user code is running.
     pub(super) run: Option<Box<Run>>,
     pub(super) unsaved: Option<Box<UnsavedReport>>,
@@ -139,6 +141,12 @@ impl KeyRecord {
         if self.children.iter().filter(|child| child.deleted.is_some()).count() < MAX_DELETED {
             self.child(kind, key).deleted = Some(object);
         }
+    }
+
+    /// The kind, key and last state of each deleted child.
+    pub(super) fn deleted_children(&self) -> Result<Vec<(usize, Key, Value)>, Error> {
+        let deleted = self.children.iter().filter_map(|child| Some((child, child.deleted.as_ref()?)));
+        deleted.map(|(child, object)| Ok((child.kind, child.key.clone(), object.to_json()?))).collect()
     }
 
     /// Call it after pruning: the reconciler does not want the deleted children that it has not applied or skipped.

@@ -3,7 +3,7 @@
 use super::host::Reconcile;
 use super::kinds::Cached;
 use super::migrate::is_rejection;
-use super::progress::Gate;
+use super::progress::Admission;
 use super::records::{Seen, StatusRecord};
 use super::response::decode;
 use super::run::write_report;
@@ -14,8 +14,8 @@ use crate::clock::system_wall_clock;
 use crate::error::Error;
 use crate::observe::Observed;
 use informer_core::__private::{
-    ParentMigration, Refusal, Rival, StatedFields, StatusDigest, StatusFight, StatusReport, StatusSource, StatusStep,
-    StatusTurn, StatusUpdate, StatusWrite,
+    HELD, ParentMigration, Refusal, Rival, StatedFields, StatusDigest, StatusFight, StatusReport, StatusSource,
+    StatusStep, StatusTurn, StatusUpdate, StatusWrite,
 };
 use informer_core::DynamicObject;
 use informer_core::object::Condition;
@@ -72,7 +72,9 @@ pub(crate) fn report<R>(
 
 /// False if `observedGeneration` is another controller's, or would say that a held edit was acted on.
 pub(super) fn writes_generation(session: &Session) -> bool {
-    let is_held = matches!(session.scope.progress().lock().gate, Some(Gate::Closed { has_pending_edit: true, .. }));
+    // A `Reconciler` always writes `Ready`, which says that.
+    let is_held = session.state.policy.is_none()
+        && matches!(&session.scope.progress().lock().admission, Admission::Refused { obstacle: Some(obstacle), .. } if obstacle.reason() == HELD);
     session.state.writes_generation && !is_held
 }
 

@@ -1,17 +1,17 @@
 //! [`OperatorState`]: what a controller keeps for its children, tracked reads and status.
 
+use super::fleet::Fleet;
 use super::former_parents::FormerParents;
 use super::kinds::ChildKind;
 use super::policy::Policy;
 use super::progress::Progress;
 use super::read_source::ReadSource;
 use super::records::KeyRecord;
-use super::staging::Staging;
 use crate::informer::AnyCache;
 use crate::observe::trace::StatedChild;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, Weak};
-use informer_core::__private::{Dependencies, ReadinessRule};
+use informer_core::__private::{Dependencies, ReadinessRule, describe_failure};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::{Key, Resource};
 use std::any::Any;
@@ -34,7 +34,7 @@ pub(crate) struct OperatorState {
     pub(crate) kinds: Vec<Box<dyn ChildKind>>,
     /// A later rule for a resource replaces an earlier one.
     pub(crate) rules: Vec<(Resource, ReadinessRule)>,
-    pub(crate) staging: Option<Staging>,
+    pub(crate) fleet: Option<Fleet>,
     pub(crate) reads: Vec<Arc<ReadSource>>,
     pub(crate) records_runs: bool,
     pub(crate) records: Mutex<HashMap<Key, KeyRecord>>,
@@ -90,6 +90,9 @@ impl OperatorState {
         if let Some(record) = self.records.lock().get_mut(&finished.key) {
             record.drop_deleted_children(&self.kinds);
         }
+        if self.fleet.is_some() && describe_failure(&finished.verdict).is_some() {
+            self.record(&finished.key, |record| record.has_failed = true);
+        }
         self.former_parents.lock().expire(finished.at);
         self.forget_if_deleted(&finished.key);
     }
@@ -125,8 +128,8 @@ impl OperatorState {
     }
 
     /// False for a parent that the predicates have never let through.
-    pub(crate) fn has_reached_gate(&self, key: &Key) -> bool {
-        self.records.lock().get(key).is_some_and(|record| record.has_reached_gate)
+    pub(crate) fn is_in_rollout(&self, key: &Key) -> bool {
+        self.records.lock().get(key).is_some_and(|record| record.is_in_rollout)
     }
 
     pub(super) fn record<R>(&self, key: &Key, access: impl FnOnce(&mut KeyRecord) -> R) -> R {

@@ -85,12 +85,12 @@ macro_rules! __context_ext {
                 /// If the kind was not declared, the key's namespace is missing or not watched, the request fails, or the object does not fit `K`.
                 fn fetch<K: Object>(&self, key: &Key) -> $crate::__context_ext!(@returns Option<K> $(, $await)?);
 
-                /// Returns true if this reconcile may apply the children whose change disrupts `parent`. Otherwise, return early;
-                /// the key runs again when its turn comes.
+                /// Returns true if this reconcile may disrupt `parent`. Otherwise, return early; the key runs again when its turn
+                /// comes. A [`Reconciler`](crate::Reconciler) needs it only for other work than its children, such as restarting a member.
                 ///
-                /// It is true for a parent that is new, was edited, or has completed the revision of
-                /// [`Controller::rollout`](crate::Controller::rollout). Any other takes one of a limited number of slots, which
-                /// [`prune_children`](Self::prune_children) frees once all children are ready.
+                /// It is true for a parent that is new, or has completed the revision of
+                /// [`Controller::rollout`](crate::Controller::rollout). Any other takes one of a limited number of slots, until all of
+                /// its children are ready. With `Controller::start`, an edited parent does not wait.
                 ///
                 /// # Errors
                 ///

@@ -105,15 +105,16 @@ macro_rules! controller_methods {
 
                 /// Limits how many parents change at once when the operator's revision changes.
                 ///
-                /// The reconciler calls [`may_roll_out`](crate::ContextExt::may_roll_out) before its disruptive children. The
-                /// parent's type and CRD must have `status.conditions`, where its progress is kept.
+                /// With [`reconcile`](Self::reconcile), a call that would change a child fails while the parent has to wait, and
+                /// that is no error. With [`start`](Self::start), call [`may_roll_out`](crate::ContextExt::may_roll_out) before the
+                /// disruptive children. The parent's type and CRD must have `status.conditions`, where its progress is kept.
                 #[doc(alias = "canary", alias = "staged")]
                 #[must_use]
                 pub fn rollout(mut self, rollout: $crate::exports::Rollout) -> Self
                 where
                     T: $crate::api::adapter::imports::Serialize,
                 {
-                    self.builder = self.builder.rollout(rollout);
+                    self.builder = $crate::__private::connecting(self.builder.rollout(rollout), crate::client::sender);
                     self
                 }
 

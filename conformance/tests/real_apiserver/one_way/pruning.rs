@@ -111,7 +111,6 @@ mod live {
         });
         let new = site.operator().controller(|dbs| {
             let reconciler = declare(dbs).rollout(Rollout::new("2")).reconcile(|db, cx| async move {
-                cx.may_roll_out(&db).await?;
                 apply(&db, &cx).await?;
                 cx.report(&db, |status: &mut Fields| status.members = 1)?;
                 Ok(End::complete())

@@ -46,6 +46,8 @@ pub struct ReconcileFacts {
     pub is_namespace_terminating: bool,
     /// The rollout has not admitted the parent.
     pub awaits_rollout: bool,
+    /// A call has failed for that reason. The reconciler may have wrapped the error, or panicked on it.
+    pub was_refused_a_slot: bool,
 }
 
 /// The decision about an ended reconcile. A duration is the delay of a requeue.
@@ -70,6 +72,9 @@ impl Conclusion {
     pub fn of(facts: ReconcileFacts) -> Self {
         let end = match (facts.returned, facts.failed_call) {
             (Ok(end), None) => end,
+            (Err(verdict), None) if facts.was_refused_a_slot && !matches!(verdict, Verdict::CutShort(_)) => {
+                return Conclusion::AwaitingRollout(None);
+            }
             (Err(Verdict::Retry(_)), _) | (Ok(_), Some(_)) if facts.is_namespace_terminating => {
                 End::waiting("NamespaceTerminating", "no child can be created while its namespace is being deleted")
             }

@@ -10,6 +10,7 @@ fn facts(returned: Result<End, Verdict>) -> ReconcileFacts {
         failing_for: Duration::ZERO,
         is_namespace_terminating: false,
         awaits_rollout: false,
+        was_refused_a_slot: false,
     }
 }
 
@@ -43,6 +44,7 @@ fn only_a_complete_reconcile_without_a_failed_call_prunes_or_looks_ready() {
                 failing_for: if is_old { TRANSIENT_FAILURE_TIME } else { Duration::ZERO },
                 is_namespace_terminating,
                 awaits_rollout,
+                was_refused_a_slot: false,
             });
             let has_failed = returned.is_err() || has_failed_call;
             let may_prune = returned == Ok(End::complete()) && !has_failed && !awaits_rollout;
@@ -78,6 +80,18 @@ fn conflict_leaves_ready_alone_only_while_it_is_recent_and_retried_at_once() {
     for verdict in others {
         assert!(ready(conflict(verdict, Duration::ZERO)).is_some());
     }
+}
+
+#[test]
+fn error_after_a_refused_slot_is_no_failure_unless_another_call_has_failed() {
+    let refused = |verdict| ReconcileFacts { awaits_rollout: true, was_refused_a_slot: true, ..facts(Err(verdict)) };
+    let [others @ .., timeout] = failures();
+    for verdict in others {
+        assert_eq!(Conclusion::of(refused(verdict.clone())), Conclusion::AwaitingRollout(None));
+        let failed = ReconcileFacts { failed_call: Some("403".into()), ..refused(verdict.clone()) };
+        assert_eq!(Conclusion::of(failed), Conclusion::Failed(verdict));
+    }
+    assert_eq!(Conclusion::of(refused(timeout.clone())), Conclusion::Failed(timeout));
 }
 
 #[test]

@@ -30,6 +30,7 @@ pub(super) struct Options {
     pub(super) outlive_parent: bool,
     pub(super) run_once: bool,
     pub(super) keep_nulls: bool,
+    pub(super) never_wait: bool,
     pub(super) released: Vec<String>,
     pub(super) immutable: Vec<String>,
 }
@@ -127,6 +128,13 @@ impl Child {
     /// [`recreate`](Self::recreate); then it runs once for each Pod template.
     pub fn run_once(mut self) -> Self {
         self.options.run_once = true;
+        self
+    }
+
+    /// Applies the child without a slot of the controller's rollout. Use it for what must not wait and restarts nothing, such as a
+    /// renewed certificate, and apply it before the children that may wait.
+    pub fn never_wait(mut self) -> Self {
+        self.options.never_wait = true;
         self
     }
 

@@ -8,6 +8,7 @@ use super::parent::ConfirmedParent;
 use super::refusal::Refusal;
 use super::repair::ImmutableChange;
 use crate::operator::json::text;
+use crate::operator::rollout::StuckPod;
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;
@@ -19,6 +20,8 @@ pub enum Proof {
     Unwanted(Prunable),
     /// Only a new object can be what the reconciler wants, and the server would create it.
     Replaced(ImmutableChange, ValidReplacement, Dependents),
+    /// The object is a Pod that keeps a child from being updated.
+    Stuck(StuckPod),
 }
 
 /// The object that would be created in place of a child has passed a dry run.
@@ -52,6 +55,7 @@ impl Deletion {
         let (dependents, reason) = match proof {
             Proof::Unwanted(_) if parent.is_terminating() => (Dependents::Delete, "its parent is being deleted".into()),
             Proof::Unwanted(_) => (Dependents::Delete, "the reconciler no longer applies it".into()),
+            Proof::Stuck(_) => (Dependents::Delete, "it is not ready, and its StatefulSet has a newer template".into()),
             Proof::Replaced(change, _, dependents) => {
                 let orphans = if dependents == Dependents::Orphan { "; its dependents stay" } else { "" };
                 (dependents, format!("the desired object has changed the immutable {change}{orphans}"))

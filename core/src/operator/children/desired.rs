@@ -154,6 +154,11 @@ impl Desired {
         }
     }
 
+    /// The hash in its marker.
+    pub fn hash(&self) -> u64 {
+        Marker::of(&self.body).map_or(0, |marker| marker.hash)
+    }
+
     /// True for a Job with `run_once`.
     pub fn runs_once(&self) -> bool {
         self.options.run_once

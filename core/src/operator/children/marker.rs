@@ -48,6 +48,11 @@ pub fn is_prunable_child_of(object: &impl Meta, manager: Option<&str>) -> bool {
     marker.is_some_and(|marker| !marker.keep && manager.is_none_or(|manager| marker.manager == manager))
 }
 
+/// The hash of what was last applied to a child.
+pub(in crate::operator) fn content_hash(object: &Value) -> Option<u64> {
+    Marker::of(object).map(|marker| marker.hash)
+}
+
 impl fmt::Display for Marker<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(

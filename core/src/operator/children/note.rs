@@ -101,6 +101,11 @@ impl Notes {
         if self.0.is_empty() { None } else { self.0.get(&Note::name(parent, resource, child)).cloned() }
     }
 
+    /// True if a child is being recreated.
+    pub fn has_recreation(&self) -> bool {
+        self.0.values().any(|note| matches!(note, Note::Released(_)))
+    }
+
     /// The names of the notes that are removed when their child is no longer applied.
     pub fn prunable(&self) -> impl Iterator<Item = &str> {
         let is_kept = |note: &Note| matches!(note, Note::Succeeded { keep: true, .. });

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 /// No object has this version. The server ignores an apply's version when it creates, and rejects a wrong one otherwise, so this
 /// confirms a cache miss in the same request.
-const MUST_NOT_EXIST: &str = "9223372036854775807";
+pub(super) const MUST_NOT_EXIST: &str = "9223372036854775807";
 
 /// Every apply states this metadata field as empty. The server does not store that value, so no edit takes the field out of our
 /// `managedFields` entry. The entry then still shows that the object is ours after a replace has changed everything else.

@@ -1,5 +1,6 @@
 //! [`RolloutState`]: the condition on a parent. It is a stored format; see `docs/stored-formats.md`.
 
+use super::notes::Notes;
 use crate::operator::json::{items, text};
 use crate::wire::{rfc3339, rfc3339_seconds};
 use alloc::format;
@@ -69,10 +70,12 @@ pub struct RolloutState {
     pub completed: String,
     /// The revision of the operator that wrote this.
     pub target: String,
-    /// The generation that last passed the gate.
+    /// The generation that was last admitted.
     pub generation: Option<i64>,
     /// The Unix time of the last change of the condition's status.
     pub since: u64,
+    /// From a second condition.
+    pub notes: Notes,
 }
 
 impl RolloutState {
@@ -83,7 +86,11 @@ impl RolloutState {
             Phase::ALL.into_iter().find(|phase| condition["reason"] == phase.name()).unwrap_or(Phase::Progressing);
         let message = text(&condition["message"]);
         let (completed, target) = message.split_once(ARROW).unwrap_or((message, message));
+        let notes = items(&parent["status"]["conditions"]).iter().find(|one| one["type"] == notes_type(condition_type));
+        // Release 0.1.2 leaves the notes in place when it changes the phase.
+        let notes = notes.filter(|notes| notes["reason"] == phase.name());
         Some(RolloutState {
+            notes: notes.map(|notes| Notes::parse(text(&notes["message"]), target)).unwrap_or_default(),
             phase,
             completed: completed.into(),
             target: target.into(),
@@ -116,7 +123,15 @@ impl RolloutState {
             "type": condition_type, "status": self.phase.status(), "reason": self.phase.name(), "message": self.message(),
             "observedGeneration": self.generation, "lastTransitionTime": time.map_or_else(|| rfc3339(now), String::from),
         });
+        let notes = self.notes.message(&self.target).map(|message| {
+            let mut notes = condition.clone();
+            notes["type"] = notes_type(condition_type).into();
+            notes["message"] = message.into();
+            notes
+        });
         conditions.splice(index..conditions.len().min(index + 1), [condition]);
+        conditions.retain(|one| one["type"] != notes_type(condition_type));
+        conditions.extend(notes);
         json!({"metadata": {"resourceVersion": parent["metadata"]["resourceVersion"]}, "status": {"conditions": conditions}})
     }
 
@@ -124,4 +139,8 @@ impl RolloutState {
     pub fn is_kept_in(&self, stored: Option<&RolloutState>) -> bool {
         stored.is_some_and(|stored| stored.since > 0 && *stored == RolloutState { since: stored.since, ..self.clone() })
     }
+}
+
+fn notes_type(condition_type: &str) -> String {
+    format!("{condition_type}Notes")
 }

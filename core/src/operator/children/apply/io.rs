@@ -144,7 +144,7 @@ pub enum ApplyFailure {
 #[derive(Debug, PartialEq)]
 pub enum ApplyEvent {
     /// The child's contents are about to be written.
-    Writing,
+    Writing(Alteration),
     /// The object was adopted, for this reason.
     Adopted(String),
     /// These fields of other clients were removed.
@@ -163,6 +163,17 @@ pub enum ApplyEvent {
     Unchecked,
     /// A plan is incomplete, because a dry run cannot show how nulls are stored.
     UncheckedNulls,
+}
+
+/// What a write does to a child.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Alteration {
+    /// It undoes another client's edit, changes only our metadata, or is one that never waits for a rollout.
+    Repair,
+    /// It creates the child.
+    Create,
+    /// It gives the child other contents than were last applied.
+    Change,
 }
 
 /// What a run would do to the child.

@@ -23,8 +23,8 @@ mod rehearse;
 mod rejection;
 mod write;
 
+pub use io::{Alteration, PatchFormat, PlannedWrite, Purpose};
 pub use io::{Applied, ApplyEvent, ApplyFailure, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildObject};
-pub use io::{PatchFormat, PlannedWrite, Purpose};
 
 use super::carry::Carried;
 use super::child::Dependents;

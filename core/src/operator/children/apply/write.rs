@@ -1,10 +1,11 @@
 //! Writes the child, and records that it is up to date.
 
+use super::{Alteration, PatchFormat, Purpose, RefusedApply, State, Writes};
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, ChildObject};
-use super::{PatchFormat, Purpose, RefusedApply, State, Writes};
 use crate::object::{Uid, Version};
 use crate::operator::children::fight::Rewrites;
 use crate::operator::children::immutable::FIELDS_ANNOTATION;
+use crate::operator::children::marker::content_hash;
 use crate::operator::children::memory::UpToDate;
 use crate::operator::children::refusal::Refusal;
 use crate::operator::children::repair::editable;
@@ -64,12 +65,24 @@ impl Apply<'_> {
         self.effort.writes = self.effort.writes.max(Writes::Sent);
         // The outcome may stay unknown.
         self.memory.is_unsettled = true;
-        self.events.push(ApplyEvent::Writing);
+        self.events.push(ApplyEvent::Writing(self.alteration()));
         let state = match format {
             PatchFormat::Apply => State::Applying(matches!(self.stored, Stored::Read(_)).then(|| body.clone())),
             PatchFormat::Merge | PatchFormat::Json => State::Patching,
         };
         self.send(state, ApplyRequest::Patch { format, purpose: Purpose::Write, body })
+    }
+
+    fn alteration(&self) -> Alteration {
+        let live = self.stored.object();
+        let is_applied =
+            content_hash(live) == Some(self.desired.hash()) && self.desired.changed_secret_key(live).is_none();
+        match &self.desired.options {
+            options if options.never_wait => Alteration::Repair,
+            _ if live.is_null() => Alteration::Create,
+            options if options.create_only || is_applied => Alteration::Repair,
+            _ => Alteration::Change,
+        }
     }
 
     /// Ends the call if another client keeps undoing this repair. The parent then runs again when the next one is due.

@@ -1,0 +1,170 @@
+//! [`Candidate`]: a parent and its children, as a rollout sees them.
+
+use super::ROLLOUT_ANNOTATION;
+use super::state::{RolloutState, UNKNOWN_REVISION};
+use crate::object::{Key, Resource};
+use crate::operator::children::{content_hash, is_built_in_group, is_workload};
+use crate::operator::field_mask::FieldMask;
+use crate::operator::json::{items, text};
+use crate::operator::readiness::{NOT_APPLIED, RECONCILE_FAILED};
+use crate::wire::rfc3339_seconds;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde_json::Value;
+
+/// The reason of `Ready` for a fault that cannot be repaired before the parent's turn.
+pub(super) const AWAITING_REPAIR: &str = "AwaitingRepair";
+
+const OWN_KEY: FieldMask = FieldMask(&[(ROLLOUT_ANNOTATION, FieldMask::ALL)]);
+
+/// What the rules read of a parent.
+pub const ROLLOUT_FIELDS: FieldMask = FieldMask(&[
+    ("metadata", FieldMask(&[("annotations", OWN_KEY), ("labels", OWN_KEY), ("generation", FieldMask::ALL)])),
+    ("status", FieldMask(&[("conditions", FieldMask::ALL)])),
+]);
+
+/// What the rules read of a child.
+pub const ROLLOUT_CHILD_FIELDS: FieldMask = FieldMask(&[
+    ("metadata", FieldMask(&[("annotations", FieldMask(&[("informer-child", FieldMask::ALL)]))])),
+    ("spec", FieldMask(&[("replicas", FieldMask::ALL)])),
+]);
+
+/// The inputs to the decision about one parent.
+#[derive(Clone, Debug, Default)]
+pub struct Candidate {
+    /// From its status.
+    pub state: Option<RolloutState>,
+    /// Its children in the cache, and those that this reconcile has applied.
+    pub children: Vec<StoredChild>,
+    /// A child is between its deletion and its creation.
+    pub is_recreating: bool,
+    /// This process has seen a reconcile of it fail, so a failure in its status may be one of this revision.
+    pub has_failed_here: bool,
+    /// How the administrator names it, as in `databases.example.com orders -n shop`.
+    pub kubectl_name: String,
+    pub(super) generation: Option<i64>,
+    annotation: String,
+    pub(super) is_canary: bool,
+    ready: Value,
+    /// The controller has a kind of children that may run Pods, and one that certainly does.
+    may_have_workloads: bool,
+    needs_workload: bool,
+}
+
+/// One child of a [`Candidate`].
+#[derive(Clone, Debug)]
+pub struct StoredChild {
+    /// Its [`child_id`](super::child_id).
+    pub id: String,
+    /// Its readiness.
+    pub is_ready: bool,
+    /// This reconcile has applied it.
+    pub is_applied: bool,
+    /// It has no owner, but [looks like](is_restored_child_of) a child of this parent.
+    pub is_orphan: bool,
+    /// The hash in its annotation; `None` for a Job, which comes and goes by itself.
+    pub(super) hash: Option<u64>,
+    pub(super) is_workload: bool,
+    pub(super) is_scaled_to_zero: bool,
+}
+
+impl StoredChild {
+    /// Describes an object that has the [`ROLLOUT_CHILD_FIELDS`], as one that is ready, owned and not applied.
+    pub fn new(id: String, resource: &Resource, object: &Value) -> Self {
+        StoredChild {
+            id,
+            is_ready: true,
+            is_applied: false,
+            is_orphan: false,
+            hash: (resource.kind != "Job").then(|| content_hash(object).unwrap_or_default()),
+            is_workload: keeps_running(resource),
+            is_scaled_to_zero: object["spec"]["replicas"] == 0,
+        }
+    }
+}
+
+impl Candidate {
+    /// Describes a parent that has the [`ROLLOUT_FIELDS`], without its children. `ready_type` is the type of its condition `Ready`.
+    pub fn new(parent: &Value, condition_type: &str, ready_type: &str) -> Self {
+        let metadata = &parent["metadata"];
+        let ready = items(&parent["status"]["conditions"]).iter().find(|condition| condition["type"] == ready_type);
+        Candidate {
+            state: RolloutState::read(parent, condition_type),
+            generation: metadata["generation"].as_i64(),
+            annotation: text(&metadata["annotations"][ROLLOUT_ANNOTATION]).into(),
+            is_canary: metadata["labels"][ROLLOUT_ANNOTATION] == "canary",
+            ready: ready.cloned().unwrap_or_default(),
+            ..Candidate::default()
+        }
+    }
+
+    /// Adds a kind of children of its controller.
+    pub fn add_kind(&mut self, resource: &Resource) {
+        self.may_have_workloads |= keeps_running(resource);
+        self.needs_workload |= keeps_running(resource) && is_built_in_group(&resource.group);
+    }
+
+    /// True if it has no workload, or no child at all if its controller has no such kind. Restored children may then be its own.
+    pub fn is_empty(&self) -> bool {
+        if self.may_have_workloads { !self.has_workload() } else { self.children.iter().all(|child| child.is_applied) }
+    }
+
+    /// True if its annotation holds it. A misspelt value must not let a parent through that was meant to wait.
+    pub fn is_held(&self) -> bool {
+        !self.annotation.is_empty() && !self.annotation.starts_with("release:")
+    }
+
+    pub(super) fn is_released_for(&self, revision: &str) -> bool {
+        self.annotation.strip_prefix("release:") == Some(revision)
+    }
+
+    /// True if its spec has changed since it was last admitted.
+    pub fn has_pending_edit(&self) -> bool {
+        let generations = self.state.as_ref().and_then(|state| state.generation).zip(self.generation);
+        generations.is_some_and(|(applied, current)| applied < current)
+    }
+
+    /// True if nothing runs that a change could break: it was just created, or restored without its workloads.
+    pub(super) fn is_new(&self) -> bool {
+        let has_history =
+            self.state.as_ref().is_some_and(|state| state.completed != UNKNOWN_REVISION || !self.may_have_workloads);
+        !has_history && !self.is_recreating && self.is_empty()
+    }
+
+    pub(super) fn lacks_workload(&self) -> bool {
+        self.needs_workload && !self.has_workload()
+    }
+
+    pub(super) fn has_pods(&self) -> bool {
+        self.children.iter().any(|child| child.is_workload && !child.is_scaled_to_zero)
+    }
+
+    pub(super) fn is_scaled_to_zero(&self) -> bool {
+        self.has_workload() && !self.has_pods()
+    }
+
+    /// The Unix time since which its stored condition `Ready` is true for the current generation.
+    pub(super) fn ready_since(&self) -> Option<u64> {
+        let is_ready = self.ready["status"] == "True" && self.ready["observedGeneration"].as_i64() == self.generation;
+        is_ready.then(|| rfc3339_seconds(text(&self.ready["lastTransitionTime"])).unwrap_or(0))
+    }
+
+    /// True if its status shows a failed reconcile of an earlier process.
+    pub(super) fn was_failing(&self) -> bool {
+        !self.has_failed_here && [RECONCILE_FAILED, NOT_APPLIED].contains(&text(&self.ready["reason"]))
+    }
+
+    fn has_workload(&self) -> bool {
+        self.children.iter().any(|child| child.is_workload)
+    }
+}
+
+fn keeps_running(resource: &Resource) -> bool {
+    is_workload(resource) && resource.kind != "Job"
+}
+
+/// True if a child without an owner may be one of `parent`. Its annotation has only an earlier uid, but children are named after
+/// their parents.
+pub fn is_restored_child_of(parent: &Key, namespace: &str, name: &str) -> bool {
+    ["", namespace].contains(&parent.namespace()) && name.contains(parent.name())
+}

@@ -1,0 +1,189 @@
+//! [`Fleet`]: the parents of a controller's rollout, counted from an index of its cache.
+
+use super::kinds::Cached;
+use super::run::AnyParent;
+use crate::cache::lister::{Index, Lister};
+use crate::clock::system_wall_clock;
+use crate::informer::InformerHandle;
+use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::sync::{Arc, Mutex};
+use informer_core::__private::{Candidate, ParentCache, Phase, ROLLOUT_FIELDS, RolloutRules, RolloutState, Slots};
+use informer_core::object::Meta;
+use informer_core::time::Duration;
+use informer_core::{Key, Obj, Object, Resource, Version};
+use serde::Serialize;
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+pub(crate) struct Fleet {
+    pub(crate) rules: RolloutRules,
+    pub(crate) slots: Mutex<Slots>,
+    /// The controller's term that `slots` belong to.
+    term: Mutex<Option<u64>>,
+    ready_type: String,
+    parents: Box<dyn Parents>,
+    /// This process has seen a rollout from its revision to another.
+    is_superseded: AtomicBool,
+    has_warned_of_downgrade: AtomicBool,
+    /// The kinds that were reported as new in this revision.
+    pub(super) new_kinds: Mutex<BTreeSet<usize>>,
+}
+
+/// The cache of the parents, without its object type.
+trait Parents: Send + Sync {
+    fn get(&self, key: &Key) -> Option<Arc<dyn AnyParent>>;
+    /// Those with this value in the index. None of them is being deleted.
+    fn indexed(&self, value: &str) -> Vec<(Key, Box<dyn Cached>)>;
+    fn count(&self, value: &str) -> usize;
+    /// What the cache would keep of this object's [`ROLLOUT_FIELDS`].
+    fn as_cached(&self, object: &Value) -> Option<Value>;
+}
+
+struct Indexed<T> {
+    resource: Resource,
+    lister: Lister<T>,
+    index: Index<T, String>,
+}
+
+impl<T: Object + Serialize> Parents for Indexed<T> {
+    fn get(&self, key: &Key) -> Option<Arc<dyn AnyParent>> {
+        Some(Arc::new(self.lister.get(key)?))
+    }
+
+    fn indexed(&self, value: &str) -> Vec<(Key, Box<dyn Cached>)> {
+        self.index.get(value).iter().map(|parent| (parent.key().to_key(), Box::new(parent.clone()) as _)).collect()
+    }
+
+    fn count(&self, value: &str) -> usize {
+        self.index.count(value)
+    }
+
+    fn as_cached(&self, object: &Value) -> Option<Value> {
+        Obj::of(T::decode(object.to_string().as_bytes(), &self.resource).ok()?)?.masked(ROLLOUT_FIELDS).ok()
+    }
+}
+
+/// The values of a parent in the index: its phase, and for a repair also the period in which it began.
+fn index_values(rules: &RolloutRules, parent: &dyn Cached) -> Vec<String> {
+    let parent = Candidate::new(&parent.masked(ROLLOUT_FIELDS).unwrap_or_default(), rules.condition_type(), "");
+    let phase = rules.counted_phase(&parent);
+    let repair = parent.state.filter(|_| phase == Phase::Repairing);
+    let period = repair.map(|state| repairs_in(period_of(rules, Duration::from_secs(state.since))));
+    [phase.name().to_string()].into_iter().chain(period).collect()
+}
+
+/// A period is at least as long as the repair timeout, so that those which have timed out need not be looked at.
+fn period_of(rules: &RolloutRules, time: Duration) -> u64 {
+    time.as_secs() / rules.repair_timeout().as_secs().saturating_add(1)
+}
+
+fn repairs_in(period: u64) -> String {
+    format!("Repairing/{period}")
+}
+
+impl Fleet {
+    /// `ready_type` is the type of the controller's condition `Ready`.
+    pub(crate) fn new<T: Object + Serialize>(
+        informer: &InformerHandle<T>,
+        rules: RolloutRules,
+        ready_type: &str,
+    ) -> Self {
+        let name =
+            format!("informer:rollout:{}:{}:{:?}", rules.condition_type(), rules.revision(), rules.repair_timeout());
+        let indexing = rules.clone();
+        let values = move |parent: &Obj<T>| {
+            if parent.metadata().is_terminating() { Vec::new() } else { index_values(&indexing, parent) }
+        };
+        // This fails if an earlier controller of the informer has added the same index.
+        _ = informer.try_index(&name, values);
+        let parents = Indexed {
+            resource: informer.resource().clone(),
+            lister: informer.lister(),
+            index: informer.by_index(&name),
+        };
+        Fleet {
+            rules,
+            slots: Mutex::default(),
+            term: Mutex::default(),
+            ready_type: ready_type.into(),
+            parents: Box::new(parents),
+            is_superseded: AtomicBool::new(false),
+            has_warned_of_downgrade: AtomicBool::new(false),
+            new_kinds: Mutex::default(),
+        }
+    }
+
+    /// Call it before each reconcile. `parents` returns the keys that a new leader reconciles.
+    pub(crate) fn enter_term(&self, term: u64, parents: impl FnOnce() -> Vec<Key>) {
+        let mut current = self.term.lock();
+        if *current < Some(term) {
+            let parents = parents();
+            self.slots.lock().begin_term(system_wall_clock(), parents);
+            *current = Some(term);
+        }
+    }
+
+    pub(crate) fn parent(&self, key: &Key) -> Option<Arc<dyn AnyParent>> {
+        self.parents.get(key)
+    }
+
+    /// The cached state of a parent.
+    pub(crate) fn state_of(&self, key: &Key) -> Option<RolloutState> {
+        self.rules.state(&self.parent(key)?.masked(ROLLOUT_FIELDS).ok()?)
+    }
+
+    pub(super) fn candidate(&self, parent: &Value) -> Candidate {
+        Candidate::new(parent, self.rules.condition_type(), &self.ready_type)
+    }
+
+    /// True if the type of the parents can hold `state`, which `parent` has. The slots are counted from the cache.
+    pub(super) fn can_cache(&self, parent: &Value, state: &RolloutState) -> bool {
+        self.parents.as_cached(parent).is_none_or(|cached| state.is_kept_in(self.rules.state(&cached).as_ref()))
+    }
+
+    /// The parents with this value in the index, such as the name of a phase.
+    pub(crate) fn states(&self, value: &str) -> impl Iterator<Item = (Key, RolloutState)> {
+        let parents = self.parents.indexed(value).into_iter();
+        parents.filter_map(|(key, parent)| Some((key, self.rules.state(&parent.masked(ROLLOUT_FIELDS).ok()?)?)))
+    }
+
+    /// Notices, on a standby, that the parents go from this revision to another.
+    pub(crate) fn watch_revision(&self, key: &Key) {
+        let revision = self.rules.revision();
+        if self.state_of(key).is_some_and(|state| state.completed == revision && state.target != revision) {
+            self.is_superseded.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns a warning the first time that this revision takes a parent back from a later one.
+    pub(super) fn downgrade_warning(&self, earlier: &RolloutState) -> Option<String> {
+        let revision = self.rules.revision();
+        let is_later = self.rules.is_older_than(&earlier.target) || self.is_superseded.load(Ordering::Relaxed);
+        let is_downgrade = is_later && earlier.target != revision;
+        (is_downgrade && !self.has_warned_of_downgrade.swap(true, Ordering::Relaxed)).then(|| {
+            let later = informer_core::Escaped(&earlier.target);
+            format!("takes its parents back from revision {later} to {revision}; unless this is a rollback, stop this old replica")
+        })
+    }
+}
+
+impl ParentCache for Fleet {
+    fn version(&self, key: &Key, uid: &str) -> Option<Version> {
+        let parent = self.parents.get(key)?;
+        let (cached_uid, version) = parent.identity();
+        (cached_uid == informer_core::Uid::new(uid)).then(|| version.to_version())
+    }
+
+    fn count(&self, phase: Phase) -> usize {
+        self.parents.count(phase.name())
+    }
+
+    fn recent_repairs(&self, now: Duration) -> usize {
+        let period = period_of(&self.rules, now);
+        // An earlier leader's clock may have been ahead.
+        let periods = (period.saturating_sub(1)..=period + 1).map(repairs_in);
+        let is_recent =
+            |state: &RolloutState| now.saturating_sub(Duration::from_secs(state.since)) < self.rules.repair_timeout();
+        periods.map(|period| self.states(&period).filter(|(_, state)| is_recent(state)).count()).sum()
+    }
+}

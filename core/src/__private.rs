@@ -10,7 +10,9 @@ pub use crate::controller::ending::{AfterCleanup, Conclusion, ReconcileFacts, fa
 pub use crate::controller::outcome::describe_failure;
 pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds, cluster_wide_with_fallback};
 pub use crate::object::json::decode_json;
-pub use crate::operator::children::{Alteration, Retention, Rewrites, Rival, is_workload, requires, restoration};
+pub use crate::operator::children::{
+    Alteration, Churn, Retention, Rewrites, Rival, is_workload, requires, restoration,
+};
 pub use crate::operator::children::{Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyResponse};
 pub use crate::operator::children::{ApplyStep, CacheEntry, ChildObject, PatchFormat, PlannedWrite, Purpose, Setting};
 pub use crate::operator::children::{

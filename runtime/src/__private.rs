@@ -22,7 +22,7 @@ pub use crate::observe::panics::PanicSite;
 pub use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
 pub use crate::operator::policy::Policy;
 pub use crate::operator::{Pending, SendRequest, run_blocking};
-pub use crate::program::{AnyOperator, Placement, Program, Watched};
+pub use crate::program::{AnyOperator, Placement, Program, Watched, heartbeat};
 pub use serde_json::Value as Json;
 #[cfg(feature = "main")]
 pub use {

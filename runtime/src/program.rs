@@ -2,11 +2,13 @@
 
 #[cfg(feature = "main")]
 mod command_line;
+mod heartbeat;
 #[cfg(feature = "main")]
 mod invocation;
 #[cfg(feature = "main")]
 mod logging;
 
+pub use heartbeat::heartbeat;
 #[cfg(feature = "main")]
 pub use invocation::{Invocation, NoFlags, Step};
 

@@ -6,6 +6,7 @@ use super::verbs::Verbs;
 use crate::clock::{random_seed, system_wall_clock};
 use crate::error::Error;
 use informer_core::object::Meta;
+use informer_core::object::OwnerReference;
 use informer_core::wire::rfc3339;
 use informer_core::{DynamicObject, Key, Object, Resource};
 use serde::Serialize;
@@ -59,12 +60,23 @@ impl Event {
         let identity = object.metadata().identity().unwrap_or_default();
         let (api_version, kind) = object.api_version_and_kind();
         let [namespace, name, uid] = [identity.namespace, identity.name, identity.uid].map(String::from);
+        Event::about(Regarding { api_version, kind, namespace, name, uid }, type_, reason, action, note)
+    }
+
+    /// A warning about the object that `owner` names.
+    pub(crate) fn warning(owner: &OwnerReference, namespace: &str, reason: &str, action: &str, note: &str) -> Self {
+        let OwnerReference { api_version, kind, name, uid, .. } = owner.clone();
+        let regarding = Regarding { api_version, kind, namespace: namespace.into(), name, uid };
+        Event::about(regarding, "Warning", reason, action, note)
+    }
+
+    fn about(regarding: Regarding, type_: &'static str, reason: &str, action: &str, note: &str) -> Self {
         Event {
             type_,
             reason: truncate(reason, MAX_WORD),
             action: truncate(action, MAX_WORD),
             note: truncate(note, MAX_NOTE),
-            regarding: Regarding { api_version, kind, namespace, name, uid },
+            regarding,
         }
     }
 

@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::observe::{ChildAction, Observed};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{Alteration, ChildWrite, RolloutEvent, child_id};
+use informer_core::__private::{Alteration, ChildWrite, Retention, RolloutEvent, child_id, is_workload};
 use informer_core::__private::{
     Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyResponse, ApplyStep,
 };
@@ -103,6 +103,7 @@ impl<'a> Call<'a> {
         if progress.has_pruned {
             return Err(self.error(Error::Context, "call prune_children after the last child"));
         }
+        let is_first = !progress.stated.contains_key(&(self.index, self.key.clone()));
         if *progress.stated.entry((self.index, self.key.clone())).or_insert(desired.fingerprint) != desired.fingerprint
         {
             return Err(self.error(Error::Context, "this reconcile has already applied it with other contents"));
@@ -110,7 +111,25 @@ impl<'a> Call<'a> {
         if desired.keeps_values() {
             progress.keeping_values.push((self.index, self.key.clone()));
         }
-        Ok(())
+        drop(progress);
+        if is_first && self.session.state.policy.is_some() { self.refuse_churn(desired) } else { Ok(()) }
+    }
+
+    fn refuse_churn(&self, desired: &Desired) -> Result<(), Error> {
+        if self.record(|record| record.churn.admit(desired.fingerprint, self.session.parent.generation)) {
+            return Ok(());
+        }
+        let why = "each reconcile gives it other contents; a generated value needs Child::create_only";
+        Err(self.error(Error::TryAgain, why))
+    }
+
+    /// A new claim or password does not bring back what the deleted one held.
+    async fn warn_of_lost_data(&self, deleted: &Value) {
+        let resource = self.kind.resource();
+        if Retention::of_child(resource, deleted) == Retention::HoldsData && !is_workload(resource) {
+            let warning = format!("{} {} was deleted, and is created again without its data", resource.kind, self.key);
+            self.session.warn("DataLost", "Apply", &warning).await;
+        }
     }
 
     async fn run(&mut self, desired: Desired, mode: ApplyMode) -> Result<AppliedChild, Error> {
@@ -147,7 +166,13 @@ impl<'a> Call<'a> {
                 self.handle(event)?;
             }
             let response = match step {
-                ApplyStep::Done(applied) => return self.finish(applied, cached),
+                ApplyStep::Done(applied) => {
+                    let is_new = applied.was_changed && mode == ApplyMode::Write && cached.is_none();
+                    if let Some(deleted) = deleted.filter(|_| is_new && session.state.policy.is_some()) {
+                        self.warn_of_lost_data(&deleted.to_json()?).await;
+                    }
+                    return self.finish(applied, cached);
+                }
                 ApplyStep::Fail(failure) => return Err(self.fail(failure)),
                 ApplyStep::Send(ApplyRequest::ReadCache) => {
                     ApplyResponse::Cached(cached.as_ref().map_or(Ok(Value::Null), |cached| cached.to_json())?)

@@ -1,19 +1,18 @@
 //! The finalizers of a [`Run`]: stores the controller's, and removes it after the cleanup.
 
 use super::kinds::Cached;
-use super::run::{Begun, Function, Run, dynamic, policy};
+use super::run::{AnyParent, Begun, Function, Run, dynamic, policy, write_report};
 use super::session::Session;
 use crate::api::adapter::Verbs;
-use crate::api::event::{Event, Reporter};
 use crate::api::finalizer::FinalizerEdit;
 use crate::clock::system_wall_clock;
 use crate::error::Error;
-use informer_core::__private::{AfterCleanup, Conclusion};
-use informer_core::controller::End;
+use informer_core::__private::{AfterCleanup, Conclusion, StatusReport};
+use informer_core::controller::{End, Readiness};
 use informer_core::object::Meta;
 use informer_core::time::Duration;
 use informer_core::wire::rfc3339_seconds;
-use informer_core::{DynamicObject, Escaped, Obj, Object};
+use informer_core::{DynamicObject, Obj, Object};
 
 impl Run {
     /// Adds the finalizer and removes the retired ones. Returns the parent if it is newer than the cached one.
@@ -54,14 +53,17 @@ impl Run {
         let is_ours = |name: &str| policy.finalizers().any(|own| own == name);
         let cached = self.parent.finalizers();
         // A transform may have dropped the list. The cache may also still show a finalizer that was removed.
-        let may_have = policy.finalizers().next().is_some() && (cached.is_empty() || cached.into_iter().any(is_ours));
+        let may_have =
+            policy.finalizers().next().is_some() && (cached.is_empty() || cached.iter().copied().any(is_ours));
         let live = if may_have { session.read_parent().await? } else { None };
         let live = live.map(|live| dynamic(live.to_string().as_bytes(), &session.primary.scope().resource));
-        self.deleted = live.transpose()?.filter(|live| live.metadata().finalizers().any(is_ours));
-        if self.deleted.is_none() {
+        let live = live.transpose()?;
+        if !live.as_ref().is_some_and(|live| live.metadata().finalizers().any(is_ours)) {
             session.state.record(key, |record| record.run = None);
-            return Ok(None);
+            let others = if may_have { live.iter().flat_map(AnyParent::finalizers).collect() } else { cached };
+            return self.report_other_finalizers(session, &others).await.map(|()| None);
         }
+        self.deleted = live;
         self.register(&session.state);
         let now = session.controller()?.now();
         session.state.record(key, |record| record.cleanup_since = record.cleanup_since.or(Some(now)));
@@ -70,6 +72,19 @@ impl Run {
             return Ok(None);
         }
         Ok(Some(Begun { function: Function::Cleanup, newer: self.deleted.clone() }))
+    }
+
+    /// Nothing reconciles this parent any more, so it must not look healthy.
+    async fn report_other_finalizers(&self, session: &Session, finalizers: &[&str]) -> Result<(), Error> {
+        if finalizers.is_empty() {
+            return Ok(());
+        }
+        let message = format!("it is being deleted, and waits for the finalizer {}", finalizers.join(" and "));
+        let ready = Readiness::in_progress("Terminating", message).into();
+        match write_report(session, &*self.parent, &StatusReport::default(), Some(ready)).await {
+            Err(error) if error.is_not_found() => Ok(()),
+            result => result.map(drop),
+        }
     }
 
     /// Removes the finalizers if the cleanup is complete or past its deadline. Returns true if it did.
@@ -86,7 +101,7 @@ impl Run {
         let tried_for = since.map(|since| controller.now().since(since)).unwrap_or_default();
         match conclusion.after_cleanup(policy.cleanup_deadline, deleted_for(parent)?, tried_for) {
             AfterCleanup::RemoveFinalizer => {}
-            AfterCleanup::GiveUp(warning) => warn(session, parent, &warning).await?,
+            AfterCleanup::GiveUp(warning) => session.warn("CleanupAbandoned", "Cleanup", &warning).await,
             AfterCleanup::Wait(None) => return Ok(false),
             AfterCleanup::Wait(Some(left)) => {
                 controller.enqueue_after(key.clone(), left);
@@ -116,21 +131,4 @@ async fn send_edit(session: &Session, edit: &mut FinalizerEdit<'_, DynamicObject
 fn deleted_for(parent: &Obj<DynamicObject>) -> Result<Duration, Error> {
     let start = parent.to_json()?["metadata"]["deletionTimestamp"].as_str().and_then(rfc3339_seconds);
     Ok(start.map(|start| system_wall_clock().saturating_sub(Duration::from_secs(start))).unwrap_or_default())
-}
-
-/// Logs that a cleanup has given up, and writes an Event before the parent disappears.
-async fn warn(session: &Session, parent: &Obj<DynamicObject>, warning: &str) -> Result<(), Error> {
-    let key = &session.parent.key;
-    tracing::warn!("{}: {}", Escaped(key), Escaped(warning));
-    let event = Event::new(&**parent, "Warning", "CleanupAbandoned", "Cleanup", warning);
-    let reporter = Reporter::new(&session.state.event_source, &session.parent.manager);
-    let mut result = session.send(reporter.create(&event, None)?).await;
-    // A namespace that is being deleted accepts no Event.
-    if result.as_ref().is_err_and(|error| error.has_status(403)) {
-        result = session.send(reporter.create(&event, Some(&policy(session)?.own_namespace))?).await;
-    }
-    if let Err(error) = result {
-        tracing::warn!("{}: cannot record that its cleanup has given up: {error}", Escaped(key));
-    }
-    Ok(())
 }

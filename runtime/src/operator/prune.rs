@@ -43,7 +43,7 @@ pub(crate) fn skip_child(scope: Option<&dyn Reconcile>, resource: &Resource, chi
     let mut kinds = state.iter().flat_map(|state| &state.kinds).map(|kind| kind.resource()).enumerate();
     let mut progress = scope.progress().lock();
     let problem = match kinds.find(|(_, managed)| is_same_resource(managed, resource)) {
-        None => "pass an informer of this resource to Controller::manages",
+        None => "declare its kind with Controller::manages_kind",
         Some(_) if progress.has_pruned => "call prune_children after the last child",
         Some((_, managed)) if managed.namespaced && child.namespace().is_empty() => "its key needs a namespace",
         Some((index, managed)) => {
@@ -157,15 +157,17 @@ impl Pruning<'_> {
             return Ok(candidates);
         }
         let scope = &self.session.scope;
-        let holds_data = |resource: &Resource| {
-            Retention::of(resource) == Retention::HoldsData
+        let holds_data = |candidate: &Candidate| {
+            let resource = self.resource(candidate.kind);
+            Retention::of_child(resource, candidate.stored.object()) == Retention::HoldsData
                 && !policy.prunable.iter().any(|allowed| is_same_resource(allowed, resource))
         };
+        // Data that stays may need the configuration, such as its password.
         // A plan deletes nothing, so it would wait for ever for a workload that it prunes.
-        let has_old_pods = candidates.iter().any(|candidate| {
-            let resource = self.resource(candidate.kind);
+        let has_users = candidates.iter().any(|candidate| {
+            let has_pods = is_workload(self.resource(candidate.kind)) && scope.plan_entry().is_none();
             let is_going = matches!(candidate.decision, Leftover::Delete(_) | Leftover::AwaitDeletion);
-            is_workload(resource) && is_going && (holds_data(resource) || scope.plan_entry().is_none())
+            is_going && (holds_data(candidate) || has_pods)
         });
         let workloads = Workloads::of(&**scope, &self.session.state);
         let mut pruned = Vec::new();
@@ -174,8 +176,8 @@ impl Pruning<'_> {
             let name = candidate.key.name();
             let why = match Retention::of(resource) {
                 _ if !matches!(candidate.decision, Leftover::Delete(_)) => None,
-                _ if holds_data(resource) => Some("it may hold data; delete it if it is no longer needed".into()),
-                Retention::WhileInUse if has_old_pods || !workloads.are_ready()? => continue,
+                _ if holds_data(&candidate) => Some("it may hold data; delete it if it is no longer needed".into()),
+                Retention::WhileInUse if has_users || !workloads.are_ready()? => continue,
                 Retention::WhileInUse => workloads.user_of(resource, name).map(|user| format!("{user} requires it")),
                 Retention::HoldsData | Retention::None => None,
             };
@@ -196,7 +198,7 @@ impl Pruning<'_> {
         let Session { scope, state, parent, .. } = self.session;
         let mut progress = scope.progress().lock();
         if progress.unapplied > 0 {
-            let why = "because another one was not applied";
+            let why = "because a call of apply_child has failed, or was not awaited";
             return Err(Error::Context(format!("no child of {} was deleted, {why}", parent.key)));
         }
         progress.has_pruned = true;

@@ -7,7 +7,7 @@ use crate::error::Error;
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
 use informer_core::__private::{
-    ChildMemory, Rewrites, StatedFields, StatusDigest, StatusFight, StatusReport, stored_version,
+    ChildMemory, Churn, Rewrites, StatedFields, StatusDigest, StatusFight, StatusReport, stored_version,
 };
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
@@ -67,6 +67,7 @@ pub(super) struct ChildRecord {
     pub(super) kind: usize,
     pub(super) key: Key,
     pub(super) memory: ChildMemory,
+    pub(super) churn: Churn,
     /// The current reconcile has stated it.
     is_stated: bool,
     pub(super) spared: Option<Box<Spared>>,
@@ -185,6 +186,7 @@ impl ChildRecord {
             kind,
             key: key.clone(),
             memory: ChildMemory::default(),
+            churn: Churn::default(),
             is_stated: true,
             spared: None,
             deleted: None,

@@ -4,13 +4,14 @@ use super::host::{Host, Reconcile};
 use super::response::decode;
 use super::state::OperatorState;
 use crate::api::adapter::Verbs;
+use crate::api::event::{Event, Reporter};
 use crate::api::{DeleteOptions, Operation, PatchType, PropagationPolicy};
 use crate::error::Error;
 use crate::informer::AnyCache;
 use crate::observe::{ChildAction, ChildChange, Observed};
 use crate::sync::Arc;
 use informer_core::__private::{ConfirmedParent, Deletion, Dependents, Parent};
-use informer_core::{DynamicObject, Key, Obj, Object, Resource};
+use informer_core::{DynamicObject, Escaped, Key, Obj, Object, Resource};
 use serde_json::Value;
 use std::pin::Pin;
 use std::task::{Poll, Waker};
@@ -169,6 +170,25 @@ impl Session {
         let mut progress = self.scope.progress().lock();
         progress.changes.push(change);
         progress.is_untouched = false;
+    }
+
+    /// Logs a warning, and records it as an Event of the parent, which may be about to disappear.
+    pub(super) async fn warn(&self, reason: &str, action: &str, warning: &str) {
+        let key = &self.parent.key;
+        tracing::warn!("{}: {}", Escaped(key), Escaped(warning));
+        let event = Event::warning(&self.parent.reference, key.namespace(), reason, action, warning);
+        let reporter = Reporter::new(&self.state.event_source, &self.parent.manager);
+        let create = async |namespace| self.send(reporter.create(&event, namespace)?).await;
+        let mut result = create(None).await;
+        // A namespace that is being deleted accepts no Event.
+        if let Some(policy) = &self.state.policy
+            && result.as_ref().is_err_and(|error| error.has_status(403))
+        {
+            result = create(Some(&policy.own_namespace)).await;
+        }
+        if let Err(error) = result {
+            tracing::warn!("{}: cannot record the Event {reason}: {error}", Escaped(key));
+        }
     }
 
     pub(super) async fn confirm_parent(&self) -> Result<ConfirmedParent, Error> {

@@ -41,49 +41,45 @@ pub(super) fn command(own: Command) -> Command {
         .long_flag("plan")
         .about("Print what `run` would change. Exits 0 without changes, 2 with changes, 3 if the plan is incomplete")
         .arg(flag("json").help("Print the plan as JSON"));
-    // A flag is accepted before and after the command, unless it is required.
-    own.mut_args(|arg| {
-        let is_global = !arg.is_required_set() && !arg.is_positional();
-        arg.global(is_global)
-    })
-    .subcommand(Command::new("run").about("Run the operator until SIGTERM. This is the default"))
-    .subcommand(plan)
-    .subcommand(Command::new("crds").about("Print the CustomResourceDefinitions"))
-    .arg(
-        option("kubeconfig", "FILE")
-            .value_parser(value_parser!(PathBuf))
-            .help("Use this file instead of $KUBECONFIG, ~/.kube/config or the Pod's service account"),
-    )
-    .arg(option("context", "NAME").help("The kubeconfig context"))
-    .arg(
-        option("watch-namespace", "NAMES")
-            .env("WATCH_NAMESPACE")
-            .action(ArgAction::Append)
-            .help("Work only in these namespaces, separated by commas. Empty means all"),
-    )
-    .arg(
-        option("listen", "ADDRESS")
-            .env("LISTEN")
-            .value_parser(parse_listen)
-            .help("Serve /healthz, /readyz and /metrics here, or `off` [default: [::]:8080 in a Pod, otherwise off]"),
-    )
-    .arg(
-        flag("status-page")
-            .env("STATUS_PAGE")
-            .value_parser(FalseyValueParser::new())
-            .global(true)
-            .help("Also serve /status, which shows names and errors to anyone who can reach the address"),
-    )
-    .arg(
-        option("log-format", "FORMAT")
-            .env("LOG_FORMAT")
-            .value_parser(PossibleValuesParser::new(["text", "json"]))
-            .default_value("text")
-            .help("The format of the log on standard error. $RUST_LOG sets its levels"),
-    )
-    // Before the command, as in `--json --plan`.
-    .arg(flag("json").hide(true))
-    .arg(flag("version").short('V').help("Print the version"))
+    // A flag is accepted before and after the command. Such a flag cannot be required, but its absence fails later.
+    own.mut_args(|arg| if arg.is_positional() { arg } else { arg.required(false).global(true) })
+        .subcommand(Command::new("run").about("Run the operator until SIGTERM. This is the default"))
+        .subcommand(plan)
+        .subcommand(Command::new("crds").about("Print the CustomResourceDefinitions"))
+        .arg(
+            option("kubeconfig", "FILE")
+                .value_parser(value_parser!(PathBuf))
+                .help("Use this file instead of $KUBECONFIG, ~/.kube/config or the Pod's service account"),
+        )
+        .arg(option("context", "NAME").help("The kubeconfig context"))
+        .arg(
+            option("watch-namespace", "NAMES")
+                .env("WATCH_NAMESPACE")
+                .action(ArgAction::Append)
+                .help("Work only in these namespaces, separated by commas. Empty means all"),
+        )
+        .arg(
+            option("listen", "ADDRESS").env("LISTEN").value_parser(parse_listen).help(
+                "Serve /healthz, /readyz and /metrics here, or `off` [default: [::]:8080 in a Pod, otherwise off]",
+            ),
+        )
+        .arg(
+            flag("status-page")
+                .env("STATUS_PAGE")
+                .value_parser(FalseyValueParser::new())
+                .global(true)
+                .help("Also serve /status, which shows names and errors to anyone who can reach the address"),
+        )
+        .arg(
+            option("log-format", "FORMAT")
+                .env("LOG_FORMAT")
+                .value_parser(PossibleValuesParser::new(["text", "json"]))
+                .default_value("text")
+                .help("The format of the log on standard error. $RUST_LOG sets its levels"),
+        )
+        // Before the command, as in `--json --plan`.
+        .arg(flag("json").hide(true))
+        .arg(flag("version").short('V').help("Print the version"))
 }
 
 impl CommandLine {

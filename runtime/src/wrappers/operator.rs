@@ -158,6 +158,7 @@ macro_rules! operator {
             pub fn manager(&self, client: Client) -> Result<Manager, ManagerError> {
                 let placement = self.program.placement(client.config())?;
                 let mut manager = Manager::new(client, self.program.options())?;
+                $($crate::operator!(@watch manager, $await);)?
                 for setup in &self.setups {
                     setup(&mut manager, &placement)?;
                 }
@@ -178,7 +179,7 @@ macro_rules! operator {
 
             /// Like [`main`](Self::main), with flags of your own. `operator` creates the operator from them.
             ///
-            /// Derive `clap::Args` for `F`. A required flag is also required by `crds` and `--version`, and must precede the command.
+            /// Derive `clap::Args` for `F`. A required flag is required by every command.
             pub $($async)? fn main_with<F: $crate::__private::Args>(
                 operator: impl FnOnce(F) -> Operator,
             ) -> std::process::ExitCode {
@@ -259,6 +260,11 @@ macro_rules! operator {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 write!(f, "Operator({} {})", self.program.name, self.program.version)
             }
+        }
+    };
+    (@watch $manager:ident, $await:ident) => {
+        if let Some(spawn) = $crate::executor::Executor::spawner(crate::time::EXECUTOR) {
+            $manager.add_liveness_check("runtime", $crate::__private::heartbeat(spawn));
         }
     };
     (@pending $value:ty) => { $value };

@@ -98,8 +98,8 @@ macro_rules! __reconciler {
 
                 /// Lets a complete reconcile prune this kind, although that can delete data.
                 ///
-                /// Otherwise a PersistentVolumeClaim, PersistentVolume, StatefulSet, Namespace or CustomResourceDefinition that
-                /// is no longer applied stays, and its parent is not ready until someone deletes it.
+                /// Otherwise a PersistentVolumeClaim, PersistentVolume, StatefulSet, Namespace, CustomResourceDefinition or
+                /// create-only Secret or ConfigMap that is no longer applied stays, and its parent is not ready until someone deletes it.
                 pub fn may_prune<U: Object>(mut self) -> Self {
                     const { assert!(!U::DYNAMIC, "this type has no resource of its own") };
                     let resource: Resource = U::resource();

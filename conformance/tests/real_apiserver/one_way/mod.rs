@@ -2,6 +2,7 @@
 
 mod endings;
 mod finalizers;
+mod mistakes;
 mod pruning;
 mod runtimes;
 

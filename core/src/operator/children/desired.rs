@@ -289,7 +289,7 @@ fn resource<'a>(body: &Value, mut kinds: impl Iterator<Item = &'a Resource>) -> 
     kinds.find(|resource| !kind.is_empty() && resource.kind == kind && resource.is_api_version(api_version)).ok_or_else(
         || {
             format!(
-                "no informer passed to Controller::manages has the apiVersion {api_version:?} and the kind {kind:?}"
+                "no kind that is declared with Controller::manages_kind has the apiVersion {api_version:?} and the kind {kind:?}"
             )
         },
     )

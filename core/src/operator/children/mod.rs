@@ -15,6 +15,7 @@
 mod apply;
 mod carry;
 mod child;
+mod churn;
 mod coverage;
 mod deletion;
 mod desired;
@@ -43,6 +44,7 @@ mod tests;
 pub use apply::{Alteration, Apply, ApplyMode, PatchFormat, PlannedWrite, Purpose, Setting};
 pub use apply::{Applied, ApplyEvent, ApplyFailure, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildObject};
 pub use child::{Child, Dependents, IntoChild};
+pub use churn::Churn;
 pub(super) use coverage::is_built_in_group;
 pub use deletion::{Deletion, Proof};
 pub use desired::Desired;

@@ -1,6 +1,7 @@
 //! [`Retention`]: why a child that a complete reconcile has not applied may have to stay.
 
 use super::coverage::is_built_in_group;
+use super::marker::content_hash;
 use crate::object::Resource;
 use crate::operator::json::{items, members};
 use serde_json::Value;
@@ -25,6 +26,16 @@ impl Retention {
             | ("apiextensions.k8s.io", "customresourcedefinitions") => Retention::HoldsData,
             ("", "configmaps" | "secrets" | "serviceaccounts") => Retention::WhileInUse,
             _ => Retention::None,
+        }
+    }
+
+    /// The retention of one child. A create-only Secret or ConfigMap has contents that its reconciler cannot state again.
+    pub fn of_child(resource: &Resource, child: &Value) -> Self {
+        match Retention::of(resource) {
+            Retention::WhileInUse if content_hash(child) == Some(0) && resource.plural != "serviceaccounts" => {
+                Retention::HoldsData
+            }
+            retention @ (Retention::None | Retention::WhileInUse | Retention::HoldsData) => retention,
         }
     }
 }

@@ -114,7 +114,7 @@ fn misuse_of_children_fails_clearly_and_prunes_nothing() {
         cluster.factory.start();
         let causes = [
             "after the last child",
-            "another one was not applied",
+            "a call of apply_child has failed",
             "its informer excludes Widget ns/w",
             "is not being deleted",
             "Controller::reads",

@@ -1,0 +1,63 @@
+//! Mistakes in a reconciler neither lose data nor leave its parent ready.
+
+use super::*;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+fn generated_password() -> Value {
+    static COUNT: AtomicU32 = AtomicU32::new(0);
+    let data = json!({"password": COUNT.fetch_add(1, Ordering::Relaxed).to_string()});
+    json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "password"}, "stringData": data})
+}
+
+async fn reconcile(db: Obj<Db>, cx: Context<Db>) -> Result<End, ReconcileError> {
+    match db.spec["forgets"].as_str() {
+        Some("password") => {}
+        Some("create_only") => _ = cx.apply_child(&db, generated_password()).await?,
+        _ => _ = cx.apply_child(&db, Child::new(generated_password()).create_only()).await?,
+    }
+    Ok(End::complete())
+}
+
+fn start(site: &Site) -> RunningOperator<Factory> {
+    site.run(&site.operator().controller(|dbs: Controller<Db>| dbs.manages_kind::<Secret>().reconcile(reconcile)))
+}
+
+#[test]
+fn generated_password_is_not_pruned_and_its_loss_is_reported() {
+    let site = Site::simulated();
+    let _running = start(&site);
+    site.create("db", json!({}));
+    site.await_ready("db", "True Ready");
+    let password = site.get("secrets", "password")["data"].clone();
+    site.edit("db", json!({"forgets": "password"}));
+    site.await_ready("db", "False LeftoverChild: Secret password is no longer applied");
+    site.edit("db", json!({"forgets": null}));
+    site.await_ready("db", "True Ready");
+    assert_eq!(site.get("secrets", "password")["data"], password);
+    assert!(site.list("events.events.k8s.io").is_empty());
+
+    site.cluster.delete("secrets", &site.key("password")).unwrap();
+    until("the warning", || site.list("events.events.k8s.io").iter().any(|event| event["reason"] == "DataLost"));
+}
+
+#[test]
+fn password_that_changes_in_each_reconcile_fails_it_and_is_not_rewritten() {
+    let site = Site::simulated();
+    let running = start(&site);
+    site.create("db", json!({"forgets": "create_only"}));
+    site.await_ready("db", "a generated value needs Child::create_only");
+    let password = site.get("secrets", "password")["data"].clone();
+    assert_eq!(site.cluster.wait_idle(running.factory()).unwrap().problems.len(), 1);
+    assert_eq!(site.get("secrets", "password")["data"], password);
+}
+
+#[test]
+fn parent_that_a_forgotten_finalizer_holds_names_it() {
+    let site = Site::simulated();
+    let _running = start(&site);
+    site.create("db", json!({}));
+    site.cluster.patch("dbs", &site.key("db"), &json!({"metadata": {"finalizers": ["example.com/old"]}})).unwrap();
+    site.await_ready("db", "True Ready");
+    site.cluster.delete("dbs", &site.key("db")).unwrap();
+    site.await_ready("db", "False Terminating: it is being deleted, and waits for the finalizer example.com/old");
+}

@@ -117,3 +117,40 @@ fn parse_listen(text: &str) -> Result<Listen, String> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(line: &str) -> Result<ArgMatches, clap::Error> {
+        let own = Command::new("operator").arg(Arg::new("region").long("region").required(true));
+        command(own).try_get_matches_from(["operator"].into_iter().chain(line.split_whitespace()))
+    }
+
+    #[test]
+    fn run_is_the_default_and_the_released_plan_flag_works() {
+        let action = |line| CommandLine::of(&parse(line).unwrap()).action;
+        assert!(action("") == Action::Run && action("run") == Action::Run);
+        assert!(action("plan") == Action::Plan { as_json: false });
+        for line in ["plan --json", "--plan --json", "--json --plan"] {
+            assert!(action(line) == Action::Plan { as_json: true }, "{line}");
+        }
+    }
+
+    #[test]
+    fn flags_may_precede_or_follow_the_command() {
+        for line in
+            ["--region eu --watch-namespace a,b plan", "plan --region eu --watch-namespace a --watch-namespace b"]
+        {
+            let matches = parse(line).unwrap();
+            assert_eq!(matches.get_one::<String>("region").unwrap(), "eu");
+            assert_eq!(CommandLine::of(&matches).namespaces.unwrap(), ["a", "b"]);
+        }
+    }
+
+    #[test]
+    fn wrong_address_is_explained() {
+        let error = parse("--listen 8080").unwrap_err().to_string();
+        assert!(error.contains("use an address such as"), "{error}");
+    }
+}

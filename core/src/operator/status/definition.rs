@@ -65,3 +65,31 @@ fn object_at<'a>(mut value: &'a mut Value, path: &[&str]) -> &'a mut Value {
     }
     value
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn completed_definition_keeps_the_users_fields_and_columns() {
+        let status = json!({"required": ["id"], "properties": {"id": {"type": "string"}}});
+        let version = json!({
+            "schema": {"openAPIV3Schema": {"properties": {"status": status}}},
+            "subresources": {"scale": {}},
+            "additionalPrinterColumns": [{"name": "Ready", "jsonPath": ".status.id"}],
+        });
+        let mut definition = json!({"spec": {"versions": [version]}});
+        complete_definition(&mut definition);
+        let version = &definition["spec"]["versions"][0];
+        assert_eq!(version["subresources"], json!({"scale": {}, "status": {}}));
+        let status = &version["schema"]["openAPIV3Schema"]["properties"]["status"];
+        assert_eq!((&status["required"], &status["properties"]["id"]), (&Value::Null, &json!({"type": "string"})));
+        assert_eq!(status["properties"]["conditions"]["x-kubernetes-list-map-keys"], json!(["type"]));
+        let columns = items(&version["additionalPrinterColumns"]).iter().map(|column| column["name"].as_str().unwrap());
+        assert_eq!(Vec::from_iter(columns), ["Reason", "Rollout", "Revision", "Ready", "Age"]);
+
+        let mut again = definition.clone();
+        complete_definition(&mut again);
+        assert_eq!(again, definition);
+    }
+}

@@ -102,3 +102,29 @@ impl<F: schemars::JsonSchema> schemars::JsonSchema for ParentStatus<F> {
         schema.try_into().unwrap_or_default()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[derive(Debug, Default, Deserialize, Serialize)]
+    struct Fields {
+        members: u32,
+        leader: u32,
+    }
+
+    #[test]
+    fn missing_fields_have_defaults_and_unknown_ones_are_kept() {
+        let stored = json!({"observedGeneration": 2, "members": 3, "ofNewerRelease": true});
+        let status: ParentStatus<Fields> = serde_json::from_value(stored.clone()).unwrap();
+        assert_eq!((status.observed_generation(), status.members, status.leader), (Some(2), 3, 0));
+        assert_eq!(serde_json::to_value(status).unwrap(), stored);
+    }
+
+    #[test]
+    fn field_of_the_wrong_type_is_named() {
+        let error = serde_json::from_value::<ParentStatus<Fields>>(json!({"members": "three"})).unwrap_err();
+        assert!(error.to_string().contains("members"), "{error}");
+    }
+}

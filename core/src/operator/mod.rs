@@ -8,6 +8,7 @@ pub(crate) mod children;
 pub(crate) mod field_mask;
 mod json;
 pub(crate) mod plan;
+mod quantity;
 pub(crate) mod readiness;
 pub(crate) mod rollout;
 pub(crate) mod status;

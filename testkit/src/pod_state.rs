@@ -82,3 +82,10 @@ impl PodState {
         conditions
     }
 }
+
+/// True if the spec of a container has another image than its status.
+pub(crate) fn has_outdated_image(pod: &Value) -> bool {
+    items(pod, "/status/containerStatuses").iter().any(|status| {
+        items(pod, "/spec/containers").iter().any(|it| it["name"] == status["name"] && it["image"] != status["image"])
+    })
+}

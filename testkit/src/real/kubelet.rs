@@ -5,7 +5,7 @@ use super::lock;
 use crate::error::Error;
 use crate::objects::{Refusal, key_of, path};
 use crate::panics;
-use crate::pod_state::PodState;
+use crate::pod_state::{PodState, has_outdated_image};
 use informer_core::Resource;
 use informer_core::wire::rfc3339;
 use informer_sim::HttpRequest;
@@ -118,7 +118,7 @@ fn next_request(pod: &Value, rule: &mut Rule) -> Option<HttpRequest> {
     }
     // A finalizer holds this Pod, and its containers have been killed.
     let wanted = if metadata["deletionTimestamp"].is_string() { PodState::Failed } else { rule(pod) };
-    if wanted == current {
+    if wanted == current && !has_outdated_image(pod) {
         return None;
     }
     let now = rfc3339(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs());

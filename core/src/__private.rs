@@ -23,8 +23,10 @@ pub use crate::operator::children::{Retention, Rewrites, Rival, is_workload, req
 pub use crate::operator::field_mask::FieldMask;
 pub use crate::operator::plan::{Effect, Ending, ObjectName, Planner, restrict_status, restrict_warning};
 pub use crate::operator::plan::{mark_if_changed, restore_preconditions, stored_version};
-pub use crate::operator::readiness::{CombinedReadiness, ReadinessRule, child_readiness, readiness_needs_status};
-pub use crate::operator::readiness::{NOT_APPLIED, READINESS_FIELDS, RECONCILE_FAILED};
+pub use crate::operator::readiness::{Clocks, Judge, Judgement, ReadinessMemory, StatusSchema};
+pub use crate::operator::readiness::{
+    CombinedReadiness, NOT_APPLIED, READINESS_FIELDS, RECONCILE_FAILED, ReadinessRule,
+};
 pub use crate::operator::rollout::{Admittance, Candidate, ParentCache, Phase, RolloutRules, RolloutState};
 pub use crate::operator::rollout::{ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, Setback, Slots};
 pub use crate::operator::status::{

@@ -1,6 +1,6 @@
 //! Children, status, readiness and rollouts: the state that a controller keeps for them, and the requests that the core asks for.
 //!
-//! `state`, `staging`, `progress`, `kinds`, `records` and `read_source` hold the state. `run`, `finalize` and `conclude` begin and end
+//! `state`, `staging`, `progress`, `kinds`, `records`, `tracker` and `read_source` hold the state. `run`, `finalize` and `conclude` begin and end
 //! a reconcile. The other files implement the calls of a reconciler. All reach the controller only through the traits in `host`.
 //!
 //! The request sequences are written once, as futures. On threads every request blocks, so they finish in their first poll.
@@ -24,10 +24,12 @@ mod records;
 mod requests;
 pub(crate) mod response;
 pub(crate) mod run;
+mod schema;
 pub(crate) mod session;
 pub(crate) mod set_status;
 pub(crate) mod staging;
 pub(crate) mod state;
+mod tracker;
 
 pub use applied::AppliedChild;
 pub use session::{Pending, SendRequest, run_blocking};

@@ -434,6 +434,9 @@ impl<T: Object> ControllerBuilder<T> {
             plan: Arc::clone(&factory.plan),
             plan_progress: Mutex::default(),
         });
+        if let Some(operator) = &operator {
+            operator.attach(&(Arc::downgrade(&core) as _), self.primary.resource());
+        }
         if workers == 0 {
             core.observe(&Observed::Ignored(&format!(
                 "controller {}: workers(0) runs one reconcile at a time; for no limit, use workers(usize::MAX)",

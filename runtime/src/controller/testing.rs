@@ -33,6 +33,7 @@ impl ControllerCore {
     pub fn run_keys_due_within(&self, horizon: Option<Duration>, caches_current_after: Option<u64>) {
         if let Some(operator) = self.scope.operator.upgrade() {
             operator.skip_repair_delays();
+            operator.skip_settling();
         }
         let mut state = self.state.lock();
         let now = self.clock.now();

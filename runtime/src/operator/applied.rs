@@ -2,11 +2,10 @@
 
 use super::kinds::Cached;
 use super::response::decode_masked;
+use super::tracker::Tracker;
 use crate::error::Error;
 use crate::sync::Arc;
-use informer_core::__private::{
-    FieldMask, READINESS_FIELDS, ReadinessRule, child_readiness, decode_json, readiness_needs_status,
-};
+use informer_core::__private::{FieldMask, ReadinessRule, decode_json};
 use informer_core::controller::Readiness;
 use informer_core::{Key, Resource};
 use serde::de::DeserializeOwned;
@@ -30,6 +29,7 @@ pub(super) struct ChildState {
     pub(super) key: Key,
     pub(super) state: State,
     pub(super) rule: Option<ReadinessRule>,
+    pub(super) tracker: Arc<Tracker>,
     /// Another client has changed it, and its repair is delayed.
     pub(super) is_contested: bool,
     /// A plan changes it. It counts as ready, so that the steps which wait for it are planned too.
@@ -67,8 +67,9 @@ impl AppliedChild {
 
     /// Whether the applied spec is fully in effect, by the rule of `Controller::ready_when` or else the built-in one.
     ///
-    /// It sends no request. A change of the child's status runs the reconciler again. In a plan, a child that
-    /// would change counts as ready.
+    /// It sends no request. A change of the child's status runs the reconciler again. After a change, a status that names no
+    /// generation counts only once it is newer than that change, or after 10 s; the reconciler then runs again too. In a plan, a
+    /// child that would change counts as ready.
     ///
     /// # Errors
     ///
@@ -95,27 +96,42 @@ impl ChildState {
         }
     }
 
+    /// If the verdict is due to change with time, this also schedules the parent. The caller must hold no lock.
     pub(super) fn readiness(&self) -> Result<Readiness, Error> {
         if self.is_contested {
             return Ok(Readiness::in_progress("Contested", "another client keeps changing it"));
         }
-        let mask = if self.rule.is_some() { FieldMask::ALL } else { READINESS_FIELDS };
-        let object = match &self.state {
-            State::Cached(cached) => Cow::Owned(cached.masked(mask)?),
-            State::Parsed(object) => Cow::Borrowed(object),
-            State::Response(body) => Cow::Owned(decode_masked(body, mask)?),
-            State::MetadataOnly if self.rule.is_none() && !readiness_needs_status(&self.resource) => {
+        let judge = self.tracker.judge(&self.resource, self.rule.as_ref());
+        let Some(object) = self.masked(judge.fields())? else {
+            if judge.is_ready_without_status() || (judge.uses_schema() && self.tracker.memory.lock().lacks_status()) {
                 return Ok(Readiness::ready());
             }
-            State::MetadataOnly => {
-                let child = format!("{} {}", self.resource.kind, self.key);
-                return Err(Error::Context(format!("cannot tell whether {child} is ready: {ONLY_METADATA}")));
-            }
+            let child = format!("{} {}", self.resource.kind, self.key);
+            return Err(Error::Context(format!("cannot tell whether {child} is ready: {ONLY_METADATA}")));
         };
         if self.is_planned {
             return Ok(Readiness::ready());
         }
-        Ok(child_readiness(&self.resource, object, self.rule.as_ref()))
+        Ok(self.tracker.readiness(&judge, &self.key, &object))
+    }
+
+    /// Records that this state is the result of a change, so that a status from before it does not count.
+    pub(super) fn note_change(&self) {
+        let judge = self.tracker.judge(&self.resource, self.rule.as_ref());
+        if judge.can_settle() && !self.is_planned {
+            let object = self.masked(judge.fields()).ok().flatten();
+            self.tracker.wrote(&self.key, object.and_then(|object| judge.write_time(&object)));
+        }
+    }
+
+    /// At least the fields of `mask`, or `None` if only the metadata is known.
+    fn masked(&self, mask: FieldMask) -> Result<Option<Cow<'_, Value>>, Error> {
+        Ok(match &self.state {
+            State::Cached(cached) => Some(Cow::Owned(cached.masked(mask)?)),
+            State::Parsed(object) => Some(Cow::Borrowed(object)),
+            State::Response(body) => Some(Cow::Owned(decode_masked(body, mask)?)),
+            State::MetadataOnly => None,
+        })
     }
 }
 

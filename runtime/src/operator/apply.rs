@@ -46,6 +46,9 @@ async fn apply(session: &Session, child: Child, parent_is_alive: bool) -> Result
         Some(cache) => Err(Error::NotInstalled(cache.scope().resource.to_string())),
         None => Ok(call.run(desired, mode).await?),
     };
+    if applied.is_ok() {
+        session.read_schema_if_due(call.kind).await;
+    }
     session.scope.progress().lock().unapplied -= 1;
     applied
 }
@@ -238,6 +241,9 @@ impl<'a> Call<'a> {
         let child = self.session.state.child_state(self.index, &self.key, state);
         let is_planned = was_changed && self.session.scope.plan_entry().is_some();
         let child = Arc::new(ChildState { is_contested, is_planned, ..child });
+        if was_changed {
+            child.note_change();
+        }
         self.session.scope.progress().lock().applied.push(Arc::clone(&child));
         Ok(AppliedChild { child, was_changed })
     }

@@ -25,6 +25,7 @@ pub(crate) fn start(session: Result<Session, Error>, cached: Box<dyn Cached>) ->
 
 async fn pass_gate(session: Result<Session, Error>, cached: Box<dyn Cached>) -> Result<bool, Error> {
     let session = session?;
+    session.prepare_readiness().await;
     let earlier = session.scope.progress().lock().gate.clone();
     let gate = match earlier {
         Some(gate) => gate,

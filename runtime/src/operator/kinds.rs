@@ -1,15 +1,14 @@
 //! [`ChildKind`]: the cache of one kind of children, without its object type.
 
+use super::schema::Schema;
+use super::tracker::Tracker;
 use crate::clock::random_seed;
 use crate::error::Error;
 use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::atomic::AtomicBool;
 use crate::sync::{Arc, Mutex};
-use informer_core::__private::{
-    Dependencies, FieldMask, ImmutableField, Parent, is_child_of, is_prunable_child_of, unlocated_parent,
-};
+use informer_core::__private::{Dependencies, FieldMask, Parent, is_child_of, is_prunable_child_of, unlocated_parent};
 use informer_core::object::{DecodeError, Meta};
-use informer_core::time::Time;
 use informer_core::{DynamicObject, Key, KeyRef, Obj, Object, Resource, UidRef, VersionRef};
 use serde::Serialize;
 use serde_json::Value;
@@ -77,13 +76,6 @@ fn cached_to_json(
 
 pub(crate) type KeyAndObject = (Key, Box<dyn Cached>);
 
-/// What the OpenAPI document has said about a kind.
-#[derive(Clone)]
-pub(crate) struct Schema {
-    pub(super) requested: Time,
-    pub(super) fields: Vec<ImmutableField>,
-}
-
 /// An object that a parent controls, and that its reconciler has not applied.
 pub(crate) struct Unwanted {
     pub(super) key: Key,
@@ -101,6 +93,7 @@ pub(crate) trait ChildKind: Send + Sync {
     /// Set once it was reported that the cache has no owner references.
     fn lacks_owners(&self) -> &AtomicBool;
     fn schema(&self) -> &Mutex<Option<Schema>>;
+    fn tracker(&self) -> &Arc<Tracker>;
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>>;
     /// Takes an object of this kind, as `Obj<K>`, out of `object`.
     fn as_cached(&self, object: &dyn Any) -> Option<Box<dyn Cached>>;
@@ -119,6 +112,7 @@ struct Managed<K> {
     waiting: Arc<Mutex<Dependencies>>,
     lacks_owners: AtomicBool,
     schema: Mutex<Option<Schema>>,
+    tracker: Arc<Tracker>,
 }
 
 pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) -> Box<dyn ChildKind> {
@@ -132,11 +126,14 @@ pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) ->
     };
     // This fails if the index exists. After any other failure, `unwanted` reports that it is missing.
     _ = informer.try_index(OWNER_INDEX, owner);
+    let cache = Arc::downgrade(&informer.0);
+    let is_explored = move || cache.upgrade().is_some_and(|cache| cache.shared().trace.is_enabled());
     Box::new(Managed {
         informer: informer.clone(),
         waiting: Arc::new(Mutex::new(Dependencies::new(random_seed()))),
         lacks_owners: AtomicBool::new(false),
         schema: Mutex::default(),
+        tracker: Arc::new(Tracker::new(is_explored)),
     })
 }
 
@@ -167,6 +164,10 @@ impl<K: Object + Serialize> ChildKind for Managed<K> {
 
     fn schema(&self) -> &Mutex<Option<Schema>> {
         &self.schema
+    }
+
+    fn tracker(&self) -> &Arc<Tracker> {
+        &self.tracker
     }
 
     fn as_cached(&self, object: &dyn Any) -> Option<Box<dyn Cached>> {

@@ -100,6 +100,7 @@ impl OperatorState {
         let state = if kind.is_metadata_only() { State::MetadataOnly } else { state };
         ChildState {
             rule: rule.map(|(_, rule)| rule.clone()),
+            tracker: Arc::clone(kind.tracker()),
             resource,
             key: key.clone(),
             state,

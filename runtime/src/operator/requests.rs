@@ -1,15 +1,12 @@
 //! [`Requests`]: sends the requests of the core's `Apply`, and keeps their errors for its result.
 
 use super::former_parents::find_former_parent;
-use super::kinds::{ChildKind, Schema};
+use super::kinds::ChildKind;
 use super::session::Session;
 use crate::api::adapter::Verbs;
-use crate::api::{FieldValidation, Operation, PatchType};
+use crate::api::{FieldValidation, PatchType};
 use crate::error::Error;
-use informer_core::__private::immutable_fields_in_schema;
-use informer_core::__private::{ApplyRequest, ApplyResponse, ImmutableField, PatchFormat, Purpose, Refusal};
-use informer_core::time::Duration;
-use informer_core::wire::Verb;
+use informer_core::__private::{ApplyRequest, ApplyResponse, PatchFormat, Purpose, Refusal};
 use informer_core::{DynamicObject, Key};
 use serde_json::Value;
 
@@ -38,7 +35,9 @@ impl<'a> Requests<'a> {
                 | ApplyRequest::Patch { purpose: Purpose::Rehearsal, .. }
         );
         let result = match request {
-            ApplyRequest::GetSchema { max_age } => return ApplyResponse::Schema(self.schema(max_age).await),
+            ApplyRequest::GetSchema { max_age } => {
+                return ApplyResponse::Schema(session.immutable_fields(self.kind, max_age).await);
+            }
             ApplyRequest::ReadCache | ApplyRequest::GetChild => session.get_json(resource, key).await,
             ApplyRequest::GetParent => session.get_json(parents, &session.parent.key).await,
             ApplyRequest::GetFormerParent(former) => session.get_json(&former.resource, &former.key).await,
@@ -110,19 +109,5 @@ impl<'a> Requests<'a> {
         verbs.dry_run = true;
         verbs.field_validation = validation;
         verbs
-    }
-
-    /// Every authenticated user may read `/openapi/v3`. A failure is not kept, because a new CRD appears there a moment late.
-    async fn schema(&self, max_age: Duration) -> Option<Vec<ImmutableField>> {
-        let now = self.session.scope.controller()?.now();
-        let kept = self.kind.schema().lock().clone();
-        if let Some(schema) = kept.filter(|schema| now.since(schema.requested) <= max_age) {
-            return Some(schema.fields);
-        }
-        let resource = self.kind.resource();
-        let request = Operation::raw(Verb::Get, &format!("/openapi/v3/apis/{}", resource.api_version())).ok()?;
-        let fields = immutable_fields_in_schema(&self.session.send(request).await.ok()?, resource)?;
-        *self.kind.schema().lock() = Some(Schema { requested: now, fields: fields.clone() });
-        Some(fields)
     }
 }

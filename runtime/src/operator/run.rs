@@ -94,6 +94,7 @@ impl Run {
             if session.parent.is_terminating {
                 return self.begin_cleanup(&session).await;
             }
+            session.prepare_readiness().await;
             let newer = self.store_finalizer(&session, saved).await?;
             Ok(Some(Begun { function: Function::Reconciler, newer }))
         })

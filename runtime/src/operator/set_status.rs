@@ -37,6 +37,7 @@ pub(crate) fn start(
     Box::pin(async move {
         let (mut update, session) = call?;
         if session.state.policy.is_none() {
+            session.read_wanted_schemas().await;
             update.writes_generation = writes_generation(&session);
             return write(&session, update, &*cached).await;
         }

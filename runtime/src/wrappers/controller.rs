@@ -93,6 +93,9 @@ macro_rules! controller_methods {
                 ///
                 /// `rule` receives the child as JSON. It is not called while the child is being deleted, or its
                 /// `status.observedGeneration` is behind. [`Readiness::of`](crate::Readiness::of) is the built-in rule.
+                ///
+                /// After a change of a Pod or custom resource whose status names no generation, a verdict of ready or failed
+                /// counts once that status is newer than the change, or after 10 s.
                 #[must_use]
                 pub fn ready_when(
                     mut self,

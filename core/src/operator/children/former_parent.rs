@@ -53,6 +53,14 @@ pub fn unlocated_parent(child: &impl Meta) -> Option<&str> {
     child.annotation(PARENT_ANNOTATION).and_then(|record| described(record, uid)).is_none().then_some(uid)
 }
 
+/// The name of the parent of `child`, whether or not it has an owner reference.
+pub(crate) fn parent_name(child: &Value) -> Option<&str> {
+    match super::desired::controller(&child["metadata"]) {
+        Some(owner) => owner["name"].as_str(),
+        None => child["metadata"]["annotations"][PARENT_ANNOTATION].as_str()?.rsplit([' ', '/']).next(),
+    }
+}
+
 /// What follows the uid. A release that does not write the annotation leaves it outdated when it adopts the child.
 fn described<'a>(record: &'a str, uid: &str) -> Option<&'a str> {
     record.strip_prefix("1 ")?.strip_prefix(uid)?.strip_prefix(' ')

@@ -46,6 +46,7 @@ pub(super) use coverage::is_built_in_group;
 pub use deletion::{Deletion, Proof};
 pub use desired::Desired;
 pub use fight::{Rewrites, Rival};
+pub(super) use former_parent::parent_name;
 pub use former_parent::unlocated_parent;
 pub use immutable::table::built_in_immutable_fields;
 pub use immutable::{ImmutableField, immutable_fields_in_schema};

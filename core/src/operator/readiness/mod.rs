@@ -1,19 +1,35 @@
 //! [`Readiness`]: whether the applied spec of a child is fully in effect.
+//!
+//! ```text
+//! object ─► judge ─► Finding ─► memory ─► Readiness, and when to judge again
+//! ```
+//!
+//! `judge` picks the rule of the kind from `built_in`, `pod` or `custom`, and needs only the object. `memory` adds what the object
+//! cannot show: the schema of its kind, and the time since it was written. `docs/upgrades.md` has the rules as tables.
 
-mod rules;
+mod built_in;
+mod custom;
+mod evidence;
+mod image;
+mod judge;
+mod known_kinds;
+mod memory;
+mod pod;
+mod schema;
+mod status;
 #[cfg(test)]
 mod tests;
 
-pub use rules::READINESS_FIELDS;
+pub use judge::{Judge, READINESS_FIELDS};
+pub use memory::{Clocks, Judgement, ReadinessMemory};
+pub use schema::StatusSchema;
 
 use super::json::text;
 use crate::object::{Condition, Key, Resource};
-use alloc::borrow::Cow;
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use core::fmt;
-use rules::Kind;
 use serde_json::Value;
 
 /// A condition's message may have 32 KiB, but that is too long to read in `kubectl describe`.
@@ -65,6 +81,9 @@ impl Readiness {
 
     /// Judges an object with `apiVersion` and `kind` by the built-in rules.
     ///
+    /// It has only the object, whereas a controller also knows the time and the kind's schema. So it believes a status that
+    /// names no generation at once, and a custom resource without a status is ready only if its kind is well known.
+    ///
     /// ```
     /// use informer_core::controller::Readiness;
     ///
@@ -78,8 +97,7 @@ impl Readiness {
     /// ```
     pub fn of(object: &Value) -> Self {
         let (group, _) = text(&object["apiVersion"]).split_once('/').unwrap_or_default();
-        let kind = Kind::of(group, text(&object["kind"]));
-        kind.check_currency(object).unwrap_or_else(|| kind.judge(object))
+        Judge::of_kind(group, text(&object["kind"])).examine(object).into_readiness()
     }
 
     /// True if the spec is fully in effect.
@@ -102,6 +120,11 @@ impl Readiness {
         &self.message
     }
 
+    /// Puts the name of a part, such as a listener, before the message.
+    fn about(self, part: &str) -> Self {
+        Readiness::new(self.level, &self.reason, &format!("{part}: {}", self.message))
+    }
+
     fn new(level: Level, reason: &str, message: &str) -> Self {
         Readiness { level, reason: reason.into(), message: message.chars().take(MAX_MESSAGE_CHARS).collect() }
     }
@@ -118,25 +141,6 @@ impl fmt::Display for Readiness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.is_ready() { "ready" } else { &self.message })
     }
-}
-
-/// Judges a child. A cached type may lack `apiVersion` and `kind`, so they are taken from `resource`.
-pub fn child_readiness(resource: &Resource, object: Cow<'_, Value>, rule: Option<&ReadinessRule>) -> Readiness {
-    let kind = Kind::of(&resource.group, &resource.kind);
-    kind.check_currency(&object).unwrap_or_else(|| match rule {
-        Some(rule) => {
-            let mut object = object.into_owned();
-            object["apiVersion"] = resource.api_version().into();
-            object["kind"] = (*resource.kind).into();
-            rule(&object)
-        }
-        None => kind.judge(&object),
-    })
-}
-
-/// False for the kinds that are ready when they exist.
-pub fn readiness_needs_status(resource: &Resource) -> bool {
-    Kind::of(&resource.group, &resource.kind) != Kind::Plain
 }
 
 /// The readiness of several children: that of the first one that has failed, or else of the first one in progress.

@@ -1,3 +1,8 @@
+mod custom;
+mod fixtures;
+mod schema;
+mod settling;
+
 use super::*;
 use alloc::string::ToString;
 use serde_json::json;
@@ -9,10 +14,11 @@ fn judge(kind: &str, spec: Value, status: Value) -> String {
         json!({"apiVersion": api_version, "kind": kind, "metadata": {"generation": 2}, "spec": spec, "status": status});
     let readiness = Readiness::of(&object);
     assert_eq!(readiness.is_ready(), readiness.message().is_empty(), "{object}");
-    let mut masked = READINESS_FIELDS.to_value(&object).unwrap();
+    let (group, _) = api_version.split_once('/').unwrap_or_default();
+    let mut masked = Judge::of_kind(group, kind).fields().to_value(&object).unwrap();
     masked["apiVersion"] = api_version.into();
     masked["kind"] = kind.into();
-    assert_eq!(Readiness::of(&masked), readiness, "READINESS_FIELDS lacks a field of {object}");
+    assert_eq!(Readiness::of(&masked), readiness, "the mask lacks a field of {object}");
     format!("{}{}", readiness.reason(), if readiness.is_failed() { "!" } else { "" })
 }
 
@@ -109,7 +115,8 @@ fn custom_resource_needs_a_current_ready_condition() {
         (Value::Null, "NoReadyCondition"),
         (json!({"conditions": [ready]}), "Ready"),
         (json!({"conditions": [ready], "observedGeneration": 1}), "NotObserved"),
-        (json!({"conditions": [ready], "observedGeneration": "1"}), "Ready"),
+        (json!({"conditions": [ready], "observedGeneration": "1"}), "NotObserved"),
+        (json!({"conditions": [ready], "observedGeneration": "5f8a"}), "Ready"),
         (json!({"conditions": [condition("Ready", "True", json!(1))]}), "NotObserved"),
         (json!({"conditions": [condition("Ready", "Unknown", json!(2))]}), "NotReady"),
         (json!({"conditions": [ready, condition("Reconciling", "True", json!(2))]}), "Reconciling"),
@@ -117,6 +124,58 @@ fn custom_resource_needs_a_current_ready_condition() {
         (json!({"conditions": [ready, condition("Stalled", "True", json!(1))]}), "Ready"),
     ] {
         assert_eq!(judge("example.com/v1/Deployment", Value::Null, status.clone()), expected, "{status}");
+    }
+}
+
+#[test]
+fn terminating_pods_keep_a_workload_in_progress() {
+    for kind in ["apps/v1/Deployment", "apps/v1/ReplicaSet"] {
+        for (terminating, expected) in [(0, "Ready"), (1, "Updating")] {
+            let mut status = counts(1, 1, 1);
+            status["terminatingReplicas"] = json!(terminating);
+            assert_eq!(judge(kind, json!({}), status), expected, "{kind}");
+        }
+    }
+}
+
+#[test]
+fn replica_set_and_api_service_must_be_available() {
+    let api_service = "apiregistration.k8s.io/v1/APIService";
+    for (kind, status, expected) in [
+        ("apps/v1/ReplicaSet", Value::Null, "NotObserved"),
+        ("apps/v1/ReplicaSet", counts(2, 0, 1), "Unavailable"),
+        ("apps/v1/ReplicaSet", counts(3, 0, 3), "Updating"),
+        ("apps/v1/ReplicaSet", with_condition(counts(0, 0, 0), "ReplicaFailure", "True", ""), "ReplicaFailure"),
+        ("v1/ReplicationController", counts(2, 0, 2), "Ready"),
+        (api_service, Value::Null, "Unavailable"),
+        (api_service, with_condition(json!({}), "Available", "True", ""), "Ready"),
+    ] {
+        assert_eq!(judge(kind, json!({"replicas": 2}), status.clone()), expected, "{kind} {status}");
+    }
+}
+
+#[test]
+fn claim_is_ready_only_with_the_requested_capacity() {
+    let state = |state: &str| json!({"allocatedResourceStatuses": {"storage": state}});
+    let mut lowered = state("ControllerResizeInfeasible");
+    lowered["allocatedResources"] = json!({"storage": "9Ti"});
+    for (capacity, mut status, expected) in [
+        ("2048Mi", json!({}), "Ready"),
+        ("3G", json!({}), "Ready"),
+        ("2G", json!({}), "Resizing"),
+        ("1Gi", state("ControllerResizeInProgress"), "Resizing"),
+        ("1Gi", with_condition(json!({}), "FileSystemResizePending", "True", ""), "Resizing"),
+        ("1Gi", state("NodeResizeInfeasible"), "ResizeFailed!"),
+        ("1Gi", state("ControllerResizeFailed"), "ResizeFailed!"),
+        ("1Gi", with_condition(json!({}), "ControllerResizeError", "True", ""), "ResizeFailed!"),
+        ("1Gi", lowered, "NotObserved"),
+        ("2Gi", json!({"modifyVolumeStatus": {"status": "InProgress"}}), "Modifying"),
+        ("2Gi", json!({"modifyVolumeStatus": {"status": "Infeasible"}}), "ModifyFailed!"),
+    ] {
+        status["phase"] = json!("Bound");
+        status["capacity"] = json!({"storage": capacity});
+        let spec = json!({"resources": {"requests": {"storage": "2Gi"}}});
+        assert_eq!(judge("v1/PersistentVolumeClaim", spec, status.clone()), expected, "{status}");
     }
 }
 
@@ -134,8 +193,7 @@ fn own_rule_is_not_asked_about_an_outdated_or_terminating_child() {
     let rule: ReadinessRule = Arc::new(|object| Readiness::failed("Own", text(&object["kind"])));
     let reason = |metadata: Value| {
         let object = json!({"metadata": metadata, "status": {"observedGeneration": 1}});
-        let object = READINESS_FIELDS.to_value(&object).unwrap();
-        let readiness = child_readiness(&resource, Cow::Owned(object), Some(&rule));
+        let readiness = Judge::new(&resource, Some(&rule), None).examine(&object).into_readiness();
         format!("{} {readiness}", readiness.reason())
     };
     assert_eq!(reason(json!({"generation": 1})), "Own Thing");

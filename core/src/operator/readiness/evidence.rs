@@ -1,0 +1,69 @@
+//! [`LastWrite`]: tells whether a status is newer than the last write to the spec.
+//!
+//! It reads only the object, so the result is the same after a restart or a failover.
+
+use super::Readiness;
+use super::judge::{Finding, Writes};
+use super::status::is_current;
+use crate::operator::json::{field, items, managed_fields, text};
+use crate::wire::rfc3339_seconds;
+use serde_json::Value;
+
+/// An object, and when it was last written.
+pub(super) struct LastWrite<'a> {
+    pub(super) object: &'a Value,
+    /// In Unix seconds, by the server's clock.
+    pub(super) time: Option<u64>,
+}
+
+impl<'a> LastWrite<'a> {
+    pub(super) fn of(object: &'a Value, writes: Writes<'_>) -> Self {
+        LastWrite { object, time: write_time(object, writes) }
+    }
+
+    /// True if the object has had only one spec, so that any status describes it.
+    pub(super) fn has_first_spec(&self) -> bool {
+        self.object["metadata"]["generation"] == 1
+    }
+
+    /// True if `time`, from the status, is after the write. Times are whole seconds, so an equal one proves nothing.
+    ///
+    /// The clock of the status' author may be ahead, so the server must have recorded a later write too.
+    pub(super) fn precedes(&self, time: &Value) -> bool {
+        let is_later = |time: &Value| self.time.zip(seconds(time)).is_some_and(|(written, time)| written < time);
+        is_later(time) && managed_fields(self.object).iter().any(|entry| is_later(&entry["time"]))
+    }
+
+    /// Marks a verdict of ready or failed that may describe an earlier spec. Ready rests on the conditions in `witnesses`.
+    pub(super) fn weigh(&self, readiness: Readiness, witnesses: &[&Value]) -> Finding {
+        let status = &self.object["status"];
+        let is_new =
+            |condition: &Value| is_current(condition, self.object) || self.precedes(&condition["lastTransitionTime"]);
+        let is_certain = if self.has_first_spec() || is_current(status, self.object) {
+            true
+        } else if readiness.is_ready() {
+            !witnesses.is_empty() && witnesses.iter().copied().all(is_new)
+        } else if readiness.is_failed() {
+            witnesses.iter().copied().chain(items(&status["conditions"])).any(is_new)
+        } else {
+            true
+        };
+        if is_certain { Finding::Final(readiness) } else { Finding::Undated { readiness, written: self.time } }
+    }
+}
+
+/// The server renews the time of a manager's entry only when that manager changes the object.
+pub(super) fn write_time(object: &Value, writes: Writes<'_>) -> Option<u64> {
+    let counts = |entry: &&Value| match writes {
+        Writes::Of(manager) => {
+            entry["manager"] == manager && entry["operation"] == "Apply" && text(&entry["subresource"]).is_empty()
+        }
+        Writes::Any => !field(&entry["fieldsV1"], "spec").is_null(),
+        Writes::Unknown => false,
+    };
+    managed_fields(object).iter().filter(counts).filter_map(|entry| seconds(&entry["time"])).max()
+}
+
+fn seconds(time: &Value) -> Option<u64> {
+    rfc3339_seconds(time.as_str()?)
+}

@@ -1,0 +1,221 @@
+//! [`Judge`]: picks the rule for a kind, and applies it to one object.
+
+use super::evidence::{LastWrite, write_time};
+use super::status::{is_outdated, not_observed};
+use super::{Readiness, ReadinessRule, built_in, custom, known_kinds, pod};
+use crate::object::{Key, Resource};
+use crate::operator::children::{is_built_in_group, parent_name};
+use crate::operator::field_mask::FieldMask;
+use crate::operator::json::members;
+use serde_json::Value;
+
+const ALL: FieldMask = FieldMask::ALL;
+
+/// The status, and what else the rules in `built_in` read. It omits `managedFields`, which cost more to parse than all the rest.
+pub const READINESS_FIELDS: FieldMask = FieldMask(&[
+    ("metadata", FieldMask(&[("generation", ALL), ("deletionTimestamp", ALL)])),
+    (
+        "spec",
+        FieldMask(&[
+            ("replicas", ALL),
+            ("paused", ALL),
+            ("updateStrategy", ALL),
+            ("type", ALL),
+            ("externalIPs", ALL),
+            ("resources", ALL),
+        ]),
+    ),
+    ("status", ALL),
+]);
+
+/// What the rules for Pods and custom resources read.
+const SETTLING_FIELDS: FieldMask = FieldMask(&[
+    ("metadata", ALL),
+    (
+        "spec",
+        FieldMask(&[
+            ("containers", ALL),
+            ("initContainers", ALL),
+            ("terminationGracePeriodSeconds", ALL),
+            ("replicas", ALL),
+            ("paused", ALL),
+            ("parentRefs", ALL),
+        ]),
+    ),
+    ("status", ALL),
+]);
+
+/// What an object alone shows. Each case has the best guess, which `ReadinessMemory::conclude` may replace.
+#[derive(Debug)]
+pub enum Finding {
+    /// Neither the time nor the schema matters.
+    Final(Readiness),
+    /// The status says ready or failed, but may be older than the last write, which was made at this Unix time.
+    Undated { readiness: Readiness, written: Option<u64> },
+    /// A ready Pod reports another image than its spec has. From this Unix time on, that is taken for an alias.
+    OtherImage { readiness: Readiness, alias_from: Option<u64> },
+    /// A custom resource reports nothing that a rule understands.
+    Silent { readiness: Readiness, has_status: bool },
+}
+
+impl Finding {
+    /// The verdict once the controller has stopped, so that nothing can settle any more.
+    pub fn without_controller(self) -> Readiness {
+        match self {
+            Finding::Undated { .. } => not_observed(),
+            Finding::Final(_) | Finding::OtherImage { .. } | Finding::Silent { .. } => self.into_readiness(),
+        }
+    }
+
+    pub(super) fn into_readiness(self) -> Readiness {
+        match self {
+            Finding::Final(readiness)
+            | Finding::Undated { readiness, .. }
+            | Finding::OtherImage { readiness, .. }
+            | Finding::Silent { readiness, .. } => readiness,
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Class {
+    /// Its controller always reports `status.observedGeneration`.
+    Workload(fn(&Value) -> Option<Readiness>),
+    /// Another built-in kind with a rule.
+    Reporting(fn(&Value) -> Option<Readiness>),
+    /// A built-in kind that is ready when it exists.
+    Plain,
+    Pod,
+    Custom,
+}
+
+impl Class {
+    fn of(group: &str, kind: &str) -> Self {
+        match (group, kind) {
+            ("apps", "Deployment") => Class::Workload(built_in::deployment),
+            ("apps", "StatefulSet") => Class::Workload(built_in::stateful_set),
+            ("apps", "DaemonSet") => Class::Workload(built_in::daemon_set),
+            ("apps", "ReplicaSet") | ("", "ReplicationController") => Class::Workload(built_in::replica_set),
+            ("batch", "Job") => Class::Reporting(built_in::job),
+            ("", "PersistentVolumeClaim") => Class::Reporting(built_in::claim),
+            ("", "Service") => Class::Reporting(built_in::service),
+            ("apiextensions.k8s.io", "CustomResourceDefinition") => Class::Reporting(built_in::definition),
+            ("apiregistration.k8s.io", "APIService") => Class::Reporting(built_in::api_service),
+            ("", "Pod") => Class::Pod,
+            _ if is_built_in_group(group) => Class::Plain,
+            _ => Class::Custom,
+        }
+    }
+}
+
+/// How the objects of one kind are judged.
+pub struct Judge<'a> {
+    group: &'a str,
+    kind: &'a str,
+    class: Class,
+    /// The user's rule, with the resource whose `apiVersion` and `kind` it receives. A cached type may lack them.
+    rule: Option<(&'a ReadinessRule, &'a Resource)>,
+    writes: Writes<'a>,
+}
+
+/// The writes that a status must be newer than.
+#[derive(Clone, Copy)]
+pub(super) enum Writes<'a> {
+    /// The applies of this field manager.
+    Of(&'a str),
+    /// Those of any manager of the spec.
+    Any,
+    /// The times in `managedFields` are not used.
+    Unknown,
+}
+
+impl<'a> Judge<'a> {
+    /// For the children that `manager` applies. Without a manager, the times of writes count as unknown.
+    pub fn new(resource: &'a Resource, rule: Option<&'a ReadinessRule>, manager: Option<&'a str>) -> Self {
+        let writes = manager.map_or(Writes::Unknown, Writes::Of);
+        Judge { rule: rule.map(|rule| (rule, resource)), writes, ..Judge::of_kind(&resource.group, &resource.kind) }
+    }
+
+    pub(super) fn of_kind(group: &'a str, kind: &'a str) -> Self {
+        Judge { group, kind, class: Class::of(group, kind), rule: None, writes: Writes::Any }
+    }
+
+    /// What [`examine`](Self::examine) reads.
+    pub fn fields(&self) -> FieldMask {
+        match self.class {
+            _ if self.rule.is_some() => FieldMask::ALL,
+            Class::Pod | Class::Custom => SETTLING_FIELDS,
+            Class::Workload(_) | Class::Reporting(_) | Class::Plain => READINESS_FIELDS,
+        }
+    }
+
+    /// True if the kind is known to be ready when it exists.
+    pub fn is_ready_without_status(&self) -> bool {
+        match self.class {
+            _ if self.rule.is_some() => false,
+            Class::Plain => true,
+            Class::Custom => known_kinds::is_configuration(self.group, self.kind),
+            Class::Workload(_) | Class::Reporting(_) | Class::Pod => false,
+        }
+    }
+
+    /// True if a verdict can depend on the kind's schema.
+    pub fn uses_schema(&self) -> bool {
+        matches!(self.class, Class::Custom) && self.rule.is_none() && !known_kinds::has_entry(self.group, self.kind)
+    }
+
+    /// True if a verdict can depend on the time since the last write.
+    pub fn can_settle(&self) -> bool {
+        matches!(self.class, Class::Pod | Class::Custom)
+    }
+
+    /// The Unix time of the last write to `object`, if its `managedFields` show it.
+    pub fn write_time(&self, object: &Value) -> Option<u64> {
+        write_time(object, self.writes)
+    }
+
+    /// The key to reconcile when the verdict on `child` is due to change. `object` needs [`fields`](Self::fields).
+    pub fn parent_of(child: &Key, object: &Value, parents: &Resource) -> Option<Key> {
+        Some(Key::new(if parents.namespaced { child.namespace() } else { "" }, parent_name(object)?))
+    }
+
+    /// Applies the rule, which may be the user's.
+    pub fn examine(&self, object: &Value) -> Finding {
+        if let Some(readiness) = self.check_currency(object) {
+            return Finding::Final(readiness);
+        }
+        if let Some((rule, resource)) = self.rule {
+            return self.examine_by(rule, resource, object);
+        }
+        match self.class {
+            Class::Workload(rule) | Class::Reporting(rule) => {
+                Finding::Final(rule(object).unwrap_or_else(Readiness::ready))
+            }
+            Class::Plain => Finding::Final(Readiness::ready()),
+            Class::Pod => pod::examine(&LastWrite::of(object, self.writes)),
+            Class::Custom => custom::examine(self.group, self.kind, &LastWrite::of(object, self.writes)),
+        }
+    }
+
+    /// Returns a result if the status says nothing about the current spec. A failure in it would be an old one.
+    fn check_currency(&self, object: &Value) -> Option<Readiness> {
+        if !object["metadata"]["deletionTimestamp"].is_null() {
+            return Some(Readiness::in_progress("Terminating", "it is being deleted"));
+        }
+        let is_workload = matches!(self.class, Class::Workload(_));
+        let is_missing = is_workload && object["status"]["observedGeneration"].as_i64().unwrap_or(0) == 0;
+        (is_missing || is_outdated(&object["status"], object)).then(not_observed)
+    }
+
+    /// The user's rule reads the same status as a built-in one, so its verdict can be just as old.
+    fn examine_by(&self, rule: &ReadinessRule, resource: &Resource, object: &Value) -> Finding {
+        let mut typed = object.clone();
+        typed["apiVersion"] = resource.api_version().into();
+        typed["kind"] = (*resource.kind).into();
+        let readiness = rule(&typed);
+        if !self.can_settle() || members(&object["status"]).next().is_none() {
+            return Finding::Final(readiness);
+        }
+        LastWrite::of(object, self.writes).weigh(readiness, &custom::witnesses(self.group, self.kind, object))
+    }
+}

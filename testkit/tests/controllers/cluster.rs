@@ -23,6 +23,7 @@ mod check;
 mod fixtures;
 mod manager;
 mod plan;
+mod readiness;
 mod validation;
 
 use crate::types::ConfigMap;

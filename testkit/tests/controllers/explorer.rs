@@ -10,6 +10,7 @@ mod leftovers;
 mod managers;
 mod manual;
 mod random;
+mod readiness;
 mod restarts;
 mod verdicts;
 

@@ -32,7 +32,7 @@ fn cluster() -> &'static Cluster {
     static CLUSTER: OnceLock<Cluster> = OnceLock::new();
     CLUSTER.get_or_init(|| {
         let cluster = Cluster::real().unwrap();
-        cluster.apply(DEFINITION).unwrap();
+        cluster.apply(&format!("{DEFINITION}---\n{}", readiness::definitions().join("\n---\n"))).unwrap();
         let mut rng = Rng::new(1);
         let state = move |pod: &Value| {
             let is_bad = pod["spec"]["containers"][0]["image"].as_str().unwrap().contains("bad");

@@ -286,10 +286,12 @@ impl Scene {
         }
     }
 
-    /// The methods of the requests since the proxy had `start` of them, without lists and watches. A dry run is `DRY`.
+    /// The methods of the requests since the proxy had `start` of them, without lists, watches and the schema that each
+    /// process reads for a custom kind. A dry run is `DRY`.
     pub(super) fn calls_since(&self, start: usize) -> Vec<String> {
         let requests = self.proxy.requests().split_off(start);
-        let calls = requests.iter().filter(|line| !line.contains("watch=") && !line.contains("limit="));
+        let calls =
+            requests.iter().filter(|line| !["watch=", "limit=", "/openapi/"].iter().any(|part| line.contains(part)));
         calls.map(|line| if line.contains("dryRun") { "DRY" } else { line.split(' ').next().unwrap() }.into()).collect()
     }
 

@@ -25,8 +25,10 @@ pub use crate::operator::children::{
 pub use crate::operator::field_mask::FieldMask;
 pub use crate::operator::plan::{Effect, Ending, ObjectName, Planner, restrict_status, restrict_warning};
 pub use crate::operator::plan::{mark_if_changed, restore_preconditions, stored_version};
-pub use crate::operator::readiness::{CombinedReadiness, ReadinessRule, child_readiness, readiness_needs_status};
-pub use crate::operator::readiness::{NOT_APPLIED, READINESS_FIELDS, RECONCILE_FAILED};
+pub use crate::operator::readiness::{Clocks, Judge, Judgement, ReadinessMemory, StatusSchema};
+pub use crate::operator::readiness::{
+    CombinedReadiness, NOT_APPLIED, READINESS_FIELDS, RECONCILE_FAILED, ReadinessRule,
+};
 pub use crate::operator::rollout::{Candidate, ChildWrite, Decision, RolloutEnding, RolloutEvent, StoredChild};
 pub use crate::operator::rollout::{HELD, ROLLOUT_ANNOTATION, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS};
 pub use crate::operator::rollout::{ParentCache, Phase, RolloutRules, RolloutState, Slots, StuckPod};

@@ -53,6 +53,9 @@ async fn apply(session: &Session, child: Child, parent_is_alive: bool) -> Result
             Ok(applied)
         }
     };
+    if applied.is_ok() {
+        session.read_schema_if_due(call.kind).await;
+    }
     session.scope.progress().lock().unapplied -= 1;
     applied
 }
@@ -304,6 +307,9 @@ impl<'a> Call<'a> {
         let child = self.session.state.child_state(self.index, &self.key, state);
         let is_planned = was_changed && self.session.scope.plan_entry().is_some();
         let child = Arc::new(ChildState { is_contested, is_planned, ..child });
+        if was_changed {
+            child.note_change();
+        }
         self.session.scope.progress().lock().applied.push(Arc::clone(&child));
         Ok(AppliedChild { child, was_changed })
     }

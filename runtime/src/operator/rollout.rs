@@ -28,6 +28,7 @@ pub(crate) fn start_gate(session: Result<Session, Error>) -> Pending<'static, bo
 
 async fn pass_gate(session: &Session) -> Result<bool, Error> {
     let rollout = ParentRollout::new(session)?;
+    session.prepare_readiness().await;
     let is_allowed = rollout.request(RolloutEvent::Gate).await?;
     let mut progress = session.scope.progress().lock();
     progress.unapplied -= 1;

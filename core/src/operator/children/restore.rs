@@ -6,19 +6,23 @@ use super::relation::Relation;
 use super::retention::{Retention, is_workload};
 use super::step::{ANCHOR, MUST_NOT_EXIST};
 use crate::object::Resource;
-use crate::operator::json::{field, is_leaf, managed_fields, members};
+use crate::operator::json::{is_leaf, managed_fields, members};
+use alloc::vec::Vec;
 use serde_json::Value;
 
 /// The apply that creates the child whose last state was `deleted`.
 ///
 /// `None` for a workload or a kind that holds data, whose last state would not bring back its released fields or its contents.
+/// Also `None` if `deleted` lacks a field that was applied, as it does in a cache of metadata.
 pub fn restoration(deleted: &Value, resource: &Resource, parent: &Parent) -> Option<Value> {
     let is_simple = !is_workload(resource) && Retention::of(resource) != Retention::HoldsData;
     if !is_simple || Relation::of(deleted, parent, false) != Relation::Marked {
         return None;
     }
     let entry = managed_fields(deleted).iter().find(|entry| is_apply_of(entry, &parent.manager))?;
-    let mut body = owned(deleted, &entry["fieldsV1"]);
+    let mut anchored = deleted.clone();
+    anchored["metadata"][ANCHOR] = "".into();
+    let mut body = owned(&anchored, &entry["fieldsV1"])?;
     body["apiVersion"] = resource.api_version().into();
     body["kind"] = (*resource.kind).into();
     let metadata = &mut body["metadata"];
@@ -34,18 +38,20 @@ pub fn restoration(deleted: &Value, resource: &Resource, parent: &Parent) -> Opt
     is_whole.then_some(body)
 }
 
-/// The part of `value` that the `fieldsV1` set has.
-fn owned(value: &Value, set: &Value) -> Value {
+/// The part of `value` that the `fieldsV1` set has; `None` if `value` lacks some of that.
+fn owned(value: &Value, set: &Value) -> Option<Value> {
     match value {
-        _ if is_leaf(set) => value.clone(),
+        _ if is_leaf(set) => Some(value.clone()),
         Value::Array(items) => {
-            let steps = ListKeys::of(set).steps_of(items);
-            items.iter().zip(steps).filter_map(|(item, step)| Some(owned(item, &set[step?]))).collect()
+            let keys = ListKeys::of(set);
+            let ours = items.iter().zip(keys.steps_of(items)).filter_map(|(item, step)| Some((item, step?)));
+            let ours: Vec<Value> = ours.map(|(item, step)| owned(item, &set[step])).collect::<Option<_>>()?;
+            (ours.len() == keys.steps.len()).then(|| ours.into())
         }
-        Value::Object(_) => {
-            let ours = members(value).filter(|(name, _)| !field(set, name).is_null());
-            ours.map(|(name, member)| (name.clone(), owned(member, field(set, name)))).collect()
+        Value::Object(object) => {
+            let ours = members(set).filter_map(|(step, below)| Some((step.strip_prefix("f:")?, below)));
+            ours.map(|(name, below)| Some((name, owned(object.get(name)?, below)?))).collect()
         }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => value.clone(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => None,
     }
 }

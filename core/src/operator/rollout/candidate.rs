@@ -139,6 +139,10 @@ impl Candidate {
         self.children.iter().any(|child| child.is_workload && !child.is_scaled_to_zero)
     }
 
+    pub(super) fn has_applied_pods(&self) -> bool {
+        self.children.iter().any(|child| child.is_applied && child.is_workload && !child.is_scaled_to_zero)
+    }
+
     pub(super) fn is_scaled_to_zero(&self) -> bool {
         self.has_workload() && !self.has_pods()
     }

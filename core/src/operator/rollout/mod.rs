@@ -13,6 +13,7 @@
 
 mod candidate;
 mod decide;
+mod event;
 #[cfg(test)]
 mod model;
 mod notes;
@@ -24,7 +25,8 @@ mod stuck_pod;
 mod tests;
 
 pub use candidate::{Candidate, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, StoredChild, is_restored_child_of};
-pub use decide::{ChildWrite, Decision, HELD, RolloutEnding, RolloutEvent};
+pub use decide::HELD;
+pub use event::{ChildWrite, Decision, RolloutEnding, RolloutEvent};
 pub use notes::child_id;
 pub use settings::{Rollout, RolloutRules};
 pub use slots::{ParentCache, Slots};

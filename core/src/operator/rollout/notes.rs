@@ -2,6 +2,7 @@
 //!
 //! They are a condition of their own, because release 0.1.2 reads the whole message of `RolledOut` as revisions.
 
+use super::candidate::Candidate;
 use crate::object::{Key, Resource};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -54,17 +55,18 @@ impl Notes {
             return notes;
         }
         for word in words {
-            let child = word.rsplit_once('=').map(|(id, value)| (id, u64::from_str_radix(value, 16).ok()));
-            match (word, child) {
-                ("failing", _) => notes.was_failing = true,
-                ("skipped", _) => notes.has_skipped = true,
-                ("running", _) => notes.was_running = true,
-                ("relapsed", _) => notes.has_relapsed = true,
-                (_, Some((id, hash))) => match id.strip_prefix(BLOCKED) {
-                    Some(id) => notes.blocked = hash.map(|hash| (id.into(), hash)),
-                    None => notes.add(id, hash.map_or(Noted::Unchanged, Noted::Stored)),
-                },
-                (_, None) => {}
+            match word {
+                "failing" => notes.was_failing = true,
+                "skipped" => notes.has_skipped = true,
+                "running" => notes.was_running = true,
+                "relapsed" => notes.has_relapsed = true,
+                _ => {
+                    if let Some((id, Noted::Stored(hash))) = word.strip_prefix(BLOCKED).and_then(parse_child) {
+                        notes.blocked = Some((id.into(), hash));
+                    } else if let Some((id, noted)) = parse_child(word) {
+                        notes.add(id, noted);
+                    }
+                }
             }
         }
         notes
@@ -93,12 +95,26 @@ impl Notes {
         self.children.keys().any(|id| id.split('/').next() == Some(&*resource.kind))
     }
 
+    /// The children that were stored when `parent` began to wait, and that it no longer has.
+    pub(super) fn missing(&self, parent: &Candidate) -> impl Iterator<Item = &str> {
+        let stored = self.children.iter().filter(|(_, noted)| matches!(noted, Noted::Stored(_)));
+        stored.map(|(id, _)| id.as_str()).filter(|id| parent.children.iter().all(|child| child.id != *id))
+    }
+
     /// Adds a child, or replaces what is noted about it.
     pub(super) fn add(&mut self, id: &str, noted: Noted) {
         if can_store(id) && (self.children.len() < MAX_CHILDREN || self.children.contains_key(id)) {
             self.children.insert(id.into(), noted);
         }
     }
+}
+
+/// Reads `KIND/NAME=HASH` or `KIND/NAME=*`. A word of a later release must not pass for either.
+fn parse_child(word: &str) -> Option<(&str, Noted)> {
+    let (id, value) = word.rsplit_once('=')?;
+    let (kind, _) = id.split_once('/')?;
+    let noted = if value == "*" { Noted::Unchanged } else { Noted::Stored(u64::from_str_radix(value, 16).ok()?) };
+    kind.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-').then_some((id, noted))
 }
 
 /// The name of a Role, for example, may have a space.

@@ -156,7 +156,11 @@ impl RolloutRules {
     pub fn is_older_than(&self, other: &str) -> bool {
         fn version(revision: &str) -> Option<Vec<u64>> {
             let numbers = revision.trim_start_matches('v').split(['+', '-']).next()?;
-            numbers.split('.').map(|number| number.parse().ok()).collect()
+            let mut version: Vec<u64> = numbers.split('.').map(|number| number.parse().ok()).collect::<Option<_>>()?;
+            while version.last() == Some(&0) {
+                version.pop();
+            }
+            Some(version)
         }
         version(self.revision()).zip(version(other)).is_some_and(|(own, other)| own < other)
     }

@@ -28,6 +28,8 @@ pub trait ParentCache {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
     Canary,
+    /// It has failed after an earlier revision, of which this one may be the correction.
+    Relapsed,
     Edited,
     Ready,
     /// Its children are not ready, so its result says little about the revision.
@@ -63,6 +65,8 @@ pub struct Slots {
     troubled: BTreeSet<Key>,
     /// The generation with which each holder was admitted in this term.
     admitted: BTreeMap<Key, Option<i64>>,
+    /// The generation with which each holder has become ready in this term.
+    ready: BTreeMap<Key, Option<i64>>,
     /// Since the last failure.
     successes: usize,
     has_succeeded: bool,
@@ -81,14 +85,14 @@ impl Slots {
     /// Starts a term in which `parents` are going to be reconciled. A write of the last term may still be applied.
     pub fn begin_term(&mut self, now: Duration, parents: Vec<Key>) {
         let reservations = core::mem::take(&mut self.reservations);
-        *self = Slots { reservations, unseen: parents.into_iter().collect(), last_seen: now, ..Slots::default() };
+        let troubled = self.troubled.iter().filter(|key| reservations.contains_key(*key)).cloned().collect();
+        let unseen = parents.into_iter().collect();
+        *self = Slots { reservations, troubled, unseen, last_seen: now, ..Slots::default() };
     }
 
     /// A reconcile has ended. Unless it was refused a slot, its parent loses its place.
     pub fn reconciled(&mut self, now: Duration, key: &Key, is_waiting: bool) {
-        if self.unseen.remove(key) {
-            self.last_seen = now;
-        }
+        self.see(now, key);
         self.invited.remove(key);
         if !is_waiting {
             self.dequeue(key);
@@ -98,6 +102,7 @@ impl Slots {
     /// Removes a parent that is deleted, or is being deleted.
     pub fn forget(&mut self, key: &Key) {
         self.unseen.remove(key);
+        self.ready.remove(key);
         self.dequeue(key);
         self.set_holding(key, None);
     }
@@ -156,7 +161,7 @@ impl Slots {
             self.queue.remove(&(earlier, key.clone()));
         }
         self.queue.insert((rank, key.clone()));
-        self.unseen.remove(key);
+        self.see(now, key);
         let free = self.free(now, rules, cache);
         self.reservations.contains_key(key) || self.next(free).any(|next| next == key)
     }
@@ -182,6 +187,7 @@ impl Slots {
 
     /// Counts a holder that has become ready, unless an edit may be the cause. Each admission counts once.
     pub(super) fn succeed(&mut self, key: &Key, generation: Option<i64>) {
+        self.ready.insert(key.clone(), generation);
         if self.admitted.remove(key) == Some(generation) {
             self.successes += 1;
             self.has_succeeded = true;
@@ -193,10 +199,25 @@ impl Slots {
         self.has_succeeded = false;
     }
 
-    fn dequeue(&mut self, key: &Key) {
+    /// True if `key` has held a slot in this term, and has become ready with this generation.
+    pub(super) fn was_ready(&self, key: &Key, generation: Option<i64>) -> bool {
+        self.ready.get(key) == Some(&generation)
+    }
+
+    pub(super) fn is_troubled(&self, key: &Key) -> bool {
+        self.troubled.contains(key)
+    }
+
+    pub(super) fn dequeue(&mut self, key: &Key) {
         self.invited.remove(key);
         if let Some(rank) = self.ranks.remove(key) {
             self.queue.remove(&(rank, key.clone()));
+        }
+    }
+
+    fn see(&mut self, now: Duration, key: &Key) {
+        if self.unseen.remove(key) {
+            self.last_seen = now;
         }
     }
 

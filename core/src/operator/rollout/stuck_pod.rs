@@ -43,14 +43,17 @@ impl StuckPod {
         if owned.iter().any(|pod| !pod["metadata"]["deletionTimestamp"].is_null()) {
             return None;
         }
-        owned.into_iter().rev().find(|pod| is_stuck(set, pod)).map(|pod| (pod, StuckPod(())))
+        // The new template may be the broken one, so a member of the last good one that is only starting must not get it.
+        let status = &set["status"];
+        let is_in_doubt = owned.iter().any(|pod| *revision(pod) == status["updateRevision"] && !is_ready(pod));
+        let is_spared = |pod: &Value| is_in_doubt && *revision(pod) == status["currentRevision"];
+        owned.into_iter().rev().find(|pod| is_stuck(set, pod) && !is_spared(pod)).map(|pod| (pod, StuckPod(())))
     }
 }
 
 fn is_stuck(set: &Value, pod: &Value) -> bool {
-    let revision = &pod["metadata"]["labels"]["controller-revision-hash"];
-    let ready = items(&pod["status"]["conditions"]).iter().find(|condition| condition["type"] == "Ready");
-    let ready = ready.unwrap_or(&Value::Null);
+    let revision = revision(pod);
+    let ready = ready_condition(pod);
     let ordinal = text(&pod["metadata"]["name"]).rsplit('-').next().and_then(|ordinal| ordinal.parse::<i64>().ok());
     let first_updated = set["spec"]["updateStrategy"]["rollingUpdate"]["partition"].as_i64().unwrap_or(0)
         + set["spec"]["ordinals"]["start"].as_i64().unwrap_or(0);
@@ -63,5 +66,17 @@ fn is_stuck(set: &Value, pod: &Value) -> bool {
         || time(&ready["lastTransitionTime"])
             .zip(time(&pod["status"]["startTime"]))
             .is_some_and(|(since, start)| since <= start + FIRST_REPORT_SECONDS);
-    is_superseded && ready["status"] != "True" && (*revision != set["status"]["currentRevision"] || was_never_ready)
+    is_superseded && !is_ready(pod) && (*revision != set["status"]["currentRevision"] || was_never_ready)
+}
+
+fn revision(pod: &Value) -> &Value {
+    &pod["metadata"]["labels"]["controller-revision-hash"]
+}
+
+fn ready_condition(pod: &Value) -> &Value {
+    items(&pod["status"]["conditions"]).iter().find(|condition| condition["type"] == "Ready").unwrap_or(&Value::Null)
+}
+
+fn is_ready(pod: &Value) -> bool {
+    ready_condition(pod)["status"] == "True"
 }

@@ -1,0 +1,113 @@
+//! [`RolloutRules::decide`]: what one event of a reconcile means for its parent.
+//!
+//! `admission` decides about the calls that change something, `waiting` about a parent that is refused, and `ending` about the end
+//! of a reconcile.
+
+mod admission;
+mod ending;
+mod waiting;
+
+pub use waiting::HELD;
+
+use super::candidate::Candidate;
+use super::event::{Decision, RolloutEvent};
+use super::notes::Notes;
+use super::settings::RolloutRules;
+use super::slots::{Holding, ParentCache, Slots};
+use super::state::{Phase, RolloutState, UNKNOWN_REVISION};
+use crate::object::Key;
+use crate::time::Duration;
+
+/// One decision.
+struct Case<'a> {
+    rules: &'a RolloutRules,
+    key: &'a Key,
+    parent: &'a Candidate,
+    slots: &'a mut Slots,
+    cache: &'a dyn ParentCache,
+    now: Duration,
+}
+
+impl RolloutRules {
+    /// Decides about the parent `key` at the Unix time `now`. Deciding again about the same event changes nothing.
+    pub fn decide(
+        &self,
+        now: Duration,
+        key: &Key,
+        parent: &Candidate,
+        event: &RolloutEvent,
+        slots: &mut Slots,
+        cache: &dyn ParentCache,
+    ) -> Decision {
+        let mut case = Case { rules: self, key, parent, slots, cache, now };
+        match event {
+            RolloutEvent::End(ending) => case.end(ending),
+            RolloutEvent::Gate | RolloutEvent::Write(_) | RolloutEvent::Prune => case.request(event),
+        }
+    }
+}
+
+/// What is known about the parent, and its next state.
+impl Case<'_> {
+    fn changing(&self) -> Option<Phase> {
+        self.parent.state.as_ref().map(|state| state.phase).filter(|phase| phase.is_changing())
+    }
+
+    fn is_released(&self) -> bool {
+        self.parent.is_released_for(self.rules.revision())
+    }
+
+    /// The notes that this revision has written.
+    fn notes(&self) -> Notes {
+        let state = self.parent.state.as_ref().filter(|state| state.target == self.rules.revision());
+        state.map(|state| state.notes.clone()).unwrap_or_default()
+    }
+
+    /// Whether the children were ready before this revision. An error of the reconciler says nothing about that.
+    fn is_ready(&self, notes: &Notes) -> bool {
+        // A certificate that is being renewed before the gate does not make the parent a broken one.
+        let mut counted = self
+            .parent
+            .children
+            .iter()
+            .filter(|child| !child.is_applied || (child.is_workload && self.rules.is_automatic));
+        counted.all(|child| child.is_ready) && !self.parent.lacks_workload() && notes.missing(self.parent).next().is_none()
+    }
+
+    /// Tells the slots in which phase the parent is going to be.
+    fn hold(&mut self, phase: Phase, is_troubled: bool) {
+        let holding = match phase {
+            Phase::Progressing => Some(Holding { is_canary: self.parent.is_canary, is_troubled }),
+            Phase::Repairing => Some(Holding::default()),
+            Phase::Complete | Phase::Waiting | Phase::Held | Phase::Released => None,
+        };
+        self.slots.set_holding(self.key, holding);
+    }
+
+    fn enter(&self, phase: Phase, notes: Notes) -> Decision {
+        let state = self.state_in(phase, notes);
+        Decision { write: Some(state).filter(|state| Some(state) != self.parent.state.as_ref()), ..Decision::default() }
+    }
+
+    fn state_in(&self, phase: Phase, notes: Notes) -> RolloutState {
+        let earlier = self.parent.state.as_ref();
+        let is_waiting = matches!(phase, Phase::Waiting | Phase::Held);
+        let completed = match earlier {
+            _ if phase == Phase::Complete => self.rules.revision(),
+            None => UNKNOWN_REVISION,
+            // Its children are no longer those of the revision that it last completed.
+            Some(state) if is_waiting && state.phase.is_changing() => &state.target,
+            Some(state) => &state.completed,
+        };
+        // An edit stays pending until it is admitted. A generation beyond the parent's comes from a backup.
+        let passed = earlier.and_then(|state| state.generation).filter(|known| Some(*known) <= self.parent.generation);
+        RolloutState {
+            phase,
+            completed: completed.into(),
+            target: self.rules.revision().into(),
+            generation: passed.filter(|_| is_waiting).or(self.parent.generation),
+            since: earlier.map_or(0, |state| state.since),
+            notes,
+        }
+    }
+}

@@ -70,6 +70,9 @@ pub struct Slots {
     /// Since the last failure.
     successes: usize,
     has_succeeded: bool,
+    /// How many entries of the queue were looked at.
+    #[cfg(test)]
+    pub(super) visits: core::cell::Cell<usize>,
 }
 
 /// A slot that is reserved for a parent while the write of its admission may still be applied.
@@ -224,11 +227,10 @@ impl Slots {
     /// The waiting parents that `free` slots go to.
     fn next(&self, free: usize) -> impl Iterator<Item = &Key> {
         let has_canary = !self.canaries.is_empty() || self.first_rank() == Some(Rank::Canary);
-        self.queue
-            .iter()
-            .take(free)
-            .take_while(move |(rank, _)| *rank == Rank::Canary || !has_canary)
-            .map(|(_, key)| key)
+        let queue = self.queue.iter();
+        #[cfg(test)]
+        let queue = queue.inspect(|_| self.visits.set(self.visits.get() + 1));
+        queue.take(free).take_while(move |(rank, _)| *rank == Rank::Canary || !has_canary).map(|(_, key)| key)
     }
 
     fn first_rank(&self) -> Option<Rank> {

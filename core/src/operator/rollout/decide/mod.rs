@@ -71,7 +71,9 @@ impl Case<'_> {
             .children
             .iter()
             .filter(|child| !child.is_applied || (child.is_workload && self.rules.is_automatic));
-        counted.all(|child| child.is_ready) && !self.parent.lacks_workload() && notes.missing(self.parent).next().is_none()
+        counted.all(|child| child.is_ready)
+            && !self.parent.lacks_workload()
+            && notes.missing(self.parent).next().is_none()
     }
 
     /// Tells the slots in which phase the parent is going to be.

@@ -83,7 +83,8 @@ impl World {
         record.admitted_at = self.now;
         record.was_admitted_unready = record.unready_at + LAG_SECONDS >= self.now;
         let was_edited = earlier.is_some_and(|earlier| earlier.generation < state.generation);
-        let had_slot = earlier.is_some_and(|earlier| earlier.phase == Phase::Progressing && !earlier.notes.has_relapsed);
+        let had_slot =
+            earlier.is_some_and(|earlier| earlier.phase == Phase::Progressing && !earlier.notes.has_relapsed);
         record.is_excused |= (was_edited || had_slot) && (record.was_admitted_unready || !self.setup.is_automatic);
     }
 
@@ -121,7 +122,8 @@ impl World {
         let ignores_repairs = records[index].was_admitted_unready || records[index].has_failed || self.has_late_flaw();
         let counts = |victim: &&usize| {
             let record = records[**victim];
-            let has_timed_out = record.was_admitted_unready && record.admitted_at + REPAIR_SECONDS <= self.now + LAG_SECONDS;
+            let has_timed_out =
+                record.was_admitted_unready && record.admitted_at + REPAIR_SECONDS <= self.now + LAG_SECONDS;
             !(record.is_excused || (has_timed_out && ignores_repairs))
         };
         let counted: Vec<_> = self.harm.victims.iter().filter(counts).collect();
@@ -137,6 +139,11 @@ impl World {
         }
     }
 
+    /// Such a parent is never at rest.
+    fn has_crash_loop(&self) -> bool {
+        (0..self.setup.parents).any(|index| self.pods(index).is_some_and(|pods| pods.flaw == Some(Flaw::CrashLoop)))
+    }
+
     fn has_late_flaw(&self) -> bool {
         self.release.flaw.is_some_and(Flaw::is_late)
     }
@@ -147,7 +154,8 @@ impl World {
     pub(super) fn assert_no_parent_is_ready_without_workload(&self) {
         for (index, parent) in self.server.iter().enumerate() {
             // A release that has no workload decides what is ready for the parents that it has admitted.
-            let is_admitted = || self.state(index).is_some_and(|state| !matches!(state.phase, Phase::Waiting | Phase::Held));
+            let is_admitted =
+                || self.state(index).is_some_and(|state| !matches!(state.phase, Phase::Waiting | Phase::Held));
             let is_exempt = self.release.flaw == Some(Flaw::ForgetsWorkload) && is_admitted();
             assert!(is_exempt || !parent.is_ready() || parent.children[WORKLOAD].is_some(), "{index} has no workload");
         }
@@ -180,9 +188,12 @@ impl World {
         let has_settled = (0..4 * self.setup.parents).any(|_| {
             let writes = self.writes;
             self.run_for(REPAIR_SECONDS + 60);
-            self.writes == writes
+            self.writes == writes || self.has_crash_loop()
         });
         assert!(has_settled, "the writes never end");
+        if self.has_crash_loop() {
+            return;
+        }
         self.note(format_args!("at rest"));
         let writes = self.writes;
         self.operator.queue.extend(0..self.setup.parents);

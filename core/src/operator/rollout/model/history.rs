@@ -26,7 +26,10 @@ pub(super) enum Incident {
     DeleteChild(usize),
     /// The parent is deleted, and a new one gets its name.
     Replace,
-    Restore { has_status: bool, has_workload: bool },
+    Restore {
+        has_status: bool,
+        has_workload: bool,
+    },
     Failover,
 }
 
@@ -90,8 +93,12 @@ impl World {
             let parent = &self.server[index];
             let is_held = parent.metadata("annotations")[ROLLOUT_ANNOTATION] == "hold";
             let Spec { is_paused, is_scaled_to_zero, is_wrong, .. } = parent.spec;
-            let undoing =
-                [(is_held, RemoveAnnotation), (is_paused, TogglePause), (is_scaled_to_zero, ToggleScaleToZero), (is_wrong, WrongEdit)];
+            let undoing = [
+                (is_held, RemoveAnnotation),
+                (is_paused, TogglePause),
+                (is_scaled_to_zero, ToggleScaleToZero),
+                (is_wrong, WrongEdit),
+            ];
             for (_, incident) in undoing.into_iter().filter(|(is_needed, _)| *is_needed) {
                 self.happen(incident, index);
             }

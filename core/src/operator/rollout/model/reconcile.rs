@@ -134,7 +134,8 @@ impl Reconcile {
     fn write_child(&mut self, world: &mut World, kind: usize) {
         let index = self.index;
         world.writes += 1;
-        if world.server[index].metadata("uid") != self.parent.metadata("uid") || (world.has_faults && world.one_in(10)) {
+        if world.server[index].metadata("uid") != self.parent.metadata("uid") || (world.has_faults && world.one_in(10))
+        {
             return self.fail();
         }
         let mut child = Child::new(kind, &key(index), world.release, self.parent.spec, world.now + START_SECONDS);

@@ -1,1 +1,214 @@
+//! Single decisions. `model` has the histories of whole fleets.
 
+mod admission;
+mod ending;
+mod format;
+mod restoration;
+mod settings;
+mod slots;
+mod stuck_pod;
+
+use super::notes::{Noted, Notes};
+use super::*;
+use crate::object::{Key, Resource, Version};
+use crate::operator::children::Alteration;
+use crate::operator::json::{items, merge, text};
+use crate::operator::readiness::Readiness;
+use crate::time::Duration;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use core::cell::Cell;
+use serde_json::{Value, json};
+
+const SET: Resource = Resource::namespaced("apps", "v1", "statefulsets", "StatefulSet");
+const SERVICE: Resource = Resource::namespaced("", "v1", "services", "Service");
+
+/// The hash of the stored children.
+const STORED: u64 = 1;
+
+fn rules(revision: &str) -> RolloutRules {
+    RolloutRules::new(Rollout::new(revision), true)
+}
+
+fn state(phase: Phase, completed: &str) -> RolloutState {
+    let target = "v2".into();
+    RolloutState { phase, completed: completed.into(), target, generation: Some(1), since: 1, notes: Notes::default() }
+}
+
+fn child(resource: &Resource, replicas: u32) -> StoredChild {
+    let marker = format!("1 uid {STORED:016x} prune operator");
+    let object = json!({"metadata": {"annotations": {"informer-child": marker}}, "spec": {"replicas": replicas}});
+    StoredChild::new(format!("{}/db", resource.kind), resource, &object)
+}
+
+fn write(resource: &Resource, hash: u64, alteration: Alteration) -> RolloutEvent {
+    RolloutEvent::Write(ChildWrite { id: format!("{}/db", resource.kind), hash, alteration })
+}
+
+fn change() -> RolloutEvent {
+    write(&SET, 2, Alteration::Change)
+}
+
+fn complete(is_ready: bool) -> RolloutEvent {
+    let readiness = if is_ready { Readiness::ready() } else { Readiness::in_progress("Unavailable", "") };
+    RolloutEvent::End(RolloutEnding::Complete { readiness, has_skipped: false, is_untouched: false })
+}
+
+fn skipped() -> RolloutEvent {
+    RolloutEvent::End(RolloutEnding::Complete { readiness: Readiness::ready(), has_skipped: true, is_untouched: false })
+}
+
+/// The other parents, as numbers.
+#[derive(Default)]
+struct Counts {
+    waiting: usize,
+    progressing: usize,
+    /// All of them have timed out.
+    repairing: usize,
+    calls: Cell<usize>,
+}
+
+impl ParentCache for Counts {
+    fn version(&self, _: &Key, _: &str) -> Option<Version> {
+        self.calls.set(self.calls.get() + 1);
+        Some(Version::new("1"))
+    }
+
+    fn count(&self, phase: Phase) -> usize {
+        self.calls.set(self.calls.get() + 1);
+        match phase {
+            Phase::Waiting => self.waiting,
+            Phase::Progressing => self.progressing,
+            Phase::Repairing => self.repairing,
+            Phase::Complete | Phase::Held | Phase::Released => 0,
+        }
+    }
+
+    fn recent_repairs(&self, _: Duration) -> usize {
+        self.calls.set(self.calls.get() + 1);
+        0
+    }
+}
+
+/// One parent in a fleet of 100. It starts ready at `v1`, with a StatefulSet and a Service.
+struct Fixture {
+    rules: RolloutRules,
+    now: u64,
+    key: Key,
+    parent: Value,
+    children: Vec<StoredChild>,
+    slots: Slots,
+    cache: Counts,
+}
+
+fn automatic() -> Fixture {
+    Fixture::new("v2", true)
+}
+
+/// It holds a slot for `v2`, and has applied its children.
+fn admitted() -> Fixture {
+    let mut case = automatic();
+    assert!(case.decide(change()).takes_slot);
+    for child in &mut case.children {
+        child.is_applied = true;
+    }
+    case
+}
+
+fn completed() -> Fixture {
+    let mut case = admitted();
+    case.decide(complete(true));
+    case
+}
+
+fn relapsed() -> Fixture {
+    let mut case = completed();
+    assert!(case.decide(complete(false)).takes_slot);
+    case
+}
+
+impl Fixture {
+    fn new(revision: &str, is_automatic: bool) -> Self {
+        let mut case = Fixture {
+            rules: RolloutRules::new(Rollout::new(revision), is_automatic),
+            now: 1_000,
+            key: Key::new("ns", "db"),
+            parent: json!({"metadata": {"generation": 1}}),
+            children: vec![child(&SET, 1), child(&SERVICE, 1)],
+            slots: Slots::default(),
+            cache: Counts { waiting: 100, ..Counts::default() },
+        };
+        case.store(&state(Phase::Complete, "v1"));
+        case.set_ready("True", "Ready");
+        case
+    }
+
+    fn without_free_slot(mut self) -> Self {
+        self.cache.progressing = 1;
+        self
+    }
+
+    fn store(&mut self, state: &RolloutState) {
+        let patch = state.patch(&self.parent, "RolledOut", self.now);
+        merge(&mut self.parent, &patch);
+    }
+
+    fn set_ready(&mut self, status: &str, reason: &str) {
+        let conditions = self.parent["status"]["conditions"].as_array_mut().unwrap();
+        conditions.retain(|condition| condition["type"] != "Ready");
+        conditions.push(json!({
+            "type": "Ready", "status": status, "reason": reason, "observedGeneration": 1,
+            "lastTransitionTime": crate::wire::rfc3339(self.now),
+        }));
+    }
+
+    fn annotate(&mut self, value: &str) {
+        self.parent["metadata"]["annotations"][ROLLOUT_ANNOTATION] = value.into();
+    }
+
+    fn edit(&mut self) {
+        self.parent["metadata"]["generation"] = 2.into();
+    }
+
+    fn candidate(&self) -> Candidate {
+        let mut candidate = Candidate::new(&self.parent, "RolledOut", "Ready");
+        candidate.add_kind(&SET);
+        candidate.children = self.children.clone();
+        candidate.kubectl_name = "databases db -n ns".into();
+        candidate
+    }
+
+    /// Decides, and loses the write.
+    fn decide_only(&mut self, event: &RolloutEvent) -> Decision {
+        let candidate = self.candidate();
+        self.rules.decide(Duration::from_secs(self.now), &self.key, &candidate, event, &mut self.slots, &self.cache)
+    }
+
+    /// Decides twice, as the runtime does, and stores the state.
+    fn decide(&mut self, event: RolloutEvent) -> Decision {
+        let first = self.decide_only(&event);
+        let decision = self.decide_only(&event);
+        assert_eq!(format!("{first:?}"), format!("{decision:?}"));
+        if let Some(state) = &decision.write {
+            self.store(state);
+        }
+        decision
+    }
+
+    fn phase_after(&mut self, event: RolloutEvent) -> Phase {
+        self.decide(event);
+        self.state().phase
+    }
+
+    fn state(&self) -> RolloutState {
+        self.rules.state(&self.parent).unwrap()
+    }
+
+    fn limit(&self) -> usize {
+        self.slots.limit(&self.rules, &self.cache)
+    }
+
+    fn wake(&mut self) -> Vec<Key> {
+        self.slots.wake(Duration::from_secs(self.now), &self.rules, &self.cache)
+    }
+}

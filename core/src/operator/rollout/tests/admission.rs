@@ -1,0 +1,171 @@
+//! Which calls go ahead, and what a waiting parent reports.
+
+use super::*;
+use Phase::{Complete, Held, Progressing, Released, Repairing, Waiting};
+
+#[test]
+fn gate_decides_by_state_and_annotation() {
+    let annotations = ["", "hold", "Hold!", "release:v2", "release:v1"];
+    for (stored, expected) in [
+        (state(Complete, "v1"), [Waiting, Held, Held, Released, Waiting]),
+        (state(Held, "v1"), [Waiting, Held, Held, Released, Waiting]),
+        (state(Waiting, "v2"), [Complete; 5]),
+        (state(Progressing, "v2"), [Progressing, Progressing, Progressing, Released, Progressing]),
+        (state(Repairing, "v1"), [Repairing, Repairing, Repairing, Released, Repairing]),
+    ] {
+        for is_automatic in [false, true] {
+            let phases = annotations.map(|annotation| {
+                let mut case = Fixture::new("v2", is_automatic).without_free_slot();
+                case.store(&stored);
+                case.annotate(annotation);
+                case.phase_after(RolloutEvent::Gate)
+            });
+            assert_eq!(phases, expected, "{stored:?}");
+        }
+    }
+}
+
+#[test]
+fn slot_passes_to_a_further_revision_only_while_the_parent_is_not_ready() {
+    for (is_automatic, phase, is_ready, expected) in [
+        (true, Progressing, false, "v1 -> v3"),
+        (true, Progressing, true, "v2 -> v3"),
+        (false, Progressing, true, "v1 -> v3"),
+        (true, Repairing, false, "v2 -> v3"),
+        (true, Released, false, "v2 -> v3"),
+    ] {
+        let mut case = Fixture::new("v3", is_automatic).without_free_slot();
+        case.store(&state(phase, "v1"));
+        case.children[0].is_ready = is_ready;
+        assert_eq!(case.decide(change()).is_allowed, expected == "v1 -> v3");
+        assert_eq!(case.state().message(), expected);
+    }
+}
+
+#[test]
+fn edited_parent_waits_and_gives_the_command_that_releases_it() {
+    let mut case = automatic().without_free_slot();
+    case.edit();
+    let obstacle = case.decide(change()).obstacle.unwrap();
+    assert_eq!(obstacle.reason(), "AwaitingRollout");
+    assert!(
+        obstacle.message().ends_with("kubectl annotate --overwrite databases db -n ns informer-rollout=release:v2")
+    );
+    case.annotate("hold");
+    assert_eq!(case.decide(change()).obstacle.unwrap().reason(), HELD);
+    assert!(case.candidate().has_pending_edit());
+}
+
+#[test]
+fn edit_does_not_wait_if_the_parent_is_broken_or_calls_the_gate() {
+    for (is_automatic, is_ready, expected) in [(true, false, Repairing), (false, true, Progressing)] {
+        let mut case = Fixture::new("v2", is_automatic).without_free_slot();
+        case.edit();
+        case.children[0].is_ready = is_ready;
+        assert_eq!(case.phase_after(change()), expected);
+    }
+}
+
+#[test]
+fn edit_that_was_applied_does_not_admit_the_parent_to_the_next_revision() {
+    let mut case = Fixture::new("v1", false).without_free_slot();
+    case.edit();
+    case.decide(RolloutEvent::Gate);
+    case.rules = RolloutRules::new(Rollout::new("v2"), false);
+    assert_eq!(case.phase_after(RolloutEvent::Gate), Waiting);
+}
+
+#[test]
+fn generation_from_a_backup_is_replaced() {
+    let mut case = automatic().without_free_slot();
+    case.store(&RolloutState { generation: Some(9), ..state(Waiting, "v1") });
+    case.decide(change());
+    assert_eq!(case.state().generation, Some(1));
+}
+
+#[test]
+fn failed_reconcile_does_not_make_a_parent_a_repair() {
+    let mut case = automatic();
+    case.set_ready("False", "ReconcileFailed");
+    assert_eq!(case.phase_after(change()), Progressing);
+}
+
+#[test]
+fn failure_is_noted_only_from_before_the_wait() {
+    let mut failing = automatic().without_free_slot();
+    failing.set_ready("False", "ReconcileFailed");
+    assert_eq!(failing.decide(change()).obstacle.unwrap().reason(), "AwaitingRepair");
+
+    let mut waiting = automatic().without_free_slot();
+    waiting.decide(change());
+    waiting.set_ready("False", "ReconcileFailed");
+    assert!(waiting.decide(change()).obstacle.is_none());
+}
+
+#[test]
+fn pruning_needs_a_slot() {
+    assert!(!automatic().without_free_slot().decide(RolloutEvent::Prune).is_allowed);
+    assert!(automatic().decide(RolloutEvent::Prune).takes_slot);
+}
+
+#[test]
+fn parent_without_status_goes_ahead_only_without_a_workload() {
+    let mut orphan = child(&SET, 1);
+    orphan.is_orphan = true;
+    for (children, expected) in [(vec![], Complete), (vec![child(&SERVICE, 1)], Complete), (vec![orphan], Waiting)] {
+        let mut case = automatic().without_free_slot();
+        case.parent["status"].take();
+        case.children = children;
+        assert_eq!(case.phase_after(change()), expected);
+    }
+}
+
+#[test]
+fn waiting_parent_without_its_workload_is_not_ready() {
+    let mut case = automatic().without_free_slot();
+    case.children.remove(0);
+    assert_eq!(case.decide(write(&SET, 2, Alteration::Create)).obstacle.unwrap().reason(), "AwaitingRepair");
+}
+
+#[test]
+fn deleted_child_of_a_waiting_parent_is_created_only_as_it_was() {
+    let mut case = automatic().without_free_slot();
+    case.decide(change());
+    case.children.pop();
+    let repair = case.decide(write(&SERVICE, STORED, Alteration::Create));
+    assert!(repair.is_allowed && !repair.is_admitted && repair.write.is_none());
+
+    let upgrade = case.decide(write(&SERVICE, 2, Alteration::Create));
+    assert!(!upgrade.is_allowed);
+    assert_eq!(upgrade.missing, ["Service/db"]);
+    assert_eq!(upgrade.obstacle.unwrap().reason(), "AwaitingRepair");
+}
+
+#[test]
+fn child_that_the_revision_does_not_change_follows_its_inputs_but_no_edit() {
+    let mut case = automatic().without_free_slot();
+    case.children[1].is_applied = true;
+    case.decide(change());
+    assert!(case.decide(write(&SERVICE, 5, Alteration::Change)).is_allowed);
+    case.edit();
+    assert!(!case.decide(write(&SERVICE, 6, Alteration::Change)).is_allowed);
+}
+
+#[test]
+fn changed_input_of_a_blocked_child_is_reported() {
+    let mut case = automatic().without_free_slot();
+    assert!(case.decide(change()).obstacle.is_none());
+    assert_eq!(case.decide(write(&SET, 3, Alteration::Change)).obstacle.unwrap().reason(), "AwaitingRollout");
+    assert!(case.decide(write(&SET, STORED, Alteration::Repair)).is_allowed);
+}
+
+#[test]
+fn parent_that_skips_passes_the_gate_unless_held_but_its_writes_wait() {
+    let mut case = admitted().without_free_slot();
+    case.children[0].is_applied = false;
+    case.decide(skipped());
+    assert!(case.decide(RolloutEvent::Gate).is_allowed);
+    assert!(!case.decide(change()).is_allowed);
+    case.annotate("hold");
+    assert!(!case.decide(RolloutEvent::Gate).is_allowed);
+}

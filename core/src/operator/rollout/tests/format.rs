@@ -1,0 +1,160 @@
+//! The stored conditions, and their meaning for release 0.1.2, which is commit 9c0085d.
+
+use super::*;
+
+#[test]
+fn condition_format_is_stable() {
+    let stored = |status: &str, reason: &str, message: &str, time: &str| json!({"type": "RolledOut", "status": status, "reason": reason, "message": message, "observedGeneration": 1, "lastTransitionTime": time});
+    let other = json!({"type": "Other", "extra": 1});
+    let mut parent = json!({"metadata": {"resourceVersion": "7"}, "status": {"conditions": [other]}});
+    for (now, (phase, expected)) in (1..).zip([
+        (Phase::Waiting, stored("False", "Waiting", "v1 -> v2", "1970-01-01T00:00:01Z")),
+        (Phase::Held, stored("False", "Held", "v1 -> v2", "1970-01-01T00:00:01Z")),
+        (Phase::Progressing, stored("Unknown", "Progressing", "v1 -> v2", "1970-01-01T00:00:03Z")),
+        (Phase::Repairing, stored("Unknown", "Repairing", "v1 -> v2", "1970-01-01T00:00:03Z")),
+        (Phase::Released, stored("Unknown", "Released", "v1 -> v2", "1970-01-01T00:00:03Z")),
+        (Phase::Complete, stored("True", "Complete", "v2", "1970-01-01T00:00:06Z")),
+    ]) {
+        let state = state(phase, if phase == Phase::Complete { "v2" } else { "v1" });
+        parent = state.patch(&parent, "RolledOut", now);
+        assert_eq!(parent, json!({"metadata": {"resourceVersion": "7"}, "status": {"conditions": [other, expected]}}));
+        assert!(state.is_kept_in(rules("v2").state(&parent).as_ref()));
+    }
+    parent["status"]["conditions"][1]["observedGeneration"].take();
+    assert!(!state(Phase::Complete, "v2").is_kept_in(rules("v2").state(&parent).as_ref()));
+}
+
+#[test]
+fn admission_to_another_revision_restarts_the_timer() {
+    let earlier = state(Phase::Repairing, "v1");
+    let later = RolloutState { target: "v3".into(), ..earlier.clone() };
+    let parent = later.patch(&earlier.patch(&json!({}), "RolledOut", 1), "RolledOut", 2);
+    assert_eq!(rules("v3").state(&parent).unwrap().since, 2);
+}
+
+#[test]
+fn notes_format_is_stable() {
+    let message = "1 v2 failing skipped running relapsed blocked:StatefulSet/db=00000000000000ff ConfigMap/db=* Role/a=b:c=000000000000000a";
+    let notes = Notes {
+        was_failing: true,
+        has_skipped: true,
+        was_running: true,
+        has_relapsed: true,
+        blocked: Some(("StatefulSet/db".into(), 255)),
+        children: [("ConfigMap/db".into(), Noted::Unchanged), ("Role/a=b:c".into(), Noted::Stored(10))].into(),
+    };
+    let noted = RolloutState { notes, ..state(Phase::Waiting, "v1") };
+    let parent = noted.patch(&json!({}), "RolledOut", 1);
+    let expected = json!({
+        "type": "RolledOutNotes", "status": "False", "reason": "Waiting", "message": message, "observedGeneration": 1,
+        "lastTransitionTime": "1970-01-01T00:00:01Z",
+    });
+    assert_eq!(parent["status"]["conditions"][1], expected);
+    assert!(noted.is_kept_in(rules("v2").state(&parent).as_ref()));
+
+    let complete = state(Phase::Complete, "v2").patch(&parent, "RolledOut", 2);
+    assert_eq!(items(&complete["status"]["conditions"]).len(), 1);
+}
+
+#[test]
+fn notes_ignore_unknown_words_formats_and_revisions() {
+    for message in [
+        "1 v2 later size=10 Service/db=soon later:Service/db=0a blocked:Service/db=*",
+        "2 v2 failing",
+        "1 v1 failing",
+        "",
+    ] {
+        assert_eq!(Notes::parse(message, "v2"), Notes::default(), "{message}");
+    }
+}
+
+#[test]
+fn notes_that_release_9c0085d_has_left_behind_are_ignored() {
+    let noted = RolloutState { notes: Notes::parse("1 v2 skipped", "v2"), ..state(Phase::Waiting, "v1") };
+    for (member, value) in [("reason", "Progressing"), ("message", "v1 -> v3")] {
+        let mut parent = noted.patch(&json!({}), "RolledOut", 1);
+        parent["status"]["conditions"][0][member] = value.into();
+        assert_eq!(rules("v2").state(&parent).unwrap().notes, Notes::default());
+    }
+}
+
+#[test]
+fn notes_fit_in_a_condition() {
+    let mut notes = Notes::default();
+    notes.add("Role/with space", Noted::Unchanged);
+    assert_eq!(notes, Notes::default());
+    for index in 0..100 {
+        notes.add(&format!("{}/{}/{index:0>253}", "K".repeat(63), "n".repeat(63)), Noted::Stored(0));
+    }
+    assert_eq!(notes.children.len(), 64);
+    assert!(notes.message(&"v".repeat(128)).unwrap().len() < 32 * 1_024);
+}
+
+/// Parents that commit 9c0085d wrote to a real server, in a rollout from `v1` to `v2-bad`. Never regenerate the file; add one
+/// for a new release.
+#[test]
+fn conditions_of_release_9c0085d_keep_their_meaning() {
+    const ADMITTED_AT: u64 = 1_798_352_347;
+    let expected = [
+        (Phase::Complete, "v2-bad", ADMITTED_AT, true),
+        (Phase::Progressing, "v1", ADMITTED_AT, true),
+        (Phase::Repairing, "v1", ADMITTED_AT, true),
+        (Phase::Released, "v1", ADMITTED_AT, true),
+        (Phase::Waiting, "v1", ADMITTED_AT - 1, false),
+        (Phase::Held, "v1", ADMITTED_AT - 1, false),
+    ];
+    let lines = include_str!("../9c0085d.jsonl").lines();
+    assert_eq!(lines.clone().count(), expected.len());
+    for (line, (phase, completed, since, is_allowed)) in lines.zip(expected) {
+        for is_automatic in [false, true] {
+            let mut case = Fixture::new("v2-bad", is_automatic).without_free_slot();
+            case.parent = serde_json::from_str(line).unwrap();
+            let stored = RolloutState { target: "v2-bad".into(), since, ..state(phase, completed) };
+            assert_eq!(case.state(), stored);
+            assert_eq!(case.rules.counted_phase(&case.candidate()), phase);
+
+            let decision = case.decide(RolloutEvent::Gate);
+            assert_eq!(decision.is_allowed, is_allowed, "{phase:?}");
+            assert!(!decision.takes_slot && decision.obstacle.is_none(), "{phase:?}");
+            // Only a parent that waits gets notes.
+            assert_eq!(decision.write.is_some(), !is_allowed, "{phase:?}");
+            assert_eq!(RolloutState { notes: Notes::default(), ..case.state() }, stored);
+        }
+    }
+}
+
+/// What the gate of commit 9c0085d does with a parent that has children, and no edit or annotation. It is frozen.
+fn gate_of_9c0085d(parent: &Value, revision: &str) -> &'static str {
+    let condition = items(&parent["status"]["conditions"]).iter().find(|one| one["type"] == "RolledOut").unwrap();
+    let message = text(&condition["message"]);
+    let (completed, target) = message.split_once(" -> ").unwrap_or((message, message));
+    assert!(!completed.contains(' ') && !target.contains(' '), "the whole message is revisions");
+    let is_admitted = completed == revision || target == revision;
+    match text(&condition["reason"]) {
+        "Complete" | "Waiting" | "Held" if completed == revision => "is complete",
+        "Complete" | "Waiting" | "Held" => "needs a slot",
+        "Repairing" | "Released" if !is_admitted => "needs a slot",
+        "Progressing" | "Repairing" | "Released" => "goes on",
+        unknown => panic!("{unknown} would pass as Progressing"),
+    }
+}
+
+#[test]
+fn release_9c0085d_understands_what_is_written() {
+    let meanings = |case: &Fixture| ["v1", "v2"].map(|revision| gate_of_9c0085d(&case.parent, revision));
+
+    let mut waiting = automatic().without_free_slot();
+    waiting.decide(change());
+    assert_eq!(meanings(&waiting), ["is complete", "needs a slot"]);
+
+    assert_eq!(meanings(&admitted()), ["goes on", "goes on"]);
+    assert_eq!(meanings(&completed()), ["needs a slot", "is complete"]);
+    assert_eq!(meanings(&relapsed()), ["goes on", "goes on"]);
+
+    for ending in [skipped(), RolloutEvent::End(RolloutEnding::Paused)] {
+        for mut case in [admitted(), relapsed()] {
+            case.decide(ending.clone());
+            assert_eq!(meanings(&case), ["needs a slot", "needs a slot"]);
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! The order of the waiting parents, and the work that they cause.
+
+use super::super::slots::Rank;
+use super::*;
+
+impl Fixture {
+    fn queue(&mut self, name: &str, rank: Rank) -> bool {
+        self.slots.request(Duration::from_secs(self.now), &Key::new("ns", name), rank, &self.rules, &self.cache)
+    }
+}
+
+#[test]
+fn slots_go_to_canaries_relapsed_edited_ready_broken_and_failing_parents_in_turn() {
+    let kinds: [fn(&mut Fixture); 6] = [
+        |case| case.set_ready("False", "ReconcileFailed"),
+        |case| case.children[0].is_ready = false,
+        |_| {},
+        Fixture::edit,
+        |case| {
+            case.store(&RolloutState { notes: Notes::parse("1 v2 relapsed", "v2"), ..state(Phase::Progressing, "v2") });
+            case.children[0].is_ready = false;
+        },
+        |case| case.parent["metadata"]["labels"][ROLLOUT_ANNOTATION] = "canary".into(),
+    ];
+    let mut fleet = Fixture::new("v3", true);
+    for (index, prepare) in kinds.into_iter().enumerate() {
+        let mut case = Fixture::new("v3", true).without_free_slot();
+        case.key = Key::new("ns", &format!("{index}"));
+        case.slots = fleet.slots;
+        prepare(&mut case);
+        // The second decision has only what the first has stored.
+        assert!(!case.decide(change()).is_allowed && !case.decide(change()).is_allowed);
+        fleet.slots = case.slots;
+    }
+    for name in ["5", "4", "3", "2", "1", "0"] {
+        assert_eq!(fleet.wake(), [Key::new("ns", name)]);
+        fleet.slots.forget(&Key::new("ns", name));
+    }
+}
+
+#[test]
+fn held_parent_leaves_the_queue() {
+    let mut case = automatic().without_free_slot();
+    case.decide(change());
+    case.annotate("hold");
+    case.decide(change());
+    case.slots.reconciled(Duration::ZERO, &case.key, true);
+    case.cache.progressing = 0;
+    assert!(case.wake().is_empty());
+}
+
+#[test]
+fn repair_times_out_only_after_a_success_or_if_no_ready_parent_waits() {
+    for (mut case, rank, is_free) in
+        [(automatic(), Rank::Ready, false), (automatic(), Rank::Broken, true), (completed(), Rank::Ready, true)]
+    {
+        case.cache.repairing = 2;
+        assert_eq!(case.queue("other", rank), is_free);
+    }
+}
+
+#[test]
+fn new_leader_gives_out_no_slot_while_its_first_pass_goes_on() {
+    let mut case = automatic();
+    let names = ["a", "b", "c", "d", "hangs"];
+    case.slots.begin_term(Duration::from_secs(case.now), names.map(|name| Key::new("ns", name)).into());
+    for name in &names[..4] {
+        case.now += 20;
+        assert!(!case.queue(name, Rank::Ready) && case.wake().is_empty());
+    }
+    case.now += 30;
+    assert_eq!(case.wake(), [Key::new("ns", "a")]);
+}
+
+#[test]
+fn woken_parent_that_does_not_come_loses_its_place() {
+    let mut case = automatic();
+    case.queue("a", Rank::Ready);
+    case.queue("b", Rank::Ready);
+    assert_eq!(case.wake(), [Key::new("ns", "a")]);
+    assert!(case.wake().is_empty());
+    case.now += 30;
+    assert_eq!(case.wake(), [Key::new("ns", "b")]);
+}
+
+#[test]
+fn reservation_counts_until_each_of_its_writes_is_rejected() {
+    let mut case = automatic();
+    for _ in 0..2 {
+        case.slots.reserve(&case.key, "uid", Version::new("1"));
+    }
+    case.slots.cancel(&case.key);
+    assert!(!case.queue("other", Rank::Ready));
+    case.slots.cancel(&case.key);
+    assert!(case.queue("other", Rank::Ready));
+}
+
+/// Counts the calls of the cache, and the entries of the queue that are looked at.
+#[test]
+fn work_of_a_waiting_decision_and_of_wake_does_not_grow_with_the_fleet() {
+    let work = |parents: usize, progressing: usize| {
+        let mut case = automatic();
+        case.cache.waiting = parents;
+        case.cache.progressing = progressing;
+        for index in 0..parents {
+            case.queue(&format!("{index}"), Rank::Ready);
+        }
+        case.cache.calls.set(0);
+        case.slots.visits.set(0);
+        assert!(!case.decide_only(&change()).is_allowed);
+        assert_eq!(case.wake().len(), 1 - progressing);
+        (case.cache.calls.get(), case.slots.visits.get())
+    };
+    assert_eq!([work(10, 0), work(10, 1)], [work(5_000, 0), work(5_000, 1)]);
+    assert_eq!(work(10, 0).1, 2);
+}

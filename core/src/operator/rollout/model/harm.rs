@@ -185,6 +185,11 @@ impl World {
     /// Once the rollout has finished or stands still, a further reconcile of each parent writes nothing.
     pub(super) fn assert_nothing_is_written_at_rest(&mut self) {
         self.has_faults = false;
+        // A parent that has given up its slot, and has no workload, turns out to be new in its next reconcile.
+        self.run_for(1);
+        self.operator
+            .queue
+            .extend((0..self.setup.parents).filter(|index| self.server[*index].children[WORKLOAD].is_none()));
         let has_settled = (0..4 * self.setup.parents).any(|_| {
             let writes = self.writes;
             self.run_for(REPAIR_SECONDS + 60);

@@ -51,7 +51,10 @@ fn run_history(seed: u64, is_automatic: bool) {
     let next = world.pick(&[previous, Release { revision: "v3", template: 3, config, flaw: None }]);
     world.deploy(next);
     world.suffer(6);
-    world.assert_nothing_is_written_at_rest();
+    // Not always, because its reconciles would make up for a parent that was not woken.
+    if world.one_in(2) {
+        world.assert_nothing_is_written_at_rest();
+    }
     world.end_incidents();
     world.assert_finishes();
     world.assert_nothing_is_written_at_rest();

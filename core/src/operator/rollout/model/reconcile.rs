@@ -113,8 +113,9 @@ impl Reconcile {
 
     fn compare(&mut self, world: &mut World, kind: usize) {
         self.next = after(kind);
-        if kind == WORKLOAD && (world.is_frozen || world.release.flaw == Some(Flaw::ForgetsWorkload)) {
-            self.has_skipped = world.is_frozen;
+        let is_forgotten = world.release.flaw == Some(Flaw::ForgetsWorkload);
+        if kind == WORKLOAD && (world.is_frozen || is_forgotten) {
+            self.has_skipped = !is_forgotten;
             return;
         }
         let hash = Child::hash(kind, world.release, self.parent.spec);

@@ -143,8 +143,9 @@ impl Candidate {
         self.children.iter().any(|child| child.is_applied && child.is_workload && !child.is_scaled_to_zero)
     }
 
-    pub(super) fn is_scaled_to_zero(&self) -> bool {
-        self.has_workload() && !self.has_pods()
+    /// True if the readiness of its applied children says something about the revision: they run Pods, or it is meant to have none.
+    pub(super) fn has_tried_revision(&self) -> bool {
+        self.has_applied_pods() || !(self.has_workload() || self.needs_workload)
     }
 
     /// The Unix time since which its stored condition `Ready` is true for the current generation.

@@ -89,7 +89,7 @@ impl Case<'_> {
         if let Some(delay) = self.time_to_settle(&notes) {
             return Decision { recheck: Some(delay), ..self.keep_slot(&notes, false) };
         }
-        if !is_untouched && !self.parent.is_scaled_to_zero() && self.changing() != Some(Phase::Released) {
+        if !is_untouched && self.parent.has_tried_revision() && self.changing() != Some(Phase::Released) {
             self.slots.succeed(self.key, self.parent.generation);
         }
         self.hold(Phase::Complete, false);
@@ -129,9 +129,11 @@ impl Case<'_> {
 
     /// Its children may be of any revision, so it has completed none.
     fn give_up_slot(&mut self, has_skipped: bool) -> Decision {
-        self.hold(Phase::Waiting, false);
-        let notes = Notes { has_skipped, was_failing: false, ..self.waiting_notes(&RolloutEvent::Prune) };
-        let mut state = self.state_in(Phase::Waiting, notes);
+        let phase = if self.parent.is_held() { Phase::Held } else { Phase::Waiting };
+        self.hold(phase, false);
+        let notes =
+            Notes { has_skipped, was_failing: false, has_relapsed: false, ..self.waiting_notes(&RolloutEvent::Prune) };
+        let mut state = self.state_in(phase, notes);
         state.completed = UNKNOWN_REVISION.into();
         Decision { write: Some(state), ..Decision::default() }
     }

@@ -33,6 +33,13 @@ fn paused_holder_gives_up_its_slot_when_ready_or_released() {
 }
 
 #[test]
+fn held_parent_that_gives_up_its_slot_is_held() {
+    let mut case = admitted();
+    case.annotate("hold");
+    assert_eq!(case.phase_after(skipped()), Phase::Held);
+}
+
+#[test]
 fn holder_that_has_lost_its_pods_keeps_its_slot() {
     let mut scaled = admitted();
     scaled.children[0] = child(&SET, 0);
@@ -53,10 +60,13 @@ fn parent_without_pods_or_with_an_edit_is_no_success() {
 
     let mut edited = admitted();
     edited.edit();
+    let mut forgotten = automatic();
+    forgotten.children[0].is_ready = false;
+    forgotten.decide(RolloutEvent::Prune);
     let mut idle = automatic();
     idle.children[0] = child(&SET, 0);
     idle.decide(change());
-    for mut case in [edited, idle] {
+    for mut case in [edited, forgotten, idle] {
         assert_eq!(case.phase_after(complete(true)), Complete);
         assert_eq!(case.limit(), 1);
     }

@@ -15,7 +15,8 @@
 //! - held a slot for the previous release, and was not ready, or the reconciler calls the gate;
 //! - was scaled to zero, unless it was ready when it was admitted and there is no gate call;
 //! - was not ready when it was admitted, more than the repair timeout ago, and neither is the next victim;
-//! - crashes late, and was edited or paused, or no other parent waited.
+//! - was paused, if its Pods are ready at times or were only forgotten;
+//! - crashes late, and was edited, or no other parent waited.
 
 use super::cluster::{Child, Flaw, Spec, WORKLOAD};
 use super::history::Incident;
@@ -98,7 +99,8 @@ impl World {
             Incident::ToggleScaleToZero => {
                 record.is_excused |= is_victim && (is_late || record.was_admitted_unready || !self.setup.is_automatic);
             }
-            Incident::Edit | Incident::WrongEdit | Incident::TogglePause => record.is_excused |= is_victim && is_late,
+            Incident::Edit | Incident::WrongEdit => record.is_excused |= is_victim && is_late,
+            Incident::TogglePause => record.is_excused |= is_victim && self.release.flaw != Some(Flaw::NeverReady),
             Incident::Errors => record.has_failed = true,
             Incident::Failover => self.harm.failovers += 1,
             Incident::Hold
@@ -185,13 +187,11 @@ impl World {
     /// Once the rollout has finished or stands still, a further reconcile of each parent writes nothing.
     pub(super) fn assert_nothing_is_written_at_rest(&mut self) {
         self.has_faults = false;
-        // A parent that has given up its slot, and has no workload, turns out to be new in its next reconcile.
-        self.run_for(1);
-        self.operator
-            .queue
-            .extend((0..self.setup.parents).filter(|index| self.server[*index].children[WORKLOAD].is_none()));
         let has_settled = (0..4 * self.setup.parents).any(|_| {
             let writes = self.writes;
+            // A parent that has given up its slot, and has no workload, turns out to be new in its next reconcile.
+            let is_empty = |index: &usize| self.server[*index].children[WORKLOAD].is_none();
+            self.operator.queue.extend((0..self.setup.parents).filter(is_empty));
             self.run_for(REPAIR_SECONDS + 60);
             self.writes == writes || self.has_crash_loop()
         });

@@ -6,9 +6,10 @@ use alloc::format;
 use alloc::rc::Rc;
 use serde_json::{Value, json};
 
-/// How long a Pod of a release that crashes late is ready, and how often it is in a crash loop.
+/// How long a Pod of a release that crashes late is ready.
 const READY_SECONDS: u64 = 3;
-const LOOP_SECONDS: u64 = 100;
+/// It divides the time that Pods need to start, so that the loops of several parents coincide.
+const LOOP_SECONDS: u64 = 90;
 
 /// The indexes of the children, in the order in which they are applied.
 pub(super) const CONFIG: usize = 0;

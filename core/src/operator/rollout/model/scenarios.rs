@@ -53,16 +53,15 @@ fn late_crash_stops_the_default_limit_at_three_parents() {
 }
 
 #[test]
-fn late_crash_takes_a_slot_again_and_is_rolled_back_first() {
+fn late_crash_takes_a_slot_again_and_is_corrected_first() {
     let mut world = fleet(true);
     world.deploy(broken(Flaw::CrashesLate));
     assert_eq!(world.victims_after_an_hour(), 4);
     assert_eq!(world.count(Phase::Progressing), 4);
+    let victims = world.harm.victims.clone();
     world.deploy(NEXT);
     world.run_for(400);
-    let victims = (0..6).filter(|index| world.is_finished(*index)).count();
-    assert_eq!(victims, 4);
-    assert!(world.server.iter().all(|parent| parent.children.iter().flatten().all(|child| child.hash >> 32 != 2)));
+    assert!(victims.into_iter().all(|index| world.is_finished(index)));
 }
 
 #[test]
@@ -140,6 +139,20 @@ fn release_that_fixes_a_broken_fleet_gets_through() {
         assert!(!world.server.iter().any(|parent| parent.is_ready()));
         world.deploy(NEXT);
         world.assert_finishes();
+    }
+}
+
+#[test]
+fn repairs_time_out_if_no_ready_parent_waits() {
+    for mut world in both_forms() {
+        world.happen_to_all(Incident::WrongEdit);
+        world.run_for(1);
+        world.deploy(NEXT);
+        for repairs in [2, 4, 6] {
+            world.run_for(500);
+            assert_eq!(world.count(Phase::Repairing), repairs);
+            world.run_for(100);
+        }
     }
 }
 

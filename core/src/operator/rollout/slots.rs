@@ -165,6 +165,8 @@ impl Slots {
         }
         self.queue.insert((rank, key.clone()));
         self.see(now, key);
+        // An earlier decision, whose write has not happened, may have made it a holder. It must not wait for itself.
+        self.canaries.remove(key);
         let free = self.free(now, rules, cache);
         self.reservations.contains_key(key) || self.next(free).any(|next| next == key)
     }

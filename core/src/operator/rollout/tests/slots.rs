@@ -39,6 +39,14 @@ fn slots_go_to_canaries_relapsed_edited_ready_broken_and_failing_parents_in_turn
 }
 
 #[test]
+fn canary_that_was_failing_does_not_wait_for_itself() {
+    let mut case = automatic();
+    case.parent["metadata"]["labels"][ROLLOUT_ANNOTATION] = "canary".into();
+    case.set_ready("False", "ReconcileFailed");
+    assert!(case.decide(change()).takes_slot);
+}
+
+#[test]
 fn held_parent_leaves_the_queue() {
     let mut case = automatic().without_free_slot();
     case.decide(change());

@@ -13,6 +13,7 @@ use crate::operator::readiness::{CombinedReadiness, Readiness};
 use crate::operator::rollout::{Candidate, ChildWrite, Decision, RolloutEnding, RolloutEvent, child_id};
 use crate::time::Duration;
 use crate::wire::rfc3339;
+use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use serde_json::{Value, json};
@@ -52,7 +53,7 @@ enum Step {
 enum Exchange {
     None,
     Read(RolloutEvent),
-    Write(RolloutEvent, Decision, Value),
+    Write(RolloutEvent, Box<Decision>, Value),
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -84,7 +85,7 @@ impl Reconcile {
     pub(super) fn step(&mut self, world: &mut World) -> bool {
         match (core::mem::replace(&mut self.exchange, Exchange::None), self.next) {
             (Exchange::Read(event), _) => self.decide_on_server(world, event),
-            (Exchange::Write(event, decision, patch), _) => self.write_state(world, event, decision, patch),
+            (Exchange::Write(event, decision, patch), _) => self.write_state(world, event, *decision, patch),
             (Exchange::None, Step::Begin) => self.begin(world),
             (Exchange::None, Step::Gate) => self.ask(world, RolloutEvent::Gate, Step::Compare(CONFIG)),
             (Exchange::None, Step::Compare(kind)) => self.compare(world, kind),
@@ -301,7 +302,7 @@ impl Reconcile {
             world.operator.slots.reserve(&key(self.index), text(&metadata["uid"]), version);
         }
         let patch = state.patch(&live, world.operator.rules.condition_type(), world.now);
-        self.exchange = Exchange::Write(event, decision, patch);
+        self.exchange = Exchange::Write(event, Box::new(decision), patch);
     }
 
     fn write_state(&mut self, world: &mut World, event: RolloutEvent, decision: Decision, patch: Value) {

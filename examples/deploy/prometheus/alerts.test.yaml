@@ -46,3 +46,30 @@ tests:
           - {labels: '{alertname="OperatorReconcileStuck"}', value: 1}
           - {labels: '{alertname="OperatorRolloutStuck"}', value: 1}
           - {labels: '{alertname="OperatorQueueBacklog"}', value: 1}
+
+  - name: parents wait although none is Progressing, as behind a repair or with no slots
+    interval: 1m
+    input_series:
+      - {series: 'informer_rollout_parents{job="app-operator", instance="a", controller="app", state="Waiting"}', values: 0x9 4x50}
+      - {series: 'informer_rollout_parents{job="app-operator", instance="a", controller="app", state="Repairing"}', values: 0x9 2x50}
+    promql_expr_test:
+      - {expr: 'count by (controller) (ALERTS{alertname="OperatorRolloutStuck", alertstate="firing"})', eval_time: 38m, exp_samples: []}
+      - {expr: 'count by (controller) (ALERTS{alertname="OperatorRolloutStuck", alertstate="firing"})', eval_time: 41m, exp_samples: [{labels: '{controller="app"}', value: 1}]}
+
+  - name: a slow rollout, a held parent, and two short rollouts half an hour apart
+    interval: 1m
+    input_series:
+      - {series: 'informer_rollout_parents{job="app-operator", instance="a", controller="slow", state="Waiting"}', values: 0x4 9x19 8x19 7x19}
+      - {series: 'informer_rollout_parents{job="app-operator", instance="a", controller="held", state="Waiting"}', values: 0x60}
+      - {series: 'informer_rollout_parents{job="app-operator", instance="a", controller="held", state="Held"}', values: 1x60}
+      - {series: 'informer_rollout_parents{job="app-operator", instance="a", controller="twice", state="Waiting"}', values: 0x4 5x4 0x24 5x4 0x20}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertname="OperatorRolloutStuck"}[1h])', eval_time: 1h, exp_samples: []}
+
+  - name: an old replica that stays as a standby counts every upgraded parent as waiting
+    interval: 1m
+    input_series:
+      - {series: 'informer_rollout_parents{job="app-operator", instance="old", controller="app", state="Waiting"}', values: 0x4 1+1x8 9x46}
+      - {series: 'informer_rollout_parents{job="app-operator", instance="new", controller="app", state="Waiting"}', values: _x5 8-1x8 0x46}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertname="OperatorRolloutStuck"}[1h])', eval_time: 1h, exp_samples: []}

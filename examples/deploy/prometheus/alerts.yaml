@@ -55,7 +55,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A reconcile of {{ $labels.controller }} on {{ $labels.instance }} has run for 10 minutes.
-      # Only a parent that was ready before counts, so this means that the release has broken it.
       - alert: OperatorRolloutStuck
         # A parent is stuck, or parents have waited all that time and are no fewer. One that is meant to wait is held.
         expr: >-

@@ -159,18 +159,30 @@ fn releasing_or_deleting_a_stuck_parent_frees_its_slot() {
 }
 
 #[test]
-fn parent_that_was_already_broken_blocks_only_until_the_timeout() {
-    with_fleet(2, |cluster| {
+fn parent_that_was_already_broken_blocks_until_the_timeout_and_a_success() {
+    with_fleet(3, |cluster| {
         cluster.patch_widget("w0", json!({"spec": {"suffix": "+bad"}}));
-        cluster.with_release("v1", |rollout| rollout, || cluster.await_fleet(&["v1+bad Complete!", "v1 Complete"]));
-        cluster.set_rollout_annotation("w1", Some("hold"));
+        cluster.with_release(
+            "v1",
+            |rollout| rollout,
+            || cluster.await_fleet(&["v1+bad Complete!", "v1 Complete", "v1 Complete"]),
+        );
+        for name in ["w1", "w2"] {
+            cluster.set_rollout_annotation(name, Some("hold"));
+        }
         cluster.with_release(
             "v2",
             |rollout| rollout.repair_timeout(Duration::from_secs(2)),
             || {
-                cluster.await_fleet(&["v2+bad Repairing!", "v1 Held"]);
-                cluster.set_rollout_annotation("w1", None);
-                cluster.await_fleet(&["v2+bad Repairing!", "v2 Complete"]);
+                cluster.await_fleet(&["v2+bad Repairing!", "v1 Held", "v1 Held"]);
+                std::thread::sleep(Duration::from_secs(2));
+                for name in ["w1", "w2"] {
+                    cluster.set_rollout_annotation(name, None);
+                }
+                cluster.await_fleet(&["v2+bad Repairing!", "v1 Waiting", "v1 Waiting"]);
+                // It is admitted beyond the limit, and shows that the revision works.
+                cluster.patch_widget("w1", json!({"spec": {"suffix": "+edit"}}));
+                cluster.await_fleet(&["v2+bad Repairing!", "v2+edit Complete", "v2 Complete"]);
             },
         );
     });
@@ -197,7 +209,7 @@ fn parent_that_fails_or_has_lost_a_child_is_not_ready_while_it_waits_and_does_no
         cluster.with_release(
             "v2",
             |rollout| rollout.repair_timeout(Duration::from_secs(1)),
-            || cluster.await_fleet(&["v1 Repairing!", "v2 Complete", "v2 Complete"]),
+            || cluster.await_fleet(&["v1 Progressing!", "v2 Complete", "v2 Complete"]),
         );
     });
 }

@@ -25,7 +25,7 @@ use {
 };
 
 /// Returns the adapter's client for a reconcile.
-pub type Connect = fn(&Context<DynamicObject>) -> Arc<dyn SendRequest>;
+pub(crate) type Connect = fn(&Context<DynamicObject>) -> Arc<dyn SendRequest>;
 
 /// A rollout's progress, for metrics and the status page.
 #[cfg(feature = "metrics")]

@@ -171,12 +171,9 @@ impl<'a> Call<'a> {
         let earlier = fleet.state_of(&parent.key).filter(|state| state.completed != fleet.rules.revision());
         require_slot(self.session, RolloutEvent::Write(ChildWrite { id, hash, alteration })).await?;
 
-        // Which kinds the previous release has is not known. But it has given this parent none of this one.
-        let is_new_kind = alteration == Alteration::Create
-            && earlier.is_some_and(|state| !state.notes.has_kind(self.kind.resource()))
-            && self.has_owner
-            && self.kind.children(&parent.reference.uid, &parent.manager)?.is_empty();
-        if is_new_kind && fleet.new_kinds.lock().insert(self.index) {
+        let is_upgrade = earlier.is_some_and(|state| !state.notes.has_kind(self.kind.resource()));
+        let is_created = alteration == Alteration::Create && self.has_owner;
+        if is_created && fleet.is_new_kind(self.index, self.kind, &parent.manager, is_upgrade)? {
             let kind = &self.kind.resource().kind;
             tracing::warn!(
                 "revision {} gives {} its first {kind}; if the previous release does not declare that kind, a rollback leaves it",

@@ -1,9 +1,10 @@
 //! [`Fleet`]: the parents of a controller's rollout, counted from an index of its cache.
 
-use super::kinds::Cached;
+use super::kinds::{Cached, ChildKind};
 use super::run::AnyParent;
 use crate::cache::lister::{Index, Lister};
 use crate::clock::system_wall_clock;
+use crate::error::Error;
 use crate::informer::InformerHandle;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex};
@@ -13,7 +14,7 @@ use informer_core::time::Duration;
 use informer_core::{Key, Obj, Object, Resource, Version};
 use serde::Serialize;
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 pub(crate) struct Fleet {
     pub(crate) rules: RolloutRules,
@@ -25,8 +26,16 @@ pub(crate) struct Fleet {
     /// This process has seen a rollout from its revision to another.
     is_superseded: AtomicBool,
     has_warned_of_downgrade: AtomicBool,
-    /// The kinds that were reported as new in this revision.
-    pub(super) new_kinds: Mutex<BTreeSet<usize>>,
+    /// By the index of each kind of which this process has created a child.
+    kinds: Mutex<BTreeMap<usize, Novelty>>,
+}
+
+/// Whether the previous release has a kind of children. Only the children that it has left can show that.
+#[derive(Clone, Copy, PartialEq)]
+enum Novelty {
+    InUse,
+    New,
+    Reported,
 }
 
 /// The cache of the parents, without its object type.
@@ -109,7 +118,7 @@ impl Fleet {
             parents: Box::new(parents),
             is_superseded: AtomicBool::new(false),
             has_warned_of_downgrade: AtomicBool::new(false),
-            new_kinds: Mutex::default(),
+            kinds: Mutex::default(),
         }
     }
 
@@ -153,6 +162,35 @@ impl Fleet {
         if self.state_of(key).is_some_and(|state| state.completed == revision && state.target != revision) {
             self.is_superseded.store(true, Ordering::Relaxed);
         }
+    }
+
+    /// Call it before a child is created. Returns true once for a kind of which no parent had a child before this process
+    /// created one, when `is_upgrade` says that this child is for a parent of another revision.
+    pub(super) fn is_new_kind(
+        &self,
+        index: usize,
+        kind: &dyn ChildKind,
+        manager: &str,
+        is_upgrade: bool,
+    ) -> Result<bool, Error> {
+        let mut kinds = self.kinds.lock();
+        let novelty = match kinds.get(&index) {
+            Some(novelty) => *novelty,
+            None if self.has_child_of(kind, manager)? => Novelty::InUse,
+            None => Novelty::New,
+        };
+        let is_news = is_upgrade && novelty == Novelty::New;
+        kinds.insert(index, if is_news { Novelty::Reported } else { novelty });
+        Ok(is_news)
+    }
+
+    fn has_child_of(&self, kind: &dyn ChildKind, manager: &str) -> Result<bool, Error> {
+        for (_, parent) in Phase::ALL.into_iter().flat_map(|phase| self.parents.indexed(phase.name())) {
+            if !kind.children(&parent.identity().0.to_string(), manager)?.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Returns a warning the first time that this revision takes a parent back from a later one.

@@ -16,6 +16,7 @@ use informer_core::__private::{Candidate, Decision, Phase, RolloutEnding, Rollou
 use informer_core::__private::{ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, child_id};
 use informer_core::{DynamicObject, Key, Version};
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// Implements `cx.may_roll_out`. Not generic, so that the future is not compiled in the user's crate.
 pub(crate) fn start_gate(session: Result<Session, Error>) -> Pending<'static, bool> {
@@ -221,6 +222,15 @@ impl<'a> ParentRollout<'a> {
             candidate.add_kind(kind.resource());
             self.add_cached(candidate, index, kind.children(&parent.reference.uid, &parent.manager)?, false)?;
         }
+        // The cache may still have what was just pruned.
+        let progress = scope.progress().lock();
+        if progress.has_finished_pruning {
+            let skipped = progress.skipped.iter();
+            let skipped: BTreeSet<_> =
+                skipped.map(|(kind, key)| child_id(&parent.key, state.kinds[*kind].resource(), key)).collect();
+            candidate.children.retain(|child| child.is_applied || skipped.contains(&child.id));
+        }
+        drop(progress);
         // A restored parent may have no status, but it is not new.
         if candidate.is_empty() {
             for (index, kind) in state.kinds.iter().enumerate() {
@@ -240,7 +250,7 @@ impl<'a> ParentRollout<'a> {
         let Session { parent, state, .. } = self.session;
         let resource = state.kinds[kind].resource();
         let applied = candidate.children.iter().take_while(|child| child.is_applied);
-        let applied: std::collections::BTreeSet<String> = applied.map(|child| child.id.clone()).collect();
+        let applied: BTreeSet<String> = applied.map(|child| child.id.clone()).collect();
         for (key, object) in cached {
             let id = child_id(&parent.key, resource, &key);
             if applied.contains(&id) {

@@ -285,7 +285,7 @@ impl Case<'_> {
         };
         let is_released = self.parent.is_released_for(self.rules.revision());
         // Without its Pods, it shows nothing about the revision.
-        let is_stopped = notes.was_running && self.parent.is_scaled_to_zero() && !is_released;
+        let is_stopped = notes.was_running && !self.parent.has_pods() && !is_released;
         let unsettled = self.time_to_settle(&notes).filter(|_| !is_released);
         match ending {
             _ if !is_ready || is_stopped => self.keep_slot(notes, has_failed),

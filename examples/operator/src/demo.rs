@@ -47,7 +47,7 @@ fn manager_on_threads(config: &Config, options: Options, release: Release) -> Re
     Ok(threads::operator(release).options(options).manager(Client::connect(config.clone())?)?)
 }
 
-/// Takes an operator through a failover and three upgrades, and checks the result.
+/// Takes an operator through a failover and several upgrades, and checks the result.
 #[derive(Parser)]
 #[command(
     after_help = "With --replica, --plan or a command, it is the operator itself. `--replica --help` lists its flags."

@@ -1,9 +1,9 @@
-//! The second part of the demo: a plan, a broken release, its rollback, and a good release.
+//! The second part of the demo: a plan, a broken release, its rollback, a release that crashes late, and a good release.
 
 use super::App;
 use super::cluster::{Cluster, IMAGE, Result, condition, wait_until};
 use super::demo::{Demo, Replica, stop};
-use super::workloads::Workloads;
+use super::workloads::{CRASHING_IMAGE, Health, Staged, Workloads};
 use k8s_openapi::api::apps::v1::Deployment;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ const MAX_PARENTS: usize = 2;
 
 /// Replaces `installed` with one release after another, and returns the replica of the last.
 pub(super) fn run(cluster: &Cluster, demo: &Demo<'_>, installed: Replica) -> Result<Replica> {
-    let fleet = Fleet { cluster, workloads: Workloads::detect(cluster, demo.is_simulated)? };
+    let mut fleet = Fleet { cluster, workloads: Workloads::detect(cluster, demo.is_simulated)?, staged: Staged::new() };
     let apps = cluster.list::<App>()?.len();
     fleet.reach(&[("Complete", "True", apps)], 0)?;
     let before = fleet.generations()?;
@@ -38,13 +38,21 @@ pub(super) fn run(cluster: &Cluster, demo: &Demo<'_>, installed: Replica) -> Res
     stop(broken)?;
     let previous = demo.start("previous-release", None)?;
     fleet.reach(&[("Complete", "True", apps)], 0)?;
-    let touched = fleet.generations()?.iter().filter(|(name, generation)| before[*name] != **generation).count();
+    let touched = fleet.changed_since(&before)?;
     if touched != changed {
         return Err(format!("the broken release and its rollback have changed {touched} Deployments").into());
     }
     println!("rolled back: those are ready again, and the Deployments of the others never changed");
 
     stop(previous)?;
+    if matches!(fleet.workloads, Workloads::Run) {
+        println!("skipped the release that crashes late: the demo cannot crash the Pods of a cluster with nodes");
+    } else if apps <= 2 * MAX_PARENTS {
+        println!("skipped the release that crashes late: it needs more Apps");
+    } else {
+        crash_late(&mut fleet, demo, apps)?;
+    }
+
     let corrected = demo.start("corrected-release", Some(IMAGE))?;
     fleet.reach(&[("Complete", "True", apps)], apps)?;
     let plan = demo.plan(Some(IMAGE))?;
@@ -57,16 +65,49 @@ pub(super) fn run(cluster: &Cluster, demo: &Demo<'_>, installed: Replica) -> Res
     Ok(corrected)
 }
 
+/// Deploys a release whose Pods become ready and then fail. The first Apps crash while the next ones start.
+fn crash_late(fleet: &mut Fleet<'_>, demo: &Demo<'_>, apps: usize) -> Result<()> {
+    let before = fleet.generations()?;
+    let crashing = demo.start("crashing-release", Some(CRASHING_IMAGE))?;
+    fleet.reach(&[("Progressing", "False", MAX_PARENTS), ("Waiting", "True", apps - MAX_PARENTS)], MAX_PARENTS)?;
+
+    let changed = 2 * MAX_PARENTS;
+    let waiting = ("Waiting", "True", apps - changed);
+    let half_ready = [("Complete", "True", MAX_PARENTS), ("Progressing", "False", MAX_PARENTS), waiting];
+    let none_ready = [("Progressing", "False", changed), waiting];
+    // In the second round, the Apps that have crashed hold the slots, so no other starts.
+    for _ in 0..2 {
+        let mut starting = fleet.with_sidecar()?;
+        starting.retain(|name| !fleet.staged.contains_key(name));
+        fleet.stage(&starting, Health::Ready);
+        fleet.reach(&half_ready, changed)?;
+        fleet.stage(&starting, Health::Crashed);
+        fleet.reach(&none_ready, changed)?;
+    }
+
+    stop(crashing)?;
+    let touched = fleet.changed_since(&before)?;
+    if touched != changed {
+        return Err(format!("the release that crashes late has changed {touched} Deployments").into());
+    }
+    println!(
+        "deployed a release whose Pods crash after they were ready: it stopped after {changed} Apps, and left {} as they were",
+        apps - changed
+    );
+    Ok(())
+}
+
 struct Fleet<'a> {
     cluster: &'a Cluster,
     workloads: Workloads,
+    staged: Staged,
 }
 
 impl Fleet<'_> {
     /// Waits for these numbers of Apps with a reason of `RolledOut` and a status of `Ready`, and of Deployments with a sidecar.
     fn reach(&self, expected: &[(&str, &str, usize)], sidecars: usize) -> Result<()> {
         wait_until(|| {
-            self.workloads.advance(self.cluster)?;
+            self.workloads.advance(self.cluster, &self.staged)?;
             let apps = self.cluster.list::<App>()?;
             for (rollout, ready, count) in expected {
                 let matches = |app: &&Value| {
@@ -77,8 +118,7 @@ impl Fleet<'_> {
                     return Err(format!("{found} Apps are {rollout} with Ready={ready}, expected {count}").into());
                 }
             }
-            let has_sidecar = |deployment: &&Value| !deployment["spec"]["template"]["spec"]["containers"][1].is_null();
-            let found = self.cluster.list::<Deployment>()?.values().filter(has_sidecar).count();
+            let found = self.with_sidecar()?.len();
             if found == sidecars {
                 Ok(())
             } else {
@@ -86,6 +126,22 @@ impl Fleet<'_> {
             }
         })?;
         self.cluster.check()
+    }
+
+    fn stage(&mut self, apps: &[String], health: Health) {
+        self.staged.extend(apps.iter().map(|name| (name.clone(), health)));
+    }
+
+    /// The names of the Deployments that have a sidecar.
+    fn with_sidecar(&self) -> Result<Vec<String>> {
+        let mut deployments = self.cluster.list::<Deployment>()?;
+        deployments.retain(|_, deployment| !deployment["spec"]["template"]["spec"]["containers"][1].is_null());
+        Ok(deployments.into_keys().collect())
+    }
+
+    /// How many Deployments no longer have these generations.
+    fn changed_since(&self, before: &BTreeMap<String, Value>) -> Result<usize> {
+        Ok(self.generations()?.iter().filter(|(name, generation)| before[*name] != **generation).count())
     }
 
     fn generations(&self) -> Result<BTreeMap<String, Value>> {

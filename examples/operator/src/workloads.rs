@@ -1,4 +1,4 @@
-//! [`Workloads`]: makes the demo's Deployments ready on a server that cannot run them.
+//! [`Workloads`]: makes the demo's Deployments ready, or crashes them, on a server that cannot run them.
 
 use super::cluster::{Cluster, Result, condition, ignore_not_found};
 use informer_blocking::ListOptions;
@@ -6,10 +6,25 @@ use informer_blocking::requests::PatchType;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// A controller manager that has not looked at any Deployment for this long is taken not to exist.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Nothing is wrong with this image. Its Pods do what [`Staged`] says, so it is not deployed to a cluster with nodes.
+pub(super) const CRASHING_IMAGE: &str = "registry.k8s.io/pause:3.9";
+
+/// The state of the newest Pods of an App.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Health {
+    Starting,
+    Ready,
+    Crashed,
+}
+
+/// The health of the Pods with [`CRASHING_IMAGE`], by the name of their App. The others are starting.
+pub(super) type Staged = BTreeMap<String, Health>;
 
 /// What the demo has to do in place of the cluster.
 pub(super) enum Workloads {
@@ -38,16 +53,16 @@ impl Workloads {
         Ok(Workloads::MarkDeployments)
     }
 
-    pub(super) fn advance(&self, cluster: &Cluster) -> Result<()> {
+    pub(super) fn advance(&self, cluster: &Cluster, staged: &Staged) -> Result<()> {
         let (api, statuses): (_, Vec<_>) = match self {
             Workloads::Run => return Ok(()),
             Workloads::MarkPods => {
                 let pods = cluster.list::<Pod>()?.into_iter();
-                (cluster.api::<Pod>(), pods.filter_map(|(name, pod)| Some((name, pod_status(&pod)?))).collect())
+                (cluster.api::<Pod>(), pods.filter_map(|(name, pod)| Some((name, pod_status(&pod, staged)?))).collect())
             }
             Workloads::MarkDeployments => {
                 let all = cluster.list::<Deployment>()?.into_iter();
-                let statuses = all.filter_map(|(name, one)| Some((name, deployment_status(&one)?)));
+                let statuses = all.filter_map(|(name, one)| Some((name, deployment_status(&one, staged)?)));
                 (cluster.api::<Deployment>(), statuses.collect())
             }
         };
@@ -59,20 +74,37 @@ impl Workloads {
     }
 }
 
-fn pod_status(pod: &Value) -> Option<Value> {
-    let is_ready = condition(pod, "Ready")["status"] == "True";
-    (!is_ready).then(|| json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}))
+/// `object` is a Pod or a Deployment, and `spec` that of its Pods.
+fn health(object: &Value, spec: &Value, staged: &Staged) -> Health {
+    let containers = spec["containers"].as_array().into_iter().flatten();
+    let images: Vec<&str> = containers.filter_map(|one| one["image"].as_str()).collect();
+    if images.contains(&CRASHING_IMAGE) {
+        let app = object["metadata"]["labels"]["example.com/app"].as_str().unwrap_or_default();
+        staged.get(app).copied().unwrap_or(Health::Starting)
+    } else if images.iter().all(|image| *image == image.trim()) {
+        Health::Ready
+    } else {
+        Health::Starting
+    }
 }
 
-/// The old Pods stay available if the new ones cannot be created, as on a real cluster.
-fn deployment_status(deployment: &Value) -> Option<Value> {
-    let generation = &deployment["metadata"]["generation"];
-    let replicas = &deployment["spec"]["replicas"];
-    let containers = deployment["spec"]["template"]["spec"]["containers"].as_array()?;
-    let is_valid = containers.iter().filter_map(|one| one["image"].as_str()).all(|image| image == image.trim());
+fn pod_status(pod: &Value, staged: &Staged) -> Option<Value> {
+    let ready = if health(pod, &pod["spec"], staged) == Health::Ready { "True" } else { "False" };
+    let status = json!({"phase": "Running", "conditions": [{"type": "Ready", "status": ready}]});
+    (condition(pod, "Ready")["status"] != ready).then_some(status)
+}
+
+/// The old Pods stay available until the new ones have been ready, as on a real cluster.
+fn deployment_status(deployment: &Value, staged: &Staged) -> Option<Value> {
+    let health = health(deployment, &deployment["spec"]["template"]["spec"], staged);
+    let replicas = deployment["spec"]["replicas"].as_i64()?;
+    let ready = if health == Health::Crashed { 0 } else { replicas };
     let status = json!({
-        "observedGeneration": generation, "replicas": replicas, "readyReplicas": replicas, "availableReplicas": replicas,
-        "updatedReplicas": if is_valid { replicas.clone() } else { 0.into() },
+        "observedGeneration": deployment["metadata"]["generation"], "replicas": replicas,
+        "readyReplicas": ready, "availableReplicas": ready,
+        "updatedReplicas": if health == Health::Starting { 0 } else { replicas },
     });
-    (deployment["status"]["observedGeneration"] != *generation).then_some(status)
+    // The server leaves out a count of zero.
+    let is_stored = |(name, value): (&String, &Value)| *value == deployment["status"][name].as_i64().unwrap_or(0);
+    (!status.as_object()?.iter().all(is_stored)).then_some(status)
 }

@@ -2,6 +2,7 @@
 
 mod endings;
 mod finalizers;
+mod histories;
 mod pruning;
 mod runtimes;
 
@@ -12,6 +13,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret, Service};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Instant;
 
@@ -85,6 +87,24 @@ pub(crate) fn declare(dbs: Controller<Db>) -> Controller<Db> {
         .supports_plan()
 }
 
+/// The states that tests have chosen for Pods, by their namespace, their parent and their image.
+static POD_STATES: Mutex<BTreeMap<[String; 3], PodState>> = Mutex::new(BTreeMap::new());
+
+/// The state of a Pod, or of the Pods of a template. Unless a test has chosen one, only the image `broken` fails.
+fn pod_state(namespace: &Value, pod: &Value) -> PodState {
+    let image = &pod["spec"]["containers"][0]["image"];
+    let key = [namespace, &pod["metadata"]["labels"]["db"], image].map(|part| part.as_str().unwrap_or_default().into());
+    let chosen = POD_STATES.lock().unwrap().get(&key).copied();
+    chosen.unwrap_or(if image == "broken" { PodState::Failing } else { PodState::Ready })
+}
+
+/// Its Pods get their [`pod_state`].
+fn live_cluster() -> Cluster {
+    let cluster = Cluster::real().unwrap();
+    cluster.run_pods(|pod| pod_state(&pod["metadata"]["namespace"], pod)).unwrap();
+    cluster
+}
+
 /// One namespace of a cluster, and a runtime for its operators.
 pub(crate) struct Site {
     pub(crate) cluster: Cluster,
@@ -98,13 +118,11 @@ impl Site {
         Site::on(Cluster::simulated().unwrap(), "shop", false)
     }
 
-    /// Its Pods become ready, unless their image is `broken`.
+    /// On a [`live_cluster`] that the tests share.
     pub(crate) fn live(namespace: &str) -> Site {
         static CLUSTER: OnceLock<Cluster> = OnceLock::new();
-        let cluster = CLUSTER.get_or_init(|| Cluster::real().unwrap());
+        let cluster = CLUSTER.get_or_init(live_cluster);
         cluster.clear_faults();
-        let is_broken = |pod: &Value| pod["spec"]["containers"][0]["image"] == "broken";
-        cluster.run_pods(move |pod| if is_broken(pod) { PodState::Failing } else { PodState::Ready }).unwrap();
         Site::on(cluster.clone(), namespace, true)
     }
 
@@ -191,12 +209,15 @@ impl Site {
     pub(crate) fn simulate_workloads(&self) {
         for set in self.list("statefulsets").into_iter().filter(|_| !self.is_live) {
             let replicas = set["spec"]["replicas"].as_i64().unwrap();
-            let ready =
-                if set["spec"]["template"]["spec"]["containers"][0]["image"] == "broken" { 0 } else { replicas };
+            let state = pod_state(&set["metadata"]["namespace"], &set["spec"]["template"]);
+            let ready = if state == PodState::Ready { replicas } else { 0 };
             let status = json!({
                 "observedGeneration": set["metadata"]["generation"], "replicas": replicas, "updatedReplicas": replicas,
                 "readyReplicas": ready, "availableReplicas": ready,
             });
+            if set["status"] == status {
+                continue;
+            }
             _ = self.cluster.patch(
                 "statefulsets",
                 &self.key(set["metadata"]["name"].as_str().unwrap()),

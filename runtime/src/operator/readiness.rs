@@ -30,7 +30,7 @@ pub(crate) fn readiness(scope: Option<&dyn Reconcile>, parent_uid: &str) -> Resu
         _ if applied.is_empty() && !progress.has_pruned && !is_waiting => {
             Some(Readiness::in_progress(NOT_APPLIED, "no child was applied"))
         }
-        _ => None,
+        Admission::Undecided | Admission::Admitted | Admission::Refused { .. } => None,
     };
     let leftover = progress.leftover.as_ref().map(|message| Readiness::failed("LeftoverChild", message));
     drop(progress);

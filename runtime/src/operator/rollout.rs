@@ -77,12 +77,9 @@ pub(super) async fn end(session: &Session, ending: RolloutEnding) -> Result<(), 
     if rollout.note_in_plan()? {
         return Ok(());
     }
-    match rollout.settle(&RolloutEvent::End(ending)).await? {
-        Some(Decision { recheck: Some(delay), .. }) => {
-            session.controller()?.enqueue_after(session.parent.key.clone(), delay)
-        }
-        // An edit or a deletion runs the reconciler again.
-        Some(_) | None => {}
+    // Without a decision, an edit or a deletion runs the reconciler again.
+    if let Some(Decision { recheck: Some(delay), .. }) = rollout.settle(&RolloutEvent::End(ending)).await? {
+        session.controller()?.enqueue_after(session.parent.key.clone(), delay);
     }
     Ok(())
 }

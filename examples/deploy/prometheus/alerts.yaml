@@ -55,15 +55,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A reconcile of {{ $labels.controller }} on {{ $labels.instance }} has run for 10 minutes.
-      # Only a parent that was ready before counts, so this means that the release has broken it.
       - alert: OperatorRolloutStuck
         # A parent is stuck, or parents have waited all that time and are no fewer. One that is meant to wait is held.
         expr: >-
           max by (job, controller) (informer_rollout_oldest_change_seconds{job="app-operator"}) > 1800
-          or (
-            max by (job, controller) (informer_rollout_parents{job="app-operator", state="Waiting"})
-              >= max by (job, controller) (informer_rollout_parents{job="app-operator", state="Waiting"} offset 30m)
-            and min by (job, controller) (min_over_time(informer_rollout_parents{job="app-operator", state="Waiting"}[30m])) > 0
+          or max by (job, controller) (
+            informer_rollout_parents{job="app-operator", state="Waiting"}
+              >= informer_rollout_parents{job="app-operator", state="Waiting"} offset 30m
+            and min_over_time(informer_rollout_parents{job="app-operator", state="Waiting"}[30m]) > 0
+            unless on (job, instance, controller) max_over_time(informer_controller_paused{job="app-operator"}[30m]) == 1
           )
         labels: {severity: warning}
         annotations:

@@ -16,6 +16,7 @@ use informer_core::__private::{Candidate, Decision, Phase, RolloutEnding, Rollou
 use informer_core::__private::{ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, child_id};
 use informer_core::{DynamicObject, Key, Version};
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// Implements `cx.may_roll_out`. Not generic, so that the future is not compiled in the user's crate.
 pub(crate) fn start_gate(session: Result<Session, Error>) -> Pending<'static, bool> {
@@ -77,12 +78,9 @@ pub(super) async fn end(session: &Session, ending: RolloutEnding) -> Result<(), 
     if rollout.note_in_plan()? {
         return Ok(());
     }
-    match rollout.settle(&RolloutEvent::End(ending)).await? {
-        Some(Decision { recheck: Some(delay), .. }) => {
-            session.controller()?.enqueue_after(session.parent.key.clone(), delay)
-        }
-        // An edit or a deletion runs the reconciler again.
-        Some(_) | None => {}
+    // Without a decision, an edit or a deletion runs the reconciler again.
+    if let Some(Decision { recheck: Some(delay), .. }) = rollout.settle(&RolloutEvent::End(ending)).await? {
+        session.controller()?.enqueue_after(session.parent.key.clone(), delay);
     }
     Ok(())
 }
@@ -241,7 +239,7 @@ impl<'a> ParentRollout<'a> {
         let Session { parent, state, .. } = self.session;
         let resource = state.kinds[kind].resource();
         let applied = candidate.children.iter().take_while(|child| child.is_applied);
-        let applied: std::collections::BTreeSet<String> = applied.map(|child| child.id.clone()).collect();
+        let applied: BTreeSet<String> = applied.map(|child| child.id.clone()).collect();
         for (key, object) in cached {
             let id = child_id(&parent.key, resource, &key);
             if applied.contains(&id) {

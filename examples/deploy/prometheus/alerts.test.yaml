@@ -52,6 +52,8 @@ tests:
     input_series:
       - {series: 'informer_rollout_parents{job="app-operator", instance="a", controller="app", state="Waiting"}', values: 0x9 4x50}
       - {series: 'informer_rollout_parents{job="app-operator", instance="a", controller="app", state="Repairing"}', values: 0x9 2x50}
+      # The shard of another replica has finished.
+      - {series: 'informer_rollout_parents{job="app-operator", instance="b", controller="app", state="Waiting"}', values: 0x60}
     promql_expr_test:
       - {expr: 'count by (controller) (ALERTS{alertname="OperatorRolloutStuck", alertstate="firing"})', eval_time: 38m, exp_samples: []}
       - {expr: 'count by (controller) (ALERTS{alertname="OperatorRolloutStuck", alertstate="firing"})', eval_time: 41m, exp_samples: [{labels: '{controller="app"}', value: 1}]}
@@ -71,5 +73,6 @@ tests:
     input_series:
       - {series: 'informer_rollout_parents{job="app-operator", instance="old", controller="app", state="Waiting"}', values: 0x4 1+1x8 9x46}
       - {series: 'informer_rollout_parents{job="app-operator", instance="new", controller="app", state="Waiting"}', values: _x5 8-1x8 0x46}
+      - {series: 'informer_controller_paused{job="app-operator", instance="old", controller="app"}', values: 1x60}
     promql_expr_test:
       - {expr: 'count_over_time(ALERTS{alertname="OperatorRolloutStuck"}[1h])', eval_time: 1h, exp_samples: []}

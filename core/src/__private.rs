@@ -21,6 +21,8 @@ pub use crate::operator::children::{
 };
 pub use crate::operator::children::{Retention, Rewrites, Rival, is_workload, requires};
 pub use crate::operator::field_mask::FieldMask;
+pub use crate::operator::needs::{Access, ControllerUse, ExpectedVersion, Findings, KindUse, Needs, Permission};
+pub use crate::operator::needs::{PolicyRule, Reason, RulesReview, Served, Severity, StatusUse, roles};
 pub use crate::operator::plan::{Effect, Ending, ObjectName, Planner, restrict_status, restrict_warning};
 pub use crate::operator::plan::{mark_if_changed, restore_preconditions, stored_version};
 pub use crate::operator::readiness::{CombinedReadiness, ReadinessRule, child_readiness, readiness_needs_status};
@@ -28,7 +30,7 @@ pub use crate::operator::readiness::{NOT_APPLIED, READINESS_FIELDS, RECONCILE_FA
 pub use crate::operator::rollout::{Admittance, Candidate, ParentCache, Phase, RolloutRules, RolloutState};
 pub use crate::operator::rollout::{ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, Setback, Slots};
 pub use crate::operator::status::{
-    MigrationStep, ParentMigration, StatusFight, StatusReport, StatusTurn, complete_definition,
+    DroppedFields, MigrationStep, ParentMigration, StatusFight, StatusReport, StatusTurn, complete_definition,
 };
 pub use crate::operator::status::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::redact::{MessageOrigin, redact};

@@ -1,4 +1,4 @@
-//! An operator's decisions about its children, status, readiness, rollouts and plans.
+//! An operator's decisions about its children, status, readiness, rollouts and plans, and what it needs from its cluster.
 //!
 //! A reconciler states each [`Child`] that should exist. The code here decides which request that takes, if any, and a runtime
 //! sends it. The manual's page on children describes the behaviour.
@@ -7,12 +7,14 @@ pub(crate) mod api_versions;
 pub(crate) mod children;
 pub(crate) mod field_mask;
 mod json;
+pub(crate) mod needs;
 pub(crate) mod plan;
 pub(crate) mod readiness;
 pub(crate) mod rollout;
 pub(crate) mod status;
 
 pub use children::{Child, IntoChild};
+pub use needs::{CheckReport, Need};
 pub use plan::Plan;
 pub use readiness::Readiness;
 pub use rollout::Rollout;

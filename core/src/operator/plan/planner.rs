@@ -112,6 +112,11 @@ impl Planner {
         self.entry(parent).incomplete.insert(redact(reason, MessageOrigin::Secret(&Value::Null)));
     }
 
+    /// Records a permission or CRD that the operator lacks. The message has no text of the server's, so nothing is redacted.
+    pub fn unmet_need(&mut self, message: &str) {
+        self.entry(None).incomplete.insert(message.into());
+    }
+
     /// Records that the first list of `resource` has failed with `code`, which is 403 or 404.
     pub fn missing_kind(&mut self, resource: &Resource, namespace: Option<&str>, code: u16) {
         let kind = if resource.kind.is_empty() { String::new() } else { format!(" (kind {})", resource.kind) };

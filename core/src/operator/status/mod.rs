@@ -16,6 +16,7 @@
 mod conditions;
 mod definition;
 mod digest;
+mod dropped;
 mod fields;
 mod fight;
 mod migration;
@@ -26,6 +27,7 @@ mod tests;
 
 pub use definition::complete_definition;
 pub use digest::StatusDigest;
+pub use dropped::DroppedFields;
 pub use fight::{StatusFight, StatusTurn};
 pub use migration::{MigrationStep, ParentMigration};
 pub use parent_status::ParentStatus;
@@ -33,7 +35,7 @@ pub use report::StatusReport;
 
 use super::children::Parent;
 use super::json::{difference, hash, items, managed_fields, members, merge, remove, to_json};
-use crate::object::Condition;
+use crate::object::{Condition, Resource};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -222,6 +224,11 @@ impl StatusWrite {
     pub fn stated_fields(&self) -> Option<StatedFields> {
         let fields = self.update.states_all_fields().then_some(&self.update.fields)?;
         Some(StatedFields { shape: shape(fields).to_string().into(), was_tracked: self.is_cache_tracked })
+    }
+
+    /// The stated fields that `stored` lacks, which is the object of `resource` after the last request.
+    pub fn dropped_fields(&self, stored: &Value, resource: &Resource) -> DroppedFields {
+        DroppedFields::find(&self.update.fields, &stored["status"], resource)
     }
 
     /// The merge patch of the status.

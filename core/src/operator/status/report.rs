@@ -3,7 +3,7 @@
 //! A reconciler edits the stored fields, and only its edits are written. So a reconcile that ends early cannot remove a field,
 //! such as the id of a resource outside the cluster.
 
-use super::{RESERVED, StatusUpdate};
+use super::{DroppedFields, RESERVED, StatusUpdate};
 use crate::object::Condition;
 use crate::operator::children::Parent;
 use crate::operator::json::{difference, members, merge, normalize, remove};
@@ -19,6 +19,8 @@ pub struct StatusReport {
     /// Those fields with the reported changes.
     wanted: Value,
     conditions: Vec<Condition>,
+    /// What the server has dropped from the last write. Those fields count as unsaved.
+    dropped: DroppedFields,
 }
 
 impl StatusReport {
@@ -70,18 +72,39 @@ impl StatusReport {
         !self.has_unsaved_fields() && self.conditions.is_empty()
     }
 
-    /// Records that the fields of `written`, an earlier state of this report, are stored.
-    pub fn saved(&mut self, written: &StatusReport) {
+    /// Records that the fields of `written`, an earlier state of this report, are stored, except for `dropped`.
+    pub fn saved(&mut self, written: &StatusReport, dropped: DroppedFields) {
         if written.wanted.is_object() {
             self.stored = written.wanted.clone();
+            for name in dropped.members() {
+                remove(&mut self.stored, name);
+                if let Some(before) = written.stored.get(name) {
+                    self.stored[name] = before.clone();
+                }
+            }
+        }
+        self.dropped = dropped;
+    }
+
+    /// The fields that the server has dropped, and that are still wanted.
+    pub fn dropped(&self) -> DroppedFields {
+        self.dropped.present_in(&self.wanted)
+    }
+
+    /// Adds the dropped fields to a parent's `status`, so that its reconciler does not repeat what they record.
+    pub fn restore_dropped(&self, status: &mut Value) {
+        for name in self.dropped().members() {
+            merge(status, &Map::from_iter([(name.into(), self.wanted[name].clone())]).into());
         }
     }
 
     /// Keeps only the fields that could not be written, and that no other replica has changed since. `status` is the current one.
     pub fn rebase(&mut self, status: &Value) {
         let mut patch = difference(&self.stored, &self.wanted);
-        patch.retain(|name, _| status[name] == self.stored[name]);
-        *self = StatusReport::default();
+        let dropped = self.dropped.unset_in(status);
+        // The server may have stored the rest of a member from which it has dropped a field.
+        patch.retain(|name, _| status[name] == self.stored[name] || dropped.members().any(|member| member == name));
+        *self = StatusReport { dropped, ..StatusReport::default() };
         self.start(status);
         self.patch(patch.into());
     }

@@ -1,0 +1,166 @@
+//! The permissions that follow from each declaration. They include the requests that the library sends by itself.
+
+use super::Severity::{NotReady, Warning};
+use super::{Need, Needs, Reason, Severity};
+use crate::object::{Key, Resource};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+const LEASES: Resource = Resource::namespaced("coordination.k8s.io", "v1", "leases", "Lease");
+const EVENTS: Resource = Resource::namespaced("events.k8s.io", "v1", "events", "Event");
+
+/// The objects of one informer.
+#[derive(Clone, Debug)]
+pub struct KindUse {
+    /// What it lists and watches.
+    pub resource: Resource,
+    /// One empty name means the whole cluster.
+    pub namespaces: Vec<String>,
+    /// The resource need not be installed.
+    pub is_optional: bool,
+}
+
+/// Whether a controller writes the status of its parents.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum StatusUse {
+    /// The library cannot write it.
+    #[default]
+    Never,
+    /// The reconciler may call `set_status`.
+    Possible,
+    /// The library writes it after each reconcile.
+    Always,
+}
+
+/// What one controller has declared.
+#[derive(Clone, Debug, Default)]
+pub struct ControllerUse {
+    /// Its name in logs.
+    pub name: String,
+    /// `None` if the parents do not come from the API server.
+    pub parents: Option<KindUse>,
+    /// The kinds of `manages` and `manages_kind`.
+    pub children: Vec<KindUse>,
+    /// The kinds of `fetches` and `fetches_in`.
+    pub fetched: Vec<KindUse>,
+    /// The informers of all its sources.
+    pub sources: Vec<KindUse>,
+    /// Whether it writes a status.
+    pub status: StatusUse,
+    /// It has a `Reconciler`, which reads a parent that it cannot decode.
+    pub has_reconciler: bool,
+    /// It adds or removes a finalizer.
+    pub has_finalizer: bool,
+    /// Its cleanup can give up, which is recorded in an Event.
+    pub has_cleanup_deadline: bool,
+    /// It has a staged rollout.
+    pub has_rollout: bool,
+}
+
+impl Needs {
+    /// Adds what a controller needs.
+    pub fn add_controller(&mut self, controller: &ControllerUse) {
+        let because = |severity, does: &str| Reason {
+            severity,
+            declaration: format!("the controller {} {does}", controller.name),
+        };
+        if let Some(parents) = &controller.parents {
+            self.add_parents(controller, parents, &because);
+        }
+        for kind in &controller.children {
+            let does = format!("manages {}", kind.resource);
+            let writes = if kind.is_optional { Warning } else { NotReady };
+            self.add_watch(kind, &because(NotReady, &does));
+            // An apply of a new object takes both `patch` and `create`.
+            self.add_on(kind, "", &["create", "patch", "delete"], &because(writes, &does));
+            self.add_on(kind, "", &["get"], &because(Warning, &does));
+        }
+        for kind in &controller.fetched {
+            let does = format!("fetches {}", kind.resource);
+            self.add_watch(kind, &because(NotReady, &does));
+            self.add_on(kind, "", &["get"], &because(Warning, &does));
+        }
+        for kind in &controller.sources {
+            self.add_watch(kind, &because(NotReady, &format!("watches {}", kind.resource)));
+        }
+    }
+
+    /// Adds what an informer needs. Add the controllers first, whose reasons say more.
+    pub fn add_informer(&mut self, kind: &KindUse) {
+        self.add_watch(kind, &Reason { severity: NotReady, declaration: format!("an informer watches {}", kind.resource) });
+    }
+
+    /// Adds what the election for this Lease needs.
+    pub fn add_election(&mut self, lease: &Key) {
+        let namespace = [lease.namespace().into()];
+        let because = |severity| Reason { severity, declaration: "the replicas elect a leader".into() };
+        self.add_verbs(&LEASES, "", &["create"], &namespace, &because(NotReady));
+        // A standby that may not watch the Lease polls it.
+        for (verbs, severity) in [(["get", "update"], NotReady), (["list", "watch"], Warning)] {
+            for permission in Need::new(LEASES, &verbs).named(lease.name()).permissions(&namespace, "") {
+                self.add(permission, &because(severity));
+            }
+        }
+    }
+
+    /// Adds what the Leases of a sharded controller need. Their names start with that of `group`.
+    pub fn add_shards(&mut self, group: &Key) {
+        let namespace = [group.namespace().into()];
+        let because = |severity| Reason { severity, declaration: format!("{} is sharded", group.name()) };
+        self.add_verbs(&LEASES, "", &["get", "list", "create", "update"], &namespace, &because(NotReady));
+        // Without it, the Leases of former replicas pile up.
+        self.add_verbs(&LEASES, "", &["delete"], &namespace, &because(Warning));
+    }
+
+    fn add_parents(&mut self, controller: &ControllerUse, parents: &KindUse, because: &dyn Fn(Severity, &str) -> Reason) {
+        self.add_watch(parents, &because(NotReady, &format!("reconciles {}", parents.resource)));
+        if controller.has_finalizer {
+            self.add_on(parents, "", &["get", "patch"], &because(NotReady, "has a finalizer"));
+        }
+        let status = match controller.status {
+            StatusUse::Never => None,
+            StatusUse::Possible => Some(because(Warning, "may write the status")),
+            StatusUse::Always => Some(because(NotReady, "writes the status")),
+        };
+        if let Some(reason) = &status {
+            self.add_on(parents, "status", &["patch"], reason);
+            self.add_on(parents, "", &["get"], reason);
+        }
+        if controller.has_rollout {
+            let reason = because(NotReady, "has a rollout");
+            self.add_on(parents, "", &["get", "patch"], &reason);
+            self.add_on(parents, "status", &["patch"], &reason);
+        }
+        if !controller.children.is_empty() {
+            self.add_on(parents, "", &["get"], &because(NotReady, "has children"));
+            self.add_on(parents, "", &["patch"], &because(Warning, "keeps notes for run_once and recreated children"));
+            let owner_references = because(Warning, "sets owner references, which some clusters restrict");
+            self.add_on(parents, "finalizers", &["update"], &owner_references);
+        }
+        if status.is_some() {
+            self.add_on(parents, "", &["patch"], &because(Warning, "migrates managedFields to a new API version"));
+        }
+        if controller.has_reconciler {
+            self.add_on(parents, "", &["get"], &because(Warning, "reads a parent that it cannot decode"));
+        }
+
+        // The Events of a cluster-scoped object are kept in the namespace `default`.
+        let namespaces = if parents.resource.namespaced { parents.namespaces.clone() } else { vec!["default".into()] };
+        self.add_verbs(&EVENTS, "", &["create", "patch"], &namespaces, &because(Warning, "may record Events"));
+        if controller.has_cleanup_deadline {
+            let own = [self.own_namespace.clone()];
+            self.add_verbs(&EVENTS, "", &["create"], &own, &because(Warning, "has a cleanup deadline"));
+        }
+    }
+
+    fn add_watch(&mut self, kind: &KindUse, reason: &Reason) {
+        self.add_on(kind, "", &["list", "watch"], reason);
+        self.watched.push(KindUse { resource: kind.resource.clone(), namespaces: Vec::new(), ..*kind });
+    }
+
+    fn add_on(&mut self, kind: &KindUse, subresource: &str, verbs: &[&str], reason: &Reason) {
+        self.add_verbs(&kind.resource, subresource, verbs, &kind.namespaces, reason);
+    }
+}

@@ -1,0 +1,176 @@
+//! [`ExpectedVersion`]: compares a CRD with what the server publishes about it. Reading the installed CRD would need a grant.
+//!
+//! Discovery has the scope and the subresources, and `/openapi/v3` the schema. Only what loses or refuses data counts: a missing
+//! field, another type, or a missing enum value. So a newer CRD, which only adds, is accepted.
+
+use super::KindUse;
+use crate::operator::json::{items, members, text};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::Deserialize;
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+/// The server keeps these members of a resource whatever the schema says, and publishes its own schema for them.
+const IMPLICIT: [&str; 3] = ["apiVersion", "kind", "metadata"];
+
+/// One API version of a CRD that an operator was written for.
+pub struct ExpectedVersion<'a> {
+    spec: &'a Value,
+    version: &'a Value,
+    /// The operator can run while it is not installed.
+    pub is_optional: bool,
+}
+
+/// What discovery says about an [`ExpectedVersion`].
+#[derive(Debug, PartialEq, Eq)]
+pub enum Served {
+    /// The CRD is not installed, or does not serve this version.
+    No,
+    /// With the differences in its scope, kind and subresources.
+    Yes(Vec<String>),
+}
+
+/// A document of `/openapi/v3`. It can have megabytes, so only the wanted schema is built.
+#[derive(Deserialize)]
+struct Document<'a> {
+    #[serde(borrow)]
+    components: Components<'a>,
+}
+
+#[derive(Deserialize)]
+struct Components<'a> {
+    #[serde(borrow)]
+    schemas: BTreeMap<String, &'a RawValue>,
+}
+
+/// The kinds that a schema describes.
+#[derive(Deserialize)]
+struct Kinds {
+    #[serde(rename = "x-kubernetes-group-version-kind")]
+    kinds: Vec<Value>,
+}
+
+impl<'a> ExpectedVersion<'a> {
+    /// The versions of `definition` that are watched, or else its storage version.
+    pub(super) fn used(definition: &'a Value, watched: &[KindUse]) -> Vec<Self> {
+        let spec = &definition["spec"];
+        let is_of_kind =
+            |kind: &&KindUse| spec["group"] == *kind.resource.group && spec["names"]["plural"] == *kind.resource.plural;
+        let watched: Vec<_> = watched.iter().filter(is_of_kind).collect();
+        let is_optional = !watched.is_empty() && watched.iter().all(|kind| kind.is_optional);
+        let is_used = |version: &&Value| match watched.is_empty() {
+            true => version["storage"] == true && version["served"] == true,
+            false => watched.iter().any(|kind| version["name"] == *kind.resource.version),
+        };
+        let versions = items(&spec["versions"]).iter().filter(is_used);
+        versions.map(|version| ExpectedVersion { spec, version, is_optional }).collect()
+    }
+
+    /// The name of the CRD.
+    pub fn name(&self) -> String {
+        format!("{}.{}", text(&self.spec["names"]["plural"]), text(&self.spec["group"]))
+    }
+
+    /// The group and version, as in `example.com/v1`.
+    pub fn api_version(&self) -> String {
+        format!("{}/{}", text(&self.spec["group"]), text(&self.version["name"]))
+    }
+
+    /// Compares it with the APIResourceList of its API version, which is null if there is none.
+    pub fn compare_discovery(&self, list: &Value) -> Served {
+        let plural = text(&self.spec["names"]["plural"]);
+        let find = |name: &str| items(&list["resources"]).iter().find(|resource| resource["name"] == name);
+        let Some(served) = find(plural) else { return Served::No };
+        let mut differences = Vec::new();
+        if served["namespaced"] != (self.spec["scope"] == "Namespaced") {
+            differences.push(format!("the scope {}", text(&self.spec["scope"])));
+        }
+        if served["kind"] != self.spec["names"]["kind"] {
+            differences.push(format!("the kind {}", text(&self.spec["names"]["kind"])));
+        }
+        for name in ["status", "scale"] {
+            if self.version["subresources"][name].is_object() && find(&format!("{plural}/{name}")).is_none() {
+                differences.push(format!("the {name} subresource"));
+            }
+        }
+        Served::Yes(differences)
+    }
+
+    /// Lists what the schema in the OpenAPI `document` of its API version lacks. `None` if the document does not have the kind.
+    pub fn compare_schema(&self, document: &[u8]) -> Option<Vec<String>> {
+        let document: Document<'_> = serde_json::from_slice(document).ok()?;
+        let kind = &self.spec["names"]["kind"];
+        let is_ours = |named: &Value| {
+            named["group"] == self.spec["group"] && named["version"] == self.version["name"] && named["kind"] == *kind
+        };
+        let describes_kind = |schema: &&RawValue| {
+            serde_json::from_str::<Kinds>(schema.get()).is_ok_and(|described| described.kinds.iter().any(is_ours))
+        };
+        let candidates = document.components.schemas.iter().filter(|(name, _)| name.ends_with(text(kind)));
+        let installed = candidates.map(|(_, schema)| *schema).find(describes_kind)?;
+        let installed: Value = serde_json::from_str(installed.get()).ok()?;
+        let mut lacking = Vec::new();
+        compare(&self.version["schema"]["openAPIV3Schema"], &installed, "", &mut lacking);
+        lacking.sort();
+        Some(lacking)
+    }
+}
+
+/// Adds what `installed` lacks at `path` and below. The parser has limited its depth.
+fn compare(expected: &Value, installed: &Value, path: &str, lacking: &mut Vec<String>) {
+    let wanted = text(&expected["type"]);
+    let actual = text(&installed["type"]);
+    let accepts_type = match (wanted, actual) {
+        (_, "") | ("integer", "number") => true,
+        ("", _) => expected["x-kubernetes-int-or-string"] != true,
+        _ => wanted == actual,
+    };
+    if !accepts_type {
+        let wanted = if wanted.is_empty() { "int-or-string" } else { wanted };
+        return lacking.push(format!("the type {wanted} of {path} (it has {actual})"));
+    }
+    if let Some(allowed) = installed["enum"].as_array().filter(|allowed| !allowed.is_empty()) {
+        let is_same = |a: &Value, b: &Value| a == b || (a.is_number() && a.as_f64() == b.as_f64());
+        let is_refused = |value: &&Value| !value.is_null() && !allowed.iter().any(|other| is_same(value, other));
+        let refused = items(&expected["enum"]).iter().filter(is_refused);
+        lacking.extend(refused.map(|value| format!("the value {value} of {path}")));
+        if items(&expected["enum"]).is_empty() {
+            lacking.push(format!("the values of {path} beyond its enum"));
+        }
+    }
+    if expected["items"].is_object() && installed["items"].is_object() {
+        compare(&expected["items"], &installed["items"], &format!("{path}[*]"), lacking);
+    }
+    compare_members(expected, installed, path, lacking);
+}
+
+fn compare_members(expected: &Value, installed: &Value, path: &str, lacking: &mut Vec<String>) {
+    let below = |name: &str| if path.is_empty() { name.into() } else { format!("{path}.{name}") };
+    let keeps_unknown = |schema: &Value| {
+        schema["x-kubernetes-preserve-unknown-fields"] == true || schema["additionalProperties"] == true
+    };
+    let is_resource = path.is_empty() || installed["x-kubernetes-embedded-resource"] == true;
+    let any_member = &installed["additionalProperties"];
+    for (name, schema) in members(&expected["properties"]) {
+        let counterpart = [&installed["properties"][name], any_member].into_iter().find(|schema| schema.is_object());
+        match counterpart {
+            _ if is_resource && IMPLICIT.contains(&name.as_str()) => {}
+            Some(counterpart) => compare(schema, counterpart, &below(name), lacking),
+            None if keeps_unknown(installed) => {}
+            None => lacking.push(format!("the field {}", below(name))),
+        }
+    }
+    let is_map = expected["additionalProperties"].is_object();
+    // An installed object with properties may be that of a newer release, which has given a free-form field a schema.
+    let is_emptied = installed["type"] == "object" && members(&installed["properties"]).next().is_none();
+    if any_member.is_object() {
+        if is_map {
+            compare(&expected["additionalProperties"], any_member, &below("*"), lacking);
+        }
+    } else if !keeps_unknown(installed) && (is_map || (keeps_unknown(expected) && is_emptied)) {
+        lacking.push(format!("the field {}", below("*")));
+    }
+}

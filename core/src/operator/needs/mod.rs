@@ -1,0 +1,153 @@
+//! [`Needs`]: the permissions and CRDs that an operator needs from its cluster.
+//!
+//! ```text
+//! declarations ─► Needs ─┬─► roles, to print
+//!                        ├─► with the server's reviews and schemas: a CheckReport
+//!                        └─► whether a request was declared, for the test kit
+//! ```
+
+mod declarations;
+mod definition;
+mod need;
+mod permission;
+mod report;
+mod roles;
+#[cfg(test)]
+mod tests;
+
+pub use declarations::{ControllerUse, KindUse, StatusUse};
+pub use definition::{ExpectedVersion, Served};
+pub use need::Need;
+pub use permission::{Access, Permission, RulesReview};
+pub use report::{CheckReport, Findings};
+pub use roles::{PolicyRule, roles};
+
+use crate::object::Resource;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde_json::Value;
+
+/// What happens to a replica that lacks something.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Severity {
+    /// It logs a warning. Only some reconcilers, or some clusters, need it.
+    Warning,
+    /// It is not ready, so a rolling update stops. It may still lead, so that a restart does not turn a partial fault into an outage.
+    NotReady,
+    /// It is not ready, and does not start to work.
+    Blocking,
+}
+
+/// Why a permission is needed.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Reason {
+    /// The consequence of lacking it.
+    pub severity: Severity,
+    /// Follows "because", as in `the controller app manages services`.
+    pub declaration: String,
+}
+
+/// Everything that one manager has declared.
+#[derive(Clone, Default)]
+pub struct Needs {
+    /// Includes the waived ones.
+    declared: BTreeMap<Permission, Reason>,
+    waivers: Vec<Need>,
+    watched: Vec<KindUse>,
+    definitions: Vec<Value>,
+    /// The namespace of the operator's Pod.
+    own_namespace: String,
+    mistakes: Vec<String>,
+}
+
+impl Needs {
+    /// The needs of an operator that runs in `own_namespace` and has declared nothing.
+    pub fn new(own_namespace: &str) -> Self {
+        Needs { own_namespace: own_namespace.into(), ..Needs::default() }
+    }
+
+    /// Adds the need of a direct call. It applies in `namespaces`, unless it names its own.
+    pub fn add_stated(&mut self, need: &Need, namespaces: &[String], declaration: &str) {
+        self.mistakes.extend(need.mistake());
+        let reason = Reason { severity: Severity::NotReady, declaration: declaration.into() };
+        for permission in need.permissions(namespaces, &self.own_namespace) {
+            self.add(permission, &reason);
+        }
+    }
+
+    /// Leaves the verbs of `need` out of the checks and the roles.
+    pub fn waive(&mut self, need: &Need) {
+        self.mistakes.extend(need.mistake());
+        self.waivers.push(need.clone());
+    }
+
+    /// Adds the CustomResourceDefinition that the operator was written for.
+    pub fn expect_definition(&mut self, definition: Value) {
+        if definition["kind"] == "CustomResourceDefinition" && definition["spec"]["versions"].is_array() {
+            self.definitions.push(definition);
+        } else {
+            self.mistakes.push("an expected CRD is not a CustomResourceDefinition with spec.versions".into());
+        }
+    }
+
+    /// Adds the permissions, watched kinds and mistakes of `other`.
+    pub fn extend(&mut self, other: &Needs) {
+        for (permission, reason) in &other.declared {
+            self.add(permission.clone(), reason);
+        }
+        self.watched.extend_from_slice(&other.watched);
+        self.mistakes.extend_from_slice(&other.mistakes);
+    }
+
+    /// Checks the arguments of the declarations.
+    ///
+    /// # Errors
+    ///
+    /// The first invalid one.
+    pub fn validate(&self) -> Result<(), String> {
+        self.mistakes.first().cloned().map_or(Ok(()), Err)
+    }
+
+    /// The permissions to print and check, sorted by namespace.
+    pub fn permissions(&self) -> impl Iterator<Item = (&Permission, &Reason)> {
+        self.declared.iter().filter(|(permission, _)| !self.is_waived(permission))
+    }
+
+    /// True if a waiver names this permission.
+    pub fn is_waived(&self, permission: &Permission) -> bool {
+        self.waivers.iter().any(|waiver| waiver.matches(permission, &self.own_namespace))
+    }
+
+    /// True if a declaration covers a request that takes this permission, or the request needs no grant.
+    pub fn covers(&self, request: &Permission) -> bool {
+        let is_declared = |permission: Permission| self.declared.contains_key(&permission);
+        request.access.is_granted_to_all() || is_declared(request.clone()) || request.broader().any(is_declared)
+    }
+
+    /// The API versions of the expected CRDs that the operator uses. An unused one may be dropped by a newer release.
+    pub fn expected_versions(&self) -> Vec<ExpectedVersion<'_>> {
+        self.definitions.iter().flat_map(|definition| ExpectedVersion::used(definition, &self.watched)).collect()
+    }
+
+    fn add_verbs(&mut self, resource: &Resource, subresource: &str, verbs: &[&str], place: &[String], why: &Reason) {
+        let need = Need::new(resource.clone(), verbs).subresource(subresource);
+        for permission in need.permissions(place, &self.own_namespace) {
+            self.add(permission, why);
+        }
+    }
+
+    /// Of several reasons, the first with the highest severity stays.
+    fn add(&mut self, permission: Permission, reason: &Reason) {
+        if self.declared.get(&permission).is_none_or(|known| known.severity < reason.severity) {
+            self.declared.insert(permission, reason.clone());
+        }
+    }
+}
+
+/// Joins the first few of `names`, and counts the others.
+pub(super) fn abridged(names: &[impl AsRef<str>], limit: usize) -> String {
+    let shown = Vec::from_iter(names.iter().take(limit).map(AsRef::as_ref)).join(", ");
+    if names.len() > limit { format!("{shown} and {} more", names.len() - limit) } else { shown }
+}

@@ -1,0 +1,165 @@
+//! [`Need`]: verbs that an operator states for its direct calls, or waives.
+
+use super::{Access, Permission};
+use crate::object::{Object, Resource};
+use crate::selector::is_subdomain;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// The verbs of the API, followed by those that only authorization knows.
+pub(super) const VERBS: [&str; 15] = [
+    "get",
+    "list",
+    "watch",
+    "create",
+    "update",
+    "patch",
+    "delete",
+    "deletecollection",
+    "approve",
+    "attest",
+    "bind",
+    "escalate",
+    "impersonate",
+    "sign",
+    "use",
+];
+
+/// RBAC verbs on one resource, for `Operator::need` and `Operator::waive`.
+///
+/// A need applies in the operator's namespaces, and a waiver everywhere, unless it names a place. An unknown verb or an invalid
+/// name is an error when the operator starts, or prints its manifests.
+///
+/// ```
+/// use informer_core::Resource;
+/// use informer_core::operator::Need;
+///
+/// const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
+/// let evictions = Need::new(PODS, &["create"]).subresource("eviction").in_namespace("shop");
+/// # drop(evictions);
+/// ```
+#[derive(Clone, Debug)]
+#[must_use]
+#[doc(alias = "rbac", alias = "PolicyRule")]
+pub struct Need {
+    resource: Resource,
+    subresource: String,
+    verbs: Vec<String>,
+    name: String,
+    place: Place,
+}
+
+/// Where a need applies.
+#[derive(Clone, Debug)]
+enum Place {
+    Unstated,
+    Namespace(String),
+    OwnNamespace,
+    Cluster,
+}
+
+impl Need {
+    /// These verbs, such as `get` and `patch`, on the objects of type `K`.
+    pub fn of<K: Object>(verbs: &[&str]) -> Self {
+        const { assert!(!K::DYNAMIC, "this type has no resource of its own: use Need::new") };
+        Need::new(K::resource(), verbs)
+    }
+
+    /// Like [`of`](Self::of), for a resource that has no type.
+    pub fn new(resource: Resource, verbs: &[&str]) -> Self {
+        let verbs = verbs.iter().map(ToString::to_string).collect();
+        Need { resource, subresource: String::new(), verbs, name: String::new(), place: Place::Unstated }
+    }
+
+    /// Applies to a subresource, such as `scale`, instead of the object.
+    pub fn subresource(self, name: &str) -> Self {
+        Need { subresource: name.into(), ..self }
+    }
+
+    /// Applies only to the object with this name. RBAC cannot restrict the `create` of an object in this way.
+    pub fn named(self, name: &str) -> Self {
+        Need { name: name.into(), ..self }
+    }
+
+    /// Applies in this namespace.
+    pub fn in_namespace(self, namespace: &str) -> Self {
+        Need { place: Place::Namespace(namespace.into()), ..self }
+    }
+
+    /// Applies in the namespace of the operator's Pod or kubeconfig context.
+    pub fn in_own_namespace(self) -> Self {
+        Need { place: Place::OwnNamespace, ..self }
+    }
+
+    /// Applies in all namespaces, also if the operator watches only some.
+    pub fn cluster_wide(self) -> Self {
+        Need { place: Place::Cluster, ..self }
+    }
+
+    /// Describes the first invalid argument.
+    pub(super) fn mistake(&self) -> Option<String> {
+        let is_label = |name: &str| name.len() <= 63 && !name.contains('.') && is_subdomain(name);
+        let cause = if let Some(verb) = self.verbs.iter().find(|verb| !VERBS.contains(&verb.as_str())) {
+            format!("{verb:?} is not an RBAC verb; use {}", VERBS.join(", "))
+        } else if self.verbs.is_empty() {
+            "it has no verb".into()
+        } else if self.resource.plural.is_empty() || self.resource.plural.contains('/') {
+            "the resource needs a plural name without a slash; use Need::subresource".into()
+        } else if self.subresource.contains('/') {
+            format!("the subresource {:?} must not contain a slash", self.subresource)
+        } else if let Place::Namespace(name) = &self.place {
+            Some(name).filter(|name| !is_label(name)).map(|name| format!("{name:?} is not a valid namespace"))?
+        } else {
+            return None;
+        };
+        Some(format!("invalid need of {}: {cause}", self.resource))
+    }
+
+    /// One permission for each verb and namespace. `unstated` has the namespaces of a need that names no place.
+    pub(super) fn permissions(&self, unstated: &[String], own_namespace: &str) -> Vec<Permission> {
+        let namespaces = match self.namespace(own_namespace) {
+            Some(namespace) => vec![namespace.into()],
+            None => unstated.to_vec(),
+        };
+        let in_namespace = |namespace: &String, verb: &String| Permission {
+            namespace: namespace.clone(),
+            access: Access {
+                group: self.resource.group.to_string(),
+                resource: self.path(),
+                name: self.name.clone(),
+                verb: verb.clone(),
+            },
+        };
+        namespaces.iter().flat_map(|name| self.verbs.iter().map(move |verb| in_namespace(name, verb))).collect()
+    }
+
+    /// True if this need, as a waiver, includes `permission`.
+    pub(super) fn matches(&self, permission: &Permission, own_namespace: &str) -> bool {
+        let Permission { namespace, access } = permission;
+        self.verbs.contains(&access.verb)
+            && self.resource.group == access.group
+            && self.path() == access.resource
+            && (self.name.is_empty() || self.name == access.name)
+            && self.namespace(own_namespace).is_none_or(|stated| stated.is_empty() || stated == namespace)
+    }
+
+    /// The stated namespace, which is empty for the whole cluster.
+    fn namespace<'a>(&'a self, own_namespace: &'a str) -> Option<&'a str> {
+        match &self.place {
+            _ if !self.resource.namespaced => Some(""),
+            Place::Unstated => None,
+            Place::Namespace(namespace) => Some(namespace),
+            Place::OwnNamespace => Some(own_namespace),
+            Place::Cluster => Some(""),
+        }
+    }
+
+    fn path(&self) -> String {
+        match &*self.subresource {
+            "" => self.resource.plural.to_string(),
+            subresource => format!("{}/{subresource}", self.resource.plural),
+        }
+    }
+}

@@ -17,6 +17,7 @@ pub use crate::factory::supervisor::is_sharded;
 pub use crate::informer::condition::ConditionWait;
 pub use crate::leader::host::{Host, Job};
 pub use crate::manager::lifecycle::exploration::{AnyManager, Explored, OnExit, prepare_exploration};
+pub use crate::manager::lifecycle::needs::skip_check_requests;
 pub use crate::manager::task::{Task, TaskBody, TaskFactory};
 pub use crate::observe::panics::PanicSite;
 pub use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
@@ -26,7 +27,7 @@ pub use crate::program::{AnyOperator, Placement, Program, Watched};
 pub use serde_json::Value as Json;
 #[cfg(feature = "main")]
 pub use {
-    crate::program::{Invocation, NoFlags, Step},
+    crate::program::{Invocation, ManifestOptions, NoFlags, Step, manifests},
     clap::Args,
 };
 

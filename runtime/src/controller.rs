@@ -14,6 +14,7 @@ pub(crate) mod failing_keys;
 mod failures;
 pub(crate) mod fetch;
 mod inferred_owner;
+mod needs;
 mod own_writes;
 mod plan;
 mod reads;

@@ -21,7 +21,7 @@ pub mod __shown {
     pub use informer_core::object::{
         Condition, DynamicObject, Key, Meta, Metadata, MetadataOnly, Obj, Object, Resource,
     };
-    pub use informer_core::operator::ParentStatus;
+    pub use informer_core::operator::{CheckReport, Need, ParentStatus};
     pub use informer_core::selector::{FieldSelector, LabelSelector, ShardBy};
     pub use informer_core::store::Lookup;
     #[cfg(feature = "metrics")]

@@ -262,7 +262,7 @@ impl FactoryCore {
     }
 
     fn refuse_offline<T>(&self, spec: &InformerSpec<T>) -> Result<(), Error> {
-        match self.config.is_offline() {
+        match self.config.refuses_declarations() {
             true => Err(Error::Offline(Scope::of(&spec.config.reflector).to_string())),
             false => Ok(()),
         }

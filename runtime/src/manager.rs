@@ -9,6 +9,7 @@ mod http;
 pub(crate) mod lifecycle;
 #[cfg(feature = "metrics")]
 mod metrics;
+pub(crate) mod needs;
 mod options;
 mod progress;
 #[cfg(feature = "metrics")]

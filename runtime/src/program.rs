@@ -6,9 +6,15 @@ mod command_line;
 mod invocation;
 #[cfg(feature = "main")]
 mod logging;
+#[cfg(feature = "main")]
+mod manifests;
+#[cfg(feature = "main")]
+mod yaml;
 
 #[cfg(feature = "main")]
 pub use invocation::{Invocation, NoFlags, Step};
+#[cfg(feature = "main")]
+pub use manifests::{ManifestOptions, manifests};
 
 use crate::config::Config;
 use crate::error::Error;
@@ -18,9 +24,13 @@ use crate::manager::lifecycle::exploration::AnyManager;
 use crate::manager::{ManagerError, ManagerOptions};
 use informer_core::__private::complete_definition;
 use informer_core::Resource;
+use informer_core::operator::Need;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+#[cfg(feature = "main")]
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Changes the options of a manager.
 type AdjustOptions = Arc<dyn Fn(ManagerOptions) -> ManagerOptions + Send + Sync>;
@@ -40,6 +50,10 @@ pub struct Program {
     pub adjustments: Vec<AdjustOptions>,
     /// The resources that have a controller.
     pub parents: Vec<Resource>,
+    /// The arguments of `need`.
+    pub needed: Vec<Need>,
+    /// The arguments of `waive`.
+    pub waived: Vec<Need>,
     /// The explorer runs a sharded controller whole.
     pub ignores_shards: bool,
     definitions: Vec<Result<Value, String>>,
@@ -77,6 +91,8 @@ impl Program {
             has_election: true,
             adjustments: Vec::new(),
             parents: Vec::new(),
+            needed: Vec::new(),
+            waived: Vec::new(),
             ignores_shards: false,
             definitions: Vec::new(),
         }
@@ -119,9 +135,23 @@ impl Program {
         Ok(definitions)
     }
 
-    /// The options of the operator's manager.
-    pub fn options(&self) -> ManagerOptions {
-        let mut options = ManagerOptions::new().standby_on_lease_loss();
+    /// The options of the operator's manager, with its needs.
+    ///
+    /// # Errors
+    ///
+    /// If an argument of `Operator::crd` was not a CRD.
+    pub fn manager_options(&self, placement: &Placement) -> Result<ManagerOptions, ManagerError> {
+        let mut options = self.options();
+        let needs = &mut options.needs;
+        needs.needed.extend_from_slice(&self.needed);
+        needs.waived.extend_from_slice(&self.waived);
+        needs.definitions.extend(self.definitions().map_err(|error| ManagerError::InvalidOptions(error.to_string()))?);
+        needs.namespaces.clone_from(&placement.namespaces);
+        Ok(options)
+    }
+
+    fn options(&self) -> ManagerOptions {
+        let mut options = ManagerOptions::new().standby_on_lease_loss().check_needs(true);
         if self.has_election {
             options = options.leader_election(LeaderElection::new(&self.name));
         }
@@ -154,13 +184,15 @@ impl Program {
     }
 }
 
-/// The `Operator` of any runtime, for `informer-testkit`.
+/// The `Operator` of any runtime, for `informer-testkit` and the manifests.
 pub trait AnyOperator: Clone + 'static {
     /// The runtime's `Manager`.
     type Manager: AnyManager;
 
     /// Its settings.
     fn program(&mut self) -> &mut Program;
+    /// Calls `Client::connect`.
+    fn connect(config: Config) -> Result<<Self::Manager as AnyManager>::Client, Error>;
     /// Calls `Operator::manager`.
     fn build(&self, client: <Self::Manager as AnyManager>::Client) -> Result<Self::Manager, ManagerError>;
 }

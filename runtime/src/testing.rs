@@ -39,6 +39,11 @@ pub fn manager_pending(factory: &FactoryCore, since: Time) -> Option<String> {
     supervisor(factory)?.blocked_reason(since)
 }
 
+/// The permissions that the requests of the factory's manager have taken since the last call, and that it has not declared.
+pub fn take_undeclared_requests(factory: &FactoryCore) -> Vec<String> {
+    supervisor(factory).map(|manager| manager.take_undeclared_requests()).unwrap_or_default()
+}
+
 /// Joins what `read` returns for the factory and for the running shards of its manager.
 pub fn with_shards<T>(factory: &FactoryCore, read: impl Fn(&FactoryCore) -> Vec<T>) -> Vec<T> {
     let mut all = read(factory);

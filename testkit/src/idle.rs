@@ -8,6 +8,7 @@ mod observer;
 
 use crate::cluster::{Backend, Cluster};
 use crate::error::Error;
+use crate::operator::check_declared;
 use crate::panics;
 use crate::real::Activity;
 use informer_core::Resource;
@@ -72,7 +73,7 @@ impl Cluster {
     ///
     /// [`Error::NeverSettles`] after [`max_writes`](Self::max_writes), [`Error::Timeout`] with what was still busy after
     /// the [`timeout`](Self::timeout), and [`Error::Setup`] if the factory is empty, has stopped or watches an unknown
-    /// resource. On a real server, also if RBAC denies an informer or a Lease, a webhook has panicked, or a deletion needs
+    /// resource, or if a manager with `check_needs` has sent a request that it has not declared. On a real server, also if RBAC denies an informer or a Lease, a webhook has panicked, or a deletion needs
     /// garbage collection and there is no controller manager.
     pub fn wait_idle(&self, factory: &impl AnyFactory) -> Result<Idle, Error> {
         start(factory)?;
@@ -112,12 +113,15 @@ impl Cluster {
         timers: Timers,
         give_up: impl Fn(&mut Server) -> bool,
     ) -> Result<Idle, Error> {
-        Wait::new(self, factory, None).run(timers, || self.server(&give_up))
+        let idle = Wait::new(self, factory, None).run(timers, || self.server(&give_up))?;
+        check_declared(factory)?;
+        Ok(idle)
     }
 
     pub(crate) fn wait(&self, factory: &FactoryCore, give_up: impl Fn() -> bool) -> Result<Idle, Error> {
         let mut idle = Wait::new(self, factory, Some(factory.clock().now())).run(Timers::All, give_up)?;
         self.script().end_step();
+        check_declared(factory)?;
         let failing = testing::with_shards(factory, failing_keys);
         for panic in panics::take(factory) {
             let site = &panic.site;

@@ -1,20 +1,26 @@
 //! [`RunningOperator`]: an `Operator` that runs on a test cluster.
 
-use crate::cluster::Cluster;
+use crate::cluster::{Backend, Cluster};
 use crate::error::Error;
-use informer_runtime::__private::{AnyManager, AnyOperator};
+use informer_runtime::__private::{AnyManager, AnyOperator, skip_check_requests};
+use informer_runtime::factory::FactoryCore;
 use informer_runtime::manager::{ManagerError, ManagerHandle, StopReason};
-use informer_runtime::testing::AnyFactory;
+use informer_runtime::testing::{self, AnyFactory};
 use std::fmt;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 /// One replica of an operator, from [`Cluster::run`]. Dropping it begins its shutdown.
+///
+/// A request that the operator has not declared fails the next [`Cluster::wait_idle`] or [`stop`](Self::stop), and otherwise the
+/// drop panics.
 pub struct RunningOperator<F> {
     factory: F,
     /// Runs the manager.
     _host: F,
     handle: ManagerHandle,
+    /// `AnyFactory::core`, which `Drop` cannot name.
+    core_of: fn(&F) -> &FactoryCore,
     exit: mpsc::Receiver<Result<StopReason, ManagerError>>,
     timeout: Duration,
 }
@@ -40,12 +46,16 @@ impl Cluster {
         let mut manager =
             operator.build(M::client_of(&host)).map_err(|error| Error::setup("creating the manager", error))?;
         let (core, factory) = manager.parts();
+        // The simulator has no RBAC, and its CRDs were just installed.
+        if matches!(self.backend, Backend::Simulated(_)) {
+            skip_check_requests(core);
+        }
         let handle = core.handle().clone();
         let factory = factory.clone();
         let (sender, exit) = mpsc::channel();
         host.start_informers();
         manager.run_on(&host, Box::new(move |result| _ = sender.send(result)));
-        Ok(RunningOperator { factory, _host: host, handle, exit, timeout: self.timeout })
+        Ok(RunningOperator { factory, _host: host, handle, core_of: F::core, exit, timeout: self.timeout })
     }
 }
 
@@ -59,8 +69,9 @@ impl<F> RunningOperator<F> {
     ///
     /// # Errors
     ///
-    /// If its manager has failed, or does not stop within the cluster's [timeout](Cluster::timeout).
+    /// If it has sent a request that it has not declared, its manager has failed, or it does not stop within the cluster's [timeout](Cluster::timeout).
     pub fn stop(self) -> Result<(), Error> {
+        check_declared((self.core_of)(&self.factory))?;
         self.handle.stop();
         let result =
             self.exit.recv_timeout(self.timeout).map_err(|_| Error::Timeout("stopping the operator".into()))?;
@@ -70,7 +81,11 @@ impl<F> RunningOperator<F> {
 
 impl<F> Drop for RunningOperator<F> {
     fn drop(&mut self) {
+        let declared = check_declared((self.core_of)(&self.factory));
         self.handle.stop();
+        if let (Err(error), false) = (declared, std::thread::panicking()) {
+            panic!("{error}");
+        }
     }
 }
 
@@ -78,6 +93,19 @@ impl<F> fmt::Debug for RunningOperator<F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RunningOperator").field("is_leader", &self.handle.is_leader()).finish_non_exhaustive()
     }
+}
+
+/// Fails if the factory's manager has sent a request since the last call that its printed roles would not allow.
+pub(crate) fn check_declared(factory: &FactoryCore) -> Result<(), Error> {
+    let undeclared = testing::take_undeclared_requests(factory);
+    if undeclared.is_empty() {
+        return Ok(());
+    }
+    let fix = "declare them with Controller::needs or Operator::need";
+    Err(Error::setup(
+        "the operator has sent requests outside its declared rules",
+        format!("{}; {fix}", undeclared.join("; ")),
+    ))
 }
 
 pub(crate) fn install_definitions(cluster: &Cluster, operator: &mut impl AnyOperator) -> Result<(), Error> {

@@ -363,6 +363,7 @@ impl<R> Execution<R> {
         let unknown = response.map_or(sent, Response::may_be_applied);
         let report = RequestReport {
             method: request.verb.method(),
+            target: request.target.clone(),
             code: response.map(|response| response.head.status),
             duration,
             maybe_written: request.written_resource().filter(|_| unknown).cloned(),

@@ -182,6 +182,7 @@ impl ExternalRequest {
         let is_unknown = code.is_none_or(|code| code >= 500 && may_be_applied(&Status::from_response(code, body)));
         let report = RequestReport {
             method: self.method,
+            target: self.request.target.clone(),
             code,
             duration: self.started.elapsed(),
             written: code.and_then(|code| Written::read(&self.request, code, body)),

@@ -1,4 +1,4 @@
-//! Builds an [`ApiError`] from a response, with a hint for a 404.
+//! Builds an [`ApiError`] from a response, with a hint for a 404 or a refused owner reference.
 //!
 //! ```
 //! use informer_core::{Key, Resource};
@@ -32,7 +32,7 @@ impl ApiError {
         } else {
             redact(&status.message, MessageOrigin::Server)
         };
-        let advice = not_found_advice(request, &status);
+        let advice = not_found_advice(request, &status).or_else(|| owner_reference_advice(&status));
         ApiError { request: request.describe(), status, name: request.name.clone(), advice, refusal }
     }
 
@@ -62,6 +62,13 @@ pub(super) fn secret_contents(request: &ApiRequest) -> Value {
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
     body
+}
+
+/// The server's message names neither the verb nor the subresource.
+fn owner_reference_advice(status: &Status) -> Option<String> {
+    let is_refused = status.code == 403 && status.message.contains("cannot set blockOwnerDeletion");
+    is_refused
+        .then(|| "grant `update` on the owner's subresource `finalizers`, as in `resources: [sites/finalizers]`".into())
 }
 
 fn not_found_advice(request: &ApiRequest, status: &Status) -> Option<String> {

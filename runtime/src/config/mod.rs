@@ -81,6 +81,8 @@ pub struct Config {
     pub(crate) proxy: ProxySetting,
     /// True for [`Config::offline`].
     pub(crate) offline: bool,
+    /// Informers and elections can be created although it is offline, to learn what they need.
+    pub(crate) accepts_declarations: bool,
     pub(crate) user_agent: Option<String>,
     pub(crate) warnings: Warnings,
 }
@@ -116,6 +118,7 @@ impl Config {
             disable_compression: false,
             proxy: ProxySetting::FromEnvironment,
             offline: false,
+            accepts_declarations: false,
             user_agent: None,
             warnings: Warnings::default(),
         }
@@ -131,6 +134,16 @@ impl Config {
         // A name that never resolves (RFC 6761), in case the address is ever used.
         let config = Config::from_url("http://offline.invalid").expect("the placeholder URL is valid");
         Config { origin: "no server".to_owned(), offline: true, ..config }
+    }
+
+    /// An offline configuration on which an operator that runs in `namespace` can be declared.
+    pub(crate) fn for_declarations(namespace: &str) -> Self {
+        Config { accepts_declarations: true, ..Config::offline().with_namespace(namespace) }
+    }
+
+    /// True if creating an informer or an election is a mistake, because there is no server.
+    pub(crate) fn refuses_declarations(&self) -> bool {
+        self.offline && !self.accepts_declarations
     }
 
     /// True for [`Config::offline`].

@@ -1,6 +1,7 @@
 //! [`ControllerBuilder`]: a controller's sources and settings.
 
 use super::caches::SourceCaches;
+use super::needs::Declared;
 use super::related::Related;
 use super::relists::Relists;
 use super::running::{ControllerCore, State};
@@ -25,6 +26,7 @@ use crate::sync::{Arc, Mutex, OnceLock, Signal};
 use crate::workqueue::RateLimiter;
 use informer_core::__private::{Admission, ReadinessRule};
 use informer_core::controller::{Controller, ControllerConfig, Mapper, Predicate, Readiness, Rollout};
+use informer_core::operator::Need;
 use informer_core::queue::Limiter;
 use informer_core::time::Duration;
 use informer_core::{DynamicObject, Key, Object, Resource};
@@ -108,6 +110,7 @@ pub struct ControllerBuilder<T> {
     supports_plan: bool,
     skips_deletions: bool,
     reads: Vec<Arc<ReadSource>>,
+    needs: Vec<(Need, &'static str)>,
     namespaces: Option<BTreeSet<String>>,
     policy: Option<Policy>,
     event_source: Option<Arc<str>>,
@@ -137,6 +140,7 @@ impl<T: Object> ControllerBuilder<T> {
             supports_plan: false,
             skips_deletions: false,
             reads: Vec::new(),
+            needs: Vec::new(),
             namespaces: None,
             policy: None,
             event_source: None,
@@ -286,6 +290,17 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
+    /// Declares the permissions of the reconciler's direct calls.
+    pub fn needs(self, need: Need) -> Self {
+        self.needs_because(need, "states that need")
+    }
+
+    /// Adds a need in the controller's namespaces. In a message, `does` follows "because the controller NAME".
+    pub(crate) fn needs_because(mut self, need: Need, does: &'static str) -> Self {
+        self.needs.push((need, does));
+        self
+    }
+
     /// Lets the controller run in a plan.
     pub fn supports_plan(mut self) -> Self {
         self.supports_plan = true;
@@ -400,6 +415,7 @@ impl<T: Object> ControllerBuilder<T> {
             resource: self.primary.resource().to_string(),
             panics: Arc::clone(factory.panics()),
             shard: self.primary.0.shard,
+            declared: Declared { name: Arc::clone(&self.name), namespaces: self.namespaces, stated: self.needs },
             // Each shard has its own metrics, because a sum of counters would fall when a shard leaves.
             name: self.primary.0.shard.map(|shard| format!("{}/{shard}", self.name).into()).unwrap_or(self.name),
             source_names,
@@ -465,6 +481,7 @@ impl<T: Object> ControllerBuilder<T> {
             field_manager: self.field_manager.take(),
             writes_generation: self.writes_generation,
             has_reported_migration: AtomicBool::new(false),
+            has_reported_dropped_fields: AtomicBool::new(false),
             policy: self
                 .policy
                 .take()

@@ -112,7 +112,7 @@ impl ControllerCore {
             // Moves the guard, and not only its field.
             let run = run;
             match guard::guarded(run.0.clone().conclude(verdict)).await {
-                Ok(verdict) => verdict,
+                Ok(verdict) => run.0.fail_if_dropped(verdict),
                 // A readiness rule is user code too.
                 Err(panic) => {
                     let verdict = Verdict::Panicked(panic);

@@ -62,6 +62,7 @@ pub struct ControllerCore {
     pub(super) resource: String,
     pub(super) panics: Arc<PanicLog>,
     pub(super) name: Arc<str>,
+    pub(super) declared: super::needs::Declared,
     pub(super) source_names: Vec<String>,
     pub(super) selection: Selection,
     /// The adapter's factory and the wait group of the workers, from which a context makes a `RunningController`.

@@ -131,7 +131,8 @@ impl InformerRegistry {
         let spec = shared.defaults.apply_resync(spec.for_custom_source()?);
         let number = self.feeders.fetch_add(1, Ordering::Relaxed) + 1;
         let options = options(&spec).with("source", format_args!("custom source {number}"));
-        self.get_or_create(spec, options, shared, Hold::Pinned, |mut driver, _| {
+        self.get_or_create(spec, options, shared, Hold::Pinned, |mut driver, inner| {
+            inner.status.has_custom_source.store(true, Ordering::Release);
             driver.source = Some(source.clone());
             Box::new(driver)
         })

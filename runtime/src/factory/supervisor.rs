@@ -12,6 +12,8 @@ pub(crate) trait ManagerStatus: Send + Sync {
     fn is_sharded(&self) -> bool;
     /// Visits the factories of the shards that run in this replica.
     fn for_each_shard(&self, visit: &mut dyn FnMut(&FactoryCore));
+    /// The permissions that requests have taken since the last call, and that no declaration covers.
+    fn take_undeclared_requests(&self) -> Vec<String>;
 }
 
 /// True if the factory's manager has a sharded controller.

@@ -7,6 +7,7 @@ use crate::api::current_scope;
 use crate::error::Lagging;
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
+use informer_core::__private::KindUse;
 use informer_core::informer::registry::Scope;
 use informer_core::selector::Shard;
 use informer_core::store::{BadItem, Goal};
@@ -19,6 +20,7 @@ pub(crate) trait AnyCache: Send + Sync {
     fn shared(&self) -> &Shared;
     fn scope(&self) -> &Scope;
     fn shard(&self) -> Option<Shard>;
+    fn is_optional(&self) -> bool;
     /// The namespaces of a multi-namespace informer, or of one that can fall back to several namespaces.
     fn namespaces(&self) -> Option<&Arc<NamespaceSet>>;
     /// Why the newest version of the object does not decode, if it does not.
@@ -44,6 +46,18 @@ impl dyn AnyCache {
             Some(namespaces) => namespaces.contains(namespace),
             None => self.scope().namespace.as_ref().is_none_or(|own| own == namespace),
         }
+    }
+
+    /// What it has to read from the API server, if it reads from there. One that can fall back needs only those namespaces.
+    pub(crate) fn kind_use(&self) -> Option<KindUse> {
+        if self.status().is_manual || self.status().has_custom_source.load(Ordering::Acquire) {
+            return None;
+        }
+        let namespaces = match self.namespaces() {
+            Some(namespaces) => namespaces.wanted(),
+            None => vec![self.scope().namespace.clone().unwrap_or_default()],
+        };
+        Some(KindUse { resource: self.scope().resource.clone(), namespaces, is_optional: self.is_optional() })
     }
 
     pub(crate) fn request_catch_up(&self, round: Round) {
@@ -111,6 +125,10 @@ impl<T: Send + Sync + 'static> AnyCache for Inner<T> {
 
     fn shard(&self) -> Option<Shard> {
         self.shard
+    }
+
+    fn is_optional(&self) -> bool {
+        self.is_optional
     }
 
     fn namespaces(&self) -> Option<&Arc<NamespaceSet>> {

@@ -52,6 +52,8 @@ pub(crate) struct Inner<T> {
     pub(crate) resync: Duration,
     /// The informer's key in the registry.
     pub(crate) scope: Scope,
+    /// The resource need not be installed.
+    pub(super) is_optional: bool,
     /// The part of the scope that is cached, if not all of it.
     pub(crate) shard: Option<Shard>,
     /// Set if each namespace has its own watch, or gets one when a cluster-wide list is forbidden.
@@ -95,6 +97,7 @@ impl<T: Send + Sync + 'static> Inner<T> {
         }
         let namespaces = |kind| Arc::new(NamespaceSet::new(kind, Arc::clone(&status), Arc::clone(shared)));
         Inner {
+            is_optional: spec.config.reflector.optional,
             namespaces: spec.namespaces.as_ref().map(namespaces),
             resource,
             store,

@@ -15,6 +15,8 @@ pub(crate) struct Status {
     pub(crate) subject: Arc<str>,
     /// The informer is manually populated.
     pub(crate) is_manual: bool,
+    /// It reads from a custom source, and not from the API server.
+    pub(crate) has_custom_source: AtomicBool,
     pub(crate) started: AtomicBool,
     pub(crate) synced: AtomicBool,
     pub(crate) stopped: AtomicBool,
@@ -86,6 +88,7 @@ impl Status {
         Status {
             subject: subject.into(),
             is_manual,
+            has_custom_source: AtomicBool::new(false),
             started: AtomicBool::new(false),
             synced: AtomicBool::new(false),
             stopped: AtomicBool::new(false),

@@ -90,7 +90,7 @@ impl Elector {
     /// Creates a candidate that uses the clock, the observer and the `changed` signal of `factory`.
     pub(crate) fn new(options: LeaderElection, factory: &FactoryCore) -> Result<Self, String> {
         let (key, identity, timing) = options.resolve(&factory.config().namespace)?;
-        if factory.config().is_offline() {
+        if factory.config().refuses_declarations() {
             return Err("the client is offline".into());
         }
         let election = Election::new(&identity, timing, random_seed());

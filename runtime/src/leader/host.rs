@@ -4,7 +4,7 @@
 
 use super::elector::Elector;
 use super::lease::LeaseCall;
-use crate::api::{ListOptions, ObjectList};
+use crate::api::{ListOptions, ObjectList, Operation};
 use crate::operator::Pending;
 use crate::sync::{Arc, Signal};
 use informer_core::{DynamicObject, Key};
@@ -20,6 +20,8 @@ pub trait Host: Send + Sync {
     fn spawn(&self, name: &str, job: Job<'static>);
     /// Waits past the generation `seen` of `signal`, or until the instant.
     fn wait<'a>(&'a self, signal: &'a Signal, seen: u64, until: Option<Instant>) -> Job<'a>;
+    /// `Client::execute`.
+    fn send(&self, operation: Operation<Vec<u8>>, timeout: Duration) -> Pending<'_, Vec<u8>>;
     /// Reads or writes one Lease.
     fn call_lease<'a>(&'a self, key: &'a Key, call: LeaseCall, timeout: Duration) -> Pending<'a, DynamicObject>;
     /// Updates a Lease as a dry run, which shows that this replica would be allowed to take it over.

@@ -3,12 +3,14 @@
 use super::checks::Checks;
 use super::exit::{ManagerError, StopReason};
 use super::hooks::Hooks;
+use super::needs::StartupCheck;
 use super::tasks::Tasks;
 use crate::factory::FactoryCore;
 use crate::leader::Elector;
 use crate::sharding::{ManagedFactory, ShardStatus};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock};
+use informer_core::__private::Needs;
 use std::fmt;
 use std::net::SocketAddr;
 
@@ -27,6 +29,11 @@ pub(super) struct Shared {
     pub(super) failed: AtomicBool,
     pub(super) hooks: Arc<Hooks>,
     pub(super) tasks: Arc<Tasks>,
+    pub(super) checks_needs: bool,
+    /// Those of the options, the election and the shards.
+    pub(super) needs_outside_factory: Mutex<Needs>,
+    /// Set once `run` has begun to check the needs.
+    pub(super) check: OnceLock<Arc<StartupCheck>>,
     pub(super) readiness: Checks,
     pub(super) liveness: Checks,
     pub(super) stop: OnceLock<StopReason>,
@@ -54,7 +61,7 @@ impl ManagerHandle {
 
     /// Returns the result of `/readyz`: true from when the caches have synced until shutdown starts, on standbys too. With leader
     /// election or shards, the server must also have shown that this replica may update its Leases. With shards, the caches of
-    /// its first shard count too.
+    /// its first shard count too. With [`check_needs`](super::ManagerOptions::check_needs), so do its permissions and CRDs.
     ///
     /// It also runs the readiness checks that you added, and blocks for up to a second if one of them does.
     pub fn is_ready(&self) -> bool {
@@ -78,6 +85,7 @@ impl ManagerHandle {
         self.has_synced()
             && self.can_take_part()
             && self.can_shards_work()
+            && !self.0.lacks_something()
             && self.stop_reason().is_none()
             && !self.has_failed()
     }

@@ -1,7 +1,8 @@
 //! [`Hooks`]: what a manager installs in its client and its factory.
 
+use super::needs::Audit;
 use super::options::ManagerOptions;
-use crate::api::RequestHook;
+use crate::api::{RequestHook, RequestReport};
 use crate::factory::FactoryOptions;
 use crate::leader::Elector;
 use crate::sync::atomic::{AtomicBool, Ordering};
@@ -18,6 +19,7 @@ pub struct Hooks {
     pub(super) closed: AtomicBool,
     /// Set during `Manager::plan`. The client then sends only dry runs, which need no Lease.
     pub(super) is_planning: AtomicBool,
+    pub(super) audit: Arc<Audit>,
     #[cfg(feature = "metrics")]
     pub(super) recorder: Arc<super::recorder::Recorder>,
 }
@@ -35,6 +37,12 @@ impl Hooks {
         return Some(self.recorder.request_hook());
         #[cfg(not(feature = "metrics"))]
         None
+    }
+
+    /// The hook that notes undeclared requests, if the checks are on.
+    pub fn audit_hook(&self, options: &ManagerOptions) -> Option<RequestHook> {
+        let audit = Arc::clone(&self.audit);
+        options.checks_needs.then(|| std::sync::Arc::new(move |request: &RequestReport| audit.note(request)) as _)
     }
 
     /// The user's factory options, with the manager's settings and metrics added.

@@ -38,6 +38,9 @@ pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Opt
     let pages = Arc::new(());
     let route = move |path: &str| match path.trim_end_matches('/') {
         "/healthz" => probe(!handle.has_failed(), "the manager has failed; see the log", &handle.0.liveness),
+        "/readyz" if handle.0.lacks_something() => {
+            probe(false, "a permission is missing, or a CRD is missing or outdated; see the log", &handle.0.readiness)
+        }
         "/readyz" if handle.has_synced() && !handle.can_take_part() => {
             probe(false, "this replica has not shown that it may update its Leases; see the log", &handle.0.readiness)
         }

@@ -8,6 +8,7 @@
 //! While it is running, a replica can become the leader and a standby many times; see `term`.
 
 pub(crate) mod exploration;
+pub(crate) mod needs;
 mod plan;
 mod shutdown;
 mod term;
@@ -53,6 +54,8 @@ pub struct ManagerCore {
     sync_timeout: Duration,
     shutdown_timeout: Duration,
     starts_independently: bool,
+    /// False if the test kit only wants to know about undeclared requests.
+    sends_checks: bool,
     handle_signals: bool,
     signals: Option<Subscription>,
     #[cfg(feature = "http-server")]
@@ -90,9 +93,11 @@ impl ManagerCore {
         factory: Box<dyn ManagedFactory>,
     ) -> Result<Self, ManagerError> {
         let factory_options = hooks.factory_options(&options);
+        let mut needs = options.needs.resolve(&factory.core().config().namespace);
         if let Some(election) = options.election {
             let invalid = |reason| ManagerError::InvalidOptions(format!("leader election: {reason}"));
             let elector = Elector::new(election, factory.core()).map_err(invalid)?;
+            needs.add_election(elector.key());
             hooks.elector.get_or_init(|| Arc::new(elector));
         }
         let condition = Arc::clone(&hooks);
@@ -105,6 +110,9 @@ impl ManagerCore {
             failed: AtomicBool::new(false),
             hooks,
             tasks: Arc::default(),
+            checks_needs: options.checks_needs,
+            needs_outside_factory: Mutex::new(needs),
+            check: OnceLock::new(),
             readiness: Checks::new("readiness"),
             liveness: Checks::new("liveness"),
             stop: OnceLock::new(),
@@ -126,6 +134,7 @@ impl ManagerCore {
             sync_timeout: options.sync_timeout,
             shutdown_timeout: options.shutdown_timeout,
             starts_independently: options.starts_independently,
+            sends_checks: true,
             handle_signals: options.handle_signals,
             signals: None,
         })
@@ -217,7 +226,10 @@ impl ManagerCore {
                 Phase::Syncing(until) => self.sync(seen, now, until),
                 Phase::Running if self.planning.is_some() => self.supervise_plan(seen, now),
                 Phase::Running => self.supervise(seen, now),
-                Phase::Stopping(shutdown) => self.shut_down(shutdown, seen, now),
+                Phase::Stopping(shutdown) => {
+                    self.stop_checks();
+                    self.shut_down(shutdown, seen, now)
+                }
                 Phase::Stopped => Some(ManagerStep::Done(self.take_result())),
             };
             if let Some(step) = step {
@@ -288,7 +300,7 @@ impl ManagerCore {
         if self.stop_if_due(now) {
             return None;
         }
-        if let Err(error) = self.check_leader_tasks() {
+        if let Err(error) = self.check_leader_tasks().and_then(|()| self.start_checks()) {
             return self.begin_drain(now, Err(error));
         }
         let tasks = &self.handle.0.tasks;
@@ -330,10 +342,18 @@ impl ManagerCore {
         let skip =
             || start_without_failing_informers(self.handle.factory(), has_shards, self.started, self.sync_timeout);
         if lagging.is_empty() || (may_skip && skip()) || self.can_plan_without_missing_kinds() {
+            // The check notifies the signal when it has a result.
+            if self.handle.0.check.get().is_some_and(|check| !check.allows_start()) {
+                return Some(ManagerStep::Wait(seen, None));
+            }
             self.handle.0.hooks.synced.store(true, Ordering::Release);
             self.start_tasks(RunWhen::AfterSync, now);
             self.phase = Phase::Running;
             self.handle.elector().filter(|_| self.planning.is_none()).cloned().map(ManagerStep::Campaign)
+        } else if self.handle.0.has_check_failed() {
+            // The cause is known and logged, and a restart would not cure it.
+            self.phase = Phase::Syncing(deadline(now, self.sync_timeout));
+            Some(ManagerStep::Wait(seen, Some(now + 10 * POLL_INTERVAL)))
         } else if now >= until {
             if self.handle.0.tasks.is_running(RunWhen::BeforeSync) {
                 tracing::warn!(

@@ -70,6 +70,14 @@ impl Collector for Scrape {
         informers(&mut out, &self.0.gather(|factory| factory.health().informers), factory.clock().instant_now())?;
         let statuses = self.0.0.shard_statuses.lock().clone();
         shards(&mut out, &statuses)?;
+        if let Some(check) = self.0.0.check.get() {
+            let counts = check.counts().map(|(severity, count)| (vec![("severity", severity)], count));
+            Table::new(&mut out, counts).sum(
+                "informer_unmet_needs",
+                "Problems with permissions and CRDs.",
+                |count| *count as f64,
+            )?;
+        }
         let leases = self.0.elector().map(|elector| (vec![("name", elector.key().name())], elector.is_leader()));
         Table::new(&mut out, leases).sum("leader_election_master_status", "1 on the leader.", |leads| f64::from(*leads))
     }

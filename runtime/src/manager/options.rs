@@ -1,7 +1,10 @@
 //! [`ManagerOptions`]: the settings of a manager.
 
+use super::needs::StatedNeeds;
 use crate::factory::FactoryOptions;
 use crate::leader::LeaderElection;
+use informer_core::operator::Need;
+use serde::Serialize;
 use std::time::Duration;
 #[cfg(feature = "http-server")]
 use {prometheus_client::registry::Registry, std::net::SocketAddr};
@@ -19,6 +22,8 @@ pub struct ManagerOptions {
     /// Set by [`standby_on_lease_loss`](Self::standby_on_lease_loss).
     pub(super) rejoins: bool,
     pub(super) starts_independently: bool,
+    pub(super) checks_needs: bool,
+    pub(crate) needs: StatedNeeds,
     #[cfg(feature = "http-server")]
     pub(super) http: HttpOptions,
 }
@@ -44,6 +49,8 @@ impl ManagerOptions {
             waits_for_fresh_caches: true,
             rejoins: false,
             starts_independently: false,
+            checks_needs: false,
+            needs: StatedNeeds::default(),
             #[cfg(feature = "http-server")]
             http: HttpOptions::default(),
         }
@@ -73,9 +80,42 @@ impl ManagerOptions {
     /// all informers, and fails after the [sync timeout](Self::sync_timeout).
     ///
     /// A controller that has to wait is named in the log, the metrics and the status page, and starts by itself. The replica
-    /// becomes ready and starts its tasks without it, so a task has to check `has_synced` before it reads a cache.
+    /// becomes ready and starts its tasks without it, so a task has to check `has_synced` before it reads a cache. With
+    /// [`check_needs`](Self::check_needs), a missing permission keeps it from becoming ready.
     pub fn independent_controllers(mut self) -> Self {
         self.starts_independently = true;
+        self
+    }
+
+    /// Sets whether `run` and `plan` check the permissions and CRDs that were declared. The default is false, and true for an
+    /// `Operator`. The checks need no permission of their own.
+    ///
+    /// A replica that lacks a verb, or whose controller waits on a 403, is not ready. With an outdated CRD it also does not lead.
+    /// It logs each problem and checks again, at least every 10 s, and the [sync timeout](Self::sync_timeout) does not run meanwhile.
+    /// In the test kit, a request that no declaration covers fails the test. `docs/deployment.md` has the rules.
+    #[doc(alias = "rbac", alias = "preflight")]
+    pub fn check_needs(mut self, enabled: bool) -> Self {
+        self.checks_needs = enabled;
+        self
+    }
+
+    /// Declares the permissions of direct calls, for [`check_needs`](Self::check_needs). A need that names no place applies in the
+    /// whole cluster, or in the namespaces of the `Operator`.
+    pub fn need(mut self, need: Need) -> Self {
+        self.needs.needed.push(need);
+        self
+    }
+
+    /// Leaves verbs that are withheld on purpose out of [`check_needs`](Self::check_needs).
+    pub fn waive(mut self, need: Need) -> Self {
+        self.needs.waived.push(need);
+        self
+    }
+
+    /// Adds a CustomResourceDefinition that [`check_needs`](Self::check_needs) compares with the installed one.
+    pub fn expect_crd(mut self, definition: impl Serialize) -> Self {
+        // What is not a CRD is reported by the check.
+        self.needs.definitions.push(serde_json::to_value(definition).unwrap_or_default());
         self
     }
 
@@ -152,6 +192,16 @@ impl ManagerOptions {
     #[cfg(feature = "http-server")]
     pub(crate) fn is_listening(&self) -> bool {
         self.http.address.is_some()
+    }
+
+    #[cfg(feature = "main")]
+    pub(crate) fn port(&self) -> Option<u16> {
+        self.http.address.map(|address| address.port())
+    }
+
+    #[cfg(feature = "main")]
+    pub(crate) fn shutdown_limit(&self) -> Duration {
+        self.shutdown_timeout
     }
 
     #[cfg(feature = "http-server")]

@@ -1,4 +1,4 @@
-//! Reports to the test kit whether a manager has started all of its controllers.
+//! Reports to the test kit whether a manager has started all of its controllers, and what it has not declared.
 
 use super::handle::Shared;
 use crate::factory::FactoryCore;
@@ -26,6 +26,10 @@ impl ManagerStatus for Shared {
         let shards = self.shard_statuses.lock();
         let shard = shards.iter().find(|it| !it.is_running && it.elsewhere_at.is_none_or(|at| at < since))?;
         Some(format!("shard {} of {}: {}", shard.index, shard.group, shard.error.as_deref().unwrap_or(shard.state)))
+    }
+
+    fn take_undeclared_requests(&self) -> Vec<String> {
+        self.hooks.audit.take(|| self.needs()).iter().map(ToString::to_string).collect()
     }
 
     fn is_sharded(&self) -> bool {

@@ -19,6 +19,7 @@ use crate::api::adapter::Verbs;
 use crate::error::Error;
 use crate::sync::Arc;
 use informer_core::__private::StatusReport;
+use informer_core::controller::Verdict;
 use informer_core::object::{Condition, Meta};
 use informer_core::{DynamicObject, Obj, Object, Resource};
 use serde::Serialize;
@@ -91,12 +92,29 @@ impl Run {
             let session = self.session()?;
             self.register(&session.state);
             let saved = self.save_earlier_report(&session).await?;
-            if session.parent.is_terminating {
-                return self.begin_cleanup(&session).await;
-            }
-            let newer = self.store_finalizer(&session, saved).await?;
-            Ok(Some(Begun { function: Function::Reconciler, newer }))
+            let begun = if session.parent.is_terminating {
+                self.begin_cleanup(&session).await?
+            } else {
+                Some(Begun { function: Function::Reconciler, newer: self.store_finalizer(&session, saved).await? })
+            };
+            begun.map(|begun| self.restore_dropped_fields(&session, begun)).transpose()
         })
+    }
+
+    /// Fails a run that would count as done, if the server has dropped a field. It is not retried, since that would be dropped too.
+    pub(crate) fn fail_if_dropped(&self, verdict: Verdict) -> Verdict {
+        let dropped = self.scope.progress().lock().report.dropped();
+        let has_failed = verdict == Verdict::Done && self.deleted.is_none() && !dropped.is_empty();
+        if has_failed { Verdict::GiveUp(dropped.to_string()) } else { verdict }
+    }
+
+    /// Shows the user's function the fields that the server keeps dropping, so that it does not repeat what they record.
+    fn restore_dropped_fields(&self, session: &Session, begun: Begun) -> Result<Begun, Error> {
+        let report = self.scope.progress().lock().report.clone();
+        let Some(newer) = begun.newer.as_ref().filter(|_| !report.dropped().is_empty()) else { return Ok(begun) };
+        let mut parent = newer.to_json()?;
+        report.restore_dropped(&mut parent["status"]);
+        Ok(Begun { newer: Some(dynamic(parent.to_string().as_bytes(), &session.primary.scope().resource)?), ..begun })
     }
 
     pub(super) fn session(&self) -> Result<Session, Error> {
@@ -136,8 +154,22 @@ impl Run {
     }
 }
 
-/// Writes a report, and with `ready` also `observedGeneration`.
+/// Writes a report, and with `ready` also `observedGeneration`. If the server drops a field, `ready` is false and names it.
 pub(super) async fn write_report(
+    session: &Session,
+    cached: &dyn Cached,
+    report: &StatusReport,
+    ready: Option<Condition>,
+) -> Result<bool, Error> {
+    let has_changed = send_report(session, cached, report, ready.clone()).await?;
+    let written = session.scope.progress().lock().report.clone();
+    if ready.is_none() || written.dropped() == report.dropped() {
+        return Ok(has_changed);
+    }
+    Ok(send_report(session, cached, &written, ready).await? || has_changed)
+}
+
+async fn send_report(
     session: &Session,
     cached: &dyn Cached,
     report: &StatusReport,
@@ -145,11 +177,12 @@ pub(super) async fn write_report(
 ) -> Result<bool, Error> {
     let Some(ready_type) = &policy(session)?.ready_type else { return Ok(false) };
     let writes_generation = ready.is_some() && set_status::writes_generation(session);
+    let ready = ready.map(|ready| report.dropped().override_ready(ready));
     let mut update = report.update(&session.parent, ready_type, ready);
     update.writes_generation = writes_generation;
-    let has_changed = set_status::write(session, update, cached).await?;
-    session.scope.progress().lock().report.saved(report);
-    Ok(has_changed)
+    let written = set_status::write(session, update, cached).await?;
+    session.scope.progress().lock().report.saved(report, written.dropped);
+    Ok(written.has_changed)
 }
 
 pub(super) fn policy(session: &Session) -> Result<&Policy, Error> {

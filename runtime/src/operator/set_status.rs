@@ -13,9 +13,10 @@ use crate::api::adapter::Verbs;
 use crate::clock::system_wall_clock;
 use crate::error::Error;
 use crate::observe::Observed;
+use crate::sync::atomic::Ordering;
 use informer_core::__private::{
-    ParentMigration, Refusal, Rival, StatedFields, StatusDigest, StatusFight, StatusReport, StatusSource, StatusStep,
-    StatusTurn, StatusUpdate, StatusWrite,
+    DroppedFields, ParentMigration, Refusal, Rival, StatedFields, StatusDigest, StatusFight, StatusReport,
+    StatusSource, StatusStep, StatusTurn, StatusUpdate, StatusWrite,
 };
 use informer_core::DynamicObject;
 use informer_core::object::Condition;
@@ -38,7 +39,7 @@ pub(crate) fn start(
         let (mut update, session) = call?;
         if session.state.policy.is_none() {
             update.writes_generation = writes_generation(&session);
-            return write(&session, update, &*cached).await;
+            return write(&session, update, &*cached).await.map(|written| written.has_changed);
         }
         let stored = cached.to_json()?;
         let report = report(Some(&*session.scope), |report| {
@@ -76,8 +77,15 @@ pub(super) fn writes_generation(session: &Session) -> bool {
     session.state.writes_generation && !is_held
 }
 
-/// Sends the requests that `update` needs. Returns true if the status has changed.
-pub(super) async fn write(session: &Session, update: StatusUpdate, cached: &dyn Cached) -> Result<bool, Error> {
+/// The result of [`write`].
+#[derive(Default)]
+pub(super) struct Written {
+    pub(super) has_changed: bool,
+    pub(super) dropped: DroppedFields,
+}
+
+/// Sends the requests that `update` needs.
+pub(super) async fn write(session: &Session, update: StatusUpdate, cached: &dyn Cached) -> Result<Written, Error> {
     let uid = &session.parent.reference.uid;
     let fingerprint = Some(update.fingerprint());
     let last = session.state.record(&session.parent.key, |record| record.status.clone());
@@ -92,7 +100,7 @@ pub(super) async fn write(session: &Session, update: StatusUpdate, cached: &dyn 
         || last.as_ref().is_some_and(|last| last.fingerprint != fingerprint || last.seen.is_after(cached));
     let is_unchanged = last.as_ref().is_some_and(|last| last.seen.is(cached, &*session.primary));
     if !may_be_stale && is_unchanged {
-        return Ok(false);
+        return Ok(Written::default());
     }
 
     let mut verbs = Verbs::new(session.primary.scope().resource.clone(), &update.manager);
@@ -105,14 +113,30 @@ pub(super) async fn write(session: &Session, update: StatusUpdate, cached: &dyn 
     let mut call = Call { session, verbs, write, fields, has_changed: false, rival: None, has_migrated };
     if !may_be_stale && call.write.is_settled(&cached) && !call.is_migration_due(&cached) {
         call.finish(&cached, fingerprint, None);
-        return Ok(false);
+        return Ok(Written::default());
     }
     let confirmed = digest.and_then(|digest| digest.confirm(cached, &call.session.primary.scope().resource));
+    let mut dropped = session.scope.progress().lock().report.dropped();
     if let Some(stored) = call.converge(confirmed).await? {
-        call.finish(&stored, fingerprint, Some(StatusDigest::of(&stored)));
+        dropped = call.write.dropped_fields(&stored, &session.primary.scope().resource);
+        if dropped.is_empty() || session.state.policy.is_none() {
+            call.finish(&stored, fingerprint, Some(StatusDigest::of(&stored)));
+        } else {
+            // A `Reconciler` sends them again, so that they are stored once the CRD has them.
+            call.remember(&stored, None, None);
+        }
+        warn_once(session, &dropped)?;
     }
     call.count_repair()?;
-    Ok(call.has_changed)
+    Ok(Written { has_changed: call.has_changed, dropped })
+}
+
+fn warn_once(session: &Session, dropped: &DroppedFields) -> Result<(), Error> {
+    if !dropped.is_empty() && !session.state.has_reported_dropped_fields.swap(true, Ordering::Relaxed) {
+        let subject = format!("{} {}", session.primary.scope().resource, session.parent.key);
+        session.controller()?.observe(&Observed::Ignored(&format!("{subject}: {dropped}. This is reported once")));
+    }
+    Ok(())
 }
 
 /// Sends the requests that a [`StatusWrite`] asks for.

@@ -27,6 +27,8 @@ pub(crate) struct OperatorState {
     pub(crate) writes_generation: bool,
     /// A rejected migration of a parent's `managedFields` was logged.
     pub(crate) has_reported_migration: AtomicBool,
+    /// It was logged that the server drops status fields.
+    pub(crate) has_reported_dropped_fields: AtomicBool,
     /// Set if the library ends the controller's reconciles.
     pub(crate) policy: Option<Policy>,
     /// The `reportingController` of its Events.

@@ -1,21 +1,18 @@
 //! [`Invocation`]: one call of an operator's `main`, from its command line to its exit code.
 
 use super::command_line::{Action, CommandLine, Listen, command};
-use super::{Program, Watched, logging};
-use crate::config::Config;
+use super::manifests::{DEFAULT_PORT, ManifestOptions};
+use super::{BoxError, Program, Watched, logging, yaml};
+use crate::config::{Config, Impersonation};
 use crate::manager::ManagerOptions;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use informer_core::controller::Plan;
+use informer_core::operator::CheckReport;
 use std::io::Write;
 use std::net::{Ipv6Addr, SocketAddr};
 use std::process::ExitCode;
 use std::sync::Arc;
 use tracing::Level;
-
-type BoxError = Box<dyn std::error::Error + Send + Sync>;
-
-/// The port of probes and metrics in a Pod.
-const DEFAULT_PORT: u16 = 8080;
 
 /// A parsed command line.
 pub struct Invocation(CommandLine);
@@ -26,6 +23,10 @@ pub enum Step {
     Run(Config),
     /// Make a plan, and pass it to [`Invocation::print_plan`].
     Plan(Config),
+    /// Check the needs, and pass the report to [`Invocation::print_check`].
+    Check(Config),
+    /// Pass the manifests to [`Invocation::print`].
+    Manifests(ManifestOptions),
     /// Nothing.
     Done,
 }
@@ -37,9 +38,10 @@ impl Invocation {
     ///
     /// The code with which to exit.
     pub fn parse<F: Args>() -> Result<(Self, F), ExitCode> {
-        let matches = command(F::augment_args(Command::new("operator"))).try_get_matches().map_err(exit_code)?;
+        let own = F::augment_args(Command::new("operator"));
+        let matches = command(own.clone()).try_get_matches().map_err(exit_code)?;
         let flags = F::from_arg_matches(&matches).map_err(exit_code)?;
-        Ok((Invocation(CommandLine::of(&matches)), flags))
+        Ok((Invocation(CommandLine::of(&matches, &own)), flags))
     }
 
     /// Applies the settings to `program`, and does everything that needs no cluster.
@@ -50,7 +52,9 @@ impl Invocation {
     pub fn prepare(&self, program: &mut Program) -> Result<Step, BoxError> {
         match self.0.action {
             Action::PrintVersion => writeln!(std::io::stdout(), "{} {}", program.name, program.version)?,
-            Action::PrintDefinitions => print_definitions(program)?,
+            Action::PrintDefinitions => self.print(&definitions(program)?)?,
+            Action::PrintManifests => return self.prepare_manifests(program).map(Step::Manifests),
+            Action::Check => return self.configure(program, Level::WARN).map(Step::Check),
             Action::Run => return self.configure(program, Level::INFO).map(Step::Run),
             Action::Plan { .. } => return self.configure(program, Level::WARN).map(Step::Plan),
         }
@@ -68,6 +72,25 @@ impl Invocation {
         Ok(plan.exit_code().into())
     }
 
+    /// Prints the result of a check, and returns its exit code.
+    ///
+    /// # Errors
+    ///
+    /// If standard output is closed.
+    pub fn print_check(&self, report: &CheckReport) -> Result<ExitCode, BoxError> {
+        self.print(&format!("{report}\n"))?;
+        Ok(report.exit_code().into())
+    }
+
+    /// Writes to standard output.
+    ///
+    /// # Errors
+    ///
+    /// If that is closed.
+    pub fn print(&self, text: &str) -> Result<(), BoxError> {
+        Ok(std::io::stdout().write_all(text.as_bytes())?)
+    }
+
     /// Prints the error of a command that has failed, and returns the exit code.
     pub fn finish(&self, result: Result<ExitCode, BoxError>) -> ExitCode {
         result.unwrap_or_else(|error| {
@@ -81,20 +104,42 @@ impl Invocation {
     }
 
     fn configure(&self, program: &mut Program, level: Level) -> Result<Config, BoxError> {
-        let CommandLine { kubeconfig, context, namespaces, logs_json, .. } = &self.0;
+        let CommandLine { kubeconfig, context, user, logs_json, .. } = &self.0;
         logging::install(level, *logs_json)?;
-        match namespaces {
+        self.configure_namespaces(program);
+        self.configure_listener(program)?;
+        tracing::info!("starting {} {}", program.name, program.version);
+        let config = match (kubeconfig, context) {
+            (Some(file), context) => Config::from_kubeconfig(file, context.as_deref())?,
+            (None, Some(context)) => Config::load_context(context)?,
+            (None, None) => Config::load_default()?,
+        };
+        Ok(match user {
+            Some(user) => impersonate(config, user),
+            None => config,
+        })
+    }
+
+    fn prepare_manifests(&self, program: &mut Program) -> Result<ManifestOptions, BoxError> {
+        let mut options = self.0.manifests.clone();
+        self.configure_namespaces(program);
+        match self.0.listen {
+            Listen::Off if options.image.is_some() => {
+                return Err("the probes of the Deployment need a port; do not set --listen to off".into());
+            }
+            Listen::At(address) => program.adjustments.push(Arc::new(move |options| options.listen(address))),
+            Listen::Off | Listen::Default => {}
+        }
+        options.arguments = self.0.run_arguments()?;
+        Ok(options)
+    }
+
+    fn configure_namespaces(&self, program: &mut Program) {
+        match &self.0.namespaces {
             Some(names) if names.is_empty() => program.namespaces = Watched::All,
             Some(names) => program.namespaces = Watched::Named(names.clone()),
             None => {}
         }
-        self.configure_listener(program)?;
-        tracing::info!("starting {} {}", program.name, program.version);
-        Ok(match (kubeconfig, context) {
-            (Some(file), context) => Config::from_kubeconfig(file, context.as_deref())?,
-            (None, Some(context)) => Config::load_context(context)?,
-            (None, None) => Config::load_default()?,
-        })
     }
 
     /// The program's own options replace the default address, and the command line replaces those.
@@ -120,15 +165,21 @@ impl Invocation {
     }
 }
 
-fn print_definitions(program: &Program) -> Result<(), BoxError> {
+/// A ServiceAccount also brings its namespace, in which its Pod would keep its Lease.
+fn impersonate(config: Config, user: &str) -> Config {
+    let config = config.with_impersonation(Impersonation::new(user));
+    match user.strip_prefix("system:serviceaccount:").and_then(|account| account.split_once(':')) {
+        Some((namespace, _)) => config.with_namespace(namespace),
+        None => config,
+    }
+}
+
+fn definitions(program: &Program) -> Result<String, BoxError> {
     let definitions = program.definitions()?;
     if definitions.is_empty() {
         return Err("this operator has no CRD; pass it to Operator::crd".into());
     }
-    for definition in definitions {
-        write!(std::io::stdout(), "---\n{}", serde_saphyr::to_string(&definition)?)?;
-    }
-    Ok(())
+    Ok(yaml::documents(&definitions)?)
 }
 
 /// clap's own code for a mistake is 2, which means a plan with changes.

@@ -7,12 +7,14 @@ use super::slot::{Phase, ShardFailure, Slot};
 use super::sources::unsynced_informers;
 use super::withdrawal::Withdrawal;
 use crate::clock::random_seed;
+use crate::config::Config;
 use crate::controller::SyncLimits;
 use crate::factory::FactoryCore;
 use crate::guard;
 use crate::leader::Elector;
 use crate::sync::Arc;
 use crate::transport::send_gate::WriteFence;
+use informer_core::__private::Needs;
 use informer_core::leader::Input;
 use informer_core::selector::{Shard, ShardBy};
 use informer_core::sharding::Assignment;
@@ -82,7 +84,7 @@ impl ShardGroup {
         if by == ShardBy::Namespace && !resource.namespaced {
             return Err(format!("{resource} cannot be sharded by namespace, because the resource is cluster-scoped"));
         }
-        if factory.config().is_offline() {
+        if factory.config().refuses_declarations() {
             return Err("the client is offline".into());
         }
         let assignment = Assignment::new(group.name(), by, shards, &identity);
@@ -182,6 +184,17 @@ impl ShardGroup {
                 slot.leave(now, limits.timeout);
             }
         }
+    }
+
+    /// What the Leases and the controller of a shard need. The controller is set up on a factory that has no server.
+    pub(crate) fn declare(&self, manager: &FactoryCore) -> Needs {
+        let namespace = &manager.config().namespace;
+        let mut needs = Needs::new(namespace);
+        needs.add_shards(self.key());
+        let factory = self.host.declare_shard(self.shards[0], Config::for_declarations(namespace));
+        factory.core().add_needs(&mut needs);
+        factory.request_stop();
+        needs
     }
 
     /// Starts every shard without a Lease, for a plan. The caller stops them.

@@ -1,6 +1,7 @@
 //! What sharding needs from an adapter.
 
 use super::poller::LeasePoller;
+use crate::config::Config;
 use crate::factory::FactoryCore;
 use crate::leader::Elector;
 use crate::sync::Arc;
@@ -25,4 +26,6 @@ pub trait ShardHost: Send + Sync {
     fn spawn_poller(&self, poller: Arc<LeasePoller>);
     /// Starts a factory with the shard's informer and controller. `is_held` is its run condition and its write fence.
     fn start_shard(&self, shard: Shard, is_held: WriteFence) -> Arc<dyn ManagedFactory>;
+    /// Sets up the shard's informer and controller on a factory of their own, with a client of `config`, and starts nothing.
+    fn declare_shard(&self, shard: Shard, config: Config) -> Arc<dyn ManagedFactory>;
 }

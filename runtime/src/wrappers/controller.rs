@@ -171,6 +171,18 @@ macro_rules! controller_methods {
                     self
                 }
 
+                /// Declares the RBAC verbs of the reconciler's direct calls for objects of type `U`, in the
+                /// [controller's namespaces](Self::related), as in `.needs::<Pod>(&["get", "delete"])`.
+                ///
+                /// They are printed and [checked](crate::ManagerOptions::check_needs) with the verbs that follow from the other
+                /// declarations. For a subresource or another namespace, use [`Operator::need`](crate::Operator::need).
+                #[doc(alias = "rbac")]
+                #[must_use]
+                pub fn needs<U: Object>(mut self, verbs: &[&str]) -> Self {
+                    self.builder = self.builder.needs(crate::Need::of::<U>(verbs));
+                    self
+                }
+
                 /// When an object in `informer` changes, enqueues its controlling owner if that is of this controller's kind.
                 ///
                 /// If the primary resource was parsed from a name and has no kind, the kind is taken from the first owner

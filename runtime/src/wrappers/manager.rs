@@ -91,6 +91,7 @@ macro_rules! manager {
             pub fn new(client: Client, options: ManagerOptions) -> Result<Self, ManagerError> {
                 let hooks = Arc::new(Hooks::default());
                 let client = hooks.request_hook().map(|hook| client.with_request_hook(hook)).unwrap_or(client);
+                let client = hooks.audit_hook(&options).map(|hook| client.with_request_hook(hook)).unwrap_or(client);
                 let [factory, background] = [client.with_write_fence(hooks.write_fence()), client.without_rate_limit()]
                     .map(|client| Factory::with_options(client, hooks.factory_options(&options)));
                 let host = Arc::new(Background(background.clone()));
@@ -159,6 +160,20 @@ macro_rules! manager {
             pub $($async)? fn plan(mut self) -> Result<Plan, ManagerError> {
                 finish(self.core.plan(&self.host, self.unfenced.plan_switch()))$(.$await)?
             }
+
+            /// Checks once whether the cluster has the permissions and CRDs that were declared, whatever
+            /// [`check_needs`](ManagerOptions::check_needs) says. It starts no informer, and changes nothing.
+            ///
+            /// The permissions are those of the client. To check a ServiceAccount, give the client's `Config` its namespace and
+            /// [impersonate](crate::Config::with_impersonation) it.
+            ///
+            /// # Errors
+            ///
+            /// If a declaration is invalid. A request that fails is a part of the report.
+            #[doc(alias = "preflight", alias = "can_i")]
+            pub $($async)? fn check(mut self) -> Result<crate::CheckReport, ManagerError> {
+                finish(self.core.check(&self.host))$(.$await)?
+            }
         }
 
         $crate::manager_sharding!();
@@ -201,6 +216,10 @@ macro_rules! manager {
 
             fn wait<'a>(&'a self, signal: &'a Signal, seen: u64, until: Option<Instant>) -> Job<'a> {
                 Box::pin(async move { wait(signal, seen, until)$(.$await)? })
+            }
+
+            fn send(&self, operation: $crate::api::Operation<Vec<u8>>, timeout: Duration) -> Pending<'_, Vec<u8>> {
+                Box::pin(async move { self.0.client().clone().timeout(timeout).execute(operation)$(.$await)? })
             }
 
             fn call_lease<'a>(&'a self, key: &'a Key, call: LeaseCall, timeout: Duration) -> Pending<'a, DynamicObject> {

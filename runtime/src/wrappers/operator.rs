@@ -12,7 +12,7 @@ macro_rules! operator {
     };
     (@define $doc_async:literal, $doc_await:literal, $($async:ident $await:ident)?) => {
         use crate::controller::placed;
-        use crate::{Client, Controller, InformerSpec, Manager, ManagerError, ManagerOptions, Object, Reconciler, Sharding};
+        use crate::{Client, Controller, InformerSpec, Manager, ManagerError, ManagerOptions, Need, Object, Reconciler, Sharding};
         use std::fmt;
         use std::sync::Arc;
         use $crate::__private::{AnyOperator, Placement, Program, Watched, confine};
@@ -22,7 +22,8 @@ macro_rules! operator {
 
         /// An operator: its name, its CRDs and its controllers. It runs as `main`, or in a test.
         ///
-        /// Leader election, standby after an outage, probes, metrics, logging and a graceful shutdown are on.
+        /// Leader election, standby after an outage, probes, metrics, logging, a graceful shutdown and the
+        /// [checks of permissions and CRDs](ManagerOptions::check_needs) are on.
         ///
         /// ```no_run
         #[doc = $crate::doc_use!("Context, DynamicObject, End, InformerSpec, Obj, Operator, ReconcileError, Resource")]
@@ -55,7 +56,7 @@ macro_rules! operator {
                 Operator { program: Program::new(name, version), setups: Vec::new() }
             }
 
-            /// Adds a CustomResourceDefinition, for the command `crds` and the test kit.
+            /// Adds a CustomResourceDefinition, for the commands `crds` and `manifests`, the checks and the test kit.
             ///
             /// If a controller reconciles its kind, it gets the status subresource, the schema of the conditions, and printer
             /// columns for them.
@@ -67,7 +68,7 @@ macro_rules! operator {
             /// Adds a controller for the objects of type `T`.
             ///
             /// `declare` names the kinds that it uses, and ends with [`Controller::reconcile`]. It is called for each manager, and
-            /// for each shard when that starts.
+            /// for each shard when that starts. It also runs without a cluster, for the manifests.
             pub fn controller<T: Object + Serialize>(
                 self,
                 declare: impl Fn(Controller<T>) -> Reconciler<T> + Send + Sync + 'static,
@@ -129,6 +130,20 @@ macro_rules! operator {
                 self
             }
 
+            /// Declares the permissions of direct calls that [`Controller::needs`] cannot state: those of a task, for a subresource,
+            /// or in another namespace.
+            pub fn need(mut self, need: Need) -> Self {
+                self.program.needed.push(need);
+                self
+            }
+
+            /// Leaves verbs out of the manifests and the checks, because they are withheld on purpose. A request that takes one
+            /// of them then fails with a 403.
+            pub fn waive(mut self, need: Need) -> Self {
+                self.program.waived.push(need);
+                self
+            }
+
             /// Reconciles on every replica, as an agent on each node does.
             pub fn without_leader_election(mut self) -> Self {
                 self.program.has_election = false;
@@ -144,6 +159,8 @@ macro_rules! operator {
             }
 
             /// Calls `setup` with each new manager, to add [tasks](Manager::add_task), checks or other controllers.
+            ///
+            /// The commands `manifests`, `check` and `plan` call it too, and run no task. So open ports and connections in a task.
             pub fn setup(mut self, setup: impl Fn(&mut Manager) -> Result<(), ManagerError> + Send + Sync + 'static) -> Self {
                 self.setups.push(Arc::new(move |manager, _| setup(manager)));
                 self
@@ -154,10 +171,10 @@ macro_rules! operator {
             ///
             /// # Errors
             ///
-            /// If the name, a namespace or the options are invalid.
+            /// If the name, a namespace, a CRD or the options are invalid.
             pub fn manager(&self, client: Client) -> Result<Manager, ManagerError> {
                 let placement = self.program.placement(client.config())?;
-                let mut manager = Manager::new(client, self.program.options())?;
+                let mut manager = Manager::new(client, self.program.manager_options(&placement)?)?;
                 for setup in &self.setups {
                     setup(&mut manager, &placement)?;
                 }
@@ -168,8 +185,8 @@ macro_rules! operator {
         /// These need the feature `main`.
         #[cfg(feature = "main")]
         impl Operator {
-            /// Does what the command line says, and returns the exit code: `run`, which is the default, `plan` or `crds`.
-            /// `--help` lists the flags and their environment variables.
+            /// Does what the command line says, and returns the exit code: `run`, which is the default, `plan`, `check`,
+            /// `manifests` or `crds`. `--help` lists the flags and their environment variables.
             ///
             /// It logs to standard error, unless a `tracing` subscriber is installed already.
             pub $($async)? fn main(self) -> std::process::ExitCode {
@@ -178,7 +195,7 @@ macro_rules! operator {
 
             /// Like [`main`](Self::main), with flags of your own. `operator` creates the operator from them.
             ///
-            /// Derive `clap::Args` for `F`. A required flag is also required by `crds` and `--version`, and must precede the command.
+            /// Derive `clap::Args` for `F`. A required flag is also required by `manifests`, `crds` and `--version`, and must precede the command.
             pub $($async)? fn main_with<F: $crate::__private::Args>(
                 operator: impl FnOnce(F) -> Operator,
             ) -> std::process::ExitCode {
@@ -216,6 +233,12 @@ macro_rules! operator {
                             let plan = manager.plan()$(.$await)??;
                             return invocation.print_plan(&plan);
                         }
+                        Step::Check(config) => {
+                            let manager = self.manager(Client::connect(config)?)?;
+                            let report = manager.check()$(.$await)??;
+                            return invocation.print_check(&report);
+                        }
+                        Step::Manifests(options) => invocation.print(&$crate::__private::manifests(&self, &options)?)?,
                         Step::Done => {}
                     }
                     Ok(ExitCode::SUCCESS)
@@ -248,6 +271,10 @@ macro_rules! operator {
 
             fn program(&mut self) -> &mut Program {
                 &mut self.program
+            }
+
+            fn connect(config: crate::Config) -> Result<Client, crate::Error> {
+                Client::connect(config)
             }
 
             fn build(&self, client: Client) -> Result<Manager, ManagerError> {

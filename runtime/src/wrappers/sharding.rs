@@ -18,6 +18,8 @@ macro_rules! manager_sharding {
             /// Request informers of related objects from [`factory`](Self::factory); all shards share them. One that `setup`
             /// requests starts with the first shard, so request it before `run` to keep it warm. Those of `manages_kind`,
             /// `fetches` and `related` also start with the first shard, and then keep running.
+            /// With [`check_needs`](ManagerOptions::check_needs), `setup` is also called once before the start, with a client that has
+            /// no server, and that controller never runs.
             /// Shards run on every replica, regardless of leader election. `docs/sharding.md` has an example.
             ///
             /// # Errors
@@ -30,14 +32,13 @@ macro_rules! manager_sharding {
                 setup: impl Fn(Informer<T>, Client) + Send + Sync + 'static,
             ) -> Result<(), ManagerError> {
                 let sample = spec();
-                let shared = self.factory.clone();
                 let host = Shards {
                     host: Arc::clone(&self.host),
                     client: self.unfenced.clone(),
+                    shared: self.factory.clone(),
                     options: self.core.shard_factory_options(),
                     setup: move |factory: &Factory, shard| {
                         setup(factory.informer_with(spec().in_shard(shard)), factory.client().clone());
-                        shared.start();
                     },
                 };
                 self.core.add_sharded(sharding, &sample, Box::new(host))
@@ -47,6 +48,8 @@ macro_rules! manager_sharding {
         struct Shards<F> {
             host: Arc<dyn Host>,
             client: Client,
+            /// The manager's factory.
+            shared: Factory,
             options: FactoryOptions,
             setup: F,
         }
@@ -69,7 +72,22 @@ macro_rules! manager_sharding {
                     Factory::with_options(self.client.with_write_fence(is_held.clone()), self.options.clone());
                 factory.inner.core.set_run_condition(is_held);
                 (self.setup)(&factory, shard);
+                self.shared.start();
                 factory.start();
+                Arc::new(Managed(factory))
+            }
+
+            fn declare_shard(
+                &self,
+                shard: informer_core::selector::Shard,
+                config: crate::Config,
+            ) -> Arc<dyn ManagedFactory> {
+                let client = Client::connect(config).expect("an offline configuration has nothing that can be invalid");
+                let mut options = FactoryOptions::default();
+                options.defaults = self.options.defaults.clone();
+                let factory = Factory::with_options(client, options);
+                factory.inner.core.set_run_condition(Arc::new(|| false));
+                (self.setup)(&factory, shard);
                 Arc::new(Managed(factory))
             }
         }

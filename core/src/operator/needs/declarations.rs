@@ -89,7 +89,10 @@ impl Needs {
 
     /// Adds what an informer needs. Add the controllers first, whose reasons say more.
     pub fn add_informer(&mut self, kind: &KindUse) {
-        self.add_watch(kind, &Reason { severity: NotReady, declaration: format!("an informer watches {}", kind.resource) });
+        self.add_watch(
+            kind,
+            &Reason { severity: NotReady, declaration: format!("an informer watches {}", kind.resource) },
+        );
     }
 
     /// Adds what the election for this Lease needs.
@@ -114,7 +117,12 @@ impl Needs {
         self.add_verbs(&LEASES, "", &["delete"], &namespace, &because(Warning));
     }
 
-    fn add_parents(&mut self, controller: &ControllerUse, parents: &KindUse, because: &dyn Fn(Severity, &str) -> Reason) {
+    fn add_parents(
+        &mut self,
+        controller: &ControllerUse,
+        parents: &KindUse,
+        because: &dyn Fn(Severity, &str) -> Reason,
+    ) {
         self.add_watch(parents, &because(NotReady, &format!("reconciles {}", parents.resource)));
         if controller.has_finalizer {
             self.add_on(parents, "", &["get", "patch"], &because(NotReady, "has a finalizer"));

@@ -36,7 +36,9 @@ fn permission(namespace: &str, resource: &str, name: &str, verb: &str) -> Permis
 }
 
 fn printed(needs: &Needs) -> Vec<String> {
-    let lines = |(namespace, rules): (String, Vec<PolicyRule>)| rules.into_iter().map(move |rule| format!("{namespace}: {rule}"));
+    let lines = |(namespace, rules): (String, Vec<PolicyRule>)| {
+        rules.into_iter().map(move |rule| format!("{namespace}: {rule}"))
+    };
     roles(needs).into_iter().flat_map(lines).collect()
 }
 
@@ -79,7 +81,9 @@ fn roles_omit_what_a_broader_rule_grants() {
 fn severity_is_the_highest_of_the_declarations() {
     let plain = controller(&["shop"]);
     assert_eq!(severity(&needs_of(&plain), "sites", "patch"), Some(Severity::Warning));
-    for stricter in [ControllerUse { has_finalizer: true, ..plain.clone() }, ControllerUse { has_rollout: true, ..plain.clone() }] {
+    for stricter in
+        [ControllerUse { has_finalizer: true, ..plain.clone() }, ControllerUse { has_rollout: true, ..plain.clone() }]
+    {
         assert_eq!(severity(&needs_of(&stricter), "sites", "patch"), Some(Severity::NotReady));
     }
     let released = ControllerUse { status: StatusUse::Possible, ..plain.clone() };
@@ -87,7 +91,8 @@ fn severity_is_the_highest_of_the_declarations() {
     let agent = ControllerUse { status: StatusUse::Never, ..plain.clone() };
     assert_eq!(severity(&needs_of(&agent), "sites/status", "patch"), None);
 
-    let optional = needs_of(&ControllerUse { children: vec![KindUse { is_optional: true, ..kind(PODS, &["shop"]) }], ..plain });
+    let optional =
+        needs_of(&ControllerUse { children: vec![KindUse { is_optional: true, ..kind(PODS, &["shop"]) }], ..plain });
     assert_eq!(severity(&optional, "pods", "create"), Some(Severity::Warning));
     assert_eq!(severity(&optional, "pods", "watch"), Some(Severity::NotReady));
 }
@@ -110,7 +115,10 @@ fn waived_verb_is_not_printed_but_still_declared() {
     needs.waive(&Need::new(PODS, &["delete"]).in_namespace("a"));
     needs.waive(&Need::new(PODS, &["get"]));
     let pods: Vec<_> = printed(&needs).into_iter().filter(|rule| rule.contains("pods")).collect();
-    assert!(pods[0].ends_with("[list, watch, create, patch]}") && pods[1].ends_with("[list, watch, create, patch, delete]}"));
+    assert!(
+        pods[0].ends_with("[list, watch, create, patch]}")
+            && pods[1].ends_with("[list, watch, create, patch, delete]}")
+    );
     assert!(needs.covers(&permission("a", "pods", "web", "delete")));
 }
 
@@ -151,8 +159,16 @@ fn rules_review_matches_as_rbac_does() {
         RulesReview(json!({"status": {"resourceRules": [rule]}})).allows(&permission("a", resource, name, "get").access)
     };
     let rule = |resource: &str| json!({"apiGroups": [""], "resources": [resource], "verbs": ["get"]});
-    assert!(allows(rule("pods"), "pods", "web") && allows(rule("*"), "pods/log", "") && allows(rule("*/log"), "pods/log", ""));
-    assert!(!allows(rule("pods"), "pods/log", "") && !allows(rule("pods/*"), "pods/log", "") && !allows(rule("*"), "sites", ""));
+    assert!(
+        allows(rule("pods"), "pods", "web")
+            && allows(rule("*"), "pods/log", "")
+            && allows(rule("*/log"), "pods/log", "")
+    );
+    assert!(
+        !allows(rule("pods"), "pods/log", "")
+            && !allows(rule("pods/*"), "pods/log", "")
+            && !allows(rule("*"), "sites", "")
+    );
     let named = json!({"apiGroups": ["*"], "resources": ["pods"], "resourceNames": ["web"], "verbs": ["*"]});
     assert!(allows(named.clone(), "pods", "web") && !allows(named.clone(), "pods", "db") && !allows(named, "pods", ""));
 }
@@ -160,15 +176,27 @@ fn rules_review_matches_as_rbac_does() {
 #[test]
 fn report_groups_verbs_and_namespaces_and_escapes_text() {
     let needs = needs_of(&ControllerUse { name: "si\x1bte".into(), ..controller(&["a", "b"]) });
-    let is_denied = |it: &Permission| it.access.resource == "pods" && matches!(&*it.access.verb, "create" | "delete" | "get");
+    let is_denied =
+        |it: &Permission| it.access.resource == "pods" && matches!(&*it.access.verb, "create" | "delete" | "get");
     let mut findings = Findings { user: Some("eve".into()), ..Findings::default() };
     findings.add_denials(&needs.permissions().filter(|(it, _)| is_denied(it)).collect::<Vec<_>>());
     let report = CheckReport::from(findings);
     let text = report.to_string();
     let lines: Vec<_> = text.lines().collect();
-    assert!(lines[0].starts_with("warning: missing permission: get on pods in the namespaces a, b, needed because"), "{text}");
-    assert!(lines[1].starts_with("error: missing permission: create, delete on pods in the namespaces a, b,"), "{text}");
-    assert!(lines[1].ends_with(r#"te manages pods; add {apiGroups: [""], resources: [pods], verbs: [create, delete]} to a Role in each"#), "{text}");
+    assert!(
+        lines[0].starts_with("warning: missing permission: get on pods in the namespaces a, b, needed because"),
+        "{text}"
+    );
+    assert!(
+        lines[1].starts_with("error: missing permission: create, delete on pods in the namespaces a, b,"),
+        "{text}"
+    );
+    assert!(
+        lines[1].ends_with(
+            r#"te manages pods; add {apiGroups: [""], resources: [pods], verbs: [create, delete]} to a Role in each"#
+        ),
+        "{text}"
+    );
     assert_eq!((lines[2], report.exit_code()), ("Checked as eve: 1 error, 1 warning.", 2));
     assert!(!text.contains('\x1b'));
     assert_eq!(CheckReport::from(Findings { unchecked: vec!["no".into()], ..Findings::default() }).exit_code(), 3);

@@ -124,7 +124,8 @@ mod tests {
 
     #[test]
     fn dropped_fields_are_named_by_their_paths() {
-        let stated = json!({"id": "a", "gone": null, "dns": {"zone": "z", "ttl": 0}, "hosts": [{"ip": "x", "name": "n"}]});
+        let stated =
+            json!({"id": "a", "gone": null, "dns": {"zone": "z", "ttl": 0}, "hosts": [{"ip": "x", "name": "n"}]});
         let stored = json!({"dns": {"zone": "z"}, "hosts": [{"name": "n"}], "other": 1});
         let message = DroppedFields::find(&stated, &stored, &SITES).to_string();
         assert!(message.contains("dropped status.dns.ttl, status.hosts[0].ip, status.id, which"), "{message}");
@@ -133,7 +134,9 @@ mod tests {
     #[test]
     fn zero_value_of_a_built_in_resource_is_not_dropped() {
         let deployments = Resource::namespaced("apps", "v1", "deployments", "Deployment");
-        assert!(DroppedFields::find(&json!({"replicas": 0, "selector": {"a": ""}}), &json!({}), &deployments).is_empty());
+        assert!(
+            DroppedFields::find(&json!({"replicas": 0, "selector": {"a": ""}}), &json!({}), &deployments).is_empty()
+        );
     }
 
     #[test]

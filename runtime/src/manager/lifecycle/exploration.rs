@@ -37,6 +37,7 @@ pub struct Explored {
 /// sharded controller.
 pub fn prepare_exploration(manager: &mut ManagerCore, timeout: Duration) -> Option<Explored> {
     (manager.handle_signals, manager.sync_timeout, manager.shutdown_timeout) = (false, timeout, timeout);
+    manager.sends_checks = false;
     let lease = manager.handle.elector().map(|elector| {
         // The Lease never expires by itself; the explorer hands it over.
         let [lease_duration, renew_deadline, retry_period] = [24 * 3_600, 23 * 3_600, 2].map(Duration::from_secs);

@@ -44,6 +44,7 @@ impl ManagerCore {
         #[cfg(feature = "http-server")]
         drop(self._server.take());
         self.handle.0.tasks.drop_unstarted();
+        self.check_for_plan(host, &log).await?;
         let mut progress = ProgressLine::new();
         progress.show("Planning: waiting for the caches");
         self.planning = Some(Planning {

@@ -212,6 +212,7 @@ impl ManagerCore {
 impl Drop for ManagerCore {
     fn drop(&mut self) {
         self.abort();
+        self.stop_checks();
         let shared = &self.handle.0;
         let factory = self.handle.factory();
         shared.factory.request_stop();

@@ -1,0 +1,92 @@
+//! Describes a factory's controllers and informers to the core's [`Needs`].
+
+use super::barrier::missing_kind_code;
+use super::running::ControllerCore;
+use crate::factory::FactoryCore;
+use crate::informer::AnyCache;
+use crate::sync::Arc;
+use informer_core::__private::{ControllerUse, KindUse, Needs, StatusUse};
+use informer_core::operator::Need;
+use std::collections::BTreeSet;
+
+/// What a controller's builder knew about its needs, beyond its sources and its `OperatorState`.
+pub(super) struct Declared {
+    /// The controller's name, without its shard.
+    pub(super) name: Arc<str>,
+    /// The namespaces of its `Operator`, if that names any.
+    pub(super) namespaces: Option<BTreeSet<String>>,
+    /// Each with what the controller does that has the need.
+    pub(super) stated: Vec<(Need, &'static str)>,
+}
+
+impl FactoryCore {
+    /// Adds what the controllers and informers need now.
+    pub(crate) fn add_needs(&self, needs: &mut Needs) {
+        let caches = self.registry().caches();
+        for controller in self.controllers() {
+            controller.add_needs(needs, &caches);
+        }
+        for kind in caches.iter().filter_map(|cache| cache.kind_use()) {
+            needs.add_informer(&kind);
+        }
+    }
+}
+
+impl ControllerCore {
+    /// The sources that this controller waits for because of a 403.
+    pub(crate) fn forbidden_sources(&self) -> Vec<KindUse> {
+        let is_forbidden = |cache: &&Arc<dyn AnyCache>| {
+            let status = cache.status();
+            let has_lost_access = || status.failure.lock().as_ref().is_some_and(|failure| failure.code == 403);
+            missing_kind_code(&***cache) == Some(403) || (status.freshness.is_skipped() && has_lost_access())
+        };
+        let sources = self.state.lock().caches.all.clone();
+        sources.iter().filter(is_forbidden).filter_map(|cache| cache.kind_use()).collect()
+    }
+
+    /// A source that is not among `own_caches` may belong to another cluster or account, so it is left out.
+    fn add_needs(&self, needs: &mut Needs, own_caches: &[Arc<dyn AnyCache>]) {
+        let mut sources = Vec::new();
+        self.add_source_caches(&mut sources);
+        sources.retain(|source| own_caches.iter().any(|own| Arc::ptr_eq(own, source)));
+        let mut controller = ControllerUse {
+            name: self.declared.name.to_string(),
+            parents: self.primary().and_then(|primary| primary.kind_use()),
+            sources: sources.iter().filter_map(|source| source.kind_use()).collect(),
+            ..ControllerUse::default()
+        };
+        if let Some(state) = self.scope.operator.upgrade() {
+            controller.children = state.kinds.iter().filter_map(|kind| kind.cache().kind_use()).collect();
+            let fetched = state.reads.iter().filter(|source| source.fetched.is_some());
+            controller.fetched = fetched.filter_map(|source| source.cache.kind_use()).collect();
+            controller.has_rollout = state.staging.is_some();
+            controller.status = match &state.policy {
+                Some(policy) if policy.ready_type.is_some() => StatusUse::Always,
+                None if state.field_manager.is_some() => StatusUse::Possible,
+                Some(_) | None => StatusUse::Never,
+            };
+            if let Some(policy) = &state.policy {
+                controller.has_reconciler = true;
+                controller.has_finalizer = policy.finalizer.is_some() || !policy.retired_finalizers.is_empty();
+                controller.has_cleanup_deadline = policy.cleanup_deadline.is_some();
+            }
+        }
+        needs.add_controller(&controller);
+        let namespaces = self.declared.related_namespaces(controller.parents);
+        for (need, does) in &self.declared.stated {
+            needs.add_stated(need, &namespaces, &format!("the controller {} {does}", controller.name));
+        }
+    }
+}
+
+impl Declared {
+    /// Where the controller's related objects are. One empty name means the whole cluster.
+    fn related_namespaces(&self, parents: Option<KindUse>) -> Vec<String> {
+        let parents = parents.filter(|parents| parents.resource.namespaced).map(|parents| parents.namespaces);
+        match (&self.namespaces, parents) {
+            (Some(own), Some(parents)) if !parents.iter().all(|name| own.contains(name)) => parents,
+            (Some(own), _) => own.iter().cloned().collect(),
+            (None, parents) => parents.unwrap_or_else(|| vec![String::new()]),
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Where a manager's start, its plan and `Manager::check` use its needs.
+
+use super::{ManagerCore, ManagerError};
+use crate::api::plan_log::PlanLog;
+use crate::guard;
+use crate::leader::LEASES;
+use crate::leader::host::Host;
+use crate::manager::needs::{StartupCheck, inspect};
+use crate::sync::Arc;
+use informer_core::__private::{Needs, Severity};
+use informer_core::Escaped;
+use informer_core::operator::{CheckReport, Need};
+
+impl ManagerCore {
+    /// Implements `Manager::check`.
+    pub async fn check(&mut self, host: &Arc<dyn Host>) -> Result<CheckReport, ManagerError> {
+        let needs = self.declare_needs()?;
+        Ok(inspect(&**host, &needs, self.missing_definition()).await.findings.into())
+    }
+
+    /// Runs the declarations of the sharded controllers, and returns all needs. It sends no request.
+    pub(crate) fn declare_needs(&mut self) -> Result<Needs, ManagerError> {
+        for group in &self.groups {
+            let declared = group.declare(self.handle.factory());
+            self.handle.0.needs_outside_factory.lock().extend(&declared);
+        }
+        let needs = self.handle.0.needs();
+        needs.validate().map_err(ManagerError::InvalidOptions)?;
+        Ok(needs)
+    }
+
+    /// True if replicas share the work, through an election or through shards.
+    #[cfg(feature = "main")]
+    pub(crate) fn has_leases(&self) -> bool {
+        self.handle.elector().is_some() || !self.groups.is_empty()
+    }
+
+    /// Starts the checks of a run, if they are on.
+    pub(super) fn start_checks(&mut self) -> Result<(), ManagerError> {
+        if !self.handle.0.checks_needs || self.planning.is_some() {
+            return Ok(());
+        }
+        let needs = self.declare_needs()?;
+        self.handle.0.hooks.audit.start(needs);
+        if let Some(host) = self.host.as_ref().filter(|_| self.sends_checks) {
+            StartupCheck::spawn(host, &self.handle, self.missing_definition());
+        }
+        Ok(())
+    }
+
+    pub(super) fn stop_checks(&self) {
+        if let Some(check) = self.handle.0.check.get() {
+            check.stop();
+        }
+    }
+
+    /// Makes a plan incomplete for each unmet need, if the checks are on.
+    pub(super) async fn check_for_plan(&mut self, host: &Arc<dyn Host>, log: &PlanLog) -> Result<(), ManagerError> {
+        if !self.handle.0.checks_needs {
+            return Ok(());
+        }
+        let mut needs = self.declare_needs()?;
+        // A plan takes no Lease, so the account of a planner need not be allowed to.
+        if self.handle.factory().config().impersonation.is_none() {
+            needs.waive(&Need::new(LEASES, &["get", "list", "watch", "create", "update", "delete"]));
+        }
+        let findings = inspect(&**host, &needs, self.missing_definition()).await.findings;
+        let (warnings, errors): (Vec<_>, Vec<_>) =
+            findings.problems.iter().partition(|(severity, _)| *severity == Severity::Warning);
+        for (_, message) in errors {
+            log.with(|planner| planner.unmet_need(message));
+        }
+        for message in warnings.into_iter().map(|(_, message)| message).chain(&findings.unchecked) {
+            _ = guard::call(|| tracing::warn!("{}", Escaped(message)));
+        }
+        Ok(())
+    }
+
+    /// Independent controllers are meant to run while another one lacks its CRD.
+    fn missing_definition(&self) -> Severity {
+        if self.starts_independently { Severity::NotReady } else { Severity::Blocking }
+    }
+}
+
+/// Keeps a manager that has not run yet from checking its needs with the server. It still notes undeclared requests.
+pub fn skip_check_requests(manager: &mut ManagerCore) {
+    manager.sends_checks = false;
+}

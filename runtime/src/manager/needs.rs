@@ -1,0 +1,78 @@
+//! What a manager needs from its cluster: collecting that, checking it at the start, and noting requests outside of it.
+
+mod audit;
+mod inspection;
+mod startup;
+
+pub(super) use audit::Audit;
+pub(super) use inspection::inspect;
+pub(super) use startup::StartupCheck;
+
+use super::handle::Shared;
+use informer_core::__private::{Access, KindUse, Needs, Permission};
+use informer_core::operator::Need;
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+/// The needs in a manager's options.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct StatedNeeds {
+    /// Those of direct calls.
+    pub(crate) needed: Vec<Need>,
+    /// Neither checked nor printed.
+    pub(crate) waived: Vec<Need>,
+    /// The CRDs that the operator was written for.
+    pub(crate) definitions: Vec<Value>,
+    /// Where a need applies that names no place. `None` means the whole cluster.
+    pub(crate) namespaces: Option<BTreeSet<String>>,
+}
+
+impl StatedNeeds {
+    pub(super) fn resolve(self, own_namespace: &str) -> Needs {
+        let mut needs = Needs::new(own_namespace);
+        let namespaces = self.namespaces.map_or_else(|| vec![String::new()], Vec::from_iter);
+        for need in &self.needed {
+            needs.add_stated(need, &namespaces, "the operator states that need");
+        }
+        for need in &self.waived {
+            needs.waive(need);
+        }
+        for definition in self.definitions {
+            needs.expect_definition(definition);
+        }
+        needs
+    }
+}
+
+impl Shared {
+    /// Everything that has been declared so far.
+    pub(super) fn needs(&self) -> Needs {
+        let mut needs = self.needs_outside_factory.lock().clone();
+        self.factory.core().add_needs(&mut needs);
+        needs
+    }
+
+    /// True if the checks are on, and have found a problem or a controller waits on a 403.
+    pub(super) fn lacks_something(&self) -> bool {
+        self.checks_needs && (self.has_check_failed() || self.waits_on_403())
+    }
+
+    pub(super) fn has_check_failed(&self) -> bool {
+        self.check.get().is_some_and(|check| check.has_failed())
+    }
+
+    fn waits_on_403(&self) -> bool {
+        let shards = self.shards.lock().clone();
+        let factories = [self.factory.core()].into_iter().chain(shards.iter().map(|shard| shard.core()));
+        let controllers = factories.flat_map(|factory| factory.controllers());
+        let forbidden: Vec<_> = controllers.flat_map(|controller| controller.forbidden_sources()).collect();
+        let needs = self.needs_outside_factory.lock();
+        forbidden.iter().any(|kind| !is_list_waived(&needs, kind))
+    }
+}
+
+fn is_list_waived(needs: &Needs, kind: &KindUse) -> bool {
+    let group = kind.resource.group.to_string();
+    let access = Access { group, resource: kind.resource.plural.to_string(), name: String::new(), verb: "list".into() };
+    kind.namespaces.iter().all(|name| needs.is_waived(&Permission { namespace: name.clone(), access: access.clone() }))
+}

@@ -1,0 +1,227 @@
+//! The objects that install an operator: its CRDs, its account and roles, and its Deployment.
+
+use super::{AnyOperator, BoxError, Program, yaml};
+use crate::config::Config;
+use crate::informer::namespaces::checked_names;
+use crate::manager::lifecycle::exploration::AnyManager;
+use crate::manager::{ManagerCore, ManagerOptions};
+use informer_core::__private::{PolicyRule, roles};
+use informer_core::selector::is_subdomain;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The port of probes and metrics in a Pod.
+pub(super) const DEFAULT_PORT: u16 = 8080;
+
+/// Stands for the operator's namespace while that is left to `kubectl apply --namespace`.
+const UNKNOWN_NAMESPACE: &str = "informer-unknown-namespace";
+
+/// What a Pod gets beyond the shutdown timeout, to release its Lease and send its last Events.
+const GRACE_MARGIN: Duration = Duration::from_secs(15);
+
+/// The user `nonroot` of distroless images.
+const USER: u32 = 65532;
+
+const RBAC_VERSION: &str = "rbac.authorization.k8s.io/v1";
+
+/// The flags of the command `manifests`.
+#[derive(Clone, Default)]
+pub struct ManifestOptions {
+    /// Where the operator runs.
+    pub namespace: Option<String>,
+    /// Adds the Deployment.
+    pub image: Option<String>,
+    /// Prints only the operator's Roles and ClusterRole.
+    pub only_rules: bool,
+    /// Leaves out the CRDs.
+    pub omits_definitions: bool,
+    /// The arguments of the container, except for its address.
+    pub arguments: Vec<String>,
+}
+
+/// Prints the manifests of `operator`. Its declarations run on a manager that has no server, and never starts.
+///
+/// # Errors
+///
+/// If an option, a setting or a declaration is invalid.
+pub fn manifests<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Result<String, BoxError> {
+    let mut operator = operator.clone();
+    let printer = Printer::new(operator.program(), options)?;
+    operator.program().adjustments.push(Arc::new(ManagerOptions::without_listener));
+    let mut manager = operator.build(O::connect(Config::for_declarations(printer.own_namespace()))?)?;
+    printer.print(manager.parts().0)
+}
+
+/// The manifests of one operator.
+struct Printer<'a> {
+    options: &'a ManifestOptions,
+    name: String,
+    definitions: Vec<Value>,
+    port: u16,
+    shutdown_timeout: Duration,
+}
+
+impl<'a> Printer<'a> {
+    fn new(program: &Program, options: &'a ManifestOptions) -> Result<Self, BoxError> {
+        let name = program.name.clone();
+        if name.len() > 121 || !is_subdomain(&name) {
+            return Err(format!(
+                "the operator's name {name:?} is not a lower-case DNS subdomain of at most 121 characters"
+            )
+            .into());
+        }
+        checked_names(&options.namespace)?;
+        let is_invalid = |image: &&String| image.is_empty() || !image.chars().all(|it| it.is_ascii_graphic());
+        if let Some(image) = options.image.as_ref().filter(is_invalid) {
+            return Err(format!("invalid image {image:?}: use a reference such as example.com/operator:1.2").into());
+        }
+        let settings = program.options();
+        let port = settings.port().unwrap_or(DEFAULT_PORT);
+        if port == 0 && options.image.is_some() {
+            return Err("the probes of the Deployment need a fixed port; set --listen".into());
+        }
+        Ok(Printer {
+            options,
+            name,
+            definitions: program.definitions()?,
+            port,
+            shutdown_timeout: settings.shutdown_limit(),
+        })
+    }
+
+    fn print(&self, manager: &mut ManagerCore) -> Result<String, BoxError> {
+        let roles = roles(&manager.declare_needs()?);
+        let mut objects = Vec::new();
+        if self.options.only_rules {
+            objects.extend(roles.iter().map(|(namespace, rules)| self.role(namespace, rules)));
+            return Ok(yaml::documents(&objects)?);
+        }
+        if self.options.namespace.is_none() && roles.keys().any(|namespace| namespace != UNKNOWN_NAMESPACE) {
+            return Err("this operator has permissions outside its own namespace, so its bindings must name that; \
+                        pass --namespace"
+                .into());
+        }
+        if !self.options.omits_definitions {
+            objects.extend_from_slice(&self.definitions);
+        }
+        objects.push(json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": self.own_metadata()}));
+        for (namespace, rules) in &roles {
+            let role = self.role(namespace, rules);
+            let binding = self.binding(&role);
+            objects.extend([role, binding]);
+        }
+        objects.extend(self.aggregated_roles());
+        objects.extend(self.options.image.as_ref().map(|image| self.deployment(image, manager.has_leases())));
+        Ok(yaml::documents(&objects)?)
+    }
+
+    fn own_namespace(&self) -> &str {
+        self.options.namespace.as_deref().unwrap_or(UNKNOWN_NAMESPACE)
+    }
+
+    /// Outside the operator's namespace, a name includes that namespace, so that two installations do not share an object.
+    fn shared_name(&self) -> String {
+        self.options.namespace.as_ref().map_or(self.name.clone(), |namespace| format!("{}:{namespace}", self.name))
+    }
+
+    fn labels(&self) -> Value {
+        // A label value has at most 63 characters.
+        let name = self.name[..self.name.len().min(63)].trim_end_matches(['-', '.']);
+        json!({"app.kubernetes.io/name": name})
+    }
+
+    fn own_metadata(&self) -> Value {
+        self.metadata(&self.name, self.own_namespace())
+    }
+
+    fn metadata(&self, name: &str, namespace: &str) -> Value {
+        let mut metadata = json!({"name": name, "labels": self.labels()});
+        if !matches!(namespace, "" | UNKNOWN_NAMESPACE) {
+            metadata["namespace"] = namespace.into();
+        }
+        metadata
+    }
+
+    fn role(&self, namespace: &str, rules: &[PolicyRule]) -> Value {
+        let kind = if namespace.is_empty() { "ClusterRole" } else { "Role" };
+        let name = if namespace == self.own_namespace() { self.name.clone() } else { self.shared_name() };
+        let rules: Vec<_> = rules.iter().map(PolicyRule::to_json).collect();
+        json!({"apiVersion": RBAC_VERSION, "kind": kind, "metadata": self.metadata(&name, namespace), "rules": rules})
+    }
+
+    fn binding(&self, role: &Value) -> Value {
+        let kind = if role["kind"] == "Role" { "RoleBinding" } else { "ClusterRoleBinding" };
+        let mut account = json!({"kind": "ServiceAccount", "name": self.name});
+        if let Some(namespace) = &self.options.namespace {
+            account["namespace"] = namespace.as_str().into();
+        }
+        json!({
+            "apiVersion": RBAC_VERSION, "kind": kind, "metadata": role["metadata"],
+            "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": role["kind"], "name": role["metadata"]["name"]},
+            "subjects": [account],
+        })
+    }
+
+    /// Adds the namespaced custom resources to the built-in roles `view`, and `edit` and `admin`.
+    fn aggregated_roles(&self) -> Vec<Value> {
+        let specs = self.definitions.iter().map(|definition| &definition["spec"]);
+        let specs: Vec<_> = specs.filter(|spec| spec["scope"] == "Namespaced").collect();
+        if specs.is_empty() {
+            return Vec::new();
+        }
+        let role = |level: &str, verbs: &[&str]| {
+            let mut metadata = self.metadata(&format!("{}:{level}", self.shared_name()), "");
+            metadata["labels"][format!("rbac.authorization.k8s.io/aggregate-to-{level}")] = "true".into();
+            let rule =
+                |spec: &&Value| json!({"apiGroups": [spec["group"]], "resources": resources_of(spec), "verbs": verbs});
+            let rules: Vec<_> = specs.iter().map(rule).collect();
+            json!({"apiVersion": RBAC_VERSION, "kind": "ClusterRole", "metadata": metadata, "rules": rules})
+        };
+        // Kubernetes adds `view` to `edit`, and `edit` to `admin`.
+        vec![
+            role("view", &["get", "list", "watch"]),
+            role("edit", &["create", "update", "patch", "delete", "deletecollection"]),
+        ]
+    }
+
+    /// Without Leases, two Pods would both reconcile, so there is never more than one.
+    fn deployment(&self, image: &str, has_leases: bool) -> Value {
+        let listen = format!("--listen=:{}", self.port);
+        // The kubelet would replace `$(NAME)` with a variable.
+        let arguments: Vec<_> =
+            self.options.arguments.iter().chain([&listen]).map(|it| it.replace('$', "$$")).collect();
+        let container = json!({
+            "name": "operator", "image": image, "args": arguments,
+            "ports": [{"name": "http", "containerPort": self.port}],
+            "livenessProbe": {"httpGet": {"path": "/healthz", "port": "http"}},
+            "readinessProbe": {"httpGet": {"path": "/readyz", "port": "http"}},
+            "resources": {"requests": {"cpu": "50m", "memory": "64Mi"}},
+            "securityContext": {
+                "runAsNonRoot": true, "runAsUser": USER, "readOnlyRootFilesystem": true, "allowPrivilegeEscalation": false,
+                "capabilities": {"drop": ["ALL"]}, "seccompProfile": {"type": "RuntimeDefault"},
+            },
+        });
+        let grace_period = self.shutdown_timeout.saturating_add(GRACE_MARGIN).as_secs().min(i32::MAX as u64);
+        let pod = json!({"serviceAccountName": self.name, "terminationGracePeriodSeconds": grace_period, "containers": [container]});
+        let (replicas, strategy) = match has_leases {
+            true => (2, json!({"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0, "maxSurge": 1}})),
+            false => (1, json!({"type": "Recreate"})),
+        };
+        json!({
+            "apiVersion": "apps/v1", "kind": "Deployment", "metadata": self.own_metadata(),
+            "spec": {
+                "replicas": replicas, "strategy": strategy, "selector": {"matchLabels": self.labels()},
+                "template": {"metadata": {"labels": self.labels()}, "spec": pod},
+            },
+        })
+    }
+}
+
+/// The resource of a CRD, and its `scale` if it has one. The status is the operator's.
+fn resources_of(spec: &Value) -> Vec<String> {
+    let plural = spec["names"]["plural"].as_str().unwrap_or_default();
+    let mut versions = spec["versions"].as_array().into_iter().flatten();
+    let has_scale = versions.any(|version| version["subresources"]["scale"].is_object());
+    [plural.into()].into_iter().chain(has_scale.then(|| format!("{plural}/scale"))).collect()
+}

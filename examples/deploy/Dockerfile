@@ -10,4 +10,4 @@ COPY --from=build /src/target/release/examples/operator /usr/local/bin/operator
 USER 65532:65532
 # The exec form, so that the operator receives SIGTERM and releases its Lease.
 ENTRYPOINT ["/usr/local/bin/operator"]
-CMD ["--replica"]
+CMD ["run"]

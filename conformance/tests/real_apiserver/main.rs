@@ -32,6 +32,7 @@ mod late_etcd;
 mod late_watches;
 mod leader_task;
 mod namespaces;
+mod needs;
 mod network;
 mod one_way;
 mod operator;

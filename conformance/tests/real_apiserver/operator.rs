@@ -114,6 +114,10 @@ pub(crate) fn install(cluster: &Cluster, namespace: &str) -> (Apps, PathBuf) {
         let object: Value = serde_saphyr::from_str(document).unwrap();
         let version = object["apiVersion"].as_str().unwrap();
         let kind = object["kind"].as_str().unwrap().to_lowercase();
+        // The aggregated roles are for users, and all namespaces would share them.
+        if kind == "clusterrole" {
+            continue;
+        }
         let root = if version == "v1" { "api" } else { "apis" };
         let dry_run = if kind == "deployment" { "&dryRun=All" } else { "" };
         let path = format!("/{root}/{version}/namespaces/{namespace}/{kind}s?fieldValidation=Strict{dry_run}");

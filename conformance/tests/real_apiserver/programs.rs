@@ -15,6 +15,13 @@ const PROGRAM_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The command or an example, from the same build as this test.
 fn program(path: &str, arguments: &[&str]) -> Command {
+    let mut command = Command::new(build(&["--bins", "--examples"]).join(path));
+    command.args(arguments);
+    command
+}
+
+/// Builds these targets, and returns the folder of the programs.
+pub(crate) fn build(targets: &[&str]) -> std::path::PathBuf {
     let mut build = Command::new(env!("CARGO"));
     // ring's build script would run again because of the variables that cargo sets for a test.
     for (name, _) in
@@ -22,12 +29,9 @@ fn program(path: &str, arguments: &[&str]) -> Command {
     {
         build.env_remove(name);
     }
-    build.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).args(["build", "-q", "--bins", "--examples"]);
+    build.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).args(["build", "-q"]).args(targets);
     assert!(build.status().expect("cargo runs").success());
-    let mut command =
-        Command::new(std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("debug").join(path));
-    command.args(arguments);
-    command
+    std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("debug")
 }
 
 /// Waits for the process to exit, and kills it if it hangs.

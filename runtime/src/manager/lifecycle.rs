@@ -350,7 +350,7 @@ impl ManagerCore {
             self.start_tasks(RunWhen::AfterSync, now);
             self.phase = Phase::Running;
             self.handle.elector().filter(|_| self.planning.is_none()).cloned().map(ManagerStep::Campaign)
-        } else if self.handle.0.has_check_failed() {
+        } else if self.handle.0.check_error().is_some() {
             // The cause is known and logged, and a restart would not cure it.
             self.phase = Phase::Syncing(deadline(now, self.sync_timeout));
             Some(ManagerStep::Wait(seen, Some(now + 10 * POLL_INTERVAL)))

@@ -9,7 +9,7 @@ pub(super) use inspection::inspect;
 pub(super) use startup::StartupCheck;
 
 use super::handle::Shared;
-use informer_core::__private::{Access, KindUse, Needs, Permission};
+use informer_core::__private::{KindUse, Needs};
 use informer_core::operator::Need;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -54,11 +54,12 @@ impl Shared {
 
     /// True if the checks are on, and have found a problem or a controller waits on a 403.
     pub(super) fn lacks_something(&self) -> bool {
-        self.checks_needs && (self.has_check_failed() || self.waits_on_403())
+        self.checks_needs && (self.check_error().is_some() || self.waits_on_403())
     }
 
-    pub(super) fn has_check_failed(&self) -> bool {
-        self.check.get().is_some_and(|check| check.has_failed())
+    /// The first error of the last check.
+    pub(super) fn check_error(&self) -> Option<String> {
+        self.check.get()?.error()
     }
 
     fn waits_on_403(&self) -> bool {
@@ -67,12 +68,6 @@ impl Shared {
         let controllers = factories.flat_map(|factory| factory.controllers());
         let forbidden: Vec<_> = controllers.flat_map(|controller| controller.forbidden_sources()).collect();
         let needs = self.needs_outside_factory.lock();
-        forbidden.iter().any(|kind| !is_list_waived(&needs, kind))
+        forbidden.iter().flat_map(KindUse::lists).any(|list| !needs.is_waived(&list))
     }
-}
-
-fn is_list_waived(needs: &Needs, kind: &KindUse) -> bool {
-    let group = kind.resource.group.to_string();
-    let access = Access { group, resource: kind.resource.plural.to_string(), name: String::new(), verb: "list".into() };
-    kind.namespaces.iter().all(|name| needs.is_waived(&Permission { namespace: name.clone(), access: access.clone() }))
 }

@@ -9,7 +9,8 @@ use informer_core::time::Time;
 impl ManagerStatus for Shared {
     fn blocked_reason(&self, since: Time) -> Option<String> {
         if !self.hooks.synced.load(Ordering::Acquire) {
-            return Some("the manager has not started; call Manager::run on another thread or task".into());
+            let not_started = || "the manager has not started; call Manager::run on another thread or task".into();
+            return Some(self.check_error().unwrap_or_else(not_started));
         }
         let factory = self.factory.core();
         // Shards and handlers run on standbys too.

@@ -1,6 +1,6 @@
 //! [`Withdrawal`]: keeps a replica out of its group while it cannot run a shard.
 //!
-//! The sources of a sharded controller are known only once its first shard has started. If they cannot sync, for example for
+//! The sources of a sharded controller start only with its first shard. If they cannot sync, for example for
 //! lack of a permission, the replica gives its shards back, so that they do not stall while other replicas could run them.
 
 use super::host::ManagedFactory;

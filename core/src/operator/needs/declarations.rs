@@ -1,7 +1,7 @@
 //! The permissions that follow from each declaration. They include the requests that the library sends by itself.
 
 use super::Severity::{NotReady, Warning};
-use super::{Need, Needs, Reason, Severity};
+use super::{Need, Needs, Permission, Reason, Severity};
 use crate::object::{Key, Resource};
 use alloc::format;
 use alloc::string::String;
@@ -20,6 +20,13 @@ pub struct KindUse {
     pub namespaces: Vec<String>,
     /// The resource need not be installed.
     pub is_optional: bool,
+}
+
+impl KindUse {
+    /// The permission to list it, in each of its namespaces.
+    pub fn lists(&self) -> Vec<Permission> {
+        Need::new(self.resource.clone(), &["list"]).permissions(&self.namespaces, "")
+    }
 }
 
 /// Whether a controller writes the status of its parents.

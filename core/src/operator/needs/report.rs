@@ -3,7 +3,7 @@
 use super::roles::PolicyRule;
 use super::{Access, ExpectedVersion, Permission, Reason, Severity, abridged};
 use crate::escape::Escaped;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -24,7 +24,7 @@ impl CheckReport {
     /// The exit status for a command: 0 if at most warnings were found, 2 if a replica would not become ready, and otherwise 3 if
     /// a part of the check could not be made. That leaves 1 to errors.
     pub fn exit_code(&self) -> u8 {
-        match (self.0.worst() > Some(Severity::Warning), self.0.unchecked.is_empty()) {
+        match (self.0.first_error().is_some(), self.0.unchecked.is_empty()) {
             (true, _) => 2,
             (false, false) => 3,
             (false, true) => 0,
@@ -40,7 +40,7 @@ impl From<Findings> for CheckReport {
 
 impl fmt::Display for CheckReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Findings { user, problems, unchecked } = &self.0;
+        let Findings { user, problems, unchecked, .. } = &self.0;
         for (severity, message) in problems {
             let label = if *severity == Severity::Warning { "warning" } else { "error" };
             writeln!(f, "{label}: {}", Escaped(message))?;
@@ -71,12 +71,19 @@ pub struct Findings {
     pub problems: Vec<(Severity, String)>,
     /// The parts of the check that could not be made, each with the cause.
     pub unchecked: Vec<String>,
+    /// The permissions that the problems name.
+    pub denied: BTreeSet<Permission>,
 }
 
 impl Findings {
     /// The highest severity of a problem.
     pub fn worst(&self) -> Option<Severity> {
         self.problems.iter().map(|(severity, _)| *severity).max()
+    }
+
+    /// The first problem that is more than a warning.
+    pub fn first_error(&self) -> Option<&str> {
+        self.problems.iter().find(|(severity, _)| *severity > Severity::Warning).map(|(_, message)| &**message)
     }
 
     /// How many of the problems are only warnings.
@@ -88,6 +95,7 @@ impl Findings {
     pub fn add_denials(&mut self, denied: &[(&Permission, &Reason)]) {
         let mut places = BTreeMap::<(&Reason, &Access), Vec<&str>>::new();
         for (permission, reason) in denied {
+            self.denied.insert((*permission).clone());
             places.entry((reason, &permission.access)).or_default().push(&permission.namespace);
         }
         let mut groups = BTreeMap::<(&Reason, Vec<&str>), Vec<&Access>>::new();

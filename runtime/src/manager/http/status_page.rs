@@ -165,6 +165,8 @@ fn summary(
 ) -> String {
     if manager.stop_reason().is_some() || manager.has_failed() {
         return "This replica is stopping and starts no more reconciles.".into();
+    } else if let Some(error) = manager.0.check_error().filter(|_| !manager.has_synced()) {
+        return format!("This replica does not reconcile yet: {error}.");
     } else if !manager.has_synced() {
         return "This replica does not reconcile until all informers have synced.".into();
     }

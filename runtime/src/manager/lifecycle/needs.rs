@@ -7,7 +7,7 @@ use crate::leader::LEASES;
 use crate::leader::host::Host;
 use crate::manager::needs::{StartupCheck, inspect};
 use crate::sync::Arc;
-use informer_core::__private::{Needs, Severity};
+use informer_core::__private::{Findings, Needs, Severity};
 use informer_core::Escaped;
 use informer_core::operator::{CheckReport, Need};
 
@@ -54,10 +54,10 @@ impl ManagerCore {
         }
     }
 
-    /// Makes a plan incomplete for each unmet need, if the checks are on.
-    pub(super) async fn check_for_plan(&mut self, host: &Arc<dyn Host>, log: &PlanLog) -> Result<(), ManagerError> {
+    /// Makes a plan incomplete for each unmet need, if the checks are on. Returns false if the plan cannot go on.
+    pub(super) async fn check_for_plan(&mut self, host: &Arc<dyn Host>, log: &PlanLog) -> Result<bool, ManagerError> {
         if !self.handle.0.checks_needs {
-            return Ok(());
+            return Ok(true);
         }
         let mut needs = self.declare_needs()?;
         // A plan takes no Lease, so the account of a planner need not be allowed to.
@@ -73,7 +73,19 @@ impl ManagerCore {
         for message in warnings.into_iter().map(|(_, message)| message).chain(&findings.unchecked) {
             _ = guard::call(|| tracing::warn!("{}", Escaped(message)));
         }
-        Ok(())
+        if let Some(user) = findings.user.as_ref().filter(|_| findings.first_error().is_some()) {
+            log.with(|planner| planner.unmet_need(&format!("the check was made as {user}")));
+        }
+        Ok(!self.is_every_namespace_denied(&findings))
+    }
+
+    /// A plan skips an informer that gets a 403, but a multi-namespace one waits until it has listed some namespace.
+    fn is_every_namespace_denied(&self, findings: &Findings) -> bool {
+        let caches = self.handle.factory().registry().caches();
+        let kinds = caches.iter().filter(|cache| cache.namespaces().is_some()).filter_map(|cache| cache.kind_use());
+        kinds
+            .map(|kind| kind.lists())
+            .any(|lists| !lists.is_empty() && lists.iter().all(|it| findings.denied.contains(it)))
     }
 
     /// Independent controllers are meant to run while another one lacks its CRD.

@@ -44,7 +44,9 @@ impl ManagerCore {
         #[cfg(feature = "http-server")]
         drop(self._server.take());
         self.handle.0.tasks.drop_unstarted();
-        self.check_for_plan(host, &log).await?;
+        if !self.check_for_plan(host, &log).await? {
+            return Ok(log.finish());
+        }
         let mut progress = ProgressLine::new();
         progress.show("Planning: waiting for the caches");
         self.planning = Some(Planning {

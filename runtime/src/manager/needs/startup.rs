@@ -52,9 +52,9 @@ impl StartupCheck {
         self.findings.lock().as_ref().is_some_and(|findings| findings.worst() < Some(Severity::Blocking))
     }
 
-    /// True if the last check has found more than warnings.
-    pub(crate) fn has_failed(&self) -> bool {
-        self.findings.lock().as_ref().is_some_and(|findings| findings.worst() > Some(Severity::Warning))
+    /// The first problem of the last check that is more than a warning.
+    pub(crate) fn error(&self) -> Option<String> {
+        self.findings.lock().as_ref()?.first_error().map(String::from)
     }
 
     /// The numbers of errors and warnings in the last check.
@@ -69,6 +69,10 @@ impl StartupCheck {
         if !self.is_stopped.swap(true, Ordering::SeqCst) {
             self.wake.notify();
         }
+    }
+
+    fn has_failed(&self) -> bool {
+        self.error().is_some()
     }
 
     async fn run(&self, host: &dyn Host, manager: &ManagerHandle, missing_definition: Severity) {

@@ -1,0 +1,61 @@
+//! The test kit fails a test for a request that the operator has not declared, on the simulator too.
+
+use super::*;
+use informer_testkit::{Explorer, RunningOperator};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+const UNDECLARED: &str = "outside its declared rules: get on configmaps in the namespace shop; declare them with";
+
+/// Reads a ConfigMap directly, and declares `verbs` for that.
+fn operator(verbs: &'static [&'static str]) -> Operator {
+    let sites = Sites::new("declared");
+    sites.base().controller_with(sites.spec(), |sites| {
+        sites.needs::<ConfigMap>(verbs).reconcile(|site, cx| async move {
+            _ = cx.client().api::<ConfigMap>().get(&site.key().to_key()).await;
+            Ok(End::complete())
+        })
+    })
+}
+
+fn reconcile_once(operator: &Operator) -> (Cluster, RunningOperator<Factory>) {
+    let _entered = RUNTIME.enter();
+    let sites = Sites::new("declared");
+    let cluster = Cluster::simulated().unwrap();
+    let running = cluster.run(operator).unwrap();
+    cluster.apply(&sites.object("shop", "a")).unwrap();
+    until("a status", || sites.get(&cluster, "shop/a")["status"].is_object());
+    (cluster, running)
+}
+
+#[test]
+fn undeclared_request_fails_the_wait_the_stop_or_the_drop() {
+    let forgetful = operator(&["list"]);
+    let (cluster, running) = reconcile_once(&forgetful);
+    let error = cluster.wait_idle(running.factory()).unwrap_err().to_string();
+    assert!(error.contains(UNDECLARED), "{error}");
+
+    let (_cluster, running) = reconcile_once(&forgetful);
+    assert!(running.stop().unwrap_err().to_string().contains(UNDECLARED));
+
+    let (_cluster, running) = reconcile_once(&forgetful);
+    let panic = catch_unwind(AssertUnwindSafe(|| drop(running))).unwrap_err();
+    assert!(panic.downcast_ref::<String>().unwrap().contains(UNDECLARED));
+}
+
+#[test]
+fn declared_or_unchecked_request_passes() {
+    for operator in [operator(&["get"]), operator(&["list"]).options(|options| options.check_needs(false))] {
+        let (cluster, running) = reconcile_once(&operator);
+        cluster.wait_idle(running.factory()).unwrap();
+        running.stop().unwrap();
+    }
+}
+
+#[test]
+fn undeclared_request_fails_an_exploration() {
+    let _entered = RUNTIME.enter();
+    let site = Sites::new("declared").object("shop", "a");
+    let explorer = Explorer::operator(&operator(&["list"])).step("create", move |cluster| cluster.apply(&site));
+    let error = explorer.run().unwrap_err().to_string();
+    assert!(error.contains(UNDECLARED), "{error}");
+}

@@ -1,0 +1,102 @@
+//! What the check says about the installed CRD, and what a replica does then.
+
+use super::*;
+use std::path::Path;
+
+#[test]
+#[ignore = "needs a live cluster and kubectl"]
+fn crd_that_lacks_something_is_reported_and_a_newer_one_is_accepted() {
+    let sites = Sites::new("schemas");
+    let operator = sites.operator().own_namespace();
+    let config = install_in("schemas", &operator);
+    let newer = sites.edited_crd(|version| {
+        fields(version, "spec")["port"] = json!({"x-kubernetes-int-or-string": true});
+        fields(version, "spec")["tier"]["enum"] = json!(["free", "paid", "gold"]);
+    });
+    for (crd, expected) in [
+        (sites.crd_without("status", "record"), "lacks the field status.record; apply the CRDs of this release"),
+        (
+            sites.edited_crd(|it| fields(it, "spec")["tier"]["enum"] = json!(["free"])),
+            r#"lacks the value "paid" of spec.tier;"#,
+        ),
+        (
+            sites.edited_crd(|it| fields(it, "spec")["image"]["type"] = json!("integer")),
+            "lacks the type string of spec.image",
+        ),
+        (
+            sites.edited_crd(|it| _ = it.as_object_mut().unwrap().remove("subresources")),
+            "lacks the status subresource;",
+        ),
+        (
+            sites.edited_crd(|it| it["served"] = json!(false)),
+            "is not installed, or does not serve schemas.example.com/v1",
+        ),
+        (newer, PASSES),
+    ] {
+        install(&crd);
+        await_report(&operator, &config, expected);
+    }
+}
+
+#[test]
+#[ignore = "needs a live cluster and kubectl"]
+fn replica_with_an_outdated_crd_does_not_lead_until_that_is_applied() {
+    let sites = Sites::new("outdated");
+    let operator = sites.operator().own_namespace();
+    let config = install_in("outdated", &operator);
+    install(&sites.crd_without("status", "record"));
+    await_report(&operator, &config, "outdated CRD");
+    let replica = Replica::start(&operator, &config);
+    replica.await_unmet_need();
+    std::thread::sleep(Duration::from_secs(1));
+    assert!(CLUSTER.get("leases", "outdated/site-operator").unwrap().is_none());
+    install(&manifests(&operator, &in_namespace("outdated")));
+    replica.await_ready_leader();
+}
+
+fn definitions_in(path: &Path) -> Vec<Value> {
+    if let Ok(entries) = std::fs::read_dir(path) {
+        let paths = std::collections::BTreeSet::from_iter(entries.map(|entry| entry.unwrap().path()));
+        return paths.iter().flat_map(|path| definitions_in(path)).collect();
+    }
+    let text = std::fs::read_to_string(path).unwrap_or_default();
+    let documents = text.split("\n---").filter(|document| document.contains("\nkind: CustomResourceDefinition"));
+    let parsed = documents.filter_map(|document| serde_saphyr::from_str::<Value>(document).ok());
+    parsed.filter(|definition| definition["spec"]["versions"].is_array()).collect()
+}
+
+/// Prints each CRD in the YAML files under the folder `INFORMER_CRDS`, installs it, and checks each version against itself.
+#[test]
+#[ignore = "needs a live cluster, kubectl and INFORMER_CRDS"]
+fn slow_published_crds_give_no_false_alarm() {
+    let folder = std::env::var_os("INFORMER_CRDS").expect("set INFORMER_CRDS to a folder of manifests");
+    let definitions = definitions_in(folder.as_ref());
+    assert!(!definitions.is_empty());
+    let mut versions = 0;
+    for definition in &definitions {
+        let spec = &definition["spec"];
+        let text = |value: &Value| value.as_str().unwrap().to_string();
+        let served = spec["versions"].as_array().unwrap().iter().filter(|version| version["served"] == true);
+        let resources: Vec<_> = served
+            .map(|it| {
+                Resource::dynamic(&text(&spec["group"]), &text(&it["name"]), &text(&spec["names"]["plural"]), "", false)
+            })
+            .collect();
+        versions += resources.len();
+        let operator = Operator::new("published", "1").crd(definition).setup(move |manager| {
+            for resource in &resources {
+                _ = manager.factory().informer_of::<DynamicObject>(resource.clone());
+            }
+            Ok(())
+        });
+        let printed = manifests(&operator, &in_namespace("default"));
+        let printed = printed.split("\n---\n").next().unwrap();
+        let read: Value =
+            serde_json::from_str(&kubectl("create --dry-run=client --validate=false --output json -f -", printed))
+                .unwrap();
+        assert!(read["spec"] == *spec, "kubectl reads another {} than was printed", definition["metadata"]["name"]);
+        kubectl("apply --server-side -f -", printed);
+        await_report(&operator, &Config::from_kubeconfig(CLUSTER.kubeconfig().unwrap(), None).unwrap(), PASSES);
+    }
+    println!("{} CRDs with {versions} served versions", definitions.len());
+}

@@ -1,0 +1,78 @@
+//! Operators under their printed manifests, with kubectl and their own ServiceAccounts. The server enforces owner reference
+//! permissions.
+
+mod definitions;
+mod installation;
+mod permissions;
+
+use super::*;
+use informer_testkit::PodState;
+use std::io::Write;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+static CLUSTER: LazyLock<Cluster> = LazyLock::new(|| {
+    let cluster = Cluster::real().unwrap();
+    cluster.run_pods(|_| PodState::Ready).unwrap();
+    // The check of owner references learns of a later CRD only after up to 30 s.
+    let mut definitions = Vec::from(["readme", "lacking", "sharded"].map(|name| Sites::new(name).edited_crd(|_| {})));
+    definitions.push(include_str!("../../../../../examples/deploy/crd.yaml").into());
+    cluster.apply(&definitions.join("\n---\n")).unwrap();
+    cluster
+});
+
+/// Runs kubectl as the administrator. `command` is split at its spaces.
+#[track_caller]
+fn kubectl(command: &str, input: &str) -> String {
+    let mut kubectl = Command::new("kubectl");
+    kubectl.arg("--kubeconfig").arg(CLUSTER.kubeconfig().unwrap()).args(command.split(' '));
+    kubectl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = kubectl.spawn().expect("kubectl is not in PATH");
+    child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+    let output = child.wait_with_output().unwrap();
+    assert!(output.status.success(), "kubectl {command}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[track_caller]
+fn install(manifests: &str) {
+    kubectl("apply --server-side --warnings-as-errors -f -", manifests);
+}
+
+fn create_namespace(name: &str, pod_security: &str) {
+    let labels =
+        json!({"pod-security.kubernetes.io/enforce": pod_security, "pod-security.kubernetes.io/warn": pod_security});
+    CLUSTER
+        .apply(
+            &json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}}).to_string(),
+        )
+        .unwrap();
+}
+
+/// Writes a kubeconfig with the token and the namespace of a ServiceAccount, as its Pod has them.
+fn kubeconfig_of(namespace: &str, account: &str) -> PathBuf {
+    let token = kubectl(&format!("create token {account} --namespace {namespace}"), "");
+    let mut kubeconfig: Value = serde_json::from_str(&kubectl("config view --flatten --output json", "")).unwrap();
+    kubeconfig["users"][0]["user"] = json!({"token": token.trim()});
+    kubeconfig["contexts"][0]["context"]["namespace"] = namespace.into();
+    let file = CLUSTER.kubeconfig().unwrap().with_file_name(format!("{namespace}-{account}.json"));
+    std::fs::write(&file, kubeconfig.to_string()).unwrap();
+    file
+}
+
+/// Installs an operator in a new namespace, and returns the configuration of its account once the check passes.
+fn install_in(namespace: &str, operator: &Operator) -> Config {
+    create_namespace(namespace, "restricted");
+    install(&manifests(operator, &in_namespace(namespace)));
+    let config = Config::from_kubeconfig(kubeconfig_of(namespace, &operator.clone().program().name), None).unwrap();
+    await_report(operator, &config, PASSES);
+    config
+}
+
+const PASSES: &str = ": 0 errors, 0 warnings.";
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn dropped_field_is_named_and_repeats_no_outside_effect() {
+    super::dropped::assert_dropped_field_repeats_nothing(&CLUSTER);
+}

@@ -1,0 +1,129 @@
+//! The manifests, which are printed without a cluster.
+
+use super::*;
+use example_operator::tasks::Release;
+use example_operator::{tasks, threads};
+
+fn rules(operator: &Operator) -> String {
+    manifests(operator, &ManifestOptions { only_rules: true, ..in_namespace("ops") })
+}
+
+fn with_image(image: &str) -> ManifestOptions {
+    ManifestOptions { image: Some(image.into()), arguments: vec!["run".into()], ..ManifestOptions::default() }
+}
+
+#[test]
+fn files_in_examples_deploy_are_the_printed_manifests() {
+    let files = concat!(
+        include_str!("../../../../examples/deploy/crd.yaml"),
+        include_str!("../../../../examples/deploy/rbac.yaml"),
+        include_str!("../../../../examples/deploy/operator.yaml"),
+    );
+    let options = with_image("registry.example.com/app-operator:0.1.2");
+    let printed = manifests(&tasks::operator(Release::new(None)), &options);
+    assert!(printed == files, "put this into the three files in examples/deploy:\n{printed}");
+    assert_eq!(manifests(&threads::operator(Release::new(None)), &options), printed);
+}
+
+#[test]
+fn stated_and_waived_verbs_change_the_roles_of_their_namespaces() {
+    let sites = Sites::new("printed");
+    let operator = sites
+        .base()
+        .namespaces(["a", "b"])
+        .controller_with(sites.spec(), |sites| {
+            sites
+                .manages_kind::<Deployment>()
+                .fetches_in::<ConfigMap>("shared")
+                .needs::<Pod>(&["get"])
+                .reconcile(deploy)
+        })
+        .need(Need::of::<Pod>(&["create"]).subresource("eviction"))
+        .need(Need::of::<ConfigMap>(&["update"]).named("state").in_own_namespace())
+        .waive(Need::of::<Deployment>(&["delete"]));
+    let text = rules(&operator);
+    let roles: Vec<_> = text.split("---\n").skip(1).collect();
+    let namespaces: Vec<_> = parse(&text).iter().map(|role| role["metadata"]["namespace"].clone()).collect();
+    assert_eq!(namespaces, ["a", "b", "ops", "shared"]);
+    for role in &roles[..2] {
+        for rule in [
+            "[pods], verbs: [get]",
+            "[pods/eviction], verbs: [create]",
+            "[deployments], verbs: [get, list, watch, create, patch]",
+        ] {
+            assert!(role.contains(rule), "{role}");
+        }
+    }
+    assert!(roles[2].contains("resourceNames: [state], resources: [configmaps], verbs: [update]"), "{text}");
+    assert!(
+        roles[3].ends_with("rules:\n- {apiGroups: [\"\"], resources: [configmaps], verbs: [get, list, watch]}\n"),
+        "{text}"
+    );
+}
+
+#[test]
+fn sharded_controller_declares_its_kinds_without_a_shard() {
+    let sites = Sites::new("printed");
+    let declare = |sites: Controller<_>| sites.manages_kind::<Deployment>().needs::<Pod>(&["get"]).reconcile(deploy);
+    let text = rules(&sites.base().without_leader_election().sharded(Sharding::new("sites", 4), sites.spec(), declare));
+    for rule in [
+        "[deployments], verbs: [get, list",
+        "[pods], verbs: [get]",
+        "[leases], verbs: [get, list, create, update, delete]",
+    ] {
+        assert!(text.contains(rule), "{text}");
+    }
+}
+
+#[test]
+fn released_forms_and_plain_informers_are_printed() {
+    let sites = Sites::new("printed");
+    let resource = sites.resource();
+    let operator = sites.base().without_leader_election().setup(move |manager| {
+        let factory = manager.factory();
+        _ = factory.informer::<ConfigMap>();
+        _ = factory.fed(informer_tokio::sources::FedSpec::<Deployment>::new());
+        let controller = Controller::new(factory.informer_of::<DynamicObject>(resource.clone()));
+        _ = controller.owns(&factory.informer::<Pod>()).start(|_, _| async { Ok(Outcome::done()) });
+        Ok(())
+    });
+    let expected = [
+        r#"- {apiGroups: [""], resources: [configmaps], verbs: [list, watch]}"#,
+        r#"- {apiGroups: [""], resources: [pods], verbs: [list, watch]}"#,
+        "- {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}",
+        "- {apiGroups: [printed.example.com], resources: [sites], verbs: [list, watch]}",
+    ];
+    assert_eq!(Vec::from_iter(rules(&operator).lines().filter(|line| line.starts_with("- "))), expected);
+}
+
+#[test]
+fn deployment_follows_the_options_and_printing_opens_no_port() {
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = taken.local_addr().unwrap();
+    let operator = Sites::new("printed").operator().own_namespace().without_leader_election();
+    let operator = operator.options(move |options| options.listen(address).shutdown_timeout(Duration::from_secs(100)));
+    let objects = parse(&manifests(&operator, &ManifestOptions { omits_definitions: true, ..with_image("no") }));
+    assert_eq!(objects[0]["kind"], "ServiceAccount");
+    let spec = &objects.last().unwrap()["spec"];
+    assert_eq!((&spec["replicas"], &spec["strategy"]["type"]), (&json!(1), &json!("Recreate")));
+    let pod = &spec["template"]["spec"];
+    assert_eq!(pod["terminationGracePeriodSeconds"], 115);
+    assert_eq!(pod["containers"][0]["image"], "no");
+    assert_eq!(pod["containers"][0]["ports"][0]["containerPort"], address.port());
+}
+
+#[test]
+fn invalid_input_is_named() {
+    let operator = Sites::new("printed").operator();
+    for (operator, options, cause) in [
+        (operator.clone(), ManifestOptions::default(), "pass --namespace"),
+        (operator.clone(), in_namespace("a\n---"), r#"invalid namespace "a\n---""#),
+        (operator.clone(), with_image("a b"), r#"invalid image "a b""#),
+        (operator.clone().need(Need::of::<Pod>(&["read"])), in_namespace("a"), r#""read" is not an RBAC verb"#),
+        (operator.crd(json!({})), in_namespace("a"), "invalid argument of Operator::crd"),
+        (Operator::new("Sites", "1"), in_namespace("a"), r#"the operator's name "Sites""#),
+    ] {
+        let error = informer_runtime::__private::manifests(&operator, &options).unwrap_err().to_string();
+        assert!(error.contains(cause), "{error}");
+    }
+}

@@ -87,9 +87,10 @@ fn collect(stated: &Value, stored: &Value, omits_zeros: bool, path: &mut Vec<Ste
     let indexed = pairs.enumerate().map(|(index, (stated, stored))| (Step::Item(index), stated, stored));
     for (step, stated, stored) in named.chain(indexed) {
         path.push(step);
+        let may_be_absent = stated.is_null() || (omits_zeros && is_zero(stated));
         if !stored.is_null() {
             collect(stated, stored, omits_zeros, path, found);
-        } else if !stated.is_null() && !(omits_zeros && is_zero(stated)) {
+        } else if !may_be_absent {
             found.push(path.clone());
         }
         path.pop();

@@ -61,8 +61,21 @@ fn definitions_in(path: &Path) -> Vec<Value> {
     }
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let documents = text.split("\n---").filter(|document| document.contains("\nkind: CustomResourceDefinition"));
-    let parsed = documents.filter_map(|document| serde_saphyr::from_str::<Value>(document).ok());
+    let skip = |error: &serde_saphyr::Error| println!("skipping a document of {}: {error}", path.display());
+    let parsed = documents.filter_map(|document| serde_saphyr::from_str::<Value>(document).inspect_err(skip).ok());
     parsed.filter(|definition| definition["spec"]["versions"].is_array()).collect()
+}
+
+/// kubectl prints `0.0` as `0`.
+fn is_same(a: &Value, b: &Value) -> bool {
+    match (a, b) {
+        (Value::Object(a), Value::Object(b)) => {
+            a.len() == b.len() && a.iter().all(|(name, a)| b.get(name).is_some_and(|b| is_same(a, b)))
+        }
+        (Value::Array(a), Value::Array(b)) => a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_same(a, b)),
+        (Value::Number(a), Value::Number(b)) => a.as_f64() == b.as_f64(),
+        _ => a == b,
+    }
 }
 
 /// Prints each CRD in the YAML files under the folder `INFORMER_CRDS`, installs it, and checks each version against itself.
@@ -94,7 +107,11 @@ fn slow_published_crds_give_no_false_alarm() {
         let read: Value =
             serde_json::from_str(&kubectl("create --dry-run=client --validate=false --output json -f -", printed))
                 .unwrap();
-        assert!(read["spec"] == *spec, "kubectl reads another {} than was printed", definition["metadata"]["name"]);
+        assert!(
+            is_same(&read["spec"], spec),
+            "kubectl reads another {} than was printed",
+            definition["metadata"]["name"]
+        );
         kubectl("apply --server-side -f -", printed);
         await_report(&operator, &Config::from_kubeconfig(CLUSTER.kubeconfig().unwrap(), None).unwrap(), PASSES);
     }

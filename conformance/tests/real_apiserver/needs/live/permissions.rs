@@ -139,7 +139,7 @@ fn sharded_operator_is_checked_before_its_first_shard() {
     assert!(!replica.get("/metrics").contains("code=\"403\""));
 }
 
-/// It asserts what the check says, and only prints the times. `docs/performance.md` has the results.
+/// It asserts what the check says, and only prints the times.
 #[test]
 #[ignore = "needs a live cluster and kubectl"]
 fn slow_check_of_100_namespaces() {
@@ -156,7 +156,7 @@ fn slow_check_of_100_namespaces() {
             start.elapsed()
         });
         times.sort();
-        println!("{case}: median {:.0?}, from {:.0?} to {:.0?}", times[4], times[0], times[8]);
+        println!("{case}: median {:.2?}, from {:.2?} to {:.2?}", times[4], times[0], times[8]);
     };
     measure("a Role in each namespace", 0);
     kubectl("delete rolebindings --all-namespaces --wait=false --field-selector metadata.name=app-operator:many", "");

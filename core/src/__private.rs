@@ -23,6 +23,8 @@ pub use crate::operator::children::{
     Parent, Proof, Refusal, Stored, is_child_of, is_prunable_child_of, unlocated_parent,
 };
 pub use crate::operator::field_mask::FieldMask;
+pub use crate::operator::needs::{Access, ControllerUse, ExpectedVersion, Findings, KindUse, Needs, Permission};
+pub use crate::operator::needs::{PolicyRule, Reason, RulesReview, Served, Severity, StatusUse, roles};
 pub use crate::operator::plan::{Effect, Ending, ObjectName, Planner, restrict_status, restrict_warning};
 pub use crate::operator::plan::{mark_if_changed, restore_preconditions, stored_version};
 pub use crate::operator::readiness::{Clocks, Judge, Judgement, ReadinessMemory, StatusSchema};
@@ -34,7 +36,7 @@ pub use crate::operator::rollout::{HELD, ROLLOUT_ANNOTATION, ROLLOUT_CHILD_FIELD
 pub use crate::operator::rollout::{ParentCache, Phase, RolloutRules, RolloutState, Slots, StuckPod};
 pub use crate::operator::rollout::{child_id, is_restored_child_of, stuck_pod_selector};
 pub use crate::operator::status::{
-    MigrationStep, ParentMigration, StatusFight, StatusReport, StatusTurn, complete_definition,
+    DroppedFields, MigrationStep, ParentMigration, StatusFight, StatusReport, StatusTurn, complete_definition,
 };
 pub use crate::operator::status::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::redact::{MessageOrigin, redact};

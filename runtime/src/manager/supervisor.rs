@@ -1,4 +1,4 @@
-//! Reports to the test kit whether a manager has started all of its controllers.
+//! Reports to the test kit whether a manager has started all of its controllers, and what it has not declared.
 
 use super::handle::Shared;
 use crate::factory::FactoryCore;
@@ -9,7 +9,8 @@ use informer_core::time::Time;
 impl ManagerStatus for Shared {
     fn blocked_reason(&self, since: Time) -> Option<String> {
         if !self.hooks.synced.load(Ordering::Acquire) {
-            return Some("the manager has not started; call Manager::run on another thread or task".into());
+            let not_started = || "the manager has not started; call Manager::run on another thread or task".into();
+            return Some(self.check_error().unwrap_or_else(not_started));
         }
         let factory = self.factory.core();
         // Shards and handlers run on standbys too.
@@ -26,6 +27,10 @@ impl ManagerStatus for Shared {
         let shards = self.shard_statuses.lock();
         let shard = shards.iter().find(|it| !it.is_running && it.elsewhere_at.is_none_or(|at| at < since))?;
         Some(format!("shard {} of {}: {}", shard.index, shard.group, shard.error.as_deref().unwrap_or(shard.state)))
+    }
+
+    fn take_undeclared_requests(&self) -> Vec<String> {
+        self.hooks.audit.take(|| self.needs()).iter().map(ToString::to_string).collect()
     }
 
     fn is_sharded(&self) -> bool {

@@ -117,7 +117,7 @@ pub struct ControllerBuilder<T> {
     supports_plan: bool,
     skips_deletions: bool,
     reads: Vec<Arc<ReadSource>>,
-    needs: Vec<(Need, &'static str)>,
+    needs: Vec<Need>,
     namespaces: Option<BTreeSet<String>>,
     policy: Option<Policy>,
     connect: Option<Connect>,
@@ -306,13 +306,8 @@ impl<T: Object> ControllerBuilder<T> {
     }
 
     /// Declares the permissions of the reconciler's direct calls.
-    pub fn needs(self, need: Need) -> Self {
-        self.needs_because(need, "states that need")
-    }
-
-    /// Adds a need in the controller's namespaces. In a message, `does` follows "because the controller NAME".
-    pub(crate) fn needs_because(mut self, need: Need, does: &'static str) -> Self {
-        self.needs.push((need, does));
+    pub fn needs(mut self, need: Need) -> Self {
+        self.needs.push(need);
         self
     }
 

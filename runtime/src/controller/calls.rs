@@ -15,6 +15,7 @@ use informer_core::operator::{Child, Readiness};
 use informer_core::{Key, Obj, Object, Resource};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use std::fmt::Display;
 
 /// Implements `ContextExt::apply_child`. Nothing can be pruned until it succeeds, or finds its kind not installed.
@@ -103,6 +104,28 @@ fn report_edit(
     })
 }
 
+/// Decodes a parent, and encodes it again.
+type RoundTrip = fn(&[u8]) -> Result<Value, String>;
+
+fn round_trip<T: Object + Serialize>(json: &[u8]) -> Result<Value, String> {
+    let parent = T::decode(json, &T::resource()).map_err(|error| error.to_string())?;
+    serde_json::to_value(&parent as &dyn erased_serde::Serialize).map_err(|error| error.to_string())
+}
+
+/// A field that later reconciles cannot read back would make each of them repeat what it records.
+fn check_readable(scope: Option<&dyn Reconcile>, parent: &dyn Cached, round_trip: RoundTrip) -> Result<(), Error> {
+    let reported = report(scope, |report| Ok(report.has_unsaved_fields().then(|| report.clone())))?;
+    let Some(reported) = reported else { return Ok(()) };
+    let mut parent = parent.to_json()?;
+    reported.restore_unsaved(&mut parent["status"]);
+    // A type of the user's may require fields that are reported later.
+    let decoded = round_trip(parent.to_string().as_bytes()).ok();
+    match decoded.and_then(|decoded| reported.unreadable_field(&decoded["status"])) {
+        Some(name) => report(scope, |_| Err(format!("the parent's type has no field status.{name}"))),
+        None => Ok(()),
+    }
+}
+
 impl<T> Context<T> {
     /// Leaves a child as it is for this reconcile: `prune_children` does not delete it. It sends no request.
     ///
@@ -143,7 +166,7 @@ impl<T: Object> Context<T> {
     ///
     /// # Errors
     ///
-    /// If the stored fields do not fit `F`, or the controller was not started with `Controller::reconcile`.
+    /// If the stored fields do not fit `F`, the parent's type lacks a reported one, or the controller was not started with `Controller::reconcile`.
     pub fn report<F>(&self, parent: &Obj<T>, edit: impl FnOnce(&mut F)) -> Result<(), Error>
     where
         T: Serialize,
@@ -153,7 +176,8 @@ impl<T: Object> Context<T> {
             .and_then(|json| report(self.reconcile(), |_| decode_json(&json).map_err(|error| error.to_string())))?;
         let before = serde_json::to_vec(&fields as &dyn erased_serde::Serialize);
         edit(&mut fields);
-        report_edit(self.reconcile(), before, &fields)
+        report_edit(self.reconcile(), before, &fields)?;
+        if T::DYNAMIC { Ok(()) } else { check_readable(self.reconcile(), parent, round_trip::<T>) }
     }
 
     /// Sets a condition of the parent, or removes an [absent](Condition::absent) one. The library writes it when the reconcile

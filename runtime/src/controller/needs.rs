@@ -4,6 +4,7 @@ use super::barrier::missing_kind_code;
 use super::running::ControllerCore;
 use crate::factory::FactoryCore;
 use crate::informer::AnyCache;
+use crate::operator::rollout_repairs::PODS;
 use crate::sync::Arc;
 use informer_core::__private::{ControllerUse, KindUse, Needs, StatusUse};
 use informer_core::operator::Need;
@@ -15,8 +16,7 @@ pub(super) struct Declared {
     pub(super) name: Arc<str>,
     /// The namespaces of its `Operator`, if that names any.
     pub(super) namespaces: Option<BTreeSet<String>>,
-    /// Each with what the controller does that has the need.
-    pub(super) stated: Vec<(Need, &'static str)>,
+    pub(super) stated: Vec<Need>,
 }
 
 impl FactoryCore {
@@ -59,7 +59,12 @@ impl ControllerCore {
             controller.children = state.kinds.iter().filter_map(|kind| kind.cache().kind_use()).collect();
             let fetched = state.reads.iter().filter(|source| source.fetched.is_some());
             controller.fetched = fetched.filter_map(|source| source.cache.kind_use()).collect();
-            controller.has_rollout = state.staging.is_some();
+            controller.has_rollout = state.fleet.is_some();
+            if state.fleet.as_ref().is_some_and(|fleet| fleet.rules.replaces_stuck_pods()) {
+                let namespaces = self.declared.related_namespaces(controller.parents.clone());
+                let why = format!("the controller {} replaces stuck Pods", controller.name);
+                needs.add_stated(&Need::new(PODS, &["list", "delete"]), &namespaces, &why);
+            }
             controller.status = match &state.policy {
                 Some(policy) if policy.ready_type.is_some() => StatusUse::Always,
                 None if state.field_manager.is_some() => StatusUse::Possible,
@@ -73,8 +78,8 @@ impl ControllerCore {
         }
         needs.add_controller(&controller);
         let namespaces = self.declared.related_namespaces(controller.parents);
-        for (need, does) in &self.declared.stated {
-            needs.add_stated(need, &namespaces, &format!("the controller {} {does}", controller.name));
+        for need in &self.declared.stated {
+            needs.add_stated(need, &namespaces, &format!("the controller {} states that need", controller.name));
         }
     }
 }

@@ -11,9 +11,10 @@ use super::session::Session;
 use super::state::OperatorState;
 use crate::error::Error;
 use informer_core::__private::{Conclusion, ReconcileFacts, RolloutEnding, StatusReport};
-use informer_core::Key;
 use informer_core::controller::{End, Readiness, Verdict};
 use informer_core::time::Duration;
+use informer_core::{Escaped, Key};
+use serde_json::Value;
 
 impl OperatorState {
     /// Takes the run of `key`, once the user's function has ended.
@@ -70,7 +71,16 @@ impl Run {
         let report = std::mem::take(&mut self.scope.progress().lock().report);
         let was_refused = self.scope.progress().lock().is_report_refused;
         if let Some(state) = self.scope.state().filter(|_| report.has_unsaved_fields()) {
-            let unsaved = UnsavedReport { parent_uid: self.parent.identity().0.to_string(), report, was_refused };
+            let mut fields = Value::Null;
+            report.restore_unsaved(&mut fields);
+            // The log is the only record of them if this process ends.
+            tracing::warn!(
+                "{}: these status fields are not stored yet: {}",
+                Escaped(self.scope.key()),
+                Escaped(&fields)
+            );
+            let parent_uid = self.parent.identity().0.to_string();
+            let unsaved = UnsavedReport { parent_uid, generation: self.parent.generation(), report, was_refused };
             state.record(self.scope.key(), |record| record.unsaved = Some(Box::new(unsaved)));
         }
     }
@@ -131,6 +141,7 @@ impl Run {
             return conclusion.verdict();
         }
         let Err(error) = write_report(session, &*self.parent, &report, ready).await else {
+            session.state.record(self.scope.key(), |record| record.has_warned = false);
             return conclusion.verdict();
         };
         let message = match conclusion.verdict() {
@@ -145,14 +156,34 @@ impl Run {
         if !is_rejection(&error) {
             return Verdict::Retry(message);
         }
-        // If the server accepts the condition alone, it has refused what the reconciler reported. A retry would report the same,
-        // and repeat what those fields record.
+        // If the server accepts the condition alone, it has refused what the reconciler reported. A retry would report the same.
         let refused = Conclusion::Failed(Verdict::GiveUp(message.clone()));
         if write_report(session, &*self.parent, &StatusReport::default(), refused.ready(None)).await.is_err() {
+            // Otherwise nothing would show that the stored `Ready` is outdated.
+            if session.state.record(self.scope.key(), |record| !std::mem::replace(&mut record.has_warned, true)) {
+                session.warn("StatusNotWritten", "Reconcile", &message).await;
+            }
             return Verdict::Retry(message);
         }
-        self.scope.progress().lock().is_report_refused = true;
-        if report.has_unsaved_fields() { refused.verdict() } else { Verdict::Retry(message) }
+        if self.save_accepted_fields(session, &report).await.is_err() {
+            return Verdict::Retry(message);
+        }
+        let mut progress = self.scope.progress().lock();
+        progress.is_report_refused = true;
+        let is_final = progress.report.has_unsaved_fields() && conclusion.verdict() == Verdict::Done;
+        if is_final { refused.verdict() } else { Verdict::Retry(message) }
+    }
+
+    /// Writes the fields one by one, so that a refused value does not take an id with it.
+    async fn save_accepted_fields(&self, session: &Session, report: &StatusReport) -> Result<(), Error> {
+        for name in report.unsaved_names() {
+            let field = self.scope.progress().lock().report.only(&name);
+            match write_report(session, &*self.parent, &field, None).await {
+                Err(error) if is_rejection(&error) => {}
+                result => _ = result?,
+            }
+        }
+        Ok(())
     }
 
     fn count_failure(&self, session: &Session, conclusion: &Conclusion) {

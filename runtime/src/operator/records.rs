@@ -35,6 +35,8 @@ pub(crate) struct KeyRecord {
     /// The run whose user code is running.
     pub(super) run: Option<Box<Run>>,
     pub(super) unsaved: Option<Box<UnsavedReport>>,
+    /// An Event says that the status cannot be written.
+    pub(super) has_warned: bool,
     /// The end of the first of the latest failed runs in a row.
     pub(super) failing_since: Option<Time>,
     /// When this process first ran the cleanup.
@@ -44,6 +46,8 @@ pub(crate) struct KeyRecord {
 /// Status fields that a run has reported, but could not write.
 pub(super) struct UnsavedReport {
     pub(super) parent_uid: String,
+    /// The parent's generation in that run.
+    pub(super) generation: Option<i64>,
     pub(super) report: StatusReport,
     /// The server has refused these fields, and accepted a status without them.
     pub(super) was_refused: bool,

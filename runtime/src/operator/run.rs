@@ -28,6 +28,7 @@ use serde::Serialize;
 pub(crate) trait AnyParent: Cached {
     fn session(&self, scope: Arc<dyn Reconcile>, client: Arc<dyn SendRequest>) -> Result<Session, Error>;
     fn finalizers(&self) -> Vec<&str>;
+    fn generation(&self) -> Option<i64>;
 }
 
 impl<T: Object + Serialize> AnyParent for Obj<T> {
@@ -37,6 +38,10 @@ impl<T: Object + Serialize> AnyParent for Obj<T> {
 
     fn finalizers(&self) -> Vec<&str> {
         self.metadata().finalizers().collect()
+    }
+
+    fn generation(&self) -> Option<i64> {
+        self.metadata().generation()
     }
 }
 
@@ -98,7 +103,7 @@ impl Run {
                 session.prepare_readiness().await;
                 Some(Begun { function: Function::Reconciler, newer: self.store_finalizer(&session, saved).await? })
             };
-            begun.map(|begun| self.restore_dropped_fields(&session, begun)).transpose()
+            begun.map(|begun| self.restore_unsaved_fields(&session, begun)).transpose()
         })
     }
 
@@ -109,12 +114,12 @@ impl Run {
         if has_failed { Verdict::GiveUp(dropped.to_string()) } else { verdict }
     }
 
-    /// Shows the user's function the fields that the server keeps dropping, so that it does not repeat what they record.
-    fn restore_dropped_fields(&self, session: &Session, begun: Begun) -> Result<Begun, Error> {
+    /// Shows the user's function the fields that the server keeps dropping or refusing, so that it does not repeat what they record.
+    fn restore_unsaved_fields(&self, session: &Session, begun: Begun) -> Result<Begun, Error> {
         let report = self.scope.progress().lock().report.clone();
-        let Some(newer) = begun.newer.as_ref().filter(|_| !report.dropped().is_empty()) else { return Ok(begun) };
+        let Some(newer) = begun.newer.as_ref().filter(|_| report.has_unsaved_fields()) else { return Ok(begun) };
         let mut parent = newer.to_json()?;
-        report.restore_dropped(&mut parent["status"]);
+        report.restore_unsaved(&mut parent["status"]);
         Ok(Begun { newer: Some(dynamic(parent.to_string().as_bytes(), &session.primary.scope().resource)?), ..begun })
     }
 
@@ -129,7 +134,7 @@ impl Run {
     /// Without its last report, the reconciler would repeat what that records, such as creating a resource outside the cluster.
     async fn save_earlier_report(&self, session: &Session) -> Result<Option<Obj<DynamicObject>>, Error> {
         let unsaved = session.state.record(self.scope.key(), |record| record.unsaved.take());
-        let Some(UnsavedReport { mut report, was_refused, .. }) =
+        let Some(UnsavedReport { mut report, was_refused, generation, .. }) =
             unsaved.map(|unsaved| *unsaved).filter(|unsaved| unsaved.parent_uid == session.parent.reference.uid)
         else {
             return Ok(None);
@@ -140,10 +145,12 @@ impl Run {
         }
         self.scope.progress().lock().report = report.clone();
         match write_report(session, &*self.parent, &report, None).await {
-            // Only the reconciler can report other values.
+            // After an edit, the reconciler may report other values.
             Err(error) if was_refused && is_rejection(&error) => {
-                self.scope.progress().lock().report = StatusReport::default();
-                return Ok(None);
+                if generation != session.parent.generation && !session.parent.is_terminating {
+                    self.scope.progress().lock().report = StatusReport::default();
+                    return Ok(None);
+                }
             }
             result => _ = result?,
         }

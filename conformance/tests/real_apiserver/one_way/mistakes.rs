@@ -61,3 +61,45 @@ fn parent_that_a_forgotten_finalizer_holds_names_it() {
     site.cluster.delete("dbs", &site.key("db")).unwrap();
     site.await_ready("db", "False Terminating: it is being deleted, and waits for the finalizer example.com/old");
 }
+
+#[test]
+fn refused_status_value_does_not_lose_the_others_or_repeat_an_effect() {
+    static BUCKETS: AtomicU32 = AtomicU32::new(0);
+    let site = Site::simulated();
+    let running = site.run(&site.operator().controller(|dbs: Controller<Db>| {
+        dbs.reconcile(|db, cx| async move {
+            if db.status.as_ref().is_none_or(|status| status.bucket.is_none()) {
+                BUCKETS.fetch_add(1, Ordering::Relaxed);
+                let bucket = Some("longer than the schema allows".into());
+                cx.report(&db, |status: &mut Fields| *status = Fields { bucket, members: 3 })?;
+            }
+            Ok(End::complete())
+        })
+    }));
+    site.create("db", json!({}));
+    site.await_ready("db", "False ReconcileFailed: cannot write the status");
+    site.cluster.patch("dbs", &site.key("db"), &json!({"metadata": {"labels": {"team": "shop"}}})).unwrap();
+    site.cluster.wait_idle(running.factory()).unwrap();
+    assert_eq!(site.get("dbs", "db")["status"]["members"], 3);
+    assert_eq!(BUCKETS.load(Ordering::Relaxed), 1);
+    site.await_ready("db", "False ReconcileFailed: cannot write the status");
+}
+
+#[test]
+fn reported_field_that_the_parents_type_lacks_fails_the_reconcile() {
+    #[derive(Deserialize, Serialize)]
+    struct WithoutStatus {
+        metadata: Metadata,
+    }
+    impl_object!(WithoutStatus, Resource::namespaced("example.com", "v1", "dbs", "Db"));
+
+    let site = Site::simulated();
+    let _running = site.run(&site.operator().controller(|dbs: Controller<WithoutStatus>| {
+        dbs.reconcile(|db, cx| async move {
+            cx.report(&db, |status: &mut Fields| status.members = 3)?;
+            Ok(End::complete())
+        })
+    }));
+    site.create("db", json!({}));
+    site.await_ready("db", "the parent's type has no field status.members");
+}

@@ -104,7 +104,7 @@ fn at<'a>(status: &'a Value, path: &[Step]) -> &'a Value {
     })
 }
 
-fn is_zero(value: &Value) -> bool {
+pub(super) fn is_zero(value: &Value) -> bool {
     match value {
         Value::Null => true,
         Value::Bool(value) => !value,
@@ -152,7 +152,7 @@ mod tests {
 
         report.rebase(&stored);
         let mut shown = stored.clone();
-        report.restore_dropped(&mut shown);
+        report.restore_unsaved(&mut shown);
         assert_eq!(shown, after);
 
         report.rebase(&json!({"dns": {"id": "b", "zone": "z"}}));

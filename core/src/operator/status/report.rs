@@ -3,6 +3,7 @@
 //! A reconciler edits the stored fields, and only its edits are written. So a reconcile that ends early cannot remove a field,
 //! such as the id of a resource outside the cluster.
 
+use super::dropped::is_zero;
 use super::{DroppedFields, RESERVED, StatusUpdate};
 use crate::object::Condition;
 use crate::operator::children::Parent;
@@ -91,11 +92,32 @@ impl StatusReport {
         self.dropped.present_in(&self.wanted)
     }
 
-    /// Adds the dropped fields to a parent's `status`, so that its reconciler does not repeat what they record.
-    pub fn restore_dropped(&self, status: &mut Value) {
-        for name in self.dropped().members() {
-            merge(status, &Map::from_iter([(name.into(), self.wanted[name].clone())]).into());
+    /// Adds the fields that the server has dropped or refused to a parent's `status`, so that its reconciler does not repeat
+    /// what they record.
+    pub fn restore_unsaved(&self, status: &mut Value) {
+        for name in self.unsaved_names() {
+            let value = self.wanted[&name].clone();
+            merge(status, &Map::from_iter([(name, value)]).into());
         }
+    }
+
+    /// The names of the fields that differ from the stored ones.
+    pub fn unsaved_names(&self) -> Vec<String> {
+        difference(&self.stored, &self.wanted).into_iter().map(|(name, _)| name).collect()
+    }
+
+    /// The report of one field alone.
+    pub fn only(&self, name: &str) -> Self {
+        let mut part = StatusReport { stored: self.stored.clone(), wanted: self.stored.clone(), ..Self::default() };
+        part.wanted[name] = self.wanted[name].clone();
+        normalize(&mut part.wanted);
+        part
+    }
+
+    /// An unsaved field that the parent's type would lose. `decoded` is a status with those fields, after a round trip.
+    pub fn unreadable_field(&self, decoded: &Value) -> Option<String> {
+        // A type may omit its zero values.
+        self.unsaved_names().into_iter().find(|name| decoded[name].is_null() && !is_zero(&self.wanted[name]))
     }
 
     /// Keeps only the fields that could not be written, and that no other replica has changed since. `status` is the current one.

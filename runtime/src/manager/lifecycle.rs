@@ -44,7 +44,7 @@ pub struct ManagerCore {
     /// Set by `run`. A caller of `step` runs the elections itself, and cannot have tasks.
     host: Option<Arc<dyn Host>>,
     phase: Phase,
-    /// When `run` was called.
+    /// When `run` was called, or last waited for a CRD.
     started: Round,
     term: Term,
     groups: Vec<ShardGroup>,
@@ -344,6 +344,10 @@ impl ManagerCore {
         if lagging.is_empty() || (may_skip && skip()) || self.can_plan_without_missing_kinds() {
             // The check notifies the signal when it has a result.
             if self.handle.0.check.get().is_some_and(|check| !check.allows_start()) {
+                // A watch from before a CRD is updated prunes by the old schema, so the caches have to catch up afterwards.
+                if self.handle.0.check_error().is_some() {
+                    self.started = Round::now();
+                }
                 return Some(ManagerStep::Wait(seen, None));
             }
             self.handle.0.hooks.synced.store(true, Ordering::Release);

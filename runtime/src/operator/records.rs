@@ -33,6 +33,8 @@ pub(crate) struct KeyRecord {
     /// The run whose user code is running.
     pub(super) run: Option<Box<Run>>,
     pub(super) unsaved: Option<Box<UnsavedReport>>,
+    /// Status fields that the server has dropped at some time, until the cache shows them.
+    pub(super) once_dropped: informer_core::__private::DroppedFields,
     /// The end of the first of the latest failed runs in a row.
     pub(super) failing_since: Option<Time>,
     /// When this process first ran the cleanup.

@@ -91,7 +91,10 @@ impl Run {
         Box::pin(async move {
             let session = self.session()?;
             self.register(&session.state);
-            let saved = self.save_earlier_report(&session).await?;
+            let saved = match self.save_earlier_report(&session).await? {
+                None => self.read_past_old_schema(&session).await?,
+                saved => saved,
+            };
             let begun = if session.parent.is_terminating {
                 self.begin_cleanup(&session).await?
             } else {
@@ -146,12 +149,31 @@ impl Run {
             }
             result => _ = result?,
         }
-        let stored = session.read_parent().await?.ok_or_else(|| session.parent_changed())?;
-        if stored["metadata"]["generation"].as_i64() != session.parent.generation {
-            return Err(session.parent_changed());
-        }
-        dynamic(stored.to_string().as_bytes(), &session.primary.scope().resource).map(Some)
+        read_parent(session).await.map(Some)
     }
+
+    /// Reads the parent if the cache lacks a field that was once dropped. A watch that began before the CRD was updated goes on
+    /// pruning by the old schema for some seconds, and the cache keeps that copy until the parent changes again.
+    async fn read_past_old_schema(&self, session: &Session) -> Result<Option<Obj<DynamicObject>>, Error> {
+        let key = self.scope.key();
+        let once_dropped = session.state.record(key, |record| record.once_dropped.clone());
+        if once_dropped.is_empty() {
+            return Ok(None);
+        }
+        let hidden = once_dropped.unset_in(&self.parent.to_json()?["status"]);
+        let parent = if hidden.is_empty() { None } else { Some(read_parent(session).await?) };
+        session.state.record(key, |record| record.once_dropped = hidden);
+        Ok(parent)
+    }
+}
+
+/// The parent on the server, which must still have the spec of the cached one.
+async fn read_parent(session: &Session) -> Result<Obj<DynamicObject>, Error> {
+    let stored = session.read_parent().await?.ok_or_else(|| session.parent_changed())?;
+    if stored["metadata"]["generation"].as_i64() != session.parent.generation {
+        return Err(session.parent_changed());
+    }
+    dynamic(stored.to_string().as_bytes(), &session.primary.scope().resource)
 }
 
 /// Writes a report, and with `ready` also `observedGeneration`. If the server drops a field, `ready` is false and names it.
@@ -181,6 +203,9 @@ async fn send_report(
     let mut update = report.update(&session.parent, ready_type, ready);
     update.writes_generation = writes_generation;
     let written = set_status::write(session, update, cached).await?;
+    if !written.dropped.is_empty() {
+        session.state.record(&session.parent.key, |record| record.once_dropped = written.dropped.clone());
+    }
     session.scope.progress().lock().report.saved(report, written.dropped);
     Ok(written.has_changed)
 }

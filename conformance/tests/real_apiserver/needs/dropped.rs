@@ -88,6 +88,15 @@ pub(super) fn assert_dropped_field_repeats_nothing(cluster: &Cluster) {
     install(sites.edited_crd(|_| {}), true);
     cluster.patch(&sites.plural(), "dropped/a", &json!({"metadata": {"annotations": {"again": ""}}})).unwrap();
     until("the site to be ready", || ready("a")["status"] == "True");
+    // The operator's watch may still prune by the old schema.
+    for _ in 0..2 {
+        let before = counts.reconciles.load(Ordering::SeqCst);
+        cluster.delete("configmaps", "dropped/a").unwrap();
+        until("the child to be repaired", || {
+            counts.reconciles.load(Ordering::SeqCst) > before
+                && cluster.get("configmaps", "dropped/a").unwrap().is_some()
+        });
+    }
     assert_eq!(sites.get(cluster, "dropped/a")["status"]["record"], "record-0");
     assert_eq!(counts.records.load(Ordering::SeqCst), 2);
 }

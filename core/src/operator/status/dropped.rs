@@ -61,7 +61,7 @@ impl DroppedFields {
     }
 
     /// Those to which nobody has given a value in `status`. A cached type may show its default for them.
-    pub(super) fn unset_in(&self, status: &Value) -> Self {
+    pub fn unset_in(&self, status: &Value) -> Self {
         DroppedFields(self.0.iter().filter(|path| is_zero(at(status, path))).cloned().collect())
     }
 }

@@ -7,7 +7,7 @@ use crate::error::Error;
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
 use informer_core::__private::{
-    ChildMemory, Churn, Rewrites, StatedFields, StatusDigest, StatusFight, StatusReport, stored_version,
+    ChildMemory, Churn, DroppedFields, Rewrites, StatedFields, StatusDigest, StatusFight, StatusReport, stored_version,
 };
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
@@ -37,6 +37,8 @@ pub(crate) struct KeyRecord {
     pub(super) unsaved: Option<Box<UnsavedReport>>,
     /// An Event says that the status cannot be written.
     pub(super) has_warned: bool,
+    /// Status fields that the server has dropped at some time, until the cache shows them.
+    pub(super) once_dropped: DroppedFields,
     /// The end of the first of the latest failed runs in a row.
     pub(super) failing_since: Option<Time>,
     /// When this process first ran the cleanup.

@@ -218,7 +218,7 @@ fn alert_rules_use_only_exported_metrics_and_labels() {
     handle.stop();
     run.join().unwrap().unwrap();
 
-    // Metric names are the words with an underscore. Prometheus itself adds `up`, `job` and `instance`.
+    // Metric names are the words with an underscore, except for functions. Prometheus itself adds `up`, `job` and `instance`.
     let rules = include_str!("../../../examples/deploy/prometheus/alerts.yaml");
     let words = |text: &'static str| text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let alerts: Vec<_> = rules.split("- alert: ").skip(1).collect();
@@ -226,7 +226,7 @@ fn alert_rules_use_only_exported_metrics_and_labels() {
     for alert in alerts {
         let labels = alert.split("$labels.").skip(1).flat_map(|rest| words(rest).next());
         let labels: Vec<_> = labels.filter(|label| *label != "instance").collect();
-        for name in words(alert).filter(|word| word.contains('_')) {
+        for name in words(alert).filter(|word| word.contains('_') && !word.ends_with("_over_time")) {
             let series = metrics.lines().find(|line| line.starts_with(&format!("{name}{{")));
             let series = series.unwrap_or_else(|| panic!("{name} is not in\n{metrics}"));
             assert!(labels.iter().all(|label| series.contains(&format!("{label}=\""))), "{labels:?} in {series}");

@@ -45,6 +45,8 @@ struct State {
     /// After a loss, the request loop waits for [`Input::Rejoin`] instead of ending.
     rejoins: bool,
     permission: Permission,
+    /// The replica lacks a permission for its work.
+    is_yielding: bool,
     /// A successful read does not clear the error of a write.
     error: Option<CallError>,
 }
@@ -112,6 +114,7 @@ impl Elector {
                 in_flight: CallKind::Read,
                 rejoins: false,
                 permission: Permission::NotChecked,
+                is_yielding: false,
                 error: None,
             }),
             wake: Signal::new(),
@@ -167,12 +170,33 @@ impl Elector {
                         None => io.wait(&elector.wake, seen, until).await,
                     },
                     ElectorStep::Call(call, timeout) => {
-                        elector.finish(io.call_lease(&elector.key, call, timeout).await)
+                        let delay = elector.yield_to_others(&*io, timeout).await;
+                        elector.finish(io.call_lease(&elector.key, call, timeout - delay).await)
                     }
                 }
             }
         };
         host.spawn("informer-election", Box::pin(requests));
+    }
+
+    /// Sets whether this replica takes a free Lease only if no other does so first.
+    pub(crate) fn set_yielding(&self, is_yielding: bool) {
+        self.state.lock().is_yielding = is_yielding;
+    }
+
+    /// Delays an acquisition by a part of its `timeout`, which it returns. The write then conflicts if another replica was faster.
+    async fn yield_to_others(&self, host: &dyn Host, timeout: Duration) -> Duration {
+        let yields = {
+            let state = self.state.lock();
+            state.is_yielding && state.in_flight != CallKind::Read
+        };
+        if !yields || self.is_leader() {
+            return Duration::ZERO;
+        }
+        let delay = timeout / 2;
+        let never = Signal::new();
+        host.wait(&never, never.generation(), Some(self.clock.instant_now() + delay)).await;
+        delay
     }
 
     /// Returns the next step of the request loop, or `None` once the election has ended.

@@ -54,6 +54,8 @@ pub(crate) struct Progress {
     pub(crate) is_last_request_transient: bool,
     /// Describes the first child that pruning had to leave.
     pub(super) leftover: Option<String>,
+    /// Why the parent keeps its slot although its children are ready.
+    pub(super) rollout_stall: Option<Readiness>,
 }
 
 /// The error of a call, which the reconciler may wrap or ignore.

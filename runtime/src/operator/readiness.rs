@@ -33,6 +33,7 @@ pub(crate) fn readiness(scope: Option<&dyn Reconcile>, parent_uid: &str) -> Resu
         Admission::Undecided | Admission::Admitted | Admission::Refused { .. } => None,
     };
     let leftover = progress.leftover.as_ref().map(|message| Readiness::failed("LeftoverChild", message));
+    let stalled = leftover.or_else(|| progress.rollout_stall.clone());
     drop(progress);
 
     let mut all = CombinedReadiness::default();
@@ -55,7 +56,9 @@ pub(crate) fn readiness(scope: Option<&dyn Reconcile>, parent_uid: &str) -> Resu
         }
     }
     let all = all.finish();
-    Ok(unfinished.or(leftover).filter(|_| is_waiting || !all.is_failed()).unwrap_or(all))
+    // Nobody must be advised to delete a leftover child while its replacement does not work.
+    let stalled = stalled.filter(|_| all.is_ready());
+    Ok(unfinished.or(stalled).filter(|_| is_waiting || !all.is_failed()).unwrap_or(all))
 }
 
 /// The applied and skipped children that run Pods.

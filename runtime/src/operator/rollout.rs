@@ -79,9 +79,11 @@ pub(super) async fn end(session: &Session, ending: RolloutEnding) -> Result<(), 
         return Ok(());
     }
     // Without a decision, an edit or a deletion runs the reconciler again.
-    if let Some(Decision { recheck: Some(delay), .. }) = rollout.settle(&RolloutEvent::End(ending)).await? {
+    let Some(decision) = rollout.settle(&RolloutEvent::End(ending)).await? else { return Ok(()) };
+    if let Some(delay) = decision.recheck {
         session.controller()?.enqueue_after(session.parent.key.clone(), delay);
     }
+    session.scope.progress().lock().rollout_stall = decision.obstacle;
     Ok(())
 }
 

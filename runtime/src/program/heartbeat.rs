@@ -1,8 +1,11 @@
 //! A liveness check that fails while an async runtime runs no tasks, because reconcilers block all of its threads.
 
-use crate::executor::Spawner;
 use crate::sync::{Arc, Mutex};
+use std::pin::Pin;
 use std::time::{Duration, Instant};
+
+/// Spawns a task on the runtime.
+type Spawner = std::sync::Arc<dyn Fn(Pin<Box<dyn Future<Output = ()> + Send>>) + Send + Sync>;
 
 /// Far above the delay of a runtime that is only busy.
 const MAX_DELAY: Duration = Duration::from_secs(15);

@@ -66,6 +66,22 @@ fn data_and_configuration_in_use_are_kept() {
     assert_data_is_kept(&Site::simulated());
 }
 
+#[test]
+fn leftover_is_reported_only_once_its_replacement_is_ready() {
+    let site = Site::simulated();
+    let _running = site.run(&site.operator().controller(|dbs| {
+        declare(dbs).reconcile(|db, cx| async move {
+            let image = db.spec["image"].as_str().unwrap();
+            cx.apply_child(&db, stateful_set(image, image, "db")).await?;
+            Ok(End::complete())
+        })
+    }));
+    site.create("db", json!({"image": "good"}));
+    site.await_ready("db", "True Ready");
+    site.edit("db", json!({"image": "broken"}));
+    site.await_ready("db", ": StatefulSet broken: ");
+}
+
 mod live {
     use super::*;
 

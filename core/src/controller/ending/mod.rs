@@ -76,7 +76,8 @@ impl Conclusion {
                 return Conclusion::AwaitingRollout(None);
             }
             (Err(Verdict::Retry(_)), _) | (Ok(_), Some(_)) if facts.is_namespace_terminating => {
-                End::waiting("NamespaceTerminating", "no child can be created while its namespace is being deleted")
+                let message = "no child can be created while its namespace is being deleted";
+                return Conclusion::Waiting(Readiness::in_progress("NamespaceTerminating", message), WAITING_INTERVAL);
             }
             (Err(Verdict::Retry(error)), _) | (Ok(_), Some(error)) => {
                 let is_tolerated = facts.is_transient && facts.failing_for < TRANSIENT_FAILURE_TIME;

@@ -107,7 +107,9 @@ impl Findings {
         for ((reason, namespaces), accesses) in groups {
             let (place, role) = match namespaces[..] {
                 [] => ("the whole cluster".into(), "a ClusterRole"),
-                [namespace] => (format!("the namespace {namespace}"), "a Role there"),
+                [namespace] => {
+                    (format!("the namespace {namespace}"), "a Role there, or stop watching it if it was deleted")
+                }
                 _ => (format!("the namespaces {}", abridged(&namespaces, NAMED_NAMESPACES)), "a Role in each"),
             };
             for rule in PolicyRule::group(&accesses) {

@@ -154,6 +154,16 @@ impl Candidate {
         is_ready.then(|| rfc3339_seconds(text(&self.ready["lastTransitionTime"])).unwrap_or(0))
     }
 
+    /// True if its status is not ready for a reason other than a failure or its children, as after `End::waiting`.
+    pub(super) fn was_waiting(&self) -> bool {
+        // The readiness of children starts with a child's kind and name, as in `StatefulSet db: `.
+        let subject = text(&self.ready["message"]).split_once(": ").map_or("", |(subject, _)| subject);
+        let names_child = subject.split(' ').count() == 2 && subject.starts_with(char::is_uppercase);
+        let has_failed = [RECONCILE_FAILED, NOT_APPLIED].contains(&text(&self.ready["reason"]));
+        let are_children_ready = self.children.iter().all(|child| child.is_ready);
+        self.ready["status"] == "False" && !has_failed && !names_child && are_children_ready
+    }
+
     /// True if its status shows a failed reconcile of an earlier process.
     pub(super) fn was_failing(&self) -> bool {
         !self.has_failed_here && [RECONCILE_FAILED, NOT_APPLIED].contains(&text(&self.ready["reason"]))

@@ -62,7 +62,7 @@ pub struct Decision {
     pub is_allowed: bool,
     /// So may every later call of this reconcile.
     pub is_admitted: bool,
-    /// Why a parent that waits is not ready, whatever its children say.
+    /// Why a parent that waits, or that keeps its slot without Pods, is not ready, whatever its children say.
     pub obstacle: Option<Readiness>,
     /// The children that a parent has lost since it began to wait.
     pub missing: Vec<String>,

@@ -66,7 +66,11 @@ fn is_stuck(set: &Value, pod: &Value) -> bool {
         || time(&ready["lastTransitionTime"])
             .zip(time(&pod["status"]["startTime"]))
             .is_some_and(|(since, start)| since <= start + FIRST_REPORT_SECONDS);
-    is_superseded && !is_ready(pod) && (*revision != set["status"]["currentRevision"] || was_never_ready)
+    // After a late crash, that template is the broken one.
+    let mut containers = items(&pod["status"]["containerStatuses"]).iter();
+    let keeps_crashing = containers.any(|container| container["state"]["waiting"]["reason"] == "CrashLoopBackOff");
+    let may_recover = *revision == set["status"]["currentRevision"] && !was_never_ready && !keeps_crashing;
+    is_superseded && !is_ready(pod) && !may_recover
 }
 
 fn revision(pod: &Value) -> &Value {

@@ -86,6 +86,9 @@ impl StartupCheck {
             let needs = manager.0.needs();
             let Inspected { findings, was_interrupted } = inspect(host, &needs, missing_definition).await;
             if !was_interrupted || (had_synced && !self.has_failed()) {
+                if let Some(elector) = manager.elector() {
+                    elector.set_yielding(findings.first_error().is_some());
+                }
                 self.publish(findings);
                 manager.factory().changed().notify();
                 if !self.has_failed() {

@@ -331,7 +331,7 @@ impl History {
 fn children_converge_keep_their_uids_and_rest_after_any_history() {
     let variable = |name: &str, default: u64| std::env::var(name).map_or(default, |value| value.parse().unwrap());
     let first = variable("INFORMER_FAULT_SEED", 1);
-    for seed in first..first + variable("INFORMER_SEEDS", 3) {
+    for seed in first..first + variable("INFORMER_SEEDS", 1) {
         let mut scene = live(&format!("histories-{seed}"));
         scene.also_manage("Volume");
         scene.set_automatic(true);

@@ -91,8 +91,16 @@ fn replica_that_lacks_a_verb_is_not_ready_and_recovers() {
     until("the replica to lead", || replica.0.is_leader());
     replica.await_unmet_need();
     assert!(replica.get("/metrics").contains("informer_unmet_needs{severity=\"error\"} 1"));
-    let waived = Replica::start(&operator.clone().waive(Need::of::<Deployment>(&["delete"])), &config);
-    until("a replica with a waiver to be ready", || waived.0.is_ready());
+    let start_waived = || {
+        let waived = Replica::start(&operator.clone().waive(Need::of::<Deployment>(&["delete"])), &config);
+        until("a replica with a waiver to be ready", || waived.0.is_ready());
+        waived
+    };
+    let (leader, waived, replica) = (replica, start_waived(), Replica::start(&operator, &config));
+    replica.await_unmet_need();
+    drop(leader);
+    until("a standby to lead", || waived.0.is_leader() || replica.0.is_leader());
+    assert!(waived.0.is_leader(), "the standby that lacks a verb has taken the Lease");
     drop(waived);
     apply(&role);
     replica.await_ready_leader();

@@ -104,8 +104,7 @@ impl Case<'_> {
         self.hold(phase, false);
         self.slots.admit(self.key, self.parent.generation);
         // An edit may be meant to stop its Pods.
-        let was_running =
-            self.rules.is_automatic && is_ready && self.parent.has_pods() && !self.parent.has_pending_edit();
+        let was_running = self.rules.is_automatic && self.parent.has_pods() && !self.parent.has_pending_edit();
         let decision = self.enter(phase, Notes { was_running, ..Notes::default() });
         Decision { takes_slot: true, is_allowed: true, is_admitted: true, ..decision }
     }

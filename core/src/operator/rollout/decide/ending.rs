@@ -1,10 +1,12 @@
 //! Decides whether a parent completes, keeps its slot, gives it up or takes one again when its reconcile ends.
 
 use super::Case;
+use crate::operator::readiness::Readiness;
 use crate::operator::rollout::event::{Decision, RolloutEnding, RolloutEvent};
 use crate::operator::rollout::notes::Notes;
 use crate::operator::rollout::state::{Phase, UNKNOWN_REVISION};
 use crate::time::Duration;
+use alloc::format;
 
 /// How long a parent that has failed after its upgrade must be ready again. A Pod in a crash loop is ready for a moment each time.
 const RELAPSE_TIME: Duration = Duration::from_secs(30);
@@ -81,7 +83,12 @@ impl Case<'_> {
         // The cache may still have a workload that was just pruned.
         let has_pods = if has_skipped { self.parent.has_pods() } else { self.parent.has_applied_pods() };
         if self.has_stopped(&notes, has_pods) {
-            return self.keep_slot(&notes, false);
+            let message = format!(
+                "it has no Pods to show whether the revision works, so it keeps its slot; to release it: {}",
+                self.release_command()
+            );
+            let obstacle = Some(Readiness::in_progress("RolloutStopped", message));
+            return Decision { obstacle, ..self.keep_slot(&notes, false) };
         }
         if has_skipped {
             return self.give_up_slot(true);

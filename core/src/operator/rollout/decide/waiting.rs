@@ -37,19 +37,27 @@ impl Case<'_> {
             _ if self.parent.has_pending_edit() => ("AwaitingRollout", "the latest spec is not applied".into()),
             (Some(child), _) => (AWAITING_REPAIR, format!("{child} is missing, and is not created")),
             _ if self.parent.lacks_workload() => (AWAITING_REPAIR, "it has no workload, and gets none".into()),
-            _ if notes.was_failing => (AWAITING_REPAIR, "its last reconcile has failed, and is not repeated".into()),
+            _ if notes.was_failing => {
+                (AWAITING_REPAIR, "its last reconcile was not complete, and is not repeated".into())
+            }
             (None, Some(child)) => ("AwaitingRollout", format!("an input of {child} has changed, and is not applied")),
             (None, None) => return None,
         };
-        let command = format!(
-            "kubectl annotate --overwrite {} {ROLLOUT_ANNOTATION}=release:{}",
-            self.parent.kubectl_name,
-            self.rules.revision()
-        );
+        let command = self.release_command();
         Some(Readiness::in_progress(
             reason,
             format!("{problem} until its turn in the rollout; to release it now: {command}"),
         ))
+    }
+
+    pub(super) fn release_command(&self) -> String {
+        let name = &self.parent.kubectl_name;
+        format!("kubectl annotate --overwrite {name} {ROLLOUT_ANNOTATION}=release:{}", self.rules.revision())
+    }
+
+    /// True if its last reconcile may have applied only a part of its spec, which its stored children do not show.
+    fn was_unfinished(&self) -> bool {
+        self.parent.was_failing() || (self.rules.is_automatic && self.parent.was_waiting())
     }
 
     /// The notes of a parent that waits. Its children are noted once for each revision, and stay noted when they disappear.
@@ -67,7 +75,7 @@ impl Case<'_> {
         }
         notes.blocked = blocked;
         notes.has_relapsed = self.parent.state.as_ref().is_some_and(|state| state.notes.has_relapsed);
-        notes.was_failing = if waiting.is_some() { earlier.was_failing } else { self.parent.was_failing() };
+        notes.was_failing = if waiting.is_some() { earlier.was_failing } else { self.was_unfinished() };
         for id in earlier.missing(self.parent) {
             notes.add(id, earlier.children[id]);
         }

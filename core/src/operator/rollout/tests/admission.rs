@@ -169,3 +169,24 @@ fn parent_that_skips_passes_the_gate_unless_held_but_its_writes_wait() {
     case.annotate("hold");
     assert!(!case.decide(RolloutEvent::Gate).is_allowed);
 }
+
+#[test]
+fn parent_whose_reconciler_was_waiting_is_not_ready_while_it_waits_for_a_slot() {
+    for (message, is_ready) in [("the Secret tls does not exist", false), ("StatefulSet db: 0 of 1 Pods", true)] {
+        let mut case = automatic().without_free_slot();
+        case.set_ready("False", "Any");
+        case.parent["status"]["conditions"].as_array_mut().unwrap().last_mut().unwrap()["message"] = message.into();
+        assert_eq!(case.decide(change()).obstacle.is_none(), is_ready, "{message}");
+    }
+}
+
+#[test]
+fn repair_that_is_scaled_to_zero_keeps_its_slot_and_says_so() {
+    let mut case = automatic();
+    case.cache.waiting = 1;
+    case.children[0].is_ready = false;
+    assert_eq!(case.phase_after(change()), Repairing);
+    case.children[0] = StoredChild { is_applied: true, ..child(&SET, 0) };
+    assert_eq!(case.decide(complete(true)).obstacle.unwrap().reason(), "RolloutStopped");
+    assert_eq!(case.state().phase, Repairing);
+}

@@ -60,13 +60,10 @@ fn parent_without_pods_or_with_an_edit_is_no_success() {
 
     let mut edited = admitted();
     edited.edit();
-    let mut forgotten = automatic();
-    forgotten.children[0].is_ready = false;
-    forgotten.decide(RolloutEvent::Prune);
     let mut idle = automatic();
     idle.children[0] = child(&SET, 0);
     idle.decide(change());
-    for mut case in [edited, forgotten, idle] {
+    for mut case in [edited, idle] {
         assert_eq!(case.phase_after(complete(true)), Complete);
         assert_eq!(case.limit(), 1);
     }

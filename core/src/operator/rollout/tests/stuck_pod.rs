@@ -44,11 +44,13 @@ fn last_unready_pod_of_a_superseded_template_is_stuck() {
 }
 
 #[test]
-fn pod_of_the_last_good_template_is_stuck_only_if_it_was_never_ready() {
+fn pod_of_the_last_good_template_is_stuck_only_if_it_was_never_ready_or_keeps_crashing() {
     let unscheduled = with(pod(0, "good", "False", 0), json!({"status": null}));
     assert_eq!(stuck(&set("new"), &[unscheduled]), Some("db-0"));
     assert_eq!(stuck(&set("new"), &[pod(0, "good", "False", 1)]), Some("db-0"));
     assert_eq!(stuck(&set("new"), &[pod(0, "good", "False", 60)]), None);
+    let crashing = json!({"status": {"containerStatuses": [{"state": {"waiting": {"reason": "CrashLoopBackOff"}}}]}});
+    assert_eq!(stuck(&set("new"), &[with(pod(0, "good", "False", 60), crashing)]), Some("db-0"));
 }
 
 #[test]

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-/// The custom resource, defined in [`crd`].
+/// The custom resource, defined in `crd`.
 #[derive(Debug, Deserialize, Serialize)]
 pub struct App {
     pub(crate) metadata: Metadata,

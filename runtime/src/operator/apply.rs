@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::observe::{ChildAction, Observed};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{Alteration, ChildWrite, Retention, RolloutEvent, child_id, is_workload};
+use informer_core::__private::{Alteration, ChildMemory, ChildWrite, Retention, RolloutEvent, child_id, is_workload};
 use informer_core::__private::{
     Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyResponse, ApplyStep,
 };
@@ -127,9 +127,13 @@ impl<'a> Call<'a> {
     }
 
     /// A new claim or password does not bring back what the deleted one held.
-    async fn warn_of_lost_data(&self, deleted: &Value) {
+    async fn warn_of_lost_data(&self, earlier: &ChildMemory, child: &ChildState) {
         let resource = self.kind.resource();
-        if Retention::of_child(resource, deleted) == Retention::HoldsData && !is_workload(resource) {
+        let is_lost = child.object().is_ok_and(|object| {
+            let is_new = object["metadata"]["uid"].as_str().is_some_and(|uid| !earlier.was_applied(uid));
+            is_new && Retention::of_child(resource, &object) == Retention::HoldsData
+        });
+        if is_lost {
             let warning = format!("{} {} was deleted, and is created again without its data", resource.kind, self.key);
             self.session.warn("DataLost", "Apply", &warning).await;
         }
@@ -150,6 +154,11 @@ impl<'a> Call<'a> {
         let (memory, deleted) = self.record(|record| (record.memory.clone(), record.deleted.take()));
         let cached = self.kind.get(&self.key);
         let hash = desired.hash();
+        let may_lose_data = mode == ApplyMode::Write
+            && session.state.policy.is_some()
+            && Retention::of(setting.resource) != Retention::None
+            && !is_workload(setting.resource);
+        let earlier = (may_lose_data && memory.is_up_to_date()).then(|| memory.clone());
         let mut machine = Apply::new(setting, desired, memory);
         let entry = self.cache_entry(cached.as_deref(), deleted.as_deref())?;
         let mut step = machine.start(session.controller()?.now(), entry);
@@ -170,11 +179,11 @@ impl<'a> Call<'a> {
             }
             let response = match step {
                 ApplyStep::Done(applied) => {
-                    let is_new = applied.was_changed && mode == ApplyMode::Write && cached.is_none();
-                    if let Some(deleted) = deleted.filter(|_| is_new && session.state.policy.is_some()) {
-                        self.warn_of_lost_data(&deleted.to_json()?).await;
+                    let applied = self.finish(applied, cached)?;
+                    if let Some(earlier) = earlier.filter(|_| applied.was_changed) {
+                        self.warn_of_lost_data(&earlier, &applied.child).await;
                     }
-                    return self.finish(applied, cached);
+                    return Ok(applied);
                 }
                 ApplyStep::Fail(failure) => return Err(self.fail(failure)),
                 ApplyStep::Send(ApplyRequest::ReadCache) => {

@@ -8,6 +8,7 @@ pub(crate) mod children;
 pub(crate) mod field_mask;
 mod json;
 pub(crate) mod needs;
+mod openapi;
 pub(crate) mod plan;
 mod quantity;
 pub(crate) mod readiness;

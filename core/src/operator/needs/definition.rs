@@ -5,7 +5,7 @@
 
 use super::KindUse;
 use crate::operator::json::{items, members, text};
-use alloc::collections::BTreeMap;
+use crate::operator::openapi;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -31,19 +31,6 @@ pub enum Served {
     No,
     /// With the differences in its scope, kind and subresources.
     Yes(Vec<String>),
-}
-
-/// A document of `/openapi/v3`. It can have megabytes, so only the wanted schema is built.
-#[derive(Deserialize)]
-struct Document<'a> {
-    #[serde(borrow)]
-    components: Components<'a>,
-}
-
-#[derive(Deserialize)]
-struct Components<'a> {
-    #[serde(borrow)]
-    schemas: BTreeMap<String, &'a RawValue>,
 }
 
 /// The kinds that a schema describes.
@@ -101,7 +88,7 @@ impl<'a> ExpectedVersion<'a> {
 
     /// Lists what the schema in the OpenAPI `document` of its API version lacks. `None` if the document does not have the kind.
     pub fn compare_schema(&self, document: &[u8]) -> Option<Vec<String>> {
-        let document: Document<'_> = serde_json::from_slice(document).ok()?;
+        let schemas = openapi::schemas(document)?;
         let kind = &self.spec["names"]["kind"];
         let is_ours = |named: &Value| {
             named["group"] == self.spec["group"] && named["version"] == self.version["name"] && named["kind"] == *kind
@@ -109,7 +96,7 @@ impl<'a> ExpectedVersion<'a> {
         let describes_kind = |schema: &&RawValue| {
             serde_json::from_str::<Kinds>(schema.get()).is_ok_and(|described| described.kinds.iter().any(is_ours))
         };
-        let candidates = document.components.schemas.iter().filter(|(name, _)| name.ends_with(text(kind)));
+        let candidates = schemas.iter().filter(|(name, _)| name.ends_with(text(kind)));
         let installed = candidates.map(|(_, schema)| *schema).find(describes_kind)?;
         let installed: Value = serde_json::from_str(installed.get()).ok()?;
         let mut lacking = Vec::new();

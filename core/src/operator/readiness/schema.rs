@@ -3,11 +3,8 @@
 use super::custom::is_signal;
 use crate::object::Resource;
 use crate::operator::json::{items, members};
-use alloc::collections::BTreeMap;
-use alloc::string::String;
-use serde::Deserialize;
+use crate::operator::openapi;
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 /// What the status of a kind can say about readiness.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,26 +17,13 @@ pub enum StatusSchema {
     Informative,
 }
 
-#[derive(Deserialize)]
-struct Document<'a> {
-    #[serde(borrow)]
-    components: Components<'a>,
-}
-
-#[derive(Deserialize)]
-struct Components<'a> {
-    #[serde(borrow)]
-    schemas: BTreeMap<String, &'a RawValue>,
-}
-
 impl StatusSchema {
     /// Reads the OpenAPI `document` of the API version of `resource`. `None` if that lacks the kind.
     pub fn read(document: &[u8], resource: &Resource) -> Option<Self> {
-        let document: Document<'_> = serde_json::from_slice(document).ok()?;
+        let schemas = openapi::schemas(document)?;
         let is_wanted = |one: &Value| one["group"] == *resource.group && one["kind"] == *resource.kind;
         // The document describes all kinds of the API version, so only those with the right name are parsed.
-        let named =
-            document.components.schemas.iter().filter(|(name, _)| name.rsplit('.').next() == Some(&resource.kind));
+        let named = schemas.iter().filter(|(name, _)| name.rsplit('.').next() == Some(&resource.kind));
         let mut schemas = named.filter_map(|(_, schema)| serde_json::from_str::<Value>(schema.get()).ok());
         let schema = schemas.find(|schema| items(&schema["x-kubernetes-group-version-kind"]).iter().any(is_wanted))?;
         Some(StatusSchema::of(&schema))

@@ -5,33 +5,18 @@
 use super::{Basis, ImmutableField, Pointer};
 use crate::object::Resource;
 use crate::operator::json::{items, members, text};
-use alloc::collections::BTreeMap;
+use crate::operator::openapi;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use serde::Deserialize;
 use serde_json::Value;
-use serde_json::value::RawValue;
-
-/// A document of `/openapi/v3`. It describes all kinds of one API version, so only the wanted schema is parsed.
-#[derive(Deserialize)]
-struct Document<'a> {
-    #[serde(borrow)]
-    components: Components<'a>,
-}
-
-#[derive(Deserialize)]
-struct Components<'a> {
-    #[serde(borrow)]
-    schemas: BTreeMap<String, &'a RawValue>,
-}
 
 /// Reads the immutable fields of `resource` from the OpenAPI `document` of its API version. `None` if that lacks the kind.
 pub fn immutable_fields_in_schema(document: &[u8], resource: &Resource) -> Option<Vec<ImmutableField>> {
-    let document: Document<'_> = serde_json::from_slice(document).ok()?;
+    let schemas = openapi::schemas(document)?;
     let group: Vec<_> = resource.group.rsplit('.').collect();
     let name = format!("{}.{}.{}", group.join("."), resource.version, resource.kind);
-    let schema: Value = serde_json::from_str(document.components.schemas.get(&name)?.get()).ok()?;
+    let schema: Value = serde_json::from_str(schemas.get(&name)?.get()).ok()?;
     let mut fields = Vec::new();
     collect(&schema, &mut Vec::new(), &mut fields);
     Some(fields)

@@ -30,7 +30,8 @@ const (
 
 // childWriter is the part that differs between the two sides.
 type childWriter interface {
-	deployment(ctx context.Context, app *App, checksum string) error
+	// deployment returns the readiness of the Deployment that the server or the cache has.
+	deployment(ctx context.Context, app *App, checksum string) (metav1.Condition, error)
 	service(ctx context.Context, app *App) error
 }
 
@@ -93,11 +94,13 @@ func (r *reconciler) reconcile(ctx context.Context, app *App) error {
 	var secret corev1.Secret
 	err := r.Get(ctx, client.ObjectKey{Namespace: app.Namespace, Name: app.Spec.Secret}, &secret)
 	if apierrors.IsNotFound(err) {
-		return r.setStatus(ctx, app, metav1.ConditionFalse, "SecretNotFound", "Secret "+app.Spec.Secret+" does not exist")
+		missing := condition(false, "SecretNotFound", "Secret "+app.Spec.Secret+" does not exist")
+		return r.setStatus(ctx, app, missing, missing)
 	} else if err != nil {
 		return err
 	}
-	if err := r.children.deployment(ctx, app, checksum(&secret)); err != nil {
+	ready, err := r.children.deployment(ctx, app, checksum(&secret))
+	if err != nil {
 		return err
 	}
 	if app.Spec.Service == nil || *app.Spec.Service {
@@ -108,7 +111,7 @@ func (r *reconciler) reconcile(ctx context.Context, app *App) error {
 	if err != nil {
 		return err
 	}
-	return r.setStatus(ctx, app, metav1.ConditionTrue, "Applied", "the children are up to date")
+	return r.setStatus(ctx, app, condition(true, "Applied", "the children are up to date"), ready)
 }
 
 func (r *reconciler) cleanUp(ctx context.Context, app *App) error {
@@ -132,22 +135,28 @@ func (r *reconciler) deleteChild(ctx context.Context, reader client.Reader, app 
 	return client.IgnoreNotFound(err)
 }
 
-// setStatus updates the status and records an Event, unless the status is unchanged.
-func (r *reconciler) setStatus(ctx context.Context, app *App, status metav1.ConditionStatus, reason, message string) error {
-	condition := metav1.Condition{Type: "Deployed", Status: status, Reason: reason, Message: message, ObservedGeneration: app.Generation}
-	// The condition contains the generation, so it changes whenever observedGeneration does.
-	if !meta.SetStatusCondition(&app.Status.Conditions, condition) {
+// setStatus updates the status unless it is unchanged, and records an Event if Deployed has changed.
+func (r *reconciler) setStatus(ctx context.Context, app *App, deployed, ready metav1.Condition) error {
+	set := func(name string, condition metav1.Condition) bool {
+		condition.Type = name
+		condition.ObservedGeneration = app.Generation
+		return meta.SetStatusCondition(&app.Status.Conditions, condition)
+	}
+	// The conditions contain the generation, so they change whenever observedGeneration does.
+	isDeployedChanged := set("Deployed", deployed)
+	isReadyChanged := set("Ready", ready)
+	if !isDeployedChanged && !isReadyChanged {
 		return nil
 	}
 	app.Status.ObservedGeneration = app.Generation
-	if err := r.Status().Update(ctx, app); err != nil {
+	if err := r.Status().Update(ctx, app); err != nil || !isDeployedChanged {
 		return err
 	}
 	eventType := corev1.EventTypeNormal
-	if status != metav1.ConditionTrue {
+	if deployed.Status != metav1.ConditionTrue {
 		eventType = corev1.EventTypeWarning
 	}
-	r.events.Eventf(app, nil, eventType, reason, "Deploy", "%s", message)
+	r.events.Eventf(app, nil, eventType, deployed.Reason, "Deploy", "%s", deployed.Message)
 	return nil
 }
 

@@ -16,7 +16,7 @@ import (
 // updater writes children with CreateOrUpdate. It keeps the server's defaults, so an unchanged child needs no request.
 type updater struct{ client.Client }
 
-func (u updater) deployment(ctx context.Context, app *App, checksum string) error {
+func (u updater) deployment(ctx context.Context, app *App, checksum string) (metav1.Condition, error) {
 	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: app.Namespace, Name: app.Name}}
 	_, err := ctrl.CreateOrUpdate(ctx, u, deployment, func() error {
 		metav1.SetMetaDataLabel(&deployment.ObjectMeta, appLabel, app.Name)
@@ -34,7 +34,14 @@ func (u updater) deployment(ctx context.Context, app *App, checksum string) erro
 		container.EnvFrom = []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: secret}}}
 		return ctrl.SetControllerReference(app, deployment, u.Scheme())
 	})
-	return err
+	if err != nil {
+		return metav1.Condition{}, err
+	}
+	status := deployment.Status
+	return progress{
+		generation: deployment.Generation, observedGeneration: status.ObservedGeneration,
+		wanted: app.Spec.Replicas, existing: status.Replicas, updated: status.UpdatedReplicas, available: status.AvailableReplicas,
+	}.readiness(), nil
 }
 
 func (u updater) service(ctx context.Context, app *App) error {

@@ -4,11 +4,12 @@
 //! built.
 
 use informer_peers::build::{Unbuilt, peers};
-use informer_peers::{Report, cache, forms, handover, operator, queue, wire};
+use informer_peers::{Report, cache, fleet, forms, handover, operator, queue, wire};
 use std::process::ExitCode;
 
 const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|real-large|scale|cache|queue [--quick]
        peers/run operator [--apps N] [--rounds N] [--only ours,update,apply,floor] [--ours FILE] [--secrets N] [--live FILE]
+       peers/run fleet [--apps N] [--ours FILE]
        peers/run handover [--pods N] [--rounds N]";
 
 fn main() -> ExitCode {
@@ -36,6 +37,7 @@ fn run(args: &[&str]) -> u8 {
         ["queue"] => run_queue(queue::Size::WHOLE),
         ["queue", "--quick"] => run_queue(queue::Size::QUICK),
         ["operator", ..] => operator::Options::parse(&args[1..]).map_or_else(misused, run_operator),
+        ["fleet", ..] => fleet::Options::parse(&args[1..]).map_or_else(misused, run_fleet),
         ["handover", ..] => handover::Options::parse(&args[1..]).map_or_else(misused, run_handover),
         _ => {
             eprintln!("{USAGE}");
@@ -69,6 +71,10 @@ fn misused(error: String) -> Result<Result<Report, String>, Unbuilt> {
 
 fn run_operator(options: operator::Options) -> Result<Result<Report, String>, Unbuilt> {
     Ok(operator::measure(&operator::build(&options)?, &options))
+}
+
+fn run_fleet(options: fleet::Options) -> Result<Result<Report, String>, Unbuilt> {
+    Ok(fleet::measure(&fleet::build(&options)?, &options))
 }
 
 fn run_handover(options: handover::Options) -> Result<Result<Report, String>, Unbuilt> {

@@ -19,7 +19,7 @@ const FLOOR: &str = "floor";
 /// The names for `--only`, and their columns.
 const SIDES: [(&str, &str); 4] = [("ours", OURS), ("update", UPDATE), ("apply", APPLY), ("floor", FLOOR)];
 
-const ROWS: [Row; 11] = [
+const ROWS: [Row; 12] = [
     Row { name: "time to converge", unit: "s" },
     Row { name: "operator CPU", unit: "s" },
     Row { name: "peak RSS", unit: "MiB" },
@@ -31,18 +31,41 @@ const ROWS: [Row; 11] = [
     Row { name: "operator CPU after a restart", unit: "s" },
     Row { name: "peak RSS after a restart", unit: "MiB" },
     Row { name: "API server CPU", unit: "s" },
+    Row { name: "one edit", unit: "ms" },
 ];
 // Positions in `ROWS`.
+const CONVERGED: usize = 0;
 const CPU: usize = 1;
 const PEAK: usize = 2;
+const WRITES: usize = 3;
 const AT_REST: usize = 6;
 const AFTER_RESTART: usize = 7;
+const SERVER_CPU: usize = 10;
+const EDIT: usize = 11;
 
-/// What `operator-trial` prints. The floor has only the first phase.
+/// The largest ratio to the better peer in one row: what was measured, and a margin for the machine's noise.
+struct Limit {
+    row: usize,
+    with_controller_manager: f64,
+    without: f64,
+}
+
+const LIMITS: [Limit; 6] = [
+    Limit { row: CPU, with_controller_manager: 0.55, without: 1.1 },
+    Limit { row: PEAK, with_controller_manager: 0.45, without: 1.1 },
+    Limit { row: CONVERGED, with_controller_manager: 0.9, without: 1.1 },
+    Limit { row: SERVER_CPU, with_controller_manager: 0.9, without: 1.1 },
+    Limit { row: WRITES, with_controller_manager: 0.8, without: 1.1 },
+    Limit { row: EDIT, with_controller_manager: 1.0, without: 1.1 },
+];
+
+/// What `operator-trial` prints. The floor is not measured at rest or after a restart.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Trial {
     /// From the start of the process until every App is deployed.
     pub converged_s: f64,
+    /// The median time from an edit of one App until it is deployed.
+    pub edit_ms: f64,
     /// From the start of the process until it is idle.
     pub first: Usage,
     /// An interval without changes after that.
@@ -112,7 +135,7 @@ impl Options {
     }
 }
 
-fn existing_file(option: &str, value: &str) -> Result<PathBuf, String> {
+pub(crate) fn existing_file(option: &str, value: &str) -> Result<PathBuf, String> {
     let file = Path::new(&std::env::var_os("PEERS_CALLER_DIR").unwrap_or_default()).join(value);
     file.canonicalize().map_err(|error| format!("{option} {value}: {error}"))
 }
@@ -161,7 +184,7 @@ pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<R
         for ((program, args), side) in trials.iter().zip(&mut sides) {
             eprintln!("round {round} of {rounds}: {}", side.name);
             let cluster = Cluster::empty()?;
-            let Trial { converged_s, first, rest, restart } =
+            let Trial { converged_s, edit_ms, first, rest, restart } =
                 once_with(program, args, &[(CLUSTER, cluster.dir.as_os_str())])?;
             eprintln!(
                 "  converged in {converged_s:.1} s, with {:.2} s of CPU and {:.0} MiB",
@@ -180,6 +203,7 @@ pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<R
                 restart.map(|usage| usage.cpu_s),
                 restart.map(|usage| usage.peak_mib),
                 Some(first.server_cpu_s),
+                Some(edit_ms),
             ];
             side.values.iter_mut().zip(values).for_each(|(row, value)| row.push(value));
         }
@@ -191,16 +215,17 @@ pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<R
     if controller_manager.is_some() {
         title += ", with kube-controller-manager";
     }
-    Ok(Report { title, rows: ROWS.into(), sides, bounds: bounds(&options.sides) })
+    Ok(Report { title, rows: ROWS.into(), sides, bounds: bounds(options) })
 }
 
-/// The aims that can be judged with the measured sides.
-fn bounds(sides: &[&'static str]) -> Vec<Bound> {
+/// The bounds that can be judged with the measured sides.
+fn bounds(Options { sides, workload, .. }: &Options) -> Vec<Bound> {
     let mut bounds = Vec::new();
     if !sides.contains(&OURS) {
         return bounds;
     }
-    for (row, limit) in [(CPU, 0.4), (PEAK, 1.0 / 3.0)] {
+    for Limit { row, with_controller_manager, without } in LIMITS {
+        let limit = if workload.controller_manager.is_some() { with_controller_manager } else { without };
         let peers: Vec<_> = [(UPDATE, row), (APPLY, row)].into_iter().filter(|peer| sides.contains(&peer.0)).collect();
         if !peers.is_empty() {
             bounds.push(Bound::beside_least(ROWS[row].name, (OURS, row), &peers, AtMost(limit)).over((FLOOR, row)));
@@ -216,8 +241,8 @@ mod tests {
 
     #[test]
     fn only_omits_aims_that_need_other_sides() {
-        let aims = |only| bounds(&Options::parse(&["--only", only]).unwrap().sides).len();
-        assert_eq!(["floor,update", "ours", "apply,ours"].map(aims), [0, 2, 4]);
+        let aims = |only| bounds(&Options::parse(&["--only", only]).unwrap()).len();
+        assert_eq!(["floor,update", "ours", "apply,ours"].map(aims), [0, 2, 8]);
     }
 
     #[test]

@@ -1,8 +1,17 @@
-//! Counts requests with the API server's `apiserver_request_total` metric.
+//! Counts requests with the API server's `apiserver_request_total` metric, and tells when an operator is idle.
 
+use crate::process::Operator;
 use informer_controller_sides::Result;
 use informer_peers::operator::Usage;
 use informer_tokio::{Client, Operation, Verb};
+use std::time::Duration;
+
+/// An operator is idle when it has written nothing for this long, and has used at most [`IDLE_CPU_S`].
+const IDLE: Duration = Duration::from_secs(3);
+/// Enough for renewing a Lease.
+const IDLE_CPU_S: f64 = 0.05;
+/// More than this means that the controller manager is still changing the children.
+const IDLE_SERVER_CPU_S: f64 = 0.6;
 
 /// Returns the requests and the CPU time since the server started, including failed ones.
 ///
@@ -32,4 +41,36 @@ pub(crate) async fn requests(client: &Client) -> Result<Usage> {
     }
     // The Apps are created before the first call.
     if usage.writes == 0.0 { Err("the server's metrics show no writes".into()) } else { Ok(usage) }
+}
+
+/// Returns the [`totals`] once the operator has worked off its queued keys and Events.
+pub(crate) async fn wait_until_idle(client: &Client, operator: &mut Operator) -> Result<Usage> {
+    let mut last = totals(client, operator).await?;
+    loop {
+        tokio::time::sleep(IDLE).await;
+        operator.check("it became idle")?;
+        let now = totals(client, operator).await?;
+        let used = since(last, now);
+        if used.writes + used.events == 0.0 && used.cpu_s <= IDLE_CPU_S && used.server_cpu_s <= IDLE_SERVER_CPU_S {
+            return Ok(now);
+        }
+        last = now;
+    }
+}
+
+/// The counters of the server and the operator, each since its start.
+pub(crate) async fn totals(client: &Client, operator: &Operator) -> Result<Usage> {
+    let cost = operator.cost()?;
+    Ok(Usage { cpu_s: cost.cpu_s, peak_mib: cost.peak_mib, ..requests(client).await? })
+}
+
+pub(crate) fn since(before: Usage, now: Usage) -> Usage {
+    Usage {
+        cpu_s: now.cpu_s - before.cpu_s,
+        peak_mib: now.peak_mib,
+        writes: now.writes - before.writes,
+        events: now.events - before.events,
+        reads: now.reads - before.reads,
+        server_cpu_s: now.server_cpu_s - before.server_cpu_s,
+    }
 }

@@ -1,11 +1,12 @@
 //! Starts, measures and stops the operator's process, and runs kube-controller-manager.
 
 use informer_controller_sides::{Result, kubeconfig};
+use informer_peers::fleet::Cost;
 use informer_peers::meter::{cpu_seconds_of, peak_mib_of};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 const LOG_LINES: usize = 20;
@@ -13,18 +14,34 @@ const LOG_LINES: usize = 20;
 /// A running operator. Dropping it kills the process.
 pub(crate) struct Operator {
     child: Child,
+    started: Instant,
     deadline: Instant,
 }
 
 impl Operator {
-    pub(crate) fn start(program: &str, args: &[String], timeout: Duration) -> Result<Self> {
+    pub(crate) fn start(command_line: &[String], timeout: Duration) -> Result<Self> {
+        let [program, args @ ..] = command_line else { return Err("no program was given".into()) };
         let log = File::create(log_path()?)?;
         let mut command = Command::new(program);
         // If the benchmark runs in a Pod, the operator must not use that Pod's cluster.
         command.args(args).env("KUBECONFIG", kubeconfig()?).env_remove("KUBERNETES_SERVICE_HOST");
         command.stdout(log.try_clone()?).stderr(log);
         let child = command.spawn().map_err(|error| format!("cannot start {program}: {error}"))?;
-        Ok(Operator { child, deadline: Instant::now() + timeout })
+        let started = Instant::now();
+        Ok(Operator { child, started, deadline: started + timeout })
+    }
+
+    /// Fails if the process exits or times out before `is_reached` is true.
+    pub(crate) async fn wait_until(&mut self, goal: &str, is_reached: impl Fn() -> bool) -> Result {
+        while !is_reached() {
+            self.check(goal)?;
+            tokio::time::sleep(crate::POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn exit_status(&mut self) -> Result<Option<ExitStatus>> {
+        Ok(self.child.try_wait()?)
     }
 
     /// Fails if the process has exited or timed out. `goal` is what the caller is waiting for.
@@ -36,9 +53,11 @@ impl Operator {
         }
     }
 
-    /// CPU time in seconds, and peak RSS in MiB.
-    pub(crate) fn cpu_and_peak(&self) -> Result<(f64, f64)> {
-        Ok(cpu_seconds_of(self.child.id()).zip(peak_mib_of(self.child.id())).ok_or("the operator has exited")?)
+    /// What the process has used since its start.
+    pub(crate) fn cost(&self) -> Result<Cost> {
+        let usage = cpu_seconds_of(self.child.id()).zip(peak_mib_of(self.child.id()));
+        let (cpu_s, peak_mib) = usage.ok_or("the operator has exited")?;
+        Ok(Cost { seconds: self.started.elapsed().as_secs_f64(), cpu_s, peak_mib })
     }
 
     /// Sends SIGTERM, so that the operator releases its Lease, and waits for it to exit.

@@ -1,6 +1,6 @@
 //! Creates the Apps, and verifies what an operator made of them.
 
-use crate::progress::App;
+use crate::apps::App;
 use informer_controller_sides::{NAMESPACE, Result};
 use informer_peers::build::peers;
 use informer_tokio::prelude::*;
@@ -10,12 +10,12 @@ use std::collections::HashMap;
 use std::time::Instant;
 use tokio::task::JoinSet;
 
-const DEPLOYMENTS: Resource = Resource::namespaced("apps", "v1", "deployments", "Deployment");
+pub(crate) const DEPLOYMENTS: Resource = Resource::namespaced("apps", "v1", "deployments", "Deployment");
 const SERVICES: Resource = Resource::namespaced("", "v1", "services", "Service");
 const SECRETS: Resource = Resource::namespaced("", "v1", "secrets", "Secret");
 
 const IMAGE: &str = "pause:3.10";
-const REPLICAS: u32 = 2;
+pub(crate) const REPLICAS: u32 = 2;
 const SECRET: &str = "credentials";
 const UNREAD_SECRET_BYTES: usize = 32 * 1024;
 const CONCURRENT_CREATES: usize = 8;
@@ -110,12 +110,11 @@ async fn verify_children(
     Ok(())
 }
 
-/// Fails unless the Deployment controller has seen every Deployment.
-pub(crate) async fn verify_observed(client: &Client) -> Result {
-    for deployment in client.api_of::<DynamicObject>(DEPLOYMENTS).list(NAMESPACE, &ListOptions::default()).await?.items
-    {
-        if deployment.parse::<Value>()?["status"]["replicas"] != REPLICAS {
-            return Err(format!("the controller manager has not scaled {}", deployment.metadata().name).into());
+/// Fails unless every App's `Ready` has this text in its message.
+pub(crate) async fn verify_readiness(client: &Client, text: &str) -> Result {
+    for app in client.api::<App>().list(NAMESPACE, &ListOptions::default()).await?.items {
+        if !app.readiness().is_some_and(|message| message.contains(text)) {
+            return Err(format!("Ready of {} says {:?}, not {text:?}", app.metadata.name, app.readiness()).into());
         }
     }
     Ok(())
@@ -135,6 +134,6 @@ pub(crate) async fn has_service(client: &Client) -> Result<bool> {
     }
 }
 
-fn key(number: usize) -> Key {
+pub(crate) fn key(number: usize) -> Key {
     Key::new(NAMESPACE, &format!("app-{number}"))
 }

@@ -31,12 +31,15 @@ pub use crate::operator::readiness::{Clocks, Judge, Judgement, ReadinessMemory, 
 pub use crate::operator::readiness::{
     CombinedReadiness, NOT_APPLIED, READINESS_FIELDS, RECONCILE_FAILED, ReadinessRule,
 };
+pub use crate::operator::rollout::{CREATION_NOTE, HELD, ROLLOUT_ANNOTATION, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS};
 pub use crate::operator::rollout::{Candidate, ChildWrite, Decision, RolloutEnding, RolloutEvent, StoredChild};
-pub use crate::operator::rollout::{HELD, ROLLOUT_ANNOTATION, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS};
 pub use crate::operator::rollout::{ParentCache, Phase, RolloutRules, RolloutState, Slots, StuckPod};
-pub use crate::operator::rollout::{child_id, is_restored_child_of, stuck_pod_selector};
+pub use crate::operator::rollout::{
+    child_id, is_restored_child_of, restored_index_query, restored_index_values, stuck_pod_selector,
+};
 pub use crate::operator::status::{
-    DroppedFields, MigrationStep, ParentMigration, StatusFight, StatusReport, StatusTurn, complete_definition,
+    DroppedFields, MigrationStep, ParentMigration, ProgressDelay, StatusFight, StatusReport, StatusTurn,
+    complete_definition,
 };
 pub use crate::operator::status::{StatedFields, StatusDigest, StatusSource, StatusStep, StatusUpdate, StatusWrite};
 pub use crate::redact::{MessageOrigin, redact};

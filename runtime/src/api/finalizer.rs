@@ -32,6 +32,10 @@ pub struct FinalizerEdit<'a, T> {
     added: Option<Obj<T>>,
     /// The controller has declared the finalizer, and so removes it.
     is_declared: bool,
+    /// The name and value of an annotation that is added with the finalizer.
+    annotation: Option<(&'a str, &'a str)>,
+    /// The object had annotations when it was last seen.
+    has_annotations: bool,
 }
 
 /// What the edit does with the finalizer.
@@ -69,6 +73,11 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
         FinalizerEdit { is_declared: true, ..Self::add(verbs, object, name) }
     }
 
+    /// Also adds an annotation, whose name needs no escaping in a JSON pointer.
+    pub(crate) fn with_annotation(self, name: &'a str, value: &'a str) -> Self {
+        FinalizerEdit { annotation: Some((name, value)), ..self }
+    }
+
     /// Finds out whether the object on the server still has the finalizer.
     pub fn check(verbs: &'a Verbs, object: &'a Obj<T>, name: &'a str) -> Self {
         Self::new(verbs, object, name, Goal::Check)
@@ -100,6 +109,8 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
             rejection: None,
             added: None,
             is_declared: false,
+            annotation: None,
+            has_annotations: object.metadata().annotations().next().is_some(),
         }
     }
 
@@ -170,6 +181,7 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
         if let Some(error) = self.rejection.take().filter(|_| is_invalid) {
             return Err(error);
         }
+        self.has_annotations = Meta::annotations(&metadata).next().is_some();
         self.finalizers = metadata.finalizers;
         let is_patched = self.next == Next::Patch;
         let version = Version::new(&metadata.resource_version);
@@ -208,6 +220,7 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
             }
             let list: Vec<_> = self.finalizers.iter().map(String::as_str).chain([self.name]).collect();
             patch.push(json!({"op": "add", "path": LIST, "value": list}));
+            patch.extend(self.annotation_operations());
             return patch;
         }
         for (index, _) in self.finalizers.iter().enumerate().rev().filter(|(_, entry)| *entry == self.name) {
@@ -218,6 +231,21 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
             ]);
         }
         patch
+    }
+
+    fn annotation_operations(&self) -> Vec<Value> {
+        const MAP: &str = "/metadata/annotations";
+        match self.annotation {
+            None => Vec::new(),
+            Some((name, value)) if self.has_annotations => {
+                vec![json!({"op": "add", "path": format!("{MAP}/{name}"), "value": value})]
+            }
+            // A transform may hide the annotations that the new map would replace.
+            Some((name, value)) => vec![
+                json!({"op": "test", "path": MAP, "value": null}),
+                json!({"op": "add", "path": MAP, "value": {name: value}}),
+            ],
+        }
     }
 }
 

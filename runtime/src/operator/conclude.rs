@@ -10,8 +10,9 @@ use super::run::{Run, write_report};
 use super::session::Session;
 use super::state::OperatorState;
 use crate::error::Error;
-use informer_core::__private::{Conclusion, ReconcileFacts, RolloutEnding, StatusReport};
+use informer_core::__private::{Conclusion, ProgressDelay, ReconcileFacts, RolloutEnding, StatusReport};
 use informer_core::controller::{End, Readiness, Verdict};
+use informer_core::object::Condition;
 use informer_core::time::Duration;
 use informer_core::{Escaped, Key};
 use serde_json::Value;
@@ -136,8 +137,11 @@ impl Run {
 
     async fn write_status(&self, session: &Session, conclusion: &Conclusion, children: Option<Readiness>) -> Verdict {
         let report = self.scope.progress().lock().report.clone();
-        let ready = conclusion.ready(children);
-        if ready.is_none() && report.is_empty() {
+        let mut ready = conclusion.ready(children);
+        if let Some(ready) = &mut ready {
+            self.withhold_progress(session, conclusion, ready);
+        }
+        if ready.is_none() && report.is_empty() && self.scope.progress().lock().rollout_condition.is_none() {
             return conclusion.verdict();
         }
         let Err(error) = write_report(session, &*self.parent, &report, ready).await else {
@@ -172,6 +176,22 @@ impl Run {
         progress.is_report_refused = true;
         let is_final = progress.report.has_unsaved_fields() && conclusion.verdict() == Verdict::Done;
         if is_final { refused.verdict() } else { Verdict::Retry(message) }
+    }
+
+    /// Keeps the stored message in `ready` if only a child's progress has changed, and schedules the run that writes it.
+    fn withhold_progress(&self, session: &Session, conclusion: &Conclusion, ready: &mut Condition) {
+        let key = self.scope.key();
+        let mut delay = session.state.record(key, |record| std::mem::take(&mut record.progress_delay));
+        if conclusion.needs_children()
+            && ProgressDelay::applies_to(ready)
+            && let Some(ready_type) = session.state.policy.as_ref().and_then(|policy| policy.ready_type.as_deref())
+            && let Some(controller) = self.scope.controller()
+            && let Ok(parent) = self.parent.masked(ProgressDelay::FIELDS)
+            && let Some(left) = delay.withhold(controller.now(), &parent, ready_type, ready)
+        {
+            session.state.record(key, |record| record.progress_delay = delay);
+            controller.enqueue_after(key.clone(), left);
+        }
     }
 
     /// Writes the fields one by one, so that a refused value does not take an id with it.

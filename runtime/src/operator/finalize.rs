@@ -1,13 +1,15 @@
 //! The finalizers of a [`Run`]: stores the controller's, and removes it after the cleanup.
 
 use super::kinds::Cached;
+use super::migrate::is_rejection;
+use super::rollout::creation_note;
 use super::run::{AnyParent, Begun, Function, Run, dynamic, policy, write_report};
 use super::session::Session;
 use crate::api::adapter::Verbs;
 use crate::api::finalizer::FinalizerEdit;
 use crate::clock::system_wall_clock;
 use crate::error::Error;
-use informer_core::__private::{AfterCleanup, Conclusion, StatusReport};
+use informer_core::__private::{AfterCleanup, CREATION_NOTE, Conclusion, ROLLOUT_FIELDS, StatusReport};
 use informer_core::controller::{End, Readiness};
 use informer_core::object::Meta;
 use informer_core::time::Duration;
@@ -36,9 +38,7 @@ impl Run {
         };
         // In this order, so that a renamed finalizer is never missing.
         if let Some(name) = missing {
-            let mut edit = FinalizerEdit::add_declared(&verbs, &parent, name);
-            send_edit(session, &mut edit).await?;
-            parent = edit.into_object();
+            parent = add_finalizer(session, &verbs, &parent, name).await?;
         }
         for name in retired {
             send_edit(session, &mut FinalizerEdit::remove(&verbs, &parent, name)).await?;
@@ -118,6 +118,32 @@ impl Run {
 
 fn parent_verbs(session: &Session) -> Verbs {
     Verbs::new(session.primary.scope().resource.clone(), &session.parent.manager)
+}
+
+/// Also stores the creation note of a new parent, unless the server refuses that.
+async fn add_finalizer(
+    session: &Session,
+    verbs: &Verbs,
+    parent: &Obj<DynamicObject>,
+    name: &str,
+) -> Result<Obj<DynamicObject>, Error> {
+    // A second controller of the same parents must not replace the note of the first.
+    let has_note = parent.metadata().annotation(CREATION_NOTE).is_some();
+    if let Some(note) = creation_note(session).filter(|_| !has_note) {
+        let mut edit = FinalizerEdit::add_declared(verbs, parent, name).with_annotation(CREATION_NOTE, &note);
+        match send_edit(session, &mut edit).await {
+            Err(error) if is_rejection(&error) => {}
+            result => {
+                result?;
+                let noted = edit.into_object();
+                session.scope.progress().lock().rollout_parent = Some(noted.masked(ROLLOUT_FIELDS)?);
+                return Ok(noted);
+            }
+        }
+    }
+    let mut edit = FinalizerEdit::add_declared(verbs, parent, name);
+    send_edit(session, &mut edit).await?;
+    Ok(edit.into_object())
 }
 
 async fn send_edit(session: &Session, edit: &mut FinalizerEdit<'_, DynamicObject>) -> Result<(), Error> {

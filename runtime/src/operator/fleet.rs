@@ -77,13 +77,8 @@ fn index_values(rules: &RolloutRules, parent: &dyn Cached) -> Vec<String> {
     let parent = Candidate::new(&parent.masked(ROLLOUT_FIELDS).unwrap_or_default(), rules.condition_type(), "");
     let phase = rules.counted_phase(&parent);
     let repair = parent.state.filter(|_| phase == Phase::Repairing);
-    let period = repair.map(|state| repairs_in(period_of(rules, Duration::from_secs(state.since))));
+    let period = repair.map(|state| repairs_in(rules.repair_period(state.since)));
     [phase.name().to_string()].into_iter().chain(period).collect()
-}
-
-/// A period is at least as long as the repair timeout, so that those which have timed out need not be looked at.
-fn period_of(rules: &RolloutRules, time: Duration) -> u64 {
-    time.as_secs() / rules.repair_timeout().as_secs().saturating_add(1)
 }
 
 fn repairs_in(period: u64) -> String {
@@ -151,6 +146,7 @@ impl Fleet {
     }
 
     /// The parents with this value in the index, such as the name of a phase.
+    #[cfg(feature = "metrics")]
     pub(crate) fn states(&self, value: &str) -> impl Iterator<Item = (Key, RolloutState)> {
         let parents = self.parents.indexed(value).into_iter();
         parents.filter_map(|(key, parent)| Some((key, self.rules.state(&parent.masked(ROLLOUT_FIELDS).ok()?)?)))
@@ -217,11 +213,9 @@ impl ParentCache for Fleet {
     }
 
     fn recent_repairs(&self, now: Duration) -> usize {
-        let period = period_of(&self.rules, now);
-        // An earlier leader's clock may have been ahead.
-        let periods = (period.saturating_sub(1)..=period + 1).map(repairs_in);
-        let is_recent =
-            |state: &RolloutState| now.saturating_sub(Duration::from_secs(state.since)) < self.rules.repair_timeout();
-        periods.map(|period| self.states(&period).filter(|(_, state)| is_recent(state)).count()).sum()
+        if self.count(Phase::Repairing) == 0 {
+            return 0;
+        }
+        self.rules.recent_repair_periods(now).map(|period| self.parents.count(&repairs_in(period))).sum()
     }
 }

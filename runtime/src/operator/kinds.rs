@@ -8,7 +8,8 @@ use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::atomic::AtomicBool;
 use crate::sync::{Arc, Mutex};
 use informer_core::__private::{
-    Dependencies, FieldMask, Parent, is_child_of, is_prunable_child_of, is_restored_child_of, unlocated_parent,
+    Dependencies, FieldMask, Parent, is_child_of, is_prunable_child_of, is_restored_child_of, restored_index_query,
+    restored_index_values, unlocated_parent,
 };
 use informer_core::object::{DecodeError, Meta};
 use informer_core::{DynamicObject, Key, KeyRef, Obj, Object, Resource, UidRef, VersionRef};
@@ -18,9 +19,6 @@ use std::any::Any;
 
 /// Shared by all controllers and shards that manage the informer's kind.
 const OWNER_INDEX: &str = "informer:controller-uid";
-
-/// The value in that index of a child that has lost its owner reference.
-const NO_OWNER: &str = "none";
 
 /// The value in that index of a kept child in this namespace that has no owner, and does not say where its parent is.
 fn unlocated(namespace: &str) -> String {
@@ -121,9 +119,9 @@ pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) ->
     let owner = |child: &Obj<K>| {
         let uid = child.metadata().owners().find(|owner| owner.controller).map(|owner| owner.uid);
         match uid {
-            Some(uid) => Some(uid.to_string()),
-            None if is_prunable_child_of(child.metadata(), None) => Some(NO_OWNER.into()),
-            None => unlocated_parent(child.metadata()).map(|_| unlocated(child.key().namespace())),
+            Some(uid) => vec![uid.to_string()],
+            None if is_prunable_child_of(child.metadata(), None) => restored_index_values(child.key()),
+            None => Vec::from_iter(unlocated_parent(child.metadata()).map(|_| unlocated(child.key().namespace()))),
         }
     };
     // This fails if the index exists. After any other failure, `unwanted` reports that it is missing.
@@ -188,9 +186,10 @@ impl<K: Object + Serialize> ChildKind for Managed<K> {
     }
 
     fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Error> {
-        let orphans = self.informer.by_index(OWNER_INDEX).try_get(NO_OWNER)?;
+        let index = self.informer.by_index(OWNER_INDEX);
+        let orphans = index.try_get(&restored_index_query(parent.borrowed(), &|value| index.count(value)))?;
         let is_similar = |child: &&Obj<K>| {
-            is_restored_child_of(parent, child.key().namespace(), child.key().name())
+            is_restored_child_of(parent.borrowed(), child.key())
                 && is_prunable_child_of(child.metadata(), Some(manager))
         };
         Ok(orphans

@@ -4,15 +4,18 @@ use super::applied::ChildState;
 use crate::error::{Error, ErrorKind};
 use crate::observe::ChildChange;
 use crate::sync::Arc;
-use informer_core::__private::StatusReport;
+use informer_core::__private::{Parent, StatusReport};
 use informer_core::controller::{End, Readiness};
-use informer_core::{Key, Version};
+use informer_core::object::Condition;
+use informer_core::{Key, Uid, UidRef, Version, VersionRef};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What one reconcile has done so far.
 #[derive(Default)]
 pub(crate) struct Progress {
+    /// The parent that the last call was given, with its version. Describing it reads all of its annotations.
+    pub(super) parent: Option<(Version, Arc<Parent>)>,
     /// The fingerprints of the stated children, by the index of their kind.
     pub(super) stated: BTreeMap<(usize, Key), u64>,
     /// The children that were passed to `skip_child`, by the index of their kind.
@@ -29,6 +32,8 @@ pub(crate) struct Progress {
     pub(crate) was_refused_a_slot: bool,
     /// What the rollout reads of the parent, after its last write in this reconcile.
     pub(super) rollout_parent: Option<Value>,
+    /// The state in `rollout_parent`, if that is still to be written with the status.
+    pub(super) rollout_condition: Option<Condition>,
     /// `may_roll_out` has taken a slot in this reconcile, and no child was written since.
     pub(super) is_untouched: bool,
     /// Calls of `apply_child` that have not succeeded.
@@ -81,6 +86,12 @@ impl Progress {
             is_namespace_terminating: error.has_status(403) && message.contains("because it is being terminated"),
             message,
         });
+    }
+
+    /// The description of this state of the parent, if an earlier call has made one.
+    pub(super) fn described_parent(&self, uid: UidRef<'_>, version: VersionRef<'_>) -> Option<Arc<Parent>> {
+        let (known_version, parent) = self.parent.as_ref()?;
+        (version == *known_version && uid == Uid::new(&parent.reference.uid)).then(|| Arc::clone(parent))
     }
 
     /// True if the rollout has refused a call.

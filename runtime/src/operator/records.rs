@@ -7,7 +7,8 @@ use crate::error::Error;
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
 use informer_core::__private::{
-    ChildMemory, Churn, DroppedFields, Rewrites, StatedFields, StatusDigest, StatusFight, StatusReport, stored_version,
+    ChildMemory, Churn, DroppedFields, ProgressDelay, Rewrites, StatedFields, StatusDigest, StatusFight, StatusReport,
+    stored_version,
 };
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
@@ -27,6 +28,7 @@ pub(crate) struct KeyRecord {
     pub(super) children: Vec<ChildRecord>,
     pub(super) status: Option<StatusRecord>,
     pub(super) status_fight: StatusFight,
+    pub(super) progress_delay: ProgressDelay,
     pub(super) runs: VecDeque<RunRecord>,
     /// A reconcile has asked the rollout about the parent.
     pub(super) is_in_rollout: bool,
@@ -165,6 +167,7 @@ impl KeyRecord {
 
     pub(super) fn skip_repair_delays(&mut self) {
         self.status_fight.skip_delay();
+        self.progress_delay.skip();
         self.children.iter_mut().filter_map(|child| child.memory.writes.as_mut()).for_each(Rewrites::skip_delay);
     }
 

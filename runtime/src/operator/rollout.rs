@@ -52,6 +52,18 @@ pub(super) async fn require_slot(session: &Session, event: RolloutEvent) -> Resu
     Err(Error::TryAgain(format!("{} waits for its turn in the rollout", session.parent.key)))
 }
 
+/// The creation note to store with the finalizer, if the parent is new. Without it, its state is written before its first child.
+pub(super) fn creation_note(session: &Session) -> Option<String> {
+    if session.state.fleet.is_none() || session.scope.plan_entry().is_some() {
+        return None;
+    }
+    // The first call about a child reports an error.
+    let rollout = ParentRollout::new(session).ok().filter(ParentRollout::ends_with_status)?;
+    let mut candidate = rollout.fleet.candidate(&rollout.cached().ok()?);
+    rollout.describe(&mut candidate).ok()?;
+    rollout.fleet.rules.creation_note(&session.parent.reference.uid, &candidate)
+}
+
 /// Tells the rollout that every child was applied or skipped, and that the others were pruned.
 pub(super) async fn end_complete(session: &Session) -> Result<(), Error> {
     if session.state.fleet.is_none() {
@@ -146,7 +158,12 @@ impl<'a> ParentRollout<'a> {
     async fn settle(&self, event: &RolloutEvent) -> Result<Option<Decision>, Error> {
         let cached = self.cached()?;
         let decision = self.decide(&cached, event, Source::Cache)?;
-        if decision.write.is_none() {
+        let Some(state) = &decision.write else { return Ok(Some(decision)) };
+        // If an earlier reconcile has left the parent without a state, its type or CRD may drop it, which `write` reports.
+        let is_known =
+            self.fleet.rules.state(&cached).is_some() || self.session.scope.progress().lock().rollout_parent.is_some();
+        if decision.may_write_later && is_known && self.ends_with_status() {
+            self.write_later(cached, state);
             return Ok(Some(decision));
         }
         for _ in 0..=MAX_CONFLICTS {
@@ -170,6 +187,20 @@ impl<'a> ParentRollout<'a> {
             }
         }
         Err(self.error(Error::TryAgain, "another client keeps changing it"))
+    }
+
+    /// True if the library writes a status when the reconcile ends.
+    fn ends_with_status(&self) -> bool {
+        self.session.state.policy.as_ref().is_some_and(|policy| policy.ready_type.is_some())
+    }
+
+    /// Leaves `state` to the next write of the status. The decisions until then are made as if it were stored.
+    fn write_later(&self, mut parent: Value, state: &RolloutState) {
+        let condition_type = self.fleet.rules.condition_type();
+        parent["status"] = state.patch(&parent, condition_type, system_wall_clock().as_secs())["status"].take();
+        let mut progress = self.session.scope.progress().lock();
+        progress.rollout_parent = Some(parent);
+        progress.rollout_condition = Some(state.condition(condition_type));
     }
 
     /// The parent as this reconcile has last written it, or else as it is cached.

@@ -210,6 +210,10 @@ async fn send_report(
     let ready = ready.map(|ready| report.dropped().override_ready(ready));
     let mut update = report.update(&session.parent, ready_type, ready);
     update.writes_generation = writes_generation;
+    let rollout_condition = session.scope.progress().lock().rollout_condition.clone();
+    if let Some(condition) = rollout_condition {
+        update.renew(condition);
+    }
     let written = set_status::write(session, update, cached).await?;
     if !written.dropped.is_empty() {
         session.state.record(&session.parent.key, |record| record.once_dropped = written.dropped.clone());

@@ -42,7 +42,7 @@ pub(crate) struct Session {
     pub(super) scope: Arc<dyn Reconcile>,
     pub(super) state: Arc<OperatorState>,
     pub(super) primary: Arc<dyn AnyCache>,
-    pub(super) parent: Parent,
+    pub(super) parent: Arc<Parent>,
     client: Arc<dyn SendRequest>,
 }
 
@@ -76,7 +76,15 @@ impl Session {
         if parent.key() != scope.key().borrowed() {
             return Err(refused("it is not the object that is being reconciled"));
         }
-        let parent = Parent::new(parent, manager).map_err(|error| refused(&error.to_string()))?;
+        let known = scope.progress().lock().described_parent(parent.uid(), parent.version());
+        let parent = match known {
+            Some(known) => known,
+            None => {
+                let described = Arc::new(Parent::new(parent, manager).map_err(|error| refused(&error.to_string()))?);
+                scope.progress().lock().parent = Some((parent.version().to_version(), Arc::clone(&described)));
+                described
+            }
+        };
         Ok(Session { primary: state.primary.upgrade().ok_or(Error::Stopped)?, scope, state, parent, client })
     }
 

@@ -5,6 +5,7 @@ mod finalizers;
 mod histories;
 mod mistakes;
 mod pruning;
+mod requests;
 mod runtimes;
 
 use crate::failover::until;

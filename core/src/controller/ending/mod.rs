@@ -102,7 +102,7 @@ impl Conclusion {
     /// The condition `Ready`; `None` if it stays. `children` is their readiness if that is [needed](Self::needs_children).
     pub fn ready(&self, children: Option<Readiness>) -> Option<Condition> {
         match self {
-            Conclusion::Complete(_) | Conclusion::AwaitingRollout(_) => children.map(Condition::from),
+            Conclusion::Complete(_) | Conclusion::AwaitingRollout(_) => children.map(Readiness::into_parent_condition),
             Conclusion::Waiting(readiness, _) => Some(readiness.clone().into()),
             Conclusion::Paused(_) => Some(Condition::new("Ready", None, "Paused", "the reconciler is paused")),
             Conclusion::Retrying(_) => None,

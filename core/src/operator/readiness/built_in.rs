@@ -33,7 +33,7 @@ pub(super) fn replica_set(object: &Value) -> Option<Readiness> {
 fn unsettled_pods(object: &Value) -> Option<Readiness> {
     let terminating = count(object, "terminatingReplicas");
     unavailable(count(object, "availableReplicas"), wanted_replicas(object)).or_else(|| {
-        (terminating > 0).then(|| Readiness::in_progress("Updating", format!("{terminating} old Pods are terminating")))
+        (terminating > 0).then(|| Readiness::stage("Updating", format!("{terminating} old Pods are terminating")))
     })
 }
 

@@ -39,17 +39,27 @@ const MAX_MESSAGE_CHARS: usize = 1_000;
 pub const RECONCILE_FAILED: &str = "ReconcileFailed";
 /// The reason for a reconcile that has not applied its children.
 pub const NOT_APPLIED: &str = "NotApplied";
+/// The reason of a parent's `Ready` for each ordinary stage of a workload, so that a new stage changes only the message.
+pub(crate) const IN_PROGRESS: &str = "InProgress";
 
 /// Whether a child, or all children of a parent, are ready, in progress or failed, and why.
 ///
 /// Ready means that the applied spec is fully in effect: no Pod of an earlier template is left, for example. Failed is not
 /// final, because the next spec may repair the child. `Display` is the message.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Eq)]
 #[doc(alias = "kstatus", alias = "Health")]
 pub struct Readiness {
     level: Level,
     reason: String,
     message: String,
+    /// It is an ordinary stage on the way to being ready.
+    is_stage: bool,
+}
+
+impl PartialEq for Readiness {
+    fn eq(&self, other: &Self) -> bool {
+        self.level == other.level && self.reason == other.reason && self.message == other.message
+    }
 }
 
 /// Worse levels are greater.
@@ -120,13 +130,24 @@ impl Readiness {
         &self.message
     }
 
+    /// The condition `Ready` that the library writes for these children.
+    pub(crate) fn into_parent_condition(self) -> Condition {
+        if self.is_stage { Readiness { reason: IN_PROGRESS.into(), ..self }.into() } else { self.into() }
+    }
+
+    fn stage(reason: &str, message: impl AsRef<str>) -> Self {
+        Readiness { is_stage: true, ..Readiness::in_progress(reason, message) }
+    }
+
     /// Puts the name of a part, such as a listener, before the message.
-    fn about(self, part: &str) -> Self {
-        Readiness::new(self.level, &self.reason, &format!("{part}: {}", self.message))
+    fn about(&self, part: &str) -> Self {
+        let message = format!("{part}: {}", self.message);
+        Readiness { is_stage: self.is_stage, ..Readiness::new(self.level, &self.reason, &message) }
     }
 
     fn new(level: Level, reason: &str, message: &str) -> Self {
-        Readiness { level, reason: reason.into(), message: message.chars().take(MAX_MESSAGE_CHARS).collect() }
+        let message = message.chars().take(MAX_MESSAGE_CHARS).collect();
+        Readiness { level, reason: reason.into(), message, is_stage: false }
     }
 }
 
@@ -156,8 +177,7 @@ impl CombinedReadiness {
     /// Adds a child.
     pub fn add(&mut self, resource: &Resource, key: &Key, child: &Readiness) {
         if child.level > self.0.level {
-            let message = format!("{} {}: {}", resource.kind, key.name(), child.message);
-            self.0 = Readiness::new(child.level, &child.reason, &message);
+            self.0 = child.about(&format!("{} {}", resource.kind, key.name()));
         }
     }
 

@@ -28,7 +28,7 @@ pub(super) fn find<'a>(conditions: &'a [Value], name: &str) -> Option<&'a Value>
 }
 
 pub(super) fn not_observed() -> Readiness {
-    Readiness::in_progress("NotObserved", "its controller has not seen the latest spec")
+    Readiness::stage("NotObserved", "its controller has not seen the latest spec")
 }
 
 pub(super) fn condition<'a>(object: &'a Value, name: &str) -> &'a Value {
@@ -53,15 +53,14 @@ pub(super) fn wanted_replicas(object: &Value) -> i64 {
 }
 
 pub(super) fn updating(updated: i64, wanted: i64) -> Option<Readiness> {
-    (updated < wanted).then(|| Readiness::in_progress("Updating", format!("{updated} of {wanted} Pods are updated")))
+    (updated < wanted).then(|| Readiness::stage("Updating", format!("{updated} of {wanted} Pods are updated")))
 }
 
 pub(super) fn surplus(existing: i64, wanted: i64) -> Option<Readiness> {
-    (existing > wanted)
-        .then(|| Readiness::in_progress("Updating", format!("{existing} Pods exist, and {wanted} are wanted")))
+    (existing > wanted).then(|| Readiness::stage("Updating", format!("{existing} Pods exist, and {wanted} are wanted")))
 }
 
 pub(super) fn unavailable(available: i64, wanted: i64) -> Option<Readiness> {
     let message = || format!("{available} of {wanted} Pods are available");
-    (available < wanted).then(|| Readiness::in_progress("Unavailable", message()))
+    (available < wanted).then(|| Readiness::stage("Unavailable", message()))
 }

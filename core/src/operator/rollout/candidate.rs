@@ -1,8 +1,9 @@
 //! [`Candidate`]: a parent and its children, as a rollout sees them.
 
 use super::ROLLOUT_ANNOTATION;
+use super::creation::{CREATION_NOTE, created_at};
 use super::state::{RolloutState, UNKNOWN_REVISION};
-use crate::object::{Key, Resource};
+use crate::object::Resource;
 use crate::operator::children::{content_hash, is_built_in_group, is_workload};
 use crate::operator::field_mask::FieldMask;
 use crate::operator::json::{items, text};
@@ -15,13 +16,16 @@ use serde_json::Value;
 /// The reason of `Ready` for a fault that cannot be repaired before the parent's turn.
 pub(super) const AWAITING_REPAIR: &str = "AwaitingRepair";
 
-const OWN_KEY: FieldMask = FieldMask(&[(ROLLOUT_ANNOTATION, FieldMask::ALL)]);
+const METADATA_FIELDS: FieldMask = FieldMask(&[
+    ("annotations", FieldMask(&[(ROLLOUT_ANNOTATION, FieldMask::ALL), (CREATION_NOTE, FieldMask::ALL)])),
+    ("labels", FieldMask(&[(ROLLOUT_ANNOTATION, FieldMask::ALL)])),
+    ("generation", FieldMask::ALL),
+    ("uid", FieldMask::ALL),
+]);
 
 /// What the rules read of a parent.
-pub const ROLLOUT_FIELDS: FieldMask = FieldMask(&[
-    ("metadata", FieldMask(&[("annotations", OWN_KEY), ("labels", OWN_KEY), ("generation", FieldMask::ALL)])),
-    ("status", FieldMask(&[("conditions", FieldMask::ALL)])),
-]);
+pub const ROLLOUT_FIELDS: FieldMask =
+    FieldMask(&[("metadata", METADATA_FIELDS), ("status", FieldMask(&[("conditions", FieldMask::ALL)]))]);
 
 /// What the rules read of a child.
 pub const ROLLOUT_CHILD_FIELDS: FieldMask = FieldMask(&[
@@ -43,6 +47,8 @@ pub struct Candidate {
     /// How the administrator names it, as in `databases.example.com orders -n shop`.
     pub kubectl_name: String,
     pub(super) generation: Option<i64>,
+    /// The revision in its [creation note](super::creation), as long as it has no state.
+    pub(super) created_at: Option<String>,
     annotation: String,
     pub(super) is_canary: bool,
     ready: Value,
@@ -60,7 +66,7 @@ pub struct StoredChild {
     pub is_ready: bool,
     /// This reconcile has applied it.
     pub is_applied: bool,
-    /// It has no owner, but [looks like](is_restored_child_of) a child of this parent.
+    /// It has no owner, but [looks like](super::is_restored_child_of) a child of this parent.
     pub is_orphan: bool,
     /// The hash in its annotation; `None` for a Job, which comes and goes by itself.
     pub(super) hash: Option<u64>,
@@ -88,8 +94,10 @@ impl Candidate {
     pub fn new(parent: &Value, condition_type: &str, ready_type: &str) -> Self {
         let metadata = &parent["metadata"];
         let ready = items(&parent["status"]["conditions"]).iter().find(|condition| condition["type"] == ready_type);
+        let state = RolloutState::read(parent, condition_type);
         Candidate {
-            state: RolloutState::read(parent, condition_type),
+            created_at: created_at(parent, condition_type).filter(|_| state.is_none()).map(String::from),
+            state,
             generation: metadata["generation"].as_i64(),
             annotation: text(&metadata["annotations"][ROLLOUT_ANNOTATION]).into(),
             is_canary: metadata["labels"][ROLLOUT_ANNOTATION] == "canary",
@@ -112,6 +120,11 @@ impl Candidate {
     /// True if its annotation holds it. A misspelt value must not let a parent through that was meant to wait.
     pub fn is_held(&self) -> bool {
         !self.annotation.is_empty() && !self.annotation.starts_with("release:")
+    }
+
+    /// The revision to which it goes without a slot, because its children are or were those of that revision.
+    pub(super) fn completed(&self) -> Option<&str> {
+        self.state.as_ref().map(|state| state.completed.as_str()).or(self.created_at.as_deref())
     }
 
     pub(super) fn is_released_for(&self, revision: &str) -> bool {
@@ -158,7 +171,9 @@ impl Candidate {
     pub(super) fn was_waiting(&self) -> bool {
         // The readiness of children starts with a child's kind and name, as in `StatefulSet db: `.
         let subject = text(&self.ready["message"]).split_once(": ").map_or("", |(subject, _)| subject);
-        let names_child = subject.split(' ').count() == 2 && subject.starts_with(char::is_uppercase);
+        let (kind, name) = subject.split_once(' ').unwrap_or_default();
+        let is_named = |id: &str| id.split('/').next() == Some(kind) && id.rsplit('/').next() == Some(name);
+        let names_child = self.children.iter().any(|child| is_named(&child.id));
         let has_failed = [RECONCILE_FAILED, NOT_APPLIED].contains(&text(&self.ready["reason"]));
         let are_children_ready = self.children.iter().all(|child| child.is_ready);
         self.ready["status"] == "False" && !has_failed && !names_child && are_children_ready
@@ -176,10 +191,4 @@ impl Candidate {
 
 fn keeps_running(resource: &Resource) -> bool {
     is_workload(resource) && resource.kind != "Job"
-}
-
-/// True if a child without an owner may be one of `parent`. Its annotation has only an earlier uid, but children are named after
-/// their parents.
-pub fn is_restored_child_of(parent: &Key, namespace: &str, name: &str) -> bool {
-    ["", namespace].contains(&parent.namespace()) && name.contains(parent.name())
 }

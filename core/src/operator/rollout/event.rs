@@ -56,6 +56,8 @@ pub enum RolloutEnding {
 pub struct Decision {
     /// The state to write first, unless the parent has it.
     pub write: Option<RolloutState>,
+    /// That write changes no later decision of this revision, so it may go with the reconcile's last write of the status.
+    pub may_write_later: bool,
     /// That write takes a slot. [Reserve](super::Slots::reserve) it under the same lock as this decision.
     pub takes_slot: bool,
     /// The call may go ahead.

@@ -8,15 +8,17 @@
 //!                  └─ release annotation ─► Released ─────── all children ready ─────┘  ▼ Progressing
 //! ```
 //!
-//! [`RolloutRules::decide`] is the whole decision. The state is a condition on the parent, and is written before any child.
-//! [`Slots`] has the order of the waiting parents, and covers the time until the cache has a written state.
+//! [`RolloutRules::decide`] is the whole decision. The state is a condition on the parent, and is written before any child,
+//! unless the parent stays complete. [`Slots`] has the order of the waiting parents, and covers the time until the cache has a written state.
 
 mod candidate;
+mod creation;
 mod decide;
 mod event;
 #[cfg(test)]
 mod model;
 mod notes;
+mod restored;
 mod settings;
 mod slots;
 mod state;
@@ -24,10 +26,12 @@ mod stuck_pod;
 #[cfg(test)]
 mod tests;
 
-pub use candidate::{Candidate, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, StoredChild, is_restored_child_of};
+pub use candidate::{Candidate, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, StoredChild};
+pub use creation::CREATION_NOTE;
 pub use decide::HELD;
 pub use event::{ChildWrite, Decision, RolloutEnding, RolloutEvent};
 pub use notes::child_id;
+pub use restored::{is_restored_child_of, restored_index_query, restored_index_values};
 pub use settings::{Rollout, RolloutRules};
 pub use slots::{ParentCache, Slots};
 pub use state::{Phase, RolloutState};

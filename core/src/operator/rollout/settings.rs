@@ -6,9 +6,13 @@ use crate::time::Duration;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::RangeInclusive;
 use serde_json::Value;
 
 const MAX_REVISION_BYTES: usize = 128;
+
+/// Repairs are counted by the period in which they began, so one may count for this part of its timeout longer.
+const PERIODS_PER_TIMEOUT: u64 = 16;
 
 /// The operator's revision, and how many parents may change to it at once. Pass it to `Controller::rollout`.
 ///
@@ -117,6 +121,19 @@ impl RolloutRules {
         self.settings.repair_timeout
     }
 
+    /// The period of a repair that began at this Unix time.
+    pub fn repair_period(&self, since: u64) -> u64 {
+        since / (self.repair_timeout().as_secs() / PERIODS_PER_TIMEOUT).max(1)
+    }
+
+    /// The periods of the repairs that have not timed out. Their number does not depend on the timeout or on the fleet.
+    pub fn recent_repair_periods(&self, now: Duration) -> RangeInclusive<u64> {
+        let first = now.saturating_sub(self.repair_timeout()).as_secs().saturating_add(1);
+        // An earlier leader's clock may have been ahead.
+        let last = now.saturating_add(self.repair_timeout()).as_secs();
+        self.repair_period(first)..=self.repair_period(last)
+    }
+
     /// The type of the condition.
     pub fn condition_type(&self) -> &str {
         &self.settings.condition_type
@@ -141,7 +158,7 @@ impl RolloutRules {
     pub fn counted_phase(&self, parent: &Candidate) -> Phase {
         match &parent.state {
             Some(state) if state.phase.is_changing() => state.phase,
-            Some(state) if state.completed == self.revision() => Phase::Complete,
+            Some(_) | None if parent.completed() == Some(self.revision()) => Phase::Complete,
             Some(_) | None if parent.is_held() => Phase::Held,
             Some(_) | None => Phase::Waiting,
         }

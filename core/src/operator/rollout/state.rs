@@ -1,6 +1,7 @@
 //! [`RolloutState`]: the condition on a parent. It is a stored format; see `docs/stored-formats.md`.
 
 use super::notes::Notes;
+use crate::object::Condition;
 use crate::operator::json::{items, text};
 use crate::wire::{rfc3339, rfc3339_seconds};
 use alloc::format;
@@ -107,6 +108,11 @@ impl RolloutState {
                 format!("{}{ARROW}{}", self.completed, self.target)
             }
         }
+    }
+
+    /// The condition of a complete parent, for a write that sets its generation and time.
+    pub fn condition(&self, condition_type: &str) -> Condition {
+        Condition::new(condition_type, self.phase == Phase::Complete, self.phase.name(), self.message())
     }
 
     /// The merge patch of the status that gives `parent` this state at the Unix time `now`. It has a version precondition.

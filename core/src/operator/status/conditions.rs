@@ -11,6 +11,8 @@ use serde_json::{Value, json};
 pub(super) struct ConditionChanges {
     wanted: Vec<Value>,
     removed_types: Vec<String>,
+    /// A condition that is added, or gets its generation, but never replaces one that says something else.
+    renewed: Option<Value>,
 }
 
 impl ConditionChanges {
@@ -28,7 +30,11 @@ impl ConditionChanges {
                 wanted.push(json!(condition.observed_generation(generation)));
             }
         }
-        ConditionChanges { wanted, removed_types }
+        ConditionChanges { wanted, removed_types, renewed: None }
+    }
+
+    pub(super) fn renew(&mut self, condition: Condition, generation: Option<i64>) {
+        self.renewed = Some(json!(condition.observed_generation(generation)));
     }
 
     pub(super) fn fingerprint(&self) -> u64 {
@@ -63,7 +69,8 @@ impl ConditionChanges {
     pub(super) fn apply(&self, stored: &Value, now: &str) -> Option<Value> {
         let mut conditions = items(stored).to_vec();
         conditions.retain(|condition| !self.removed_types.iter().any(|removed| condition["type"] == *removed));
-        for wanted in &self.wanted {
+        let renewed = self.renewed.iter().filter(|renewed| !is_contradicted(renewed, items(stored)));
+        for wanted in renewed.chain(&self.wanted) {
             set_condition(&mut conditions, wanted, now);
         }
         if conditions == items(stored) {
@@ -71,6 +78,11 @@ impl ConditionChanges {
         }
         Some(if conditions.is_empty() { Value::Null } else { conditions.into() })
     }
+}
+
+fn is_contradicted(condition: &Value, stored: &[Value]) -> bool {
+    let differs = |stored: &Value| ["status", "reason", "message"].iter().any(|name| stored[name] != condition[name]);
+    stored.iter().any(|stored| stored["type"] == condition["type"] && differs(stored))
 }
 
 fn set_condition(conditions: &mut Vec<Value>, wanted: &Value, now: &str) {

@@ -21,6 +21,7 @@ mod fields;
 mod fight;
 mod migration;
 mod parent_status;
+mod progress;
 mod report;
 #[cfg(test)]
 mod tests;
@@ -31,6 +32,7 @@ pub use dropped::DroppedFields;
 pub use fight::{StatusFight, StatusTurn};
 pub use migration::{MigrationStep, ParentMigration};
 pub use parent_status::ParentStatus;
+pub use progress::ProgressDelay;
 pub use report::StatusReport;
 
 use super::children::Parent;
@@ -97,6 +99,12 @@ impl StatusUpdate {
             manager: status_manager(&parent.manager),
             writes_generation: true,
         }
+    }
+
+    /// Also gives this condition the update's generation, or adds it. If the server has one of its type that says something
+    /// else, that is newer, and stays.
+    pub fn renew(&mut self, condition: Condition) {
+        self.conditions.renew(condition, self.generation);
     }
 
     /// True if `fields` has all of the controller's fields, so that it removes the others.

@@ -37,7 +37,7 @@ impl Case<'_> {
     pub(super) fn phase_without_new_slot(&self) -> Option<Phase> {
         let revision = self.rules.revision();
         let state = self.parent.state.as_ref();
-        let is_rollback = state.is_some_and(|state| state.completed == revision);
+        let is_rollback = self.parent.completed() == Some(revision);
         // A parent that is still changing has been admitted only to the revision that it was changing to.
         let is_admitted = is_rollback || state.is_some_and(|state| state.target == revision);
         match self.changing() {

@@ -40,10 +40,13 @@ impl RolloutRules {
         cache: &dyn ParentCache,
     ) -> Decision {
         let mut case = Case { rules: self, key, parent, slots, cache, now };
-        match event {
+        let decision = match event {
             RolloutEvent::End(ending) => case.end(ending),
             RolloutEvent::Gate | RolloutEvent::Write(_) | RolloutEvent::Prune => case.request(event),
-        }
+        };
+        let may_write_later =
+            self.is_automatic && decision.write.as_ref().is_some_and(|state| case.stays_complete(state));
+        Decision { may_write_later, ..decision }
     }
 }
 
@@ -51,6 +54,19 @@ impl RolloutRules {
 impl Case<'_> {
     fn changing(&self) -> Option<Phase> {
         self.parent.state.as_ref().map(|state| state.phase).filter(|phase| phase.is_changing())
+    }
+
+    /// True if `state` only repeats the creation note, or gives a complete parent its new generation.
+    fn stays_complete(&self, state: &RolloutState) -> bool {
+        let is_implied = match &self.parent.state {
+            None => self.parent.completed() == Some(self.rules.revision()),
+            // A CRD that drops the generation is reported by a write of the state alone.
+            Some(stored) => {
+                stored.generation.is_some()
+                    && *stored == RolloutState { generation: stored.generation, ..state.clone() }
+            }
+        };
+        state.phase == Phase::Complete && is_implied
     }
 
     fn is_released(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Single decisions. `model` has the histories of whole fleets.
 
 mod admission;
+mod creation;
 mod ending;
 mod format;
 mod restoration;

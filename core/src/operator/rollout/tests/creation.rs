@@ -1,0 +1,67 @@
+//! The creation note, and the states that may be written with the status.
+
+use super::*;
+
+/// It has its workload but no status, as after a crash, and no slot is free.
+fn interrupted(note: &str) -> Fixture {
+    let mut case = automatic().without_free_slot();
+    case.parent = json!({"metadata": {"uid": "u1", "generation": 1, "annotations": {"informer-note-revision": note}}});
+    case.children.truncate(1);
+    case
+}
+
+fn creation() -> RolloutEvent {
+    write(&SERVICE, STORED, Alteration::Create)
+}
+
+#[test]
+fn creation_note_is_only_for_a_new_parent_that_is_not_held() {
+    let mut case = interrupted("");
+    assert_eq!(case.rules.creation_note("u1", &case.candidate()), None);
+    case.children.clear();
+    assert_eq!(case.rules.creation_note("u1", &case.candidate()).unwrap(), "1 u1 RolledOut v2");
+    case.annotate("hold");
+    assert_eq!(case.rules.creation_note("u1", &case.candidate()), None);
+}
+
+#[test]
+fn noted_parent_gets_its_other_children_without_a_slot() {
+    let mut case = interrupted("1 u1 RolledOut v2");
+    assert_eq!(case.rules.counted_phase(&case.candidate()), Phase::Complete);
+    let decision = case.decide(creation());
+    assert!(decision.is_admitted && decision.may_write_later && !decision.takes_slot);
+    assert!(case.rules.is_current(&case.candidate()));
+}
+
+#[test]
+fn note_of_another_parent_controller_revision_or_format_is_ignored() {
+    for note in ["1 u0 RolledOut v2", "1 u1 Backups v2", "1 u1 RolledOut v1", "2 u1 RolledOut v2", "1 u1 RolledOut", ""]
+    {
+        let decision = interrupted(note).decide(creation());
+        assert!(!decision.is_allowed && !decision.may_write_later, "{note}");
+    }
+}
+
+#[test]
+fn note_is_ignored_once_the_parent_has_a_state() {
+    let mut case = interrupted("1 u1 RolledOut v2");
+    case.store(&state(Phase::Complete, "v3"));
+    assert!(!case.decide(change()).is_allowed);
+}
+
+#[test]
+fn only_the_generation_of_a_complete_parent_may_be_written_later() {
+    let mut case = automatic();
+    assert!(!case.decide(change()).may_write_later);
+    case.edit();
+    assert!(!case.decide_only(&change()).may_write_later, "it holds a slot");
+
+    let mut case = completed();
+    case.edit();
+    assert!(case.decide(change()).may_write_later);
+
+    let mut case = interrupted("");
+    case.children.clear();
+    let decision = case.decide(creation());
+    assert!(decision.write.is_some() && !decision.may_write_later, "it is new, and has no note");
+}

@@ -6,11 +6,12 @@ use super::cluster::{CONFIG, Child, Flaw, KINDS, Parent, SERVICE, WORKLOAD};
 use super::world::{Operator, START_SECONDS, World, key};
 use crate::controller::ending::{Conclusion, ReconcileFacts};
 use crate::controller::{End, Verdict};
-use crate::object::Version;
+use crate::object::{Condition, Version};
 use crate::operator::children::Alteration;
 use crate::operator::json::{items, text};
 use crate::operator::readiness::{CombinedReadiness, Readiness};
-use crate::operator::rollout::{Candidate, ChildWrite, Decision, RolloutEnding, RolloutEvent, child_id};
+use crate::operator::rollout::{CREATION_NOTE, Candidate, ChildWrite, Decision, Phase};
+use crate::operator::rollout::{RolloutEnding, RolloutEvent, RolloutState, child_id};
 use crate::time::Duration;
 use crate::wire::rfc3339;
 use alloc::boxed::Box;
@@ -27,6 +28,8 @@ pub(super) struct Reconcile {
     exchange: Exchange,
     /// The parent after this reconcile's last write of its state.
     written: Option<Rc<Value>>,
+    /// The state that goes with `Ready`.
+    deferred: Option<RolloutState>,
     applied: [Option<Child>; 3],
     is_admitted: bool,
     is_untouched: bool,
@@ -70,6 +73,7 @@ impl Reconcile {
             next: Step::Begin,
             exchange: Exchange::None,
             written: None,
+            deferred: None,
             applied: [None, None, None],
             is_admitted: false,
             is_untouched: false,
@@ -100,7 +104,27 @@ impl Reconcile {
         true
     }
 
+    /// Every second parent stands for one of a controller with a finalizer.
+    fn store_creation_note(&mut self, world: &mut World) {
+        let candidate = self.candidate(world, &self.parent.json);
+        let note = world.operator.rules.creation_note(text(self.parent.metadata("uid")), &candidate);
+        let is_first = self.parent.metadata("annotations")[CREATION_NOTE].is_null();
+        let Some(note) = note.filter(|_| world.setup.is_automatic && self.index % 2 == 0 && is_first) else { return };
+        let version = self.parent.metadata("resourceVersion");
+        let patch = json!({"metadata": {"resourceVersion": version, "annotations": {CREATION_NOTE: note}}});
+        if world.commit(self.index, &patch) {
+            world.operator.awaited.insert(self.index, world.version);
+            self.written = Some(world.server[self.index].json.clone());
+        } else {
+            self.fail();
+        }
+    }
+
     fn begin(&mut self, world: &mut World) {
+        self.store_creation_note(world);
+        if self.failure.is_some() {
+            return;
+        }
         if self.parent.spec.is_paused {
             self.next = Step::End;
         } else if world.errors[self.index] > 0 {
@@ -198,17 +222,13 @@ impl Reconcile {
         let index = self.index;
         let ready = self.conclusion().ready(self.readiness.take());
         let is_same = world.server[index].metadata("uid") == self.parent.metadata("uid");
-        if let Some(ready) = ready.filter(|_| is_same) {
-            let mut wanted = json!({"type": "Ready", "status": ready.status, "reason": ready.reason});
-            wanted["observedGeneration"] = self.parent.metadata("generation").clone();
-            if let Some(patch) = ready_patch(&world.server[index].json, wanted, world.now) {
-                world.writes += 1;
-                if world.has_faults && world.one_in(10) {
-                    self.fail();
-                } else {
-                    world.commit(index, &patch);
-                    world.operator.awaited.insert(index, world.version);
-                }
+        if let Some(patch) = self.status_patch(world, ready).filter(|_| is_same) {
+            world.writes += 1;
+            if world.has_faults && world.one_in(10) {
+                self.fail();
+            } else {
+                world.commit(index, &patch);
+                world.operator.awaited.insert(index, world.version);
             }
         }
         let operator = &mut world.operator;
@@ -217,6 +237,19 @@ impl Reconcile {
             operator.has_failed.insert(index);
             operator.timers.insert((world.now + 1, index));
         }
+    }
+
+    fn status_patch(&self, world: &World, ready: Option<Condition>) -> Option<Value> {
+        let stored = &world.server[self.index].json;
+        let is_contradicted = |state| {
+            world.state(self.index).is_some_and(|stored| stored.phase != Phase::Complete || stored.completed != state)
+        };
+        let deferred = self.deferred.as_ref().filter(|state| !is_contradicted(state.completed.clone()));
+        let with_state = deferred.map(|state| state.patch(stored, "RolledOut", world.now));
+        let Some(ready) = ready else { return with_state };
+        let mut wanted = json!({"type": "Ready", "status": ready.status, "reason": ready.reason});
+        wanted["observedGeneration"] = self.parent.metadata("generation").clone();
+        ready_patch(with_state.as_ref().unwrap_or(stored), wanted, world.now).or(with_state)
     }
 
     fn conclusion(&self) -> Conclusion {
@@ -280,6 +313,13 @@ impl Reconcile {
             Rc::make_mut(&mut json)["metadata"]["generation"] = self.parent.metadata("generation").clone();
         }
         match self.decide(world, &json, &event) {
+            decision @ Decision { may_write_later: true, .. } => {
+                let patch = decision.write.as_ref().unwrap().patch(&json, "RolledOut", world.now);
+                Rc::make_mut(&mut json)["status"] = patch["status"].clone();
+                self.written = Some(json);
+                self.deferred.clone_from(&decision.write);
+                self.obey(world, &event, decision);
+            }
             Decision { write: Some(_), .. } => self.exchange = Exchange::Read(event),
             decision => self.obey(world, &event, decision),
         }
@@ -329,6 +369,12 @@ impl Reconcile {
     }
 
     fn decide(&self, world: &mut World, json: &Value, event: &RolloutEvent) -> Decision {
+        let candidate = self.candidate(world, json);
+        let Operator { rules, slots, cache, .. } = &mut world.operator;
+        rules.decide(Duration::from_secs(world.now), &key(self.index), &candidate, event, slots, cache)
+    }
+
+    fn candidate(&self, world: &World, json: &Value) -> Candidate {
         let mut candidate = Candidate::new(json, world.operator.rules.condition_type(), "Ready");
         candidate.has_failed_here = world.operator.has_failed.contains(&self.index);
         let mut orphans = Vec::new();
@@ -341,8 +387,7 @@ impl Reconcile {
         if candidate.is_empty() {
             candidate.children.extend(orphans);
         }
-        let Operator { rules, slots, cache, .. } = &mut world.operator;
-        rules.decide(Duration::from_secs(world.now), &key(self.index), &candidate, event, slots, cache)
+        candidate
     }
 
     fn obey(&mut self, world: &mut World, event: &RolloutEvent, decision: Decision) {

@@ -75,7 +75,7 @@ impl Suspect {
         let why = match (self.relation, self.subscription) {
             (Relation::Primary, _) => "a predicate dropped the event".into(),
             (Relation::Child, Subscription::None | Subscription::TrackedReads) => {
-                format!("it has no source for its children of {resource}; add `owns` or `manages`")
+                format!("it has no source for its children of {resource}; add `owns` or `manages_kind`")
             }
             (_, Subscription::Source) => {
                 format!(

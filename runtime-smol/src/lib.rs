@@ -20,13 +20,13 @@
 //! With the `k8s-openapi` feature, write `factory.informer_with(InformerSpec::<Pod>::new().without_managed_fields())`. With `kube`,
 //! types that derive `CustomResource` work too. Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
 //!
-//! To write an operator, start with a [`Manager`]. It runs informers and [`Controller`]s with leader election, probes and metrics, until
-//! SIGTERM. The [`manual`] has a [first controller](manual::getting_started), guides and reference pages.
+//! To write an operator, start with an [`Operator`]. It runs informers and [`Controller`]s with leader election, probes and metrics, until
+//! SIGTERM. The [`manual`] has a [tutorial](manual::tutorial), guides and reference pages.
 //!
 //! | To | Use |
 //! |---|---|
-//! | run an operator | [`Manager`] |
-//! | apply and prune children, and write status | [`Controller::manages`], then [`ContextExt`] |
+//! | run an operator | [`Operator`] |
+//! | apply and prune children, and write status | [`Controller::manages_kind`] and [`reconcile`](Controller::reconcile), then [`ContextExt`] |
 //! | upgrade an operator safely | [`Controller::rollout`], [`Readiness`], [`Manager::plan`] |
 //! | read from a cache | [`Factory::informer`], then [`lister`](InformerHandle::lister) and [`index`](InformerHandle::index) |
 //! | receive changes | [`Informer::handle`], [`handle_async`](Informer::handle_async), [`events`](Informer::events), [`items`](Informer::items) |

@@ -26,6 +26,21 @@ use std::fmt;
 
 /// Why a call failed. Faults that an informer retries by itself are reported as [`Failure`]s instead. `Debug` prints
 /// the same text as `Display`, so `main` can return this error.
+///
+/// # Values in messages
+///
+/// Errors end up in logs, Events, conditions and the status page, so values are removed from them.
+///
+/// | Source | What the message keeps |
+/// |---|---|
+/// | Decoding or serializing an object of any kind | The field path and what was expected: `data.port: invalid type: string, expected u16`. In a message of your own `Deserialize`, quoted text and the field's value become `<redacted>`. |
+/// | A `serde_json::Error` that a reconciler returns with `?` | What was expected, and the position |
+/// | The server's response about a Secret | The names and the cause. Rejected values and those in the request's `data` and `stringData` become `<redacted>`, also in `ApiError::status`. |
+/// | The server's response about another kind | Everything, including the value of an invalid field, but not the whole object that a failed patch echoes |
+/// | A body that is not what the API sends | Its first 200 bytes, up to the first `data`, `stringData`, `binaryData`, `spec` or `annotations` |
+///
+/// Text that you write yourself, as in `DecodeError::new` or a panic, is not changed. Neither are the errors of kube's client, or a
+/// stored value that an admission webhook quotes in its own words. Keys of maps are part of the path.
 #[non_exhaustive]
 pub enum Error {
     /// The kubeconfig, a certificate or the environment is invalid.

@@ -63,6 +63,38 @@ const MAX_UNCHUNKED: usize = 2048;
 /// Drive it with [`handle`](Server::handle) and [`poll_output`](Server::poll_output), or change its objects directly:
 /// [`put`](Server::put) and [`delete`](Server::delete) act at the time of the last input. The example of the
 /// [crate](crate) does both.
+///
+/// | | `Cluster` | `informer serve` | `Server::new` |
+/// |---|---|---|---|
+/// | Timestamps | the system clock | the system clock | `Config::wall_clock` plus the driver's time; 2026-01-01 by default |
+/// | Built-in kinds | all | all | CRDs; the others after `register_common` |
+/// | Initial objects | four Namespaces | four Namespaces | none |
+/// | Garbage collection by owner reference | on | with `--garbage-collect` | after `enable_garbage_collection` |
+///
+/// # Built-in kinds
+///
+/// Every stable kind that a real server stores is stored. Nothing acts on them: a webhook configuration, admission policy, quota or
+/// APIService has no effect on requests.
+///
+/// A new object gets the status that a real server gives it, such as `replicas: 0` for a StatefulSet, or `phase` and `qosClass` for
+/// a Pod. A Namespace also gets the label `kubernetes.io/metadata.name` and `kubernetes` in `spec.finalizers`. The two Event APIs
+/// show the same objects, and so do `autoscaling/v1` and `autoscaling/v2`.
+///
+/// # Custom resources
+///
+/// A CRD that a real server rejects gets 422 with the same field paths. Common causes are:
+///
+/// - a field without a type, such as a `serde_json::Value`, or an array without `items`;
+/// - `$ref`, `uniqueItems`, or a `type` inside `oneOf`;
+/// - a default that does not fit its schema, or a list key that is neither required nor defaulted;
+/// - a version without a schema, or anything but exactly one storage version.
+///
+/// `Server::put` skips the checks of the schema. Custom resources are pruned, defaulted and validated by the schema of the version
+/// in the request.
+///
+/// Every served version of a CRD can be read, watched and written. As with the conversion strategy `None`, only `apiVersion`
+/// changes: a field that the storage version does not declare is lost. `Server::hold_watches` holds only the version that it is
+/// given.
 #[derive(Debug)]
 pub struct Server {
     config: Config,

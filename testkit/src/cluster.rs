@@ -85,6 +85,39 @@ impl Cluster {
     /// Pods of workloads, which [`run_pods`](Self::run_pods) can mark as ready. Without it, a deletion that needs garbage
     /// collection fails [`delete`](Self::delete) or [`wait_idle`](Self::wait_idle).
     ///
+    /// It needs Kubernetes 1.30 or newer and `/bin/sh`. Clients connect over HTTP/1.1 to a loopback proxy, which applies the fault
+    /// rules.
+    ///
+    /// | On a real server | What happens |
+    /// |---|---|
+    /// | `cluster.server(…)` | panics |
+    /// | exploration | fails if `INFORMER_TEST_SERVER` is `real`; leave those tests out with `--skip` |
+    /// | the server's own objects, such as the Service `kubernetes` and a ConfigMap in `kube-system` | informers see them; `cluster.list` leaves out the namespaced ones |
+    /// | a controller writes to a namespace that no fixture uses | 404 |
+    /// | a fixture changes a CRD's schema, or adds an admission policy or webhook | it may take effect a moment after `apply` returns |
+    /// | a webhook or APIService names a Service without endpoints | calls to it fail; the server does not dial the cluster IP |
+    ///
+    /// # The controller manager
+    ///
+    /// Its version 1.34.3 works with kube-apiserver 1.36, and adds about 100 MB and a second or two to each cluster.
+    ///
+    /// | | Without the controller manager | With it |
+    /// |---|---|---|
+    /// | deleting an owner whose dependents remain, or with foreground or orphan propagation | `delete` or the next wait fails, once for each object that stays | `delete` or the next wait returns when the garbage is collected |
+    /// | deleting a Namespace | the same failure | it is emptied and removed, which takes at least 5 s |
+    /// | Deployments, StatefulSets and Jobs | nothing happens; a test can write their status | they get Pods and a status, which replaces a test's |
+    /// | a Pod's ServiceAccount does not exist | the Pod is accepted | it is rejected; each namespace has `default`, which `cluster.list` leaves out |
+    /// | a PersistentVolume or claim is created | it gets no protection finalizer | it gets one |
+    /// | the aggregated ClusterRoles `view`, `edit` and `admin` | they have no rules | they have their rules |
+    ///
+    /// - **A new or changed CRD restarts the controller manager**, because its garbage collector would take up to 30 s to notice.
+    ///   That happens in `apply`, or in the next wait if a client wrote the CRD. Apply several CRDs in one call to save restarts.
+    /// - **There are no nodes or volumes.** Pods get no node and no IP address, DaemonSets get no Pods, and claims stay `Pending`.
+    ///   A Pod without a node ends at once when it is deleted, and does not keep its claim from being deleted. Namespaces get no
+    ///   `kube-root-ca.crt`.
+    /// - If a workload's status stays outdated for 5 s while nothing changes, as when admission rejects a ReplicaSet, a wait stops
+    ///   expecting it.
+    ///
     /// # Errors
     ///
     /// If a program is missing or does not start, with the end of its log, and on systems other than Unix.
@@ -126,6 +159,11 @@ impl Cluster {
     /// Returns a clone whose [`config`](Self::config) and [`factory`](Self::factory) have the token and the default
     /// namespace of a ServiceAccount, as in a Pod. [Apply](Self::apply) the account and its RBAC rules first. The other
     /// methods still act as an administrator.
+    ///
+    /// The server enforces owner reference permissions, as OpenShift does. An account needs `update` on the parent's `/finalizers`
+    /// to create children, and `delete` on an existing object to change its owners. The server refreshes the kinds that this check
+    /// knows every 30 s, so apply all CRDs before the controller starts. Otherwise children of a new kind of parent can get 403
+    /// `cannot find RESTMapping` until then.
     ///
     /// # Errors
     ///
@@ -198,6 +236,14 @@ impl Cluster {
     /// Gives access to the simulator, for example to hold watches or to store an invalid object. Requests wait meanwhile,
     /// so `work` must not use this `Cluster` or a client.
     ///
+    /// | `cluster.server(\|server\| server.…)` | Effect |
+    /// |---|---|
+    /// | `hold_watches(&resource)` | caches of that resource stop advancing |
+    /// | `serve_stale(&resource, version)` | informers that start now see an earlier `server.version()`; `get` and `list` stay current |
+    /// | `release_watches()` | held watches receive every change that they missed |
+    /// | `release_watches_coalesced()` | they receive only the net change of each object, as after a relist |
+    /// | `put(&resource, json)` | stores an object without checking its schema |
+    ///
     /// # Panics
     ///
     /// On a real server.
@@ -238,6 +284,9 @@ impl Cluster {
     /// first, a namespace need not exist, and a `status` is applied too. It returns when new CRDs are served.
     ///
     /// The text may have 64 MiB and 128 levels of nesting.
+    ///
+    /// YAML is read as kubectl reads it: `0400` is 256, and `no` and `y` are booleans. One object may have 3 MiB on the simulator,
+    /// and about 1.5 MiB in etcd.
     ///
     /// # Errors
     ///

@@ -51,12 +51,63 @@ use std::time::Duration;
 
 /// Checks that a controller's results follow from its inputs, and then runs it once for each point at which a fault can happen.
 ///
+/// **Experimental:** its checks, findings and fault ids may change between releases.
+///
 /// Without any fault, a restart must change nothing, equal inputs must give equal children, the state after each step must be
 /// the one that its inputs give afresh, and the server must send no warning. The faults are a failed read or write, a
 /// conflict, a lost response, a crash, a stale cache, and changes that the controller never sees. They must not change the
-/// result or delete anything else. The method follows Sieve (OSDI 2022), and `docs/exploration.md` has the exact rules.
+/// result or delete anything else. The method follows Sieve (OSDI 2022).
 ///
 /// `F` is the `Factory` of any runtime. The calling thread blocks, so on tokio enter a multi-threaded runtime first.
+///
+/// # Checks without faults
+///
+/// These run after each step, where step 0 is the start. Any finding but a warning ends the exploration.
+///
+/// | Id | What must hold | Typical bug |
+/// |---|---|---|
+/// | `clean` | Nothing panics, the writes end (`max_writes`), and no key fails after the last step or until it is deleted. `.expect_failure("default/invalid")` allows keys. | a status write that triggers itself |
+/// | `restart/STEP` | A restart or one more reconcile changes nothing. A requeue of up to 200 s counts as polling; a longer one does not hide a missed change. | an untracked read, a missing `owns`, a time in a child, two parents that write one object |
+/// | `repeat/STEP` | The runs agree on which objects exist, on deletes, and on the order of a child's lists. | a list from a `HashMap` |
+/// | `history/STEP` | The state is the one that the test's objects and edits give when created afresh. No child is deleted because a named input is late, and the last deletion ends. | no `prune_children`, a condition that is never cleared |
+/// | `warning/STEP` | The server sends no warning. | a status field that the CRD prunes |
+///
+/// A difference from the fresh state is a finding if the value was right for earlier inputs and stayed, or was lost. It is intended
+/// for:
+///
+/// - a child that is kept, skipped, create-only, run once or has released fields, and what may follow from it; in hand-written
+///   code, for claims, volumes, Namespaces, Jobs and ControllerRevisions;
+/// - the children of a reconcile that fails, or returns before `prune_children`;
+/// - in a controller that never prunes, the children of a parent that seems to wait: an object that it reads has gone missing, it
+///   has begun to poll, it has a field like `paused`, or its spec gives no child afresh;
+/// - whatever waits for a workload to become ready, except `Ready`, `Available` and `status.ready`.
+///
+/// # Faults
+///
+/// | Id | Fault |
+/// |---|---|
+/// | `rejected/STEP/N` | the step's Nth write, without Events and Leases, gets status 500 |
+/// | `lost-response/STEP/N` | that write is applied, and its response is lost |
+/// | `crash/STEP/N`, `long-crash/STEP/N` | the controller stops after that write, and starts at once or after the next step |
+/// | `crash-before/STEP/N` | it restarts just before that write; tried if there is an invariant |
+/// | `conflict/STEP/N` | another client changes the object before the Nth write with a version precondition, which gets 409 |
+/// | `failed-read/STEP/N` | the Nth get or list, in the step or after a restart then, gets 500 |
+/// | `lag/STEP/RESOURCE` | one cache stops advancing until the controller is idle |
+/// | `stale/STEP/RESOURCE/N` | the controller restarts with one cache N changes behind; not for a manager that waits for fresh caches |
+/// | `failover/STEP/RESOURCE/N` | with leader election, a standby with such a cache takes over instead |
+/// | `missed/FIRST/LAST`, `down/FIRST/LAST` | the watches miss one or two steps, or the controller is not running |
+///
+/// A run with a fault is a finding if, compared with the runs without:
+///
+/// - an object, a failing key or the number of deletes differs; a fault that hides inputs may change what depends on history;
+/// - a random value was overwritten, was not renewed or no longer equals its copy, or a time in a spec was not renewed;
+/// - a field went back to an earlier value, as in v1, v2, **v1**, v2, unless it is a condition, also does that without faults, or
+///   may reflect a failed request or a cache that is behind. With `Explorer::new`, that includes a restart with a stale cache,
+///   which only a manager prevents;
+/// - with `.report_transient_objects()`, an extra object existed for a moment.
+///
+/// Runs with one cause are one finding, which quotes no value of a Secret. `report.inapplicable` lists the faults that did not
+/// happen, or whose steps need the controller to have acted in between.
 #[must_use = "call `run`"]
 pub struct Explorer<F> {
     workload: Workload<F>,

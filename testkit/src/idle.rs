@@ -69,6 +69,10 @@ impl Cluster {
     ///
     /// On an async runtime, use [`idle`](Self::idle) unless other threads run the tasks.
     ///
+    /// A changed child does not get its 10 s to settle: they end once all else is idle, and a controller that is started within
+    /// them finds the child settling again. After the CRD of an optional kind comes or goes, the wait lasts until the informer has
+    /// noticed.
+    ///
     /// # Errors
     ///
     /// [`Error::NeverSettles`] after [`max_writes`](Self::max_writes), [`Error::Timeout`] with what was still busy after

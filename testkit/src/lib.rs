@@ -3,7 +3,7 @@
 //! - [`Cluster`] starts a simulated or a real API server with objects from YAML, injects [`Fault`]s, and waits until
 //!   controllers are idle, so that tests need no sleeps. If kube-controller-manager is available, the real server also
 //!   rolls out workloads. A real server can call closures as admission [`Webhook`]s.
-//! - [`Explorer`] checks that the same inputs produce the same cluster state, and then runs a list of steps many times,
+//! - [`Explorer`], which is experimental, checks that the same inputs produce the same cluster state, and then runs a list of steps many times,
 //!   each time with one crash, failed request, stale cache or missed change. `docs/exploration.md` describes it.
 //!
 //! The manual's page `docs/testing.md` has examples.

@@ -145,6 +145,42 @@ struct FinishedList {
 }
 
 /// The state machine of one informer. The [module documentation](self) shows how to drive it.
+///
+/// # Locks
+///
+/// If threads share the store, keep user code out of its lock:
+///
+/// | Call | Store lock | User code |
+/// |---|---|---|
+/// | `DecodeJob::probe` | read | none |
+/// | `DecodeJob::decode`, or `part` and `join` on several threads | none | decoder, transform, index functions |
+/// | `Commit::settle`, `Commit::reindex` | read, only inside the lookup that you pass | `Object::is_same`, index functions |
+/// | `Store::commit` | write | none, if `settle` and `reindex` ran first |
+/// | Dropping notifications, `Committed::dropped` and `Output::Unwanted` | none | `Drop` of your type |
+///
+/// Rings can share the notifications of a commit as one `Batch`. The initial state and resyncs iterate over a snapshot and copy no
+/// objects. Drain the notifications and pass back `into_receipt()`, and the next commit reuses their memory.
+///
+/// # Unchanged and undecodable objects
+///
+/// A relist neither decodes nor reports an object whose uid, resource version and 64-bit content hash match the cache.
+///
+/// An object that fails to decode is quarantined. `Store::get` returns its last good version, if any, and `Store::lookup` returns
+/// `Undecodable` with its metadata and error. It produces no notification, so a driver that runs controllers must also read
+/// `Committed::quarantine_changes`. Invalid UTF-8 inside a string is not a failure: each bad byte becomes U+FFFD, as in Go.
+///
+/// # Limits and defaults
+///
+/// | What | Value | Setting |
+/// |---|---|---|
+/// | Undecoded bytes before `Pause` | 4 MiB; `Resume` at half | `InformerConfig::in_flight_bytes` |
+/// | One object or watch frame | 16 MiB, 128 levels deep | `Limits` |
+/// | Watch events per commit | 64 | fixed |
+/// | Buffered notifications before coalescing | 1,024 per handler | `Overflow` |
+/// | Minimum resync period | 1 s | `InformerConfig::min_resync` |
+/// | Error text per quarantined object | 1 KiB | fixed |
+///
+/// To receive protobuf, set `config.accept = codec.accept()`, and pass each response's `Content-Type` in its `Head`.
 pub struct Informer<T> {
     reflector: Reflector,
     strict: bool,

@@ -19,6 +19,8 @@ use informer_core::wire::rfc3339;
 /// assert!(set_condition(&mut conditions, ready.clone()));
 /// assert!(!set_condition(&mut conditions, ready));
 /// ```
+///
+/// Write the list with `update_status`. Never apply a cached list, because that reverts other writers' conditions.
 #[doc(alias = "SetStatusCondition")]
 pub fn set_condition<C: StatusCondition>(conditions: &mut Vec<C>, condition: Condition) -> bool {
     condition.set_in(conditions, &rfc3339(system_wall_clock().as_secs()))

@@ -27,6 +27,13 @@ use std::marker::PhantomData;
 /// assert_eq!(pod.unpack().json(), json);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+///
+/// - An object is validated on arrival, and quarantined if it does not fit `T`. So `unpack` returns no error. Validating costs one
+///   decode, except for stable `k8s-openapi` kinds that arrive as protobuf and have their `managedFields` dropped.
+/// - `metadata()` is a `LossyObjectMeta`. It is not compressed, so large annotations take their full size.
+/// - Objects with the same first owner are compressed against one of them. Many replicas compress best; random data such as keys
+///   does not compress. When their template changes, a changed object takes that place.
+/// - The bytes of a deleted object stay in memory while others are compressed against it. That includes a Secret's.
 pub struct Compact<T> {
     metadata: LossyObjectMeta,
     packed: Packed,

@@ -49,6 +49,75 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How to connect and authenticate to one cluster.
+///
+/// # Kubeconfig files
+///
+/// A file is YAML or JSON, in UTF-8 or in UTF-16 with a byte order mark. As in kubectl, only the first YAML document is read, the
+/// last of a repeated key counts, and unused entries may be incomplete. The fields `as`, `as-uid`, `as-groups` and `as-user-extra`
+/// set the impersonation.
+///
+/// # Exec plugins
+///
+/// `env`, `provideClusterInfo`, `installHint` and `interactiveMode` are supported. An explicit token, password or certificate
+/// overrides the plugin.
+///
+/// - The plugin runs on its own thread, one run at a time for a `Config` and all its clones.
+/// - A request in the last 60 s of a credential (at most half its lifetime) starts a refresh in the background. If that fails, the
+///   old credential is used until it expires. A failed plugin runs again after 1 s at the earliest.
+/// - If the plugin takes longer than a request can wait, the request fails with "has not finished yet". The plugin continues, and a
+///   later request uses its result.
+/// - The plugin is killed after 60 s, or after 5 minutes at a terminal or once it has written to stderr (`with_exec_timeout`).
+/// - Its stderr is copied to the program's as it is written, with or without a terminal, so that a login prompt is seen. An error
+///   includes the last 2,000 characters. Both mask flags and `env` values named like a secret, and the error also masks the
+///   returned credential. Other secrets that a plugin prints cannot be recognised.
+/// - Processes that the plugin leaves running are not killed. On Unix, a `cat` process relays their stderr, unmasked, so that they
+///   can still write to it after the program has exited.
+///
+/// # OIDC
+///
+/// Before a refresh, the client looks for a newer `id-token` in the kubeconfig.
+///
+/// - Requests wait for a refresh. Dropping the last client and `Config` waits up to 10 s for one that is still running. A process
+///   that is killed between the issuer's response and the write still loses the new token.
+/// - `Config`s take turns to refresh, and on Unix so do processes that use this library. kubectl does not take part.
+/// - The file is changed in place, so links to it stay current. The write takes kubectl's `<path>.lock`, and waits up to 3 s for
+///   it.
+/// - Redirects of the discovery document are followed, for up to 10 requests and never from https to http.
+///
+/// # Certificates
+///
+/// The CA file may also hold the server's own certificate. If a changed certificate file is unusable, the last usable content stays
+/// in use, and TLS errors say so.
+///
+/// As in kubectl, a certificate in the CA file signs for others only while it is valid, if it has `CA:TRUE` or is X.509 version 1,
+/// and within its key usages and path length. These checks are skipped for a CA that does not parse strictly, such as one dated
+/// before 1970.
+///
+/// Client certificates may be X.509 version 1. Keys may be PKCS #8, PKCS #1 or SEC1 under any `PRIVATE KEY` label, and must not be
+/// encrypted.
+///
+/// kubectl accepts these rare inputs, which are errors here: a server certificate marked `CA:TRUE` that is not in the CA file, a
+/// version 1 server certificate with `insecure-skip-tls-verify`, a broken PEM block in the CA file, and an EC key without its
+/// public half.
+///
+/// # Connections
+///
+/// The transport sends a request up to three times: if the server cannot have processed it, or if it is a read and a reused
+/// connection closed before any response. API calls have more retries. An HTTP/1.1 response with an ambiguous length is an error.
+///
+/// | Limit | Value |
+/// |---|---|
+/// | TCP keepalive | After 30 s of silence, then every 30 s |
+/// | HTTP/2 ping | After 30 s of silence, with 15 s to respond (`with_pings`). An unused connection is closed instead. |
+/// | HTTP/2 streams per connection | 64, or the server's limit if lower; more requests open another connection |
+/// | Unread data per HTTP/2 stream | 1 MiB |
+/// | Idle HTTP/1.1 connections | 8, reused for up to 30 s |
+/// | Addresses tried per host | 8, in turn |
+/// | Response head; HTTP/1.1 request head | 64 KiB each |
+/// | Response to `CONNECT` | 16 KiB |
+/// | Request to an OIDC issuer | 30 s |
+/// | Kubeconfig | 16 MiB |
+/// | Certificate, key or token file; plugin output; issuer response | 1 MiB each |
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 #[doc(alias("RestConfig", "kubeconfig"))]

@@ -133,7 +133,7 @@ impl<T> Context<T> {
     ///
     /// # Errors
     ///
-    /// If no informer of `resource` was passed to `Controller::manages`, the key has no namespace although the resource does,
+    /// If `resource` was not declared as a kind of children, the key has no namespace although the resource does,
     /// or `prune_children` was already called.
     pub fn skip_child(&self, resource: &Resource, child: &Key) -> Result<(), Error> {
         prune::skip_child(self.reconcile(), resource, child)

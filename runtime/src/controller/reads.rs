@@ -22,6 +22,9 @@ impl<T> Context<T> {
     ///
     /// Declare the lister's informer with `Controller::reads`. Each successful reconcile replaces the key's tracked reads.
     ///
+    /// A failed reconcile adds to the key's reads, and they are freed when the key has no object. An object that the informer's own
+    /// selector excludes counts as missing.
+    ///
     /// # Errors
     ///
     /// If the informer was not declared, or cannot tell whether the object exists: its namespace is not watched or is
@@ -43,6 +46,9 @@ impl<T> Context<T> {
 
     /// Like [`read`](Self::read), for the objects that match `selector`, sorted by key. Use [`Lister::namespace`] for one
     /// namespace.
+    ///
+    /// An event costs the same however many keys depend on the informer. The exception is selectors that differ only in `notin`,
+    /// `!=`, `!label` or the bound of `<` or `>`, which are checked one by one within their namespace.
     ///
     /// # Errors
     ///

@@ -20,6 +20,17 @@ use std::sync::mpsc::Receiver;
 ///
 /// Objects reach the cache as JSON, so fields that serde skips are lost. Both methods run on their own thread and may block.
 /// They cannot be interrupted, and stopping the informer waits for them.
+///
+/// | When | The informer |
+/// |---|---|
+/// | `list` fails, panics or takes over 60 s | keeps the cache and retries with backoff |
+/// | The watch ends | watches again from the last event or bookmark |
+/// | Three watches in a row end within 1 s without an event | lists again |
+/// | `watch` fails or sends `SourceEvent::Error` | resumes after a backoff, and lists again after five errors in a row |
+/// | `watch` panics or takes over 30 s to return | resumes after a backoff |
+/// | The error is `SourceError::expired()`, or a numeric version goes backwards | lists again, possibly after a backoff, and reports the differences |
+///
+/// `InformerSpec::tuning` changes these numbers. The receiver of a cancelled watch is dropped within about 100 ms.
 #[doc(alias = "ListWatch")]
 pub trait ListerWatcher: Send + Sync + 'static {
     /// The type of the objects.

@@ -233,6 +233,26 @@ impl<T: 'static> InformerSpec<T> {
     /// [`is_installed`](super::InformerHandle::is_installed) is false. It notices within 30 s when the resource appears,
     /// and controllers that have it as a source then reconcile their objects again. Any other failure, including a 403, is
     /// still a failure.
+    ///
+    /// For a minute, a missing kind is listed every 3 to 4 s. Then all missing kinds of a factory share a request for `/apis` every
+    /// 22 s, and one for each group version that exists without its kind. Each kind, in each namespace, is checked again every 10
+    /// minutes.
+    ///
+    /// When the kind appears or disappears, a controller's predicates see each primary object as added, and can reject it. The same
+    /// happens when an empty cache has to list again, because the CRD may have been deleted and created in between.
+    ///
+    /// Deleting a CRD deletes its objects first, so the cache is normally empty by then. If it is not, the informer missed those
+    /// events, or the CRD still has its objects but serves no version. Discovery looks the same in both cases, so the informer
+    /// reads the CRD:
+    ///
+    /// | Reading the CRD | Result |
+    /// |---|---|
+    /// | It does not exist, as also for a removed aggregated API | Not installed. The cached objects are reported as deleted. |
+    /// | It exists | A failure. The objects stay. |
+    /// | It is forbidden | Not installed, with one warning. No deletion is reported: plain listers show the objects until the kind is served again or the process restarts. |
+    ///
+    /// To avoid the last case, grant `get` on that one CRD. A CRD that serves no version counts as not installed if nothing is
+    /// cached.
     #[doc(alias = "NewDelayedInformer")]
     pub fn optional(mut self) -> Self {
         self.config.reflector.optional = true;
@@ -240,6 +260,21 @@ impl<T: 'static> InformerSpec<T> {
     }
 
     /// Requests JSON even if the type can be decoded from protobuf, for example behind a proxy that supports only JSON.
+    ///
+    /// The feature `protobuf` contains the schemas of Kubernetes 1.33 to 1.37. Older and newer servers work, because Kubernetes
+    /// keeps its field numbers, and unknown fields are skipped. Even without this method, JSON is used for:
+    ///
+    /// - custom resources, `DynamicObject`, and kinds without a schema: `CustomResourceDefinition`, `APIService`, the recursive
+    ///   `Workload`, and kinds newer than 1.37;
+    /// - a type that names a field which the schemas lack, including through `serde(alias)`;
+    /// - a type that keeps unknown fields outside `metadata`, through `serde_json::Value`, `RawValue` or `serde(flatten)`;
+    /// - a factory with a JSON transform (`InformerDefaults::transform`); typed transforms keep protobuf;
+    /// - an informer whose `Limits::depth` is below the default;
+    /// - all calls of the client.
+    ///
+    /// Protobuf does not distinguish an empty list from `null`, and has no `apiVersion` or `kind` in nested objects such as a
+    /// StatefulSet's claim templates. When the encoding changes, as after loading saved state from a run that used JSON, the next
+    /// list may report each object as updated once.
     #[doc(alias = "ContentType", alias = "protobuf")]
     pub fn json_only(mut self) -> Self {
         self.codec = self.codec.json_only();
@@ -315,6 +350,15 @@ impl<T: 'static> InformerSpec<T> {
     ///
     /// If the informer already exists, the state is ignored and that is reported. State of another collection or schema
     /// makes the request for the informer fail; [`read_saved`](Self::read_saved) detects that earlier.
+    ///
+    /// - Moving the type to another module keeps the file usable, but every object is decoded again and reported as updated.
+    ///   Renaming the type rejects the file. A schema name avoids both.
+    /// - Objects are stored unencrypted. Protect a file of Secrets accordingly.
+    /// - The file does not identify the cluster. State from another cluster is served until the first list replaces it.
+    /// - For an undecodable object, only its last good version is saved, if there is one.
+    /// - The first list keeps a saved object without decoding it if the uid, version and content all match.
+    /// - Early files have no `origin` or `contentHash`. They open for any API version, and the first list corrects them. Their
+    ///   typed or transformed objects may each be reported as updated once.
     pub fn preloaded(mut self, saved: Saved<T>) -> Self {
         if self.saved.replace(saved).is_some() {
             self.ignored.push("preloaded() was called again, so the earlier saved state is ignored".to_string());

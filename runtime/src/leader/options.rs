@@ -9,6 +9,16 @@ use std::time::Duration;
 ///
 /// The operator needs the verbs `get`, `create`, `update`, `list` and `watch` on `leases.coordination.k8s.io`. Invalid
 /// settings are reported by `Manager::new`.
+///
+/// Standbys watch the Lease, so they take over a released one after two requests. Without `list` and `watch`, they poll every 2 to
+/// 4.4 s. Lease requests bypass the client's rate limit.
+///
+/// A replica is ready only once the server has accepted an update of its Lease, which a standby shows with a dry run. So a rolling
+/// update that lacks the permission stops before it replaces the working Pod. A replica that creates the Lease sends that dry run
+/// too, and starts its leader tasks after the response.
+///
+/// Wall clocks may differ by any amount. With the default timing, one replica's clock may also run up to 1.5 times as fast as
+/// another's.
 #[derive(Clone, Debug)]
 #[must_use]
 #[doc(alias = "LeaderElectionConfig", alias = "LeaseLock")]
@@ -39,6 +49,8 @@ impl LeaderElection {
     }
 
     /// Sets the durations described in [`Timing::new`]. The defaults are 15 s, 10 s and 2 s.
+    ///
+    /// If client-go replicas share the Lease, the renew deadline must be more than 1 s shorter than the lease duration.
     #[doc(alias = "LeaseDuration", alias = "RenewDeadline", alias = "RetryPeriod")]
     pub fn timing(mut self, lease_duration: Duration, renew_deadline: Duration, retry_period: Duration) -> Self {
         self.timing = Timing::new(lease_duration, renew_deadline, retry_period);

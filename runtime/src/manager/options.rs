@@ -70,6 +70,10 @@ impl ManagerOptions {
     ///
     /// Leader tasks must be added with `Manager::add_leader_task`. Another replica may have led in between, so do not keep state
     /// in memory that only a leader keeps current.
+    ///
+    /// If the Lease still names this replica, it leads again as soon as the server responds. A client from `cx.client()` stays
+    /// cancelled when its term has ended. A replica that starts during an outage has no caches to keep, and still fails after the
+    /// sync timeout.
     #[doc(alias = "rejoin", alias = "outage")]
     pub fn standby_on_lease_loss(mut self) -> Self {
         self.rejoins = true;
@@ -82,6 +86,13 @@ impl ManagerOptions {
     /// A controller that has to wait is named in the log, the metrics and the status page, and starts by itself. The replica
     /// becomes ready and starts its tasks without it, so a task has to check `has_synced` before it reads a cache. With
     /// [`check_needs`](Self::check_needs), a missing permission keeps it from becoming ready.
+    ///
+    /// The manager skips an informer after a 403 or 404, or after 10 s of other failures.
+    ///
+    /// An informer that is no controller's source still holds the whole manager, because any reconciler may read its lister. With
+    /// shards, whose sources are not known beforehand, it is skipped too. A reconcile that reads a skipped cache through a lister
+    /// is cancelled: its writes are refused, and it is retried with an error that names the cache. Calls to other systems are not
+    /// checked, so make each informer that a reconciler reads one of its sources.
     pub fn independent_controllers(mut self) -> Self {
         self.starts_independently = true;
         self
@@ -166,6 +177,10 @@ impl ManagerOptions {
     /// Serves `/healthz`, `/readyz` and `/metrics` on `address`, over plain HTTP and without authentication.
     ///
     /// In a Pod, use `(Ipv6Addr::UNSPECIFIED, port)`. It serves IPv4 and IPv6, and also works on a host without IPv6.
+    ///
+    /// The server listens from `Manager::new` until `run` returns, on its own threads. It accepts one GET or HEAD request per
+    /// connection, with up to 16 KiB of headers. A connection is closed after 10 s of silence, or when it is the oldest of more
+    /// than 64. While 16 scrapes are running, more get a 503.
     #[doc(alias = "HealthProbeBindAddress", alias = "BindAddress")]
     pub fn listen(mut self, address: impl Into<SocketAddr>) -> Self {
         self.http.address = Some(address.into());
@@ -181,6 +196,9 @@ impl ManagerOptions {
     /// Sets whether `/status` serves the status page. The default is false. Requires [`listen`](Self::listen).
     ///
     /// Anyone who can reach the address can read the names of failing objects and their error messages.
+    ///
+    /// The page lists up to 200 failing or held keys per controller, with up to 1,000 characters of each message. Keeping each
+    /// key's last runs costs about 600 bytes per object.
     pub fn status_page(mut self, enabled: bool) -> Self {
         self.http.status_page = enabled;
         self

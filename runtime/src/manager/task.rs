@@ -29,6 +29,14 @@ pub type TaskBody = Box<dyn FnOnce(Arc<Task>) -> Job<'static, Result<(), BoxErro
 pub type TaskFactory = std::sync::Arc<dyn Fn() -> TaskBody + Send + Sync>;
 
 /// When a manager starts a task. Tasks stop in the reverse order.
+///
+/// Each phase stops when the one before it has ended, whatever ends `run`. If the future of `run` is dropped, leader tasks are
+/// cancelled, the informers stop at once, and the other phases stop in the background while the runtime lives.
+///
+/// The phases share the shutdown timeout, but each gets at least a second, so keep `terminationGracePeriodSeconds` 10 s above it.
+/// If cancelled leader work is still running after a second, the other phases get only that minimum.
+///
+/// `run` returns the first failure of a task, and later ones are logged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[doc(alias = "NeedLeaderElection")]

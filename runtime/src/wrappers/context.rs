@@ -66,6 +66,25 @@ macro_rules! __context_ext {
                 /// If another client's edit makes the apply invalid, the conflicting fields are removed. If that client keeps
                 /// changing the child back, repairs are delayed by up to 30 s, and the result is meanwhile the child as it is.
                 ///
+                /// Each deletion, recreation, adoption and repair is logged at `info` with its reason. A key that changes one child
+                /// five times in a row is logged and flagged on the status page.
+                ///
+                /// # When a request is sent
+                ///
+                /// `apply_child` decides from the cache whether a child is up to date, and then sends nothing. That also holds
+                /// after a restart, and after a change of the child's status. It does not compare values, because the server
+                /// normalises them, for example `0.5` CPUs to `500m`. It asks four questions instead:
+                ///
+                /// | Question | How it is answered |
+                /// |---|---|
+                /// | Do you still want the same? | The child's annotation has the hash of the object that was last applied. |
+                /// | Has someone changed one of your fields? | The server then gives that field to them in `managedFields`. |
+                /// | Has someone reordered one of your lists, such as `env`? | That changes no ownership, so the order of the items is compared. |
+                /// | For a Secret, are the values the same? | They are compared directly, because a hash in an annotation would let readers test guesses. |
+                ///
+                /// An apply that removes a field is preceded by a read. So are others if the child's
+                /// [informer](crate::Controller::manages) caches too little.
+                ///
                 /// # Errors
                 ///
                 /// If a request fails, or the child is invalid or outside its informer's scope. [`Error::NameTaken`] if an object
@@ -79,6 +98,10 @@ macro_rules! __context_ext {
                 ///
                 /// Declare its kind with [`Controller::fetches`](crate::Controller::fetches) or `fetches_in`. It sends a request only if no current copy
                 /// is kept. The result is at least as new as that of [`Context::read`] would be.
+                ///
+                /// An object that is not read costs a few hundred bytes. One that is read is requested again after it has changed
+                /// or the informer has listed again, and keys that run at that moment each send a request. The result is never
+                /// older than an earlier one for that key.
                 ///
                 /// # Errors
                 ///
@@ -104,6 +127,9 @@ macro_rules! __context_ext {
                 /// [`Reconciler`](crate::Reconciler) returns `End::complete` instead. Otherwise, call it after the last
                 /// [`apply_child`](Self::apply_child), also if there was none. It does nothing while `parent` is being deleted
                 /// or waits for a rollout. If all children are ready, it also completes the parent's rollout.
+                ///
+                /// Each delete has uid and version preconditions, and background propagation. It fails without deleting if an
+                /// optional kind of children came or went during the reconcile.
                 ///
                 /// # Errors
                 ///
@@ -132,6 +158,46 @@ macro_rules! __context_ext {
                 ///
                 /// In a [`Reconciler`](crate::Reconciler), it writes its arguments and what was [reported](Context::report) at once,
                 /// and nothing else: omitted and null fields stay, and `Ready` and `observedGeneration` wait for the end.
+                ///
+                /// # Fields and conditions
+                ///
+                /// A condition's `lastTransitionTime` changes only with its status. A list or an atomic map counts as one field,
+                /// and a field that this controller has never stated stays. State fields as the server stores them: if the CRD
+                /// defaults or prunes a part, each reconcile of a changed object sends a patch without effect.
+                ///
+                /// Two controllers that state one field, list or condition type differently overwrite each other. After five
+                /// repairs in a row, each logs `keeps rewriting its status` with the other's field manager and the field, and waits
+                /// before the next: 0.5 s, doubling up to 30 s. Meanwhile `set_status` returns false. A call that states any new
+                /// value is never delayed. To give each controller its own entry, use a map or separate condition types.
+                ///
+                /// # Requests
+                ///
+                /// The parent's type should include `status` and keep `managedFields`.
+                ///
+                /// A change costs a merge patch with a version precondition, as the field manager `NAME-status`. Conflicts are
+                /// retried. A read comes first, unless the reconcile has just written the parent, or the watch has delivered the
+                /// last status write and the cached type keeps its whole status and `managedFields`.
+                ///
+                /// The controller knows from `managedFields` which fields it has stated. If someone else wrote a field first, an
+                /// apply of its stored value records it there. A restart or an upgrade alone sends nothing, so for a status that
+                /// this controller has written before, that apply waits for the next change. This leaves two gaps:
+                ///
+                /// - A field that is not recorded yet, and is dropped while the controller is down, stays.
+                /// - If the parent has no `managedFields` on the server and its spec changed while the controller was down, all
+                ///   keys of the maps that you state count as yours.
+                ///
+                /// # A new API version of the parent
+                ///
+                /// Each entry of `managedFields` names an API version. Once a CRD drops a version that an entry names, every
+                /// server-side apply of that object fails with 500, including those of your users. So when the controller uses
+                /// another version than its entries `NAME` and `NAME-status` do, `set_status` moves them to its version, even if
+                /// the status is unchanged. That costs each parent a read and a patch, once, and a dry run for each other version
+                /// that other managers' entries name. Their entries move too if the CRD has dropped that version, also when they
+                /// block the apply that records your fields.
+                ///
+                /// - It needs `patch` on the parent. Without that, the reconcile goes on, and the controller logs one warning.
+                /// - If the cached type drops `managedFields`, the entries move with the next change of the status.
+                /// - A controller that never calls `set_status` does not move its entries.
                 ///
                 /// # Errors
                 ///

@@ -80,6 +80,16 @@ macro_rules! controller_methods {
                 ///
                 /// The informer should keep `managedFields`; without them, every child is read once after a restart. Each type of
                 /// informer adds seconds to the build, so prefer one of `DynamicObject`. Children can still be typed.
+                ///
+                /// A child that the informer would not receive, for example because it lacks the selector's label, is an error.
+                ///
+                /// | The child's informer caches | Notes |
+                /// |---|---|
+                /// | `DynamicObject`, as with `manages_kind` | Everything works, in about the memory of the JSON. For your own, use `InformerSpec::of(Deployment::resource())`. |
+                /// | A whole type, or `Compact` | Everything works, but each type adds seconds to your build. |
+                /// | `MetadataOnly` | `parse` on the result and `run_once` fail. A reordered list is noticed only through the generation, and not across a restart. A Secret is read after a restart, a relist or a change. |
+                /// | Anything without `managedFields` or annotations | One read after a restart, and after a change. |
+                /// | Anything without owner references | Children are not pruned, and their changes run no reconcile. That is logged as a warning. |
                 #[must_use]
                 pub fn manages<U: Object + $crate::api::adapter::imports::Serialize>(
                     mut self,
@@ -111,6 +121,54 @@ macro_rules! controller_methods {
                 /// With [`reconcile`](Self::reconcile), a call that would change a child fails while the parent has to wait, and
                 /// that is no error. With [`start`](Self::start), call [`may_roll_out`](crate::ContextExt::may_roll_out) before the
                 /// disruptive children. The parent's type and CRD must have `status.conditions`, where its progress is kept.
+                ///
+                /// The conditions need `type`, `status`, `reason`, `message`, `observedGeneration` and `lastTransitionTime`. A
+                /// parent's slot is written there before any child, so the limit holds with concurrent workers, lagging caches,
+                /// crashes and failover.
+                ///
+                /// # The order of the parents
+                ///
+                /// | A parent that | |
+                /// |---|---|
+                /// | The revision does not change | Completes without a slot. So turning the feature on restarts nothing. |
+                /// | Is new, or was restored without its workloads | Does not wait, unless its status names another revision. Restored workloads are recognised by having no owner, and a name that contains their parent's. |
+                /// | Has the label `informer-rollout=canary` | Goes first if it is ready, and the others wait until it is ready again |
+                /// | Was edited | Goes next. Until then `Ready` is false, and gives the command that releases it. If it was already not ready, it does not wait. |
+                /// | Has a child that is not ready | Goes after the ready ones, and holds its slot for at most `repair_timeout`, by default 10 minutes. While a ready parent waits, that time counts only once a parent has succeeded. |
+                /// | Failed or waited in its reconciles before the upgrade | Goes last |
+                /// | Is paused, or skips a child | Gives up its slot once its children are ready, and is not complete |
+                /// | Completes, and then fails without an edit while others wait | Holds a slot again, until it has been ready for 30 s. In the next release or a rollback, it goes right after the canaries. |
+                /// | Is scaled to zero, or loses its last workload, while it holds a slot | Keeps the slot until it is released, because that shows nothing about the revision. `Ready` is false with `RolloutStopped`. |
+                ///
+                /// # While a parent waits
+                ///
+                /// A child after the one that waits is created again as it was if someone deletes it, unless it is a workload or
+                /// holds data. A hand edit of it stays.
+                ///
+                /// `Ready` is that of the stored children. It is false with `AwaitingRepair` if a child is missing, and with
+                /// `AwaitingRollout` if an edit or a changed input is not applied yet.
+                ///
+                /// # The annotation `informer-rollout`
+                ///
+                /// `release:REVISION` is valid only for the revision that it names, and any other value counts as `hold`. Holding
+                /// does not stop a parent that is at the running revision, is changing to it, or is rolled back to it. Releasing or
+                /// deleting a parent frees its slot, but is not a success.
+                ///
+                /// # Logs
+                ///
+                /// Each admission and completion is logged at `info`. A warning is logged when a replica takes parents back from a
+                /// later revision, as an old standby would, and when a release gives a parent a new kind of child, which the
+                /// previous release may not prune.
+                ///
+                /// # Limits
+                ///
+                /// - A restore without the status forgets the slots, so a broken release that was stopped reaches as many parents
+                ///   again.
+                /// - A parent that was created during a broken release takes its turn in the rollback, like any other.
+                /// - A new leader gives out no slot before it has reconciled every parent once, or 30 s have passed without one.
+                /// - A parent that the cache does not have, because it has never decoded or its namespace is forbidden, holds no
+                ///   slot.
+                /// - Several namespaces share their slots.
                 #[doc(alias = "canary", alias = "staged")]
                 #[must_use]
                 pub fn rollout(mut self, rollout: $crate::exports::Rollout) -> Self
@@ -157,6 +215,14 @@ macro_rules! controller_methods {
                 ///
                 /// Those are the namespaces of the [`Operator`](crate::Operator), or else of the parents' informer. If that comes
                 /// from `multi_namespace`, the whole cluster is watched unless that is forbidden. A spec that names a namespace keeps it.
+                ///
+                /// With parents from `multi_namespace`, a kind whose cluster-wide list gets a 403 before it has ever completed is
+                /// watched in the parents' namespaces, and follows `add` and `remove`. That is logged once, as
+                /// `Notice::NamespaceFallback`, and lasts until the informer stops. A later 403 is an ordinary failure. If the
+                /// factory has a default namespace, these kinds are watched only there.
+                ///
+                /// Controllers with the same fixed namespaces share one informer for each kind. An informer that can fall back is
+                /// shared only by the controllers of one `multi_namespace` informer, and stops with it.
                 ///
                 /// # Panics
                 ///
@@ -283,6 +349,9 @@ macro_rules! controller_methods {
                 /// The reconciler must then use [`Context::lookup`](crate::Context::lookup), because `get` returns `None` or an
                 /// old version for such an object. Every change to it triggers a reconcile, unless `labels_match` rejects it.
                 /// Other predicates need a decoded object and are not asked.
+                ///
+                /// Plain `owns` follows the owner references of an undecodable child. With a predicate or a mapper of your own, or
+                /// `labels_match`, `owns` and `watches` ignore an object that has never decoded.
                 #[must_use]
                 pub fn reconcile_undecodable(mut self) -> Self {
                     self.builder = self.builder.reconcile_undecodable();
@@ -295,6 +364,20 @@ macro_rules! controller_methods {
                 /// It covers writes through [`cx.client()`](crate::ContextExt::client), and through any other client of the same
                 /// server URL on the reconciler's own thread or task. A cache that lacks a write after `timeout` is brought up to
                 /// date with a consistent read, and the key waits for that. Zero turns the feature off.
+                ///
+                /// The caches are the controller's sources and its factory's other informers. Usually the response names the new
+                /// version, and the key is released when that version's event arrives. Some writes cannot be recognised that way:
+                ///
+                /// | Write | Why not | What happens instead |
+                /// |---|---|---|
+                /// | An eviction, a collection delete, a raw request | The response has no version. | The cache catches up at once. A collection delete that selects nothing is not awaited. |
+                /// | One that timed out or was cancelled in flight | It may still be applied. | The cache catches up after the timeout. |
+                /// | To an object that the cache's labels or names exclude | No event adds it. | The key waits until the object is not in the cache, which is usually at once. |
+                /// | To an object that another field selector may exclude | An event may never come. | Without an event, the cache catches up after 250 ms. |
+                ///
+                /// Of several namespaces, only the written one catches up. A key is never released onto a cache that is behind:
+                /// while a cache cannot catch up, its errors are logged and the status page lists the key. An informer that has
+                /// never synced because of a 403 or 404 is not waited for.
                 #[doc(alias = "expectations")]
                 #[must_use]
                 pub fn read_own_writes(mut self, timeout: Duration) -> Self {
@@ -304,6 +387,8 @@ macro_rules! controller_methods {
 
                 /// Waits for `delay` after a key's first event, so that a burst of events causes one reconcile. Later events do
                 /// not extend the wait. Initial lists, resyncs, retries and requeues are not delayed. The default is zero.
+                ///
+                /// The delay also applies to `enqueue`, but not to `enqueue_all`.
                 #[must_use]
                 pub fn debounce(mut self, delay: Duration) -> Self {
                     self.builder = self.builder.debounce(delay);
@@ -311,6 +396,17 @@ macro_rules! controller_methods {
                 }
 
                 /// Replaces the retry delays. The default is exponential, from 5 ms to 1,000 s.
+                ///
+                /// If the last API response of a failed reconcile had a `Retry-After`, the retry waits at least that long.
+                ///
+                /// A failed reconcile is not run again by its own writes to the reconciled object, such as an error in its status.
+                /// If the error's text varies, each attempt changes the object. From the second such failure in a row, the retry
+                /// therefore waits at least 1 s, then 4 s and then 16 s, whatever the rate limiter says. Another client's change
+                /// still runs the key at once, and so does the own write of a reconcile that has succeeded.
+                ///
+                /// An own write is recognised by its `resourceVersion` precondition, which `set_status` and updates have. A patch
+                /// without one is recognised only if it differs from the patches of the failed attempt before it. After `give_up`,
+                /// such a patch still runs the key, 16 s later.
                 #[must_use]
                 pub fn rate_limiter(mut self, limiter: RateLimiter<Key>) -> Self {
                     self.builder = self.builder.rate_limiter(limiter);
@@ -372,6 +468,14 @@ macro_rules! controller_methods {
                 /// Call `factory.start()` after requesting a new informer. The controller does not pause for it, so check
                 /// [`has_synced`](crate::InformerHandle::has_synced) before you rely on its cache. When it has synced, the keys
                 /// that ran in the meantime run again. The source keeps a leased informer running until it is removed.
+                ///
+                /// Add a source once and keep its handle. Its objects enqueue their keys when it is added, so adding it in every
+                /// reconcile would loop. Inside a reconcile, `cx.controller()` returns the running controller.
+                ///
+                /// The controller holds no keys for the source's namespaces, but waits for its own writes in it. Under a manager,
+                /// the source counts for failover; an informer of another factory that is added after that is only as fresh as its
+                /// watch. `manages` and `reads` cannot be added later, so declare them at the start, with an optional informer if
+                /// necessary.
                 ///
                 /// # Errors
                 ///

@@ -189,6 +189,11 @@ macro_rules! factory_methods {
                 ///
                 /// [`Error::InvalidSpec`] for an invalid name, more than 4,096 namespaces, a cluster-scoped resource, or a
                 /// spec with a namespace or saved state. Otherwise the same as [`try_informer`](Self::try_informer).
+                ///
+                /// An empty set syncs at once. `wait_for` uses the version of the key's namespace, and `at_least` waits for all
+                /// namespaces, which takes until the next bookmark if one is quiet. A cluster-scoped key of a controller waits
+                /// until all namespaces in the set are ready. It is not enqueued by a removal, but its later reconciles no longer
+                /// see that namespace.
                 #[doc(alias = "DefaultNamespaces", alias = "MultiNamespacedCacheBuilder")]
                 pub fn multi_namespace<T: Send + Sync + 'static>(
                     &self,

@@ -118,6 +118,33 @@ macro_rules! manager {
             ///
             /// No reconcile starts until the caches contain every write that was made before the Lease was acquired.
             ///
+            /// Queued keys are left to the next leader. At the end it waits up to 5 s for unsent Events, or 0.5 s after a failure.
+            /// To add an informer meanwhile, keep a clone of the factory and call `start` on it.
+            ///
+            /// # Catching up
+            ///
+            /// The wait after acquiring a Lease covers every informer of the manager's factory, and every source of its
+            /// controllers. An informer or namespace that is added later starts with a consistent list.
+            ///
+            /// | Cache | How it catches up |
+            /// |---|---|
+            /// | Up to 4 MiB (`Tuning::catch_up_relist_bytes`) | A consistent list. Unchanged objects are neither decoded nor reported. |
+            /// | Larger | A list of one object gives the current version, and a 3 s watch delivers the events or a bookmark up to it. If that makes no progress, as for a quiet resource on Kubernetes 1.30, a consistent list. After a 429 or an outage, the same request is sent again. |
+            /// | One that has to catch up repeatedly | After three times in a row, as a large one does, and at most every 0.8 s. It regains one list every 20 s. |
+            /// | Several namespaces | Each on its own, and they share the 4 MiB. |
+            /// | No comparable versions, or a custom source | A new list. The cache is as current as that source's lists are. |
+            /// | Manually populated | It does not: it always counts as current. |
+            ///
+            /// After 10 s, the log names the caches that are behind and their errors. `is_leader` is true during the wait.
+            ///
+            /// - A namespace of a multi-namespace informer that has never synced, or has been forbidden for 10 s, is skipped. So is
+            ///   an informer that was added during `run`, has never synced, and gets a 403 or 404 or has been failing for 10 s.
+            ///   Only the controllers that have it as a source wait. Unless the cause is a 403 or 404, a reconcile that reads its
+            ///   lister is cancelled.
+            /// - An informer that has synced and then loses its permission or CRD is out of date, so it fails the wait. With
+            ///   `independent_controllers` it is skipped after 10 s instead. Removing it, for example with its added source, ends
+            ///   the wait for it.
+            ///
             /// # Errors
             ///
             /// If the caches do not sync or catch up, the Lease is lost, a task fails, an informer panics or the shutdown times
@@ -143,10 +170,43 @@ macro_rules! manager {
             /// It syncs the caches, and reconciles each parent once, in all shards, with every write sent as a server-side dry
             /// run. Only controllers with [`supports_plan`](crate::Controller::supports_plan) run. It takes no Lease, starts
             /// no tasks, sends no Events, and closes the HTTP listener first. If standard error is a terminal, it shows the
-            /// progress. `docs/plan.md` has an example.
+            /// progress. `docs/plan.md` is the guide.
             ///
             /// The client that was passed to [`new`](Self::new), and every clone of it, **never writes again**, even after
             /// this has returned. Connect a new client to run a manager afterwards.
+            ///
+            /// # What runs
+            ///
+            /// | Part of the operator | In a plan |
+            /// |---|---|
+            /// | Parents that are being deleted | Are skipped, so no cleanup runs. |
+            /// | Event handlers | Run as usual. |
+            /// | A rollout | No parent waits or takes a slot, so the plan shows the whole rollout. A parent that its annotation holds is marked `held`, and its changes are counted. |
+            /// | Readiness | A child that would change counts as ready, so that the steps after it are planned too. |
+            /// | `apply_child` | Returns the server's response to the dry run. A new object's uid, addresses and node ports are placeholders. |
+            /// | `resourceVersion` | An object that `apply_child` or the client would create or change gets a placeholder, such as `planned-4711`, so a Pod template that contains it shows a restart. Later writes can use it as a precondition. |
+            /// | `cx.child_changes` | Is empty. |
+            /// | Reads | Return what is stored, without the planned changes or placeholders. |
+            ///
+            /// If the first list of a kind fails with 403 or 404, the plan is incomplete, and the controllers that do not watch the
+            /// kind still run. An optional kind that is not installed does not make it incomplete, and neither does `End::paused`.
+            /// A reconcile that never returns blocks the plan.
+            ///
+            /// # Requests
+            ///
+            /// These rules hold for the manager's client and its clones, and for any other `Client` on a reconciler's own task or
+            /// thread. A separately connected `Client` on another task or thread does write.
+            ///
+            /// | Request | In a plan |
+            /// |---|---|
+            /// | Reads, and token and access reviews | Are sent. |
+            /// | Create, update, patch, apply, delete, eviction; also finalizers, `status`, `scale`, `resize` and `ephemeralcontainers` | Become dry runs, and are listed. The object is read first, for the comparison. |
+            /// | A write that is a dry run already | Is sent, and is not listed. |
+            /// | Raw writes, other subresources, `proxy`, `exec`, `attach` and `portforward` | Fail as not sent, and make the plan incomplete. |
+            /// | Writes and upgrades of kube's client, if it has the fence layer | The same. |
+            ///
+            /// The several writes of one `apply_child` are combined into one dry run, except for a child with nulls and
+            /// `keep_nulls`.
             ///
             /// # Errors
             ///

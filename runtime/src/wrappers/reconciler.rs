@@ -48,6 +48,27 @@ macro_rules! __reconciler {
             ///
             /// Each reconcile ends with the condition `Ready` and `status.observedGeneration`, also after an error, a panic or a
             /// timeout. If a call about a child or an input has failed, so does the reconcile, whatever it returns.
+            ///
+            /// - A conflict or a lost response is retried for 5 s before `Ready` and `observedGeneration` change.
+            /// - A child that each reconcile states differently, such as a random password without `.create_only()`, is rewritten
+            ///   three times. Then the reconcile fails.
+            /// - In a namespace that is being deleted, the server refuses new children, and the parent waits with
+            ///   `NamespaceTerminating`.
+            /// - A thread cannot be cancelled, so there a timeout changes only the status. If blocking calls in async reconcilers
+            ///   leave no thread free for 15 s, `/healthz` fails.
+            /// - If someone deletes a claim or a create-only Secret, it is created again, with the warning Event `DataLost`.
+            ///
+            /// # Status
+            ///
+            /// A status type of your own works in place of `ParentStatus`, if it accepts a status that has only conditions.
+            ///
+            /// If the status write fails, the reported fields are logged, kept in memory, and written before the reconciler runs
+            /// again. If the server refuses a value, the others are stored, `Ready` says so, and the reconcile is not retried;
+            /// later reconciles still see that value until the spec is edited. If it refuses every write, the parent gets the
+            /// warning Event `StatusNotWritten`.
+            ///
+            /// [`set_status`](crate::ContextExt::set_status) describes the requests, and what happens with two writers of one field
+            /// or a new API version of the parent.
             #[must_use = "return it to `Operator::controller`"]
             pub struct Reconciler<T> {
                 controller: Controller<T>,

@@ -20,7 +20,21 @@ macro_rules! manager_sharding {
             /// `fetches` and `related` also start with the first shard, and then keep running.
             /// With [`check_needs`](ManagerOptions::check_needs), `setup` is also called once before the start, with a client that has
             /// no server, and that controller never runs.
-            /// Shards run on every replica, regardless of leader election. `docs/sharding.md` has an example.
+            /// Shards run on every replica, regardless of leader election. `docs/sharding.md` is the guide.
+            ///
+            /// - Keys of other shards are dropped, whether a child, a retry or `enqueue` produced them.
+            /// - A Lease is released only after the shard's reconciles have returned. After the manager's shutdown timeout they are
+            ///   cancelled; once they have returned, the Lease is left to expire.
+            /// - Losing a Lease cancels that shard's reconciles, and the replica campaigns again. On threads, a long reconcile must
+            ///   check `cx.is_cancelled()`. With `standby_on_lease_loss`, the shard keeps its cache and controller meanwhile.
+            /// - If a cancelled reconcile does not return, `run` fails, so that the process restarts and the shard moves. That
+            ///   happens one shutdown timeout after the Lease is lost, or a second after the timeout of a handover.
+            /// - If a shard does not sync or catch up within the manager's sync timeout, `run` releases all shards and fails. With
+            ///   `independent_controllers`, a controller whose source has never synced waits instead.
+            /// - A replica is not ready before its first shard has synced. If a source fails, it gives its shards back, and joins
+            ///   again when the source has synced. A replica that gets no shard is ready untested, except by `check_needs`.
+            /// - Each replica also has a member Lease, which the others delete after it has left. A replica exports controller
+            ///   metrics only for the shards that it runs, and sums its cache metrics over them.
             ///
             /// # Errors
             ///

@@ -19,6 +19,8 @@ use informer_runtime::testing::AnyFactory;
 impl Cluster {
     /// Runs the checks of the [`Explorer`](crate::Explorer) that need no fault. Call it at the end of a test.
     ///
+    /// Like the explorer, it is experimental.
+    ///
     /// It waits until the controllers of `factory` are idle, and stops them. `start` sets them up again on a new factory,
     /// as for [`Explorer::new`](crate::Explorer::new). The report has a finding if:
     ///

@@ -13,6 +13,42 @@ use serde_json::Value;
 /// Create it from a reference to a typed object, or from JSON with `apiVersion` and `kind`. It needs `metadata.name`; the
 /// namespace defaults to the parent's. Set only the fields that this controller manages. Null counts as not set, and
 /// `status` is ignored.
+///
+/// # Edits by others
+///
+/// If someone changes or removes one of your fields, or reorders one of your lists, it is restored. What they add, such as a label,
+/// an environment variable or a sidecar, stays, with two exceptions:
+///
+/// - **An atomic list or map is one field**, so an addition to it is a change, and is undone. Among those are `args`, `command`,
+///   `tolerations`, `nodeSelector`, selectors, a Role's `rules`, a binding's `subjects`, an Ingress's `rules`, and a custom
+///   resource's lists unless its CRD sets `x-kubernetes-list-type`.
+/// - **What is invalid beside your fields is removed**: a port with the name of yours, a `value` where you set `valueFrom`, a
+///   second probe handler or volume source, or the default `rollingUpdate` when you change the strategy. After the 422, dry runs
+///   find those fields: usually 4 to 10, and about 100 at most. An update as the field manager `NAME-repair` removes them. Labels
+///   and annotations are never removed.
+///
+/// Only the server's own validation can show such a conflict. Nothing is removed for a size limit, a quota, a webhook's or policy's
+/// denial, or a rule about a list as a whole; you get the error.
+///
+/// Some edits cannot be undone, such as the expansion of a claim. The error then names the field: state the new value, or release
+/// the field. A failed search is not repeated for ten minutes, unless the child or your desired object changes, or for 15 s if
+/// admission has refused one of its dry runs.
+///
+/// If another client undoes a repair five times, further repairs of that field wait for half a second, then twice as long each
+/// time, up to 30 s. Meanwhile `apply_child` returns the child as it is, or `TryAgain` if the other client keeps deleting it.
+/// Changes of your own do not wait. The log and the status page name the other field manager and the field.
+///
+/// The `rules` of a ClusterRole with an `aggregationRule` are always released, because the control plane writes them.
+///
+/// # Limits
+///
+/// - Children of a kind that you no longer declare stay until their parent is deleted.
+/// - A field that you drop stays if another controller applies it too, or if someone changed it and the spec dropped it before the
+///   next reconcile.
+/// - A child that someone replaces, or deletes and creates again, while the operator is down is not pruned until it has been
+///   applied again.
+/// - If a CRD has dropped an API version that a child's `managedFields` still name, the server fails every apply with 500. The
+///   library then moves those entries to the current version, and goes on.
 #[derive(Clone)]
 #[must_use = "pass it to `apply_child`"]
 pub struct Child {
@@ -53,6 +89,8 @@ impl Child {
     /// Creates the child if it is missing, and leaves its contents alone otherwise. Use it for a generated password.
     ///
     /// Only its owner reference, its annotation and the labels that its informer selects are restored.
+    ///
+    /// Rotate a create-only password with `kubectl patch` or `replace`. If you delete it, the operator creates its own.
     pub fn create_only(mut self) -> Self {
         self.options.create_only = true;
         self
@@ -66,6 +104,9 @@ impl Child {
 
     /// Gives the child no owner reference, so it is neither pruned nor deleted with its parent. A later parent that applies a
     /// child of the same name gets it back. Use it for a volume, or for the password of the data on one.
+    ///
+    /// A later parent gets it only once the server no longer has the earlier one, which the library checks. If the child does not
+    /// name that parent, the library lists the parents' resource instead, once for all such children of the namespace.
     #[doc(alias = "retain", alias = "orphan")]
     pub fn outlive_parent(mut self) -> Self {
         self.options.outlive_parent = true;
@@ -76,6 +117,20 @@ impl Child {
     /// manager. The fields that its previous author set are removed, unless this child has them or they are immutable.
     ///
     /// A child of this controller that was replaced or restored from a backup needs no option, and keeps all other fields.
+    ///
+    /// | The object of the child's name | Result | Fields that you do not state |
+    /// |---|---|---|
+    /// | Was restored from a backup without owner references, or left by an orphaning deletion | Adopted | All stay. |
+    /// | Was overwritten with `kubectl replace` | Adopted | All stay. |
+    /// | Is controlled by the parent but has no annotation, as after an upgrade from hand-written code | Adopted. It is not pruned before that. | Those of its creator are removed. |
+    /// | Has no controlling owner, or belongs to another field manager | `NameTaken`, unless the child has `.adopt()` | Those of its previous author are removed. That is the client that owns most of your fields, but never `kubectl edit`, `patch` or `set`. |
+    /// | Has another controlling owner, or was kept for another parent that still exists | `NameTaken` | |
+    ///
+    /// An adoption keeps the object's uid, its replica count and its immutable fields. The parent runs again as soon as a taken
+    /// name is free, or within 10 s if the informer's selector excludes the other object or another parent has kept it.
+    ///
+    /// A copy of a child under another name is never pruned, but Kubernetes deletes it with the parent unless you remove its owner
+    /// reference.
     pub fn adopt(mut self) -> Self {
         self.options.adopt = true;
         self
@@ -89,6 +144,42 @@ impl Child {
     ///
     /// The old object's contents and dependents are lost, so it cannot be combined with [`keep`](Self::keep) or
     /// [`outlive_parent`](Self::outlive_parent).
+    ///
+    /// The dependents are deleted, including a StatefulSet's claims if its retention policy says so.
+    ///
+    /// # When the child is deleted
+    ///
+    /// All of these must hold. Otherwise it stays, and the error says why.
+    ///
+    /// 1. **The field is known to be immutable.** The library knows those of the built-in kinds, except CRDs and Nodes. For a
+    ///    custom kind, a CEL rule must require the field to equal its `oldSelf`, as `self == oldSelf` or `self.a == oldSelf.a` do.
+    ///    The rules are read from `/openapi/v3`, which needs no permission. Name any other field with `.immutable(pointer)`. A
+    ///    field that may only grow, such as a bound claim's size, is not immutable.
+    /// 2. **Your own value of it has changed** since it was last applied, as the annotation `informer-child-fields` records. So
+    ///    another client's edit, a mutating webhook, a restore and an adoption never cause a recreation. Nor does stating a
+    ///    default, or `1024Mi` for `1Gi`.
+    /// 3. **The server's own validation has refused the update.** A webhook's or a policy's denial counts only for a field that you
+    ///    have named.
+    /// 4. **The new object has passed a dry run**, with the values that it carries over. If the old one blocks that, through a
+    ///    fixed `nodePort` or a quota, the error has both causes, and you have to delete it.
+    ///
+    /// A child has no such record if an earlier release applied it, or if you add the option together with the change. It gets one
+    /// when it is next found unchanged, unless it is a ConfigMap or a Secret, or a webhook would change more than that annotation.
+    /// Without a record, the stored value stands in for your earlier one. That proves nothing if admission changes the field, so
+    /// the error then asks you to delete the child by hand. The same holds for a Secret's values, for a field in each item of a
+    /// list, and for a field with more than 1,000 values.
+    ///
+    /// # What the new object gets
+    ///
+    /// - Released fields, an omitted replica count and the annotation of `kubectl rollout restart` are carried over. Except for a
+    ///   Secret's, their values are kept in an annotation of the parent meanwhile, so a restart does not lose them.
+    /// - Everything else that others had set is lost. If that was in the Pod template, the Pods are updated as after any change.
+    /// - While the old object is being deleted, `apply_child` returns `TryAgain`. If the parent is deleted just then, orphaned Pods
+    ///   stay.
+    /// - An update that leaves an immutable field alone keeps what admission once made of it. So a Job whose tag a webhook has
+    ///   pinned can gain a label after the tag has moved.
+    /// - The server keeps a Service's `clusterIP` and `nodePort` when you stop stating them, so dropping `clusterIP: None` changes
+    ///   nothing.
     pub fn recreate(mut self) -> Self {
         self.options.recreate = Some(Dependents::Delete);
         self
@@ -96,6 +187,11 @@ impl Child {
 
     /// Like [`recreate`](Self::recreate), but deletes with the orphan policy, as `kubectl delete --cascade=orphan` does. A new
     /// StatefulSet adopts the running Pods and their claims, so this is how to change its `volumeClaimTemplates`.
+    ///
+    /// - It is an error if the new selector may not match all of the Pods.
+    /// - A changed claim template applies only to new claims. Patch the existing ones to expand them.
+    /// - A running Pod cannot gain a claim. If you add a template, the StatefulSet makes no progress until you delete each orphaned
+    ///   Pod, as the log says.
     pub fn recreate_orphaning(mut self) -> Self {
         self.options.recreate = Some(Dependents::Orphan);
         self
@@ -115,6 +211,13 @@ impl Child {
     ///
     /// `pointer` is a JSON pointer in which a list item is selected by its `name`, or `*` for all:
     /// `/spec/template/spec/containers/db/resources`. `/spec/replicas` is released whenever the child omits it.
+    ///
+    /// A pointer cannot reach into items without a name, such as claim templates. Write `/` in a key as `~1`. A value inside a list
+    /// item is also used when that item is created.
+    ///
+    /// If someone deletes the child, it is created again with the released values, and the replica count, that the operator's
+    /// informer last saw. If it was down at the time, it has seen none. So **state `replicas`, and release it, if a count of 1
+    /// could cost data**, as with the retention policy `whenScaled: Delete`.
     #[doc(alias = "ignoreDifferences", alias = "ignore_changes")]
     pub fn release(mut self, pointer: &str) -> Self {
         self.options.released.push(pointer.into());
@@ -126,6 +229,12 @@ impl Child {
     /// The success is recorded in an annotation of the parent, and only then is `ttlSecondsAfterFinished` set. So a failed Job
     /// stays, and deleting it runs it again. The Job is [create-only](Self::create_only), unless it has
     /// [`recreate`](Self::recreate); then it runs once for each Pod template.
+    ///
+    /// - Once the Job is gone, `apply_child` returns the desired Job with the condition `Complete`.
+    /// - To run it again after a success, give it a new name. A TTL that a webhook adds makes a failed Job run again.
+    /// - Pruning removes the record of a Job that you no longer apply, unless it has `.keep()`.
+    /// - The record is part of a backup, and of a copy of the parent in another namespace. It is lost if the parent is replaced,
+    ///   without its annotations, while the operator is down.
     pub fn run_once(mut self) -> Self {
         self.options.run_once = true;
         self
@@ -139,6 +248,8 @@ impl Child {
     }
 
     /// Sends null members outside `metadata` instead of leaving them out. In Helm-style values, null removes a default.
+    ///
+    /// Use it with JSON, since a struct may write null for every `None`.
     pub fn keep_nulls(mut self) -> Self {
         self.options.keep_nulls = true;
         self

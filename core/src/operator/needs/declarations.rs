@@ -62,7 +62,7 @@ pub struct ControllerUse {
     pub has_finalizer: bool,
     /// Its cleanup can give up, which is recorded in an Event.
     pub has_cleanup_deadline: bool,
-    /// It has a staged rollout.
+    /// It has a rollout.
     pub has_rollout: bool,
 }
 

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 const JSON_VERSION: u32 = 1;
 
 impl Plan {
-    /// The plan as one line of JSON. The manual's page "Plans" describes its members.
+    /// The plan as one line of JSON. The manual's page "Stored formats" describes its members.
     ///
     /// Its member `version` is 1. Later releases may add members without changing that.
     pub fn to_json(&self) -> String {

@@ -30,6 +30,21 @@ use values::Values;
 ///
 /// `Display` prints it by parent, groups parents that have the same changes, and ends with a summary. It names the changed
 /// fields, and shows no values but container images and replica counts. `Debug` prints the same text.
+///
+/// A line has at most eight fields, whose paths select list items by their `name` or `type`. What belongs to no parent is under
+/// `Operator`. The server's warnings are shown, and do not change the exit code.
+///
+/// The server, a webhook or a policy can quote values in any message, so during a plan the client keeps only these parts of an
+/// error or a warning, for the reconciler and the log too:
+///
+/// - the request, the code, the reason, and the object's name;
+/// - field paths and cause types, as in `spec (FieldValueForbidden)`;
+/// - the name of the webhook, policy or quota, RBAC denials, and a few fixed phrases such as `field is immutable`;
+/// - deprecated API versions, and the level and failed checks of a PodSecurity warning;
+/// - this library's own advice.
+///
+/// What the reconciler itself puts in an error is printed as it is, and so are the errors of kube's client, apart from the rejected
+/// values of validation errors. Control characters are escaped.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Plan {
     /// The key `None` has what belongs to no parent. No entry is empty.
@@ -53,6 +68,18 @@ impl Plan {
     ///
     /// It includes those that wait for something first: a paused Deployment, the strategy `OnDelete`, or a partition.
     /// An [incomplete](Self::is_complete) plan may miss some.
+    ///
+    /// | Object | It restarts Pods if |
+    /// |---|---|
+    /// | Deployment, StatefulSet, DaemonSet | `spec.template` changes, or a waiting rollout is resumed. The line says if the Pods wait for `OnDelete`, a pause or a partition. |
+    /// | Pod | An image changes, or it is recreated. |
+    /// | A workload with `.recreate()` | It is recreated. With `.recreate_orphaning()`, the template must change too. |
+    ///
+    /// A workload with no replicas before or after the change does not restart. Neither does one that is only created.
+    ///
+    /// A deleted workload **stops Pods**. That covers the kinds above, ReplicaSets, ReplicationControllers, evicted Pods, and Jobs
+    /// and CronJobs while they are active. It leaves out a workload with no replicas, a finished Pod, and a delete that orphans the
+    /// Pods.
     pub fn restarts(&self) -> Vec<String> {
         self.workloads(|change| change.restart.is_some() || change.stops_pods).into_iter().collect()
     }

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! `judge` picks the rule of the kind from `built_in`, `pod` or `custom`, and needs only the object. `memory` adds what the object
-//! cannot show: the schema of its kind, and the time since it was written. `docs/upgrades.md` has the rules as tables.
+//! cannot show: the schema of its kind, and the time since it was written. [`Readiness`] has the rules as tables.
 
 mod built_in;
 mod custom;
@@ -44,6 +44,57 @@ pub const NOT_APPLIED: &str = "NotApplied";
 ///
 /// Ready means that the applied spec is fully in effect: no Pod of an earlier template is left, for example. Failed is not
 /// final, because the next spec may repair the child. `Display` is the message.
+///
+/// # Built-in kinds
+///
+/// An object that is being deleted is in progress. So is one whose `status.observedGeneration` is behind. Otherwise:
+///
+/// | Kind | Ready when | Failed when |
+/// |---|---|---|
+/// | Deployment | All wanted Pods are updated and available, and no others exist or, if the server counts them, are terminating | Its progress deadline has passed |
+/// | StatefulSet | All wanted Pods are available, those from the `partition` on are updated, and no others exist. With `OnDelete`, someone has to delete the old Pods. | |
+/// | DaemonSet | All scheduled Pods are updated and available | |
+/// | ReplicaSet, ReplicationController | All wanted Pods are available, and no others exist | |
+/// | Job | It is `Complete` | It has `Failed` |
+/// | Pod | It is `Ready` and runs the images of its spec, or has succeeded | It has failed |
+/// | PersistentVolumeClaim | It is `Bound`, has the requested capacity, and is not being modified | It is `Lost`, or its expansion or modification has failed |
+/// | Service | It is not a load balancer, or has an address | |
+/// | CustomResourceDefinition | It is `Established` | Its names are not accepted |
+/// | APIService | It is `Available` | |
+/// | Other built-in kinds | It exists | |
+///
+/// # Custom resources
+///
+/// | The object has | Verdict |
+/// |---|---|
+/// | `Ready`, `Available`, `Programmed`, `Healthy`, `RevisionHealthy` or `Accepted`; or `status.ready` or `readyToUse` | Ready if they are true. Without `Ready`, it must also not be `Progressing`, and its replica counts must agree. |
+/// | `Synced`, `Reconciled`, `ResolvedRefs`, `Installed`, `Admitted` or `RuntimeHealthy` | In progress unless they are true too |
+/// | A true `Reconciling`, `Degraded` or `NotReady`, or a `phase` such as `Pending` or `Upgrading` | In progress |
+/// | A true `Stalled`, `Failed` or `InvalidSpec`, or a false `Accepted` or `Admitted` | Failed |
+/// | Conditions for each listener, gateway or router | Each set must pass. A route needs one from every gateway in its `parentRefs`. |
+/// | No status in its schema | Ready |
+/// | A status in its schema that has none of the above | Failed with `NoReadinessRule`, because it can never become ready |
+/// | Nothing of the above yet | In progress with `NoReadyCondition` |
+///
+/// The schema comes from `/openapi/v3`: once for each custom kind, and again after 5 minutes while a verdict depends on it. Argo
+/// Rollouts, RabbitmqClusters, Gateways and Crossplane's CompositeResourceDefinitions have rules of their own. Istio's
+/// configuration, the Prometheus operator's monitors and rules, and Crossplane's Compositions and ProviderConfigs need no status.
+///
+/// For the last two rows, give the kind a rule with `Controller::ready_when`.
+///
+/// # After a change
+///
+/// A status from before your apply is no evidence. If a changed Pod or custom resource names no `observedGeneration`, it is in
+/// progress with `Settling` until its condition has a `lastTransitionTime` after the apply, or for 10 s. The parent then runs
+/// again. That holds for a `ready_when` rule too, unless the child has no status. A child whose controller takes longer than 10 s
+/// to withdraw its `Ready` counts as ready until then.
+///
+/// A Pod is in progress while a container or sidecar from before the apply reports another image. Registry prefixes and digests are
+/// taken into account. A node may report any tag of an image, so a Pod that is still `Ready` 5 minutes after its grace period
+/// counts as ready.
+///
+/// The time of the apply is in the child's `managedFields`, so these waits survive a restart or a failover if its informer keeps
+/// them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "kstatus", alias = "Health")]
 pub struct Readiness {

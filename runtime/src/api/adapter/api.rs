@@ -12,6 +12,9 @@ macro_rules! __api_type {
         /// A 401 is retried once with refreshed credentials. A 429 or 5xx with `Retry-After` is retried after that delay,
         /// up to 10 times and within the [timeout](Client::timeout). So is a read whose connection is reset or closed.
         ///
+        /// After a retried 5xx, a conflict can be the result of your own first attempt. If a `Retry-After` does not fit in the
+        /// timeout, the call fails at once, and [`Error::retry_after`] has the delay.
+        ///
         /// # Errors
         ///
         /// Every call fails with [`Error::Api`] if the server rejects it, and with [`Error::Transport`] if there is no

@@ -14,6 +14,8 @@ macro_rules! __event_recorder_type {
         /// One object gets 25 distinct Events of each type, and then one every 5 minutes; more are dropped.
         ///
         /// Events are written whether or not this replica is the leader. A [plan](crate::Manager::plan) discards them.
+        ///
+        /// On tokio, an event that is recorded outside the runtime waits for the next event or `flush` inside it.
         #[derive(Clone)]
         #[doc(alias = "Recorder")]
         pub struct EventRecorder {

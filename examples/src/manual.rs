@@ -17,6 +17,7 @@ page!(runtimes, "runtimes.md");
 page!(controllers, "controllers.md");
 page!(optional_kinds, "optional-kinds.md");
 page!(workqueue, "workqueue.md");
+page!(older_forms, "older-forms.md");
 page!(informers, "informers.md");
 page!(handlers, "handlers.md");
 page!(namespaces, "namespaces.md");

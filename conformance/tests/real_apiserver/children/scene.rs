@@ -13,7 +13,7 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, OnceLock};
 
-/// The verbs that `docs/children.md` lists. In particular, `update` is only for `finalizers`.
+/// The verbs that `docs/security.md` lists. In particular, `update` is only for `finalizers`.
 const RBAC: &str = "
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: children}}
 ---

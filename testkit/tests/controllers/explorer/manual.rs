@@ -1,4 +1,4 @@
-//! The controllers of the manual pass. The first example of `docs/children.md` is in [`super::verdicts`].
+//! Controllers in the styles that the manual teaches pass. One with children is in [`super::verdicts`].
 
 use super::declared::*;
 use super::*;

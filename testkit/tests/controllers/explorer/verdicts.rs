@@ -3,7 +3,7 @@
 use super::declared::*;
 use super::*;
 
-/// The first example of `docs/children.md`. The buggy twin prunes although its input is missing.
+/// A controller with children and a related object. The buggy twin prunes although its input is missing.
 fn site_operator(returns_early: bool) -> Explorer<Factory> {
     declared(move |it| {
         let Some(image) = it.configured_image()? else {

@@ -57,7 +57,7 @@ fn remove_each_verb(operator: &Operator, namespace: &str) -> BTreeSet<String> {
     warnings
 }
 
-/// The warnings are those that `docs/deployment.md` lists.
+/// The warnings are those that `docs/security.md` lists.
 #[test]
 #[ignore = "needs a live cluster and kubectl"]
 fn each_printed_verb_is_reported_by_name_when_it_is_removed() {

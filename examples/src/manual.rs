@@ -1,4 +1,4 @@
-//! Compiles the Rust code in the pages under `docs/` as doc tests. `.ci/package` builds and runs that of `getting-started.md`.
+//! Compiles the Rust code in the pages under `docs/` as doc tests. `.ci/tutorial` builds that of the pages that use kube's derive.
 
 macro_rules! page {
     ($module:ident, $file:literal) => {

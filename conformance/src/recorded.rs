@@ -1,6 +1,6 @@
 //! Compares the recorded outcomes of other implementations with the scenarios' expectations.
 //!
-//! Each peer has a folder with one outcome per scenario, under the scenario's file name. For example,
+//! A peer's folder has one outcome per scenario, under the scenario's file name. For example,
 //! `peers/client-go/play` writes `client-go/`. The scenario's time bounds apply to peers too, and a peer that ran in
 //! real time gets the same tolerance as our runtimes.
 //!
@@ -31,7 +31,8 @@ use std::path::Path;
 pub enum Peer {
     /// The official Go client.
     ClientGo,
-    /// kube-rs' `kube-runtime`.
+    /// kube-rs' `kube-runtime`. The repository has no player or outcomes for it, but [`differences`] still reads the
+    /// outcomes of earlier releases.
     KubeRs,
 }
 

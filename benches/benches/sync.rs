@@ -36,7 +36,12 @@ struct BareList {
 
 fn bare(body: &[u8]) -> HashMap<Key, Arc<Pod>> {
     let list: BareList = serde_json::from_slice(body).expect("the body is a list");
-    list.items.into_iter().map(|pod| (pod.key(), Arc::new(pod))).collect()
+    list.items.into_iter().map(|pod| (key(&pod), Arc::new(pod))).collect()
+}
+
+fn key(pod: &Pod) -> Key {
+    let metadata = &pod.metadata;
+    Key::new(metadata.namespace.as_deref().unwrap_or_default(), metadata.name.as_deref().unwrap_or_default())
 }
 
 fn pods(c: &mut Criterion) {
@@ -53,7 +58,7 @@ fn pods(c: &mut Criterion) {
     group.bench_function("DynamicObject", |b| {
         b.iter_batched(|| paged(&dynamic), |bench| synced(bench, &body), BatchSize::PerIteration)
     });
-    let slim = typed.clone().map(|pod| Ok((pod.node().to_string(), pod.metadata().labels().count())));
+    let slim = typed.clone().map(|pod| Ok((pod.metadata().labels().count(), pod.spec.and_then(|spec| spec.node_name))));
     group.bench_function("Pod, then a transform to two fields", |b| {
         b.iter_batched(|| paged(&slim), |bench| synced(bench, &body), BatchSize::PerIteration)
     });

@@ -29,7 +29,7 @@ pub fn list_body<T: Sample>(numbers: impl IntoIterator<Item = u64>, version: imp
         if at > 0 {
             body.push(b',');
         }
-        serde_json::to_writer(&mut body, &T::sample(n, version(n))).expect("samples are plain data");
+        body.extend_from_slice(T::json(n, version(n)).as_bytes());
     }
     body.extend_from_slice(b"]}\n");
     body
@@ -47,7 +47,7 @@ pub fn frames<T: Sample>(event: &str, numbers: impl IntoIterator<Item = u64>, ve
     let api = resource.api_version();
     let mut body = Vec::new();
     for n in numbers {
-        let object = serde_json::to_string(&T::sample(n, version(n))).expect("samples are plain data");
+        let object = T::json(n, version(n));
         let rest = &object[1..];
         body.extend_from_slice(
             format!(r#"{{"type":"{event}","object":{{"kind":"{kind}","apiVersion":"{api}",{rest}}}"#).as_bytes(),

@@ -24,8 +24,8 @@ mod widget;
 
 pub use bench::{Bench, CHUNK, walk};
 pub use bodies::{AFTER_LIST, end_of_initial_events, frames, gzip, list_body};
-pub use pod::Metadata as PodMetadata;
-pub use pod::Pod;
+pub use k8s_openapi::api::core::v1::Pod;
+pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta as PodMetadata;
 pub use settings::{criterion, slow};
 pub use widget::Widget;
 
@@ -35,6 +35,11 @@ use informer_core::Object;
 pub trait Sample: Object + serde::Serialize {
     /// Returns object `n` at `version`. Its key and uid depend only on `n`.
     fn sample(n: u64, version: u64) -> Self;
+
+    /// Returns that object as the API server writes it in a list, without its kind.
+    fn json(n: u64, version: u64) -> String {
+        serde_json::to_string(&Self::sample(n, version)).expect("samples are plain data")
+    }
 }
 
 /// Returns the UUID-formatted uid of object `n`.

@@ -37,7 +37,7 @@ impl Prepared {
                 items.push(b',');
             }
             let start = items.len();
-            serde_json::to_writer(&mut items, &Pod::sample(n, LISTED)).expect("samples are plain data");
+            items.extend_from_slice(Pod::json(n, LISTED).as_bytes());
             spans.push(start..items.len());
         }
         let mut changed = Vec::new();

@@ -6,8 +6,6 @@
 //! ```text
 //! cargo run --release --example two_runs
 //! ```
-//!
-//! The example `indexer_tour` shows a store without an informer.
 
 use informer_blocking::caching::Seen;
 use informer_blocking::{Client, Config, DynamicObject, Factory, InformerSpec, Key, Obj, Object, Resource};

@@ -4,8 +4,7 @@
 //! - [`world`]: the simulated cluster. It creates, changes and deletes parents, restarts the server, and checks every
 //!   child at the end.
 //!
-//! `controller_tokio` and `controller_threads` combine the two. `bare_core` runs without an adapter, and
-//! `indexer_tour` without a network.
+//! `controller_tokio` and `controller_threads` combine the two. `bare_core` runs without an adapter.
 #![forbid(unsafe_code)]
 
 pub mod bugs;

@@ -8,6 +8,7 @@ use super::relation::Relation;
 use super::release::Released;
 use crate::operator::json::{field, is_empty, is_leaf, managed_fields, members, remove, text, union};
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 use serde_json::{Value, json};
@@ -15,7 +16,7 @@ use serde_json::{Value, json};
 /// The field managers of the kubectl commands that cannot create an object.
 const EDITORS: [&str; 4] = ["kubectl-edit", "kubectl-patch", "kubectl-set", "kubectl-rollout"];
 
-/// The entries of one object.
+/// The `managedFields` entries of one object.
 pub(super) struct Ownership {
     /// The entry of our applies; null if there is none.
     ours: Value,
@@ -24,38 +25,28 @@ pub(super) struct Ownership {
 }
 
 impl Ownership {
+    /// Reads the entries of `live`. Ours is the one that `manager` has applied.
     pub(super) fn of(live: &Value, manager: &str) -> Self {
-        let (mut ours, others): (Vec<_>, _) =
-            managed_fields(live).iter().cloned().partition(|entry| is_apply_of(entry, manager));
-        Ownership { ours: ours.pop().unwrap_or_default(), others, is_changed: false }
+        let mut ours = Value::Null;
+        let mut others = Vec::new();
+        for entry in managed_fields(live) {
+            if is_apply_of(entry, manager) {
+                ours = entry.clone();
+            } else {
+                others.push(entry.clone());
+            }
+        }
+        Ownership { ours, others, is_changed: false }
     }
 
     /// Merges the entries of the object's previous authors into ours, and that of an earlier repair.
     pub(super) fn take_over(&mut self, body: &Value, parent: &Parent, relation: &Relation<'_>) {
-        let repairer = parent.repair_manager();
-        let main_author = if *relation == Relation::Unowned { self.main_author(body) } else { Value::Null };
-        let is_ours = |entry: &Value| {
-            is_comparable(entry, body)
-                && (entry["manager"] == repairer
-                    || entry["manager"] == main_author
-                    || is_author(entry, parent, relation))
-        };
-        let (authors, others): (Vec<_>, Vec<_>) = core::mem::take(&mut self.others).into_iter().partition(is_ours);
-        self.others = others;
+        let authors = self.remove_authors(body, parent, relation);
         if authors.is_empty() {
             return;
         }
-        let mut set = union(&authors);
-        if let Some(metadata) = set.get_mut("f:metadata") {
-            // Removing these could delete the object or skip a cleanup.
-            remove(metadata, "f:finalizers");
-            remove(metadata, "f:ownerReferences");
-            if is_leaf(metadata) {
-                remove(&mut set, "f:metadata");
-            }
-        }
-        let taken = json!({"fieldsV1": set});
-        let mut set = union([&self.ours, &taken].into_iter().filter(|entry| !entry.is_null()));
+        let inherited = json!({"fieldsV1": inheritable_fields(&authors)});
+        let mut set = if self.ours.is_null() { union([&inherited]) } else { union([&self.ours, &inherited]) };
         remove(&mut set, ".");
         self.ours = json!({
             "manager": *parent.manager, "operation": "Apply", "apiVersion": body["apiVersion"],
@@ -64,32 +55,53 @@ impl Ownership {
         self.is_changed = true;
     }
 
+    /// Removes and returns the entries that [`take_over`](Self::take_over) merges.
+    fn remove_authors(&mut self, body: &Value, parent: &Parent, relation: &Relation<'_>) -> Vec<Value> {
+        let repairer = parent.repair_manager();
+        let main_author = if *relation == Relation::Unowned { self.main_author(body) } else { Value::Null };
+        let mut authors = Vec::new();
+        for entry in core::mem::take(&mut self.others) {
+            let manager = &entry["manager"];
+            let is_author = *manager == repairer || *manager == main_author || is_predecessor(&entry, parent, relation);
+            if is_author && is_comparable(&entry, body) {
+                authors.push(entry);
+            } else {
+                self.others.push(entry);
+            }
+        }
+        authors
+    }
+
     /// The field manager that owns most of what `body` states; null if none owns any. Others have only edited the object.
     fn main_author(&self, body: &Value) -> Value {
         let all = union(&self.others);
-        let overlap = |entry: &Value| {
+        let mut candidates = Vec::new();
+        for entry in &self.others {
+            if !is_comparable(entry, body) || EDITORS.contains(&text(&entry["manager"])) {
+                continue;
+            }
             let contents = members(body).filter(|(name, _)| *name != "metadata");
-            contents.map(|(name, value)| shared_values(value, field(&entry["fieldsV1"], name), field(&all, name))).sum()
-        };
-        let may_be_author = |entry: &&Value| is_comparable(entry, body) && !EDITORS.contains(&text(&entry["manager"]));
-        let entries = self.others.iter().filter(may_be_author).map(|entry| (overlap(entry), entry));
-        // Of two that own as much, the earlier writer.
-        let most = entries
-            .filter(|(count, _)| *count > 0)
-            .max_by_key(|(count, entry): &(usize, _)| (*count, Reverse(text(&entry["time"]))));
-        most.map_or(Value::Null, |(_, entry)| entry["manager"].clone())
+            let owned_values = count_owned_members(contents, &entry["fieldsV1"], &all);
+            if owned_values > 0 {
+                candidates.push(Candidate { manager: &entry["manager"], owned_values, time: text(&entry["time"]) });
+            }
+        }
+        // Of two that own equally much, the earlier writer is the author.
+        let author = candidates.iter().max_by_key(|candidate| (candidate.owned_values, Reverse(candidate.time)));
+        author.map_or(Value::Null, |author| author.manager.clone())
     }
 
+    /// Removes the released fields from our entry, so that the next apply leaves them in place.
     pub(super) fn release(&mut self, released: &Released, live: &Value) {
-        self.edit(|set| released.disown(set, live));
+        self.edit_ours(|set| released.disown(set, live));
     }
 
-    /// Takes a set out of our entry.
+    /// Removes the field set `part` from our entry.
     pub(super) fn disown(&mut self, part: &Value) {
-        self.edit(|set| subtract(set, part));
+        self.edit_ours(|set| subtract(set, part));
     }
 
-    fn edit(&mut self, edit: impl FnOnce(&mut Value)) {
+    fn edit_ours(&mut self, edit: impl FnOnce(&mut Value)) {
         if let Some(set) = self.ours.get_mut("fieldsV1") {
             let before = set.clone();
             edit(set);
@@ -106,12 +118,11 @@ impl Ownership {
     ///
     /// Another controller that applies a field still wants it, so its entry is left alone.
     pub(super) fn claim(&mut self, dropped: &Value) {
-        let is_earlier_writer = |entry: &&mut Value| {
-            (entry["operation"] == "Update" || entry["manager"] == "kubectl")
-                && text(&entry["subresource"]).is_empty()
-                && entry["apiVersion"] == self.ours["apiVersion"]
-        };
-        for entry in self.others.iter_mut().filter(is_earlier_writer) {
+        for entry in &mut self.others {
+            let is_client = entry["operation"] == "Update" || entry["manager"] == "kubectl";
+            if !is_client || !is_comparable(entry, &self.ours) {
+                continue;
+            }
             let before = entry["fieldsV1"].clone();
             subtract(&mut entry["fieldsV1"], dropped);
             self.is_changed |= entry["fieldsV1"] != before;
@@ -124,13 +135,36 @@ impl Ownership {
     }
 }
 
-/// True if the paths of `entry` are those of `body`.
-fn is_comparable(entry: &Value, body: &Value) -> bool {
-    text(&entry["subresource"]).is_empty() && entry["apiVersion"] == body["apiVersion"]
+/// A field manager that may have created an unowned object.
+struct Candidate<'a> {
+    manager: &'a Value,
+    /// How many of the values that we state it owns.
+    owned_values: usize,
+    /// When it last wrote.
+    time: &'a str,
 }
 
-/// True if the fields of `entry` should go unless we state them.
-fn is_author(entry: &Value, parent: &Parent, relation: &Relation<'_>) -> bool {
+/// The fields of `authors` that become ours. Removing a finalizer or an owner could skip a cleanup or delete the object, so
+/// those are left out.
+fn inheritable_fields(authors: &[Value]) -> Value {
+    let mut set = union(authors);
+    if let Some(metadata) = set.get_mut("f:metadata") {
+        remove(metadata, "f:finalizers");
+        remove(metadata, "f:ownerReferences");
+        if is_leaf(metadata) {
+            remove(&mut set, "f:metadata");
+        }
+    }
+    set
+}
+
+/// True if the paths of `entry` refer to the main resource, in the API version of `other`, which is a body or an entry.
+fn is_comparable(entry: &Value, other: &Value) -> bool {
+    text(&entry["subresource"]).is_empty() && entry["apiVersion"] == other["apiVersion"]
+}
+
+/// True if `entry` is from an earlier controller of this child, whose fields should go unless we state them.
+fn is_predecessor(entry: &Value, parent: &Parent, relation: &Relation<'_>) -> bool {
     let set = &entry["fieldsV1"];
     let has_our_name = entry["manager"] == *parent.manager;
     match relation {
@@ -148,18 +182,24 @@ fn is_author(entry: &Value, parent: &Parent, relation: &Relation<'_>) -> bool {
 /// Counts the values in `body` that `set` has. `all` is the union of all sets.
 ///
 /// A client that applies anything inside a list item or a map also owns the item's key, or the map. Those do not count.
-fn shared_values(body: &Value, set: &Value, all: &Value) -> usize {
+fn count_owned(body: &Value, set: &Value, all: &Value) -> usize {
     if is_leaf(set) {
         return usize::from(is_leaf(all) && !is_empty(body));
     }
     let Some(list) = body.as_array() else {
-        return members(body).map(|(name, value)| shared_values(value, field(set, name), field(all, name))).sum();
+        return count_owned_members(members(body), set, all);
     };
     let keys = ListKeys::of(set);
-    let in_item = |(item, step): (&Value, Option<&str>)| {
-        let Some(step) = step else { return 0 };
+    let mut count = 0;
+    for (item, step) in list.iter().zip(keys.steps_of(list)) {
+        let Some(step) = step else { continue };
         let values = members(item).filter(|(name, _)| !keys.names.contains(name));
-        values.map(|(name, value)| shared_values(value, field(&set[step], name), field(&all[step], name))).sum()
-    };
-    list.iter().zip(keys.steps_of(list)).map(in_item).sum()
+        count += count_owned_members(values, &set[step], &all[step]);
+    }
+    count
+}
+
+/// Like [`count_owned`], for some members of an object.
+fn count_owned_members<'a>(members: impl Iterator<Item = (&'a String, &'a Value)>, set: &Value, all: &Value) -> usize {
+    members.map(|(name, value)| count_owned(value, field(set, name), field(all, name))).sum()
 }

@@ -119,61 +119,77 @@ pub struct Acknowledged<T> {
     delivered: Shown<T>,
     /// Initial keys that have not been acknowledged yet.
     initial: HashSet<Key, FixedState>,
-    initial_complete: bool,
-    synced: bool,
+    sync: SyncProgress,
     /// The number of dequeued keys that had nothing to deliver.
     skipped: u64,
+}
+
+/// How far the stream is with its initial state.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SyncProgress {
+    /// More initial notifications may come.
+    Receiving,
+    /// All have come, and the sync waits for their acknowledgements.
+    Acknowledging,
+    /// `poll_synced` has returned true.
+    Reported,
 }
 
 impl<T> Acknowledged<T> {
     /// Creates an empty stream.
     pub fn new(config: QueueConfig) -> Self {
         let seed = config.seed;
-        let mut controller =
-            Controller::new(ControllerConfig { queue: config, ..ControllerConfig::new(seed).workers(usize::MAX) });
+        let config = ControllerConfig { queue: config, ..ControllerConfig::new(seed) };
+        let mut controller = Controller::new(config.workers(usize::MAX));
         controller.open();
         Acknowledged {
             controller,
             delivered: Shown::new(seed),
             initial: HashSet::with_hasher(FixedState::with_seed(seed)),
-            initial_complete: false,
-            synced: false,
+            sync: SyncProgress::Receiving,
             skipped: 0,
         }
     }
 
     /// Records a notification. Pass every notification of the handler, in order.
     pub fn tell(&mut self, now: Time, notification: &Notification<T>) {
-        let key = notification.key();
-        let always_enqueue = match notification {
-            Notification::Added { .. } => false,
-            Notification::Updated { cause, .. } => *cause == Cause::Resync,
-            Notification::Deleted { .. } => true,
-        };
-        // The cache is ahead of the notifications, so `take` may already have delivered this object.
-        if !always_enqueue && self.delivered.get(&key).is_some_and(|last| Obj::ptr_eq(last, notification.object())) {
+        if self.was_delivered(notification) {
             return;
         }
+        let key = notification.key().to_key();
         if matches!(notification, Notification::Added { initial: true, .. }) {
-            self.initial.insert(key.to_key());
+            self.initial.insert(key.clone());
         }
-        _ = self.controller.enqueue(now, key.to_key());
+        _ = self.controller.enqueue(now, key);
         self.check_step();
+    }
+
+    /// True if `take` has already delivered this change, which it can because the cache is ahead of the notifications.
+    fn was_delivered(&self, notification: &Notification<T>) -> bool {
+        match notification {
+            // These carry an object that may have been delivered, but they are news themselves.
+            Notification::Deleted { .. } | Notification::Updated { cause: Cause::Resync, .. } => false,
+            Notification::Added { object, .. } | Notification::Updated { new: object, .. } => {
+                self.delivered.get(&notification.key()).is_some_and(|last| Obj::ptr_eq(last, object))
+            }
+        }
     }
 
     /// Marks the end of the initial notifications. Call it even if there were none.
     pub fn told_initial(&mut self) {
-        self.initial_complete = true;
+        if self.sync == SyncProgress::Receiving {
+            self.sync = SyncProgress::Acknowledging;
+        }
     }
 
     /// Returns true exactly once: when the initial notifications have ended and each of their keys is acknowledged.
     #[must_use]
     pub fn poll_synced(&mut self) -> bool {
-        if self.synced {
-            return false;
+        let has_synced = self.sync == SyncProgress::Acknowledging && self.initial.is_empty();
+        if has_synced {
+            self.sync = SyncProgress::Reported;
         }
-        self.synced = self.initial_complete && self.initial.is_empty();
-        self.synced
+        has_synced
     }
 
     /// Returns the next item, using `read_cache` to read its object from the cache. Returns `None` if no key is ready, which
@@ -187,16 +203,21 @@ impl<T> Acknowledged<T> {
                 Some(object) => self.delivered.put(object.clone()),
                 None => self.delivered.get(run.key()).cloned(),
             };
-            if object.is_some() || last.is_some() {
-                let initial = self.initial.contains(run.key());
-                self.check_step();
-                return Some(Given { run, object, last, initial });
+            if object.is_none() && last.is_none() {
+                self.skip(now, run);
+                continue;
             }
-            // The object was deleted before its first delivery, or its deletion is already settled.
-            self.skipped += 1;
-            self.initial.remove(run.key());
-            self.controller.finished(now, run, Verdict::Done);
+            let initial = self.initial.contains(run.key());
+            self.check_step();
+            return Some(Given { run, object, last, initial });
         }
+    }
+
+    /// Finishes a key with nothing to deliver: its object was deleted before the first delivery, or the deletion is settled.
+    fn skip(&mut self, now: Time, run: Run) {
+        self.skipped += 1;
+        self.initial.remove(run.key());
+        self.controller.finished(now, run, Verdict::Done);
     }
 
     /// Acknowledges an item. The verdict has the same effect as that of a reconcile.
@@ -205,16 +226,8 @@ impl<T> Acknowledged<T> {
     ///
     /// If the item belongs to another stream.
     pub fn answer(&mut self, now: Time, item: Given<T>, verdict: Verdict) -> Finished {
-        let settled = match verdict {
-            Verdict::Done | Verdict::GiveUp(_) => true,
-            Verdict::RequeueAfter(_)
-            | Verdict::Retry(_)
-            | Verdict::RetryAfter(..)
-            | Verdict::Panicked(_)
-            | Verdict::Unanswered
-            | Verdict::CutShort(_) => false,
-        };
-        if settled && item.object.is_none() {
+        let is_deletion = item.object.is_none();
+        if is_deletion && settles(&verdict) {
             self.delivered.remove(item.key());
         }
         self.initial.remove(item.key());
@@ -296,6 +309,19 @@ impl<T> Acknowledged<T> {
 impl<T> fmt::Debug for Acknowledged<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} keys wait, {:?}", self.waiting(), self.counts())
+    }
+}
+
+/// True if the item is not delivered again after this verdict.
+fn settles(verdict: &Verdict) -> bool {
+    match verdict {
+        Verdict::Done | Verdict::GiveUp(_) => true,
+        Verdict::RequeueAfter(_)
+        | Verdict::Retry(_)
+        | Verdict::RetryAfter(..)
+        | Verdict::Panicked(_)
+        | Verdict::Unanswered
+        | Verdict::CutShort(_) => false,
     }
 }
 
@@ -384,110 +410,152 @@ mod tests {
         format!("{item:?}")
     }
 
+    /// A stream with a random consumer, and what that consumer should have seen.
+    struct Model {
+        seed: u64,
+        rng: Rng,
+        now: Time,
+        world: World,
+        stream: Acknowledged<u64>,
+        /// The number of initial notifications that the stream has not received yet.
+        initial_pending: usize,
+        /// The initial keys that the stream has received, and that are not acknowledged.
+        initial: BTreeSet<Key>,
+        /// Those that were deleted at the time of a `take`, and so may need no acknowledgement.
+        gone: BTreeSet<Key>,
+        in_flight: Vec<Given<u64>>,
+        /// The version of each object as the consumer knows it.
+        view: BTreeMap<Key, u64>,
+        sync_reports: u32,
+    }
+
+    impl Model {
+        fn new(seed: u64) -> Self {
+            let mut rng = Rng::new(seed);
+            let mut world = World::default();
+            for name in 0..rng.below(4) {
+                world.put(&format!("i{name}"), true);
+            }
+            Model {
+                seed,
+                rng,
+                now: Time::ZERO,
+                initial_pending: world.pending.len(),
+                world,
+                stream: stream(),
+                initial: BTreeSet::new(),
+                gone: BTreeSet::new(),
+                in_flight: Vec::new(),
+                view: BTreeMap::new(),
+                sync_reports: 0,
+            }
+        }
+
+        fn random_step(&mut self) {
+            let name = format!("{}{}", ["i", "n"][self.rng.below(2) as usize], self.rng.below(4));
+            match self.rng.below(10) {
+                0 | 1 => self.world.put(&name, false),
+                2 => self.world.delete(&name),
+                3 if self.rng.below(8) == 0 => self.world.resync(),
+                4 | 5 => self.notify_one(),
+                6 | 7 => self.take_one(),
+                8 if !self.in_flight.is_empty() => self.acknowledge_one(),
+                _ => self.now = self.now + self.rng.span(Duration::from_millis(20)),
+            }
+            self.sync_reports += u32::from(self.stream.poll_synced());
+            let may_be_synced = self.initial_pending == 0 && self.initial.is_subset(&self.gone);
+            assert!(self.sync_reports == 0 || may_be_synced, "seed {}: synced too early", self.seed);
+            self.stream.check();
+        }
+
+        fn notify_one(&mut self) {
+            if let Some(notification) = self.world.pending.pop_front() {
+                self.stream.tell(self.now, &notification);
+                if self.initial_pending > 0 {
+                    self.initial.insert(notification.key().to_key());
+                    self.initial_pending -= 1;
+                }
+            }
+            if self.initial_pending == 0 {
+                self.stream.told_initial();
+            }
+        }
+
+        fn take_one(&mut self) {
+            let seed = self.seed;
+            self.gone.extend(self.initial.iter().filter(|key| !self.world.live.contains_key(*key)).cloned());
+            let Some(item) = self.world.take(&mut self.stream, self.now) else { return };
+            let key = item.key();
+            let version = |object: Option<&Obj<u64>>| object.map(|object| **object);
+            assert!(self.in_flight.iter().all(|other| other.key() != key), "seed {seed}: {key} is in flight twice");
+            assert!(item.object().is_some() || self.view.contains_key(key), "seed {seed}: {item:?}");
+            assert_eq!(version(item.object()), version(self.world.live.get(key)), "seed {seed}: the newest state");
+            assert_eq!(version(item.last()), self.view.get(key).copied(), "seed {seed}");
+            if !self.gone.contains(key) {
+                assert_eq!(item.is_initial(), self.initial.contains(key), "seed {seed}: {item:?}");
+            }
+            self.in_flight.push(item);
+        }
+
+        fn acknowledge_one(&mut self) {
+            let index = self.rng.below(self.in_flight.len() as u64) as usize;
+            let item = self.in_flight.swap_remove(index);
+            self.initial.remove(item.key());
+            let verdict = match self.rng.below(5) {
+                0 => failed(),
+                1 => Verdict::Unanswered,
+                2 => Verdict::RequeueAfter(self.rng.span(Duration::from_millis(50))),
+                3 => Verdict::GiveUp(String::new()),
+                _ => Verdict::Done,
+            };
+            self.acknowledge(item, verdict);
+        }
+
+        fn acknowledge(&mut self, item: Given<u64>, verdict: Verdict) {
+            if let Some(object) = item.object() {
+                self.view.insert(item.key().clone(), **object);
+            } else if matches!(verdict, Verdict::Done | Verdict::GiveUp(_)) {
+                self.view.remove(item.key());
+            } else {
+                assert!(self.view.contains_key(item.key()), "seed {}: {item:?} was never delivered", self.seed);
+            }
+            self.stream.answer(self.now, item, verdict);
+        }
+
+        /// Passes the remaining notifications to the stream, and settles every item.
+        fn settle(&mut self) {
+            const MAX_DEADLINES: usize = 1_000;
+            self.stream.told_initial();
+            self.world.deliver(&mut self.stream, self.now);
+            for item in core::mem::take(&mut self.in_flight) {
+                self.acknowledge(item, Verdict::Done);
+            }
+            for _ in 0..MAX_DEADLINES {
+                while let Some(item) = self.world.take(&mut self.stream, self.now) {
+                    self.acknowledge(item, Verdict::Done);
+                }
+                let Some(deadline) = self.stream.next_deadline() else { break };
+                self.now = deadline.at;
+            }
+            self.stream.check();
+            self.sync_reports += u32::from(self.stream.poll_synced());
+        }
+    }
+
     /// Checks the module's guarantees under random changes, lag, verdicts and timing.
     #[test]
     fn random_consumer_converges_with_one_item_per_key_and_no_unknown_deletions() {
         for seed in 0..300 {
-            let mut rng = Rng::new(seed);
-            let mut world = World::default();
-            let mut stream = stream();
-            let mut now = Time::ZERO;
-            // `initial` has the notified but unacknowledged initial keys. `gone` has those of them that were deleted at
-            // the time of a `take`, and so may need no acknowledgement.
-            let mut initial = BTreeSet::<Key>::new();
-            let mut gone = BTreeSet::<Key>::new();
-            for name in 0..rng.below(4) {
-                world.put(&format!("i{name}"), true);
-            }
-            let mut left = world.pending.len();
-            let mut synced = 0;
-            let mut in_flight = Vec::<Given<u64>>::new();
-            let mut view = BTreeMap::<Key, u64>::new();
-            let acknowledge =
-                |stream: &mut Acknowledged<u64>, view: &mut BTreeMap<Key, u64>, now, item: Given<u64>, verdict| {
-                    match (&verdict, item.object()) {
-                        (Verdict::Done | Verdict::GiveUp(_), None) => _ = view.remove(item.key()),
-                        (_, None) => {
-                            assert!(view.contains_key(item.key()), "seed {seed}: {item:?} was never delivered")
-                        }
-                        (_, Some(object)) => _ = view.insert(item.key().clone(), **object),
-                    }
-                    stream.answer(now, item, verdict);
-                };
+            let mut model = Model::new(seed);
             for _ in 0..200 {
-                let name = format!("{}{}", ["i", "n"][rng.below(2) as usize], rng.below(4));
-                match rng.below(10) {
-                    0 | 1 => world.put(&name, false),
-                    2 => world.delete(&name),
-                    3 if rng.below(8) == 0 => world.resync(),
-                    4 | 5 => {
-                        if let Some(notification) = world.pending.pop_front() {
-                            stream.tell(now, &notification);
-                            if left > 0 {
-                                initial.insert(notification.key().to_key());
-                                left -= 1;
-                            }
-                        }
-                        if left == 0 {
-                            stream.told_initial();
-                        }
-                    }
-                    6 | 7 => {
-                        gone.extend(initial.iter().filter(|key| !world.live.contains_key(*key)).cloned());
-                        if let Some(item) = world.take(&mut stream, now) {
-                            assert!(
-                                in_flight.iter().all(|other| other.key() != item.key()),
-                                "seed {seed}: two items of one key are in flight"
-                            );
-                            assert!(item.object().is_some() || view.contains_key(item.key()), "seed {seed}: {item:?}");
-                            let given = item.object();
-                            let newest = world.live.get(item.key());
-                            assert_eq!(given.map(|it| **it), newest.map(|it| **it), "seed {seed}: the newest state");
-                            assert_eq!(item.last().map(|last| **last), view.get(item.key()).copied(), "seed {seed}");
-                            if !gone.contains(item.key()) {
-                                assert_eq!(item.is_initial(), initial.contains(item.key()), "seed {seed}: {item:?}");
-                            }
-                            in_flight.push(item);
-                        }
-                    }
-                    8 if !in_flight.is_empty() => {
-                        let item = in_flight.swap_remove(rng.below(in_flight.len() as u64) as usize);
-                        initial.remove(item.key());
-                        let verdict = match rng.below(5) {
-                            0 => failed(),
-                            1 => Verdict::Unanswered,
-                            2 => Verdict::RequeueAfter(rng.span(Duration::from_millis(50))),
-                            3 => Verdict::GiveUp(String::new()),
-                            _ => Verdict::Done,
-                        };
-                        acknowledge(&mut stream, &mut view, now, item, verdict);
-                    }
-                    _ => now = now + rng.span(Duration::from_millis(20)),
-                }
-                synced += u32::from(stream.poll_synced());
-                assert!(synced == 0 || (left == 0 && initial.is_subset(&gone)), "seed {seed}: synced too early");
-                stream.check();
+                model.random_step();
             }
-            stream.told_initial();
-            world.deliver(&mut stream, now);
-            in_flight.into_iter().for_each(|item| acknowledge(&mut stream, &mut view, now, item, Verdict::Done));
-            for _ in 0..1_000 {
-                while let Some(item) = world.take(&mut stream, now) {
-                    acknowledge(&mut stream, &mut view, now, item, Verdict::Done);
-                }
-                let Some(deadline) = stream.next_deadline() else { break };
-                now = deadline.at;
-            }
-            stream.check();
-            synced += u32::from(stream.poll_synced());
-            assert_eq!(synced, 1, "seed {seed}: synced must be reported once");
-            let truth: BTreeMap<_, _> = world.live.iter().map(|(key, object)| (key.clone(), **object)).collect();
-            assert_eq!(view, truth, "seed {seed}");
-            assert_eq!(
-                (stream.waiting(), stream.given()),
-                (0, world.live.len()),
-                "seed {seed}: the stream leaked entries"
-            );
+            model.settle();
+            assert_eq!(model.sync_reports, 1, "seed {seed}: synced must be reported once");
+            let live: BTreeMap<_, _> = model.world.live.iter().map(|(key, object)| (key.clone(), **object)).collect();
+            assert_eq!(model.view, live, "seed {seed}");
+            assert_eq!(model.stream.waiting(), 0, "seed {seed}: the stream leaked keys");
+            assert_eq!(model.stream.given(), live.len(), "seed {seed}: the stream leaked objects");
         }
     }
 

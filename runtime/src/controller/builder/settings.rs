@@ -1,0 +1,379 @@
+//! [`Settings`]: the part of a controller's builder that does not depend on the primary type, and so is compiled once.
+
+use crate::clock::random_seed;
+use crate::controller::caches::SourceCaches;
+use crate::controller::needs::Declared;
+use crate::controller::related::Related;
+use crate::controller::relists::Relists;
+use crate::controller::rollout::Connect;
+use crate::controller::running::{ControllerCore, Selection, State};
+use crate::controller::shared::ControllerScope;
+use crate::controller::source::{self, Attached, Sink};
+use crate::controller::startup::{Gate, Source};
+use crate::controller::trigger::PRIMARY;
+use crate::controller::workers::MAX_WORKERS;
+use crate::factory::{FactoryCore, Stoppable};
+use crate::guard::Quiet;
+use crate::handler::HandlerLoop;
+use crate::informer::{AnyCache, InformerHandle, InformerSpec};
+use crate::observe::Observed;
+use crate::operator::fleet::Fleet;
+use crate::operator::kinds::{ChildKind, child_kind};
+use crate::operator::policy::Policy;
+use crate::operator::read_source::{ReadSource, Stamp};
+use crate::operator::state::OperatorState;
+use crate::sync::atomic::{AtomicBool, AtomicU64};
+use crate::sync::{Arc, Mutex, OnceLock, Signal};
+use crate::workqueue::RateLimiter;
+use informer_core::__private::{Admission, ReadinessRule};
+use informer_core::controller::{Controller, ControllerConfig};
+use informer_core::operator::Need;
+use informer_core::selector::Shard;
+use informer_core::time::Duration;
+use informer_core::{DynamicObject, Key, Object, Resource};
+use serde::Serialize;
+use std::collections::BTreeSet;
+
+/// The default of `read_own_writes` with children, a `Reconciler` or a kube-runtime reconciler.
+pub(super) const OWN_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What was declared. The methods of [`ControllerBuilder`](super::ControllerBuilder) describe the fields that they set.
+pub(super) struct Settings {
+    pub(super) name: Arc<str>,
+    pub(super) workers: Option<usize>,
+    pub(super) limiter: RateLimiter<Key>,
+    pub(super) deadline: Option<Duration>,
+    pub(super) debounce: Duration,
+    pub(super) own_writes_timeout: Option<Duration>,
+    pub(super) reconcile_undecodable: bool,
+    pub(super) cuts_short: bool,
+    pub(super) is_for_kube: bool,
+    pub(super) field_manager: Option<Arc<str>>,
+    pub(super) writes_generation: bool,
+    pub(super) rules: Vec<(Resource, ReadinessRule)>,
+    pub(super) supports_plan: bool,
+    pub(super) skips_deletions: bool,
+    pub(super) needs: Vec<Need>,
+    pub(super) namespaces: Option<BTreeSet<String>>,
+    pub(super) policy: Option<Policy>,
+    pub(super) connect: Option<Connect>,
+    pub(super) event_source: Option<Arc<str>>,
+    /// All sources except the primary one.
+    sources: Vec<PlannedSource>,
+    kinds: Vec<Box<dyn ChildKind>>,
+    reads: Vec<Arc<ReadSource>>,
+}
+
+/// The informer of the reconciled objects, without their type.
+pub(super) struct Primary<'a> {
+    pub(super) resource: &'a Resource,
+    pub(super) shard: Option<Shard>,
+    pub(super) source: PlannedSource,
+    pub(super) selection: Selection,
+    pub(super) fleet: Option<Fleet>,
+}
+
+/// A source that is not attached yet.
+pub(super) struct PlannedSource {
+    /// Its name as a trigger.
+    name: String,
+    cache: Arc<dyn AnyCache>,
+    attach: Attach,
+}
+
+type Attach = Box<dyn FnOnce(Sink) -> (Source, Box<dyn HandlerLoop>) + Send>;
+
+impl Settings {
+    /// The defaults for a controller of `resource`.
+    pub(super) fn new(resource: &Resource) -> Self {
+        Settings {
+            name: resource.to_string().into(),
+            workers: None,
+            limiter: RateLimiter::default(),
+            deadline: None,
+            debounce: Duration::ZERO,
+            own_writes_timeout: None,
+            reconcile_undecodable: false,
+            cuts_short: false,
+            is_for_kube: false,
+            field_manager: None,
+            writes_generation: true,
+            rules: Vec::new(),
+            supports_plan: false,
+            skips_deletions: false,
+            needs: Vec::new(),
+            namespaces: None,
+            policy: None,
+            connect: None,
+            event_source: None,
+            sources: Vec::new(),
+            kinds: Vec::new(),
+            reads: Vec::new(),
+        }
+    }
+
+    /// Adds a source, which `attach` connects to the controller when that is built.
+    pub(super) fn add_source<U: Object>(
+        &mut self,
+        informer: &InformerHandle<U>,
+        attach: impl FnOnce(&InformerHandle<U>, Sink) -> Attached + Send + 'static,
+    ) {
+        self.sources.push(PlannedSource::new(informer, attach));
+    }
+
+    /// Adds a kind of children of the objects in `primary`.
+    pub(super) fn add_children<U: Object + Serialize>(
+        &mut self,
+        informer: &InformerHandle<U>,
+        primary: Arc<dyn AnyCache>,
+    ) {
+        let kind = child_kind(informer);
+        let waiting = Some(Arc::clone(kind.waiting()));
+        self.kinds.push(kind);
+        self.add_source(informer, |informer, sink| {
+            source::owned(informer, Sink { waiting, ..sink }, Vec::new(), primary)
+        });
+    }
+
+    /// Like [`add_children`](Self::add_children), with an informer that caches JSON.
+    #[track_caller]
+    pub(super) fn add_children_as_json(
+        &mut self,
+        factory: &FactoryCore,
+        primary: Arc<dyn AnyCache>,
+        resource: Resource,
+    ) {
+        let spec = InformerSpec::<DynamicObject>::of(resource);
+        let informer = self.related(factory, Arc::clone(&primary)).informer(spec);
+        self.add_children(&informer, primary);
+    }
+
+    /// Adds a source for tracked reads.
+    pub(super) fn add_reads<U: Object>(&mut self, informer: &InformerHandle<U>, reads: Arc<ReadSource>) {
+        self.reads.push(Arc::clone(&reads));
+        self.add_source(informer, |informer, sink| reads.attach(informer, sink));
+    }
+
+    /// Adds a kind whose objects are fetched when they are read. Without a `namespace`, it watches those of the controller.
+    #[track_caller]
+    pub(super) fn add_fetches(
+        &mut self,
+        factory: &FactoryCore,
+        primary: Arc<dyn AnyCache>,
+        resource: Resource,
+        namespace: Option<&str>,
+    ) {
+        let related = self.related(factory, primary);
+        let spec = InformerSpec::<Stamp>::of(resource);
+        let informer = match namespace {
+            Some(namespace) => related.shared(spec.namespace(namespace)),
+            None => related.informer(spec),
+        };
+        self.add_reads(&informer, ReadSource::fetching(&informer));
+    }
+
+    pub(super) fn related<'a>(&'a self, factory: &'a FactoryCore, primary: Arc<dyn AnyCache>) -> Related<'a> {
+        Related { factory, primary, namespaces: self.namespaces.as_ref() }
+    }
+
+    /// True if the controller uses anything that an [`OperatorState`] keeps.
+    pub(super) fn needs_operator_state(&self, factory: &FactoryCore) -> bool {
+        self.field_manager.is_some() || self.policy.is_some() || !self.reads.is_empty() || factory.records_runs
+    }
+
+    /// The type of the condition that says whether a parent is ready.
+    pub(super) fn ready_type(&self) -> &str {
+        self.policy.as_ref().and_then(|policy| policy.ready_type.as_deref()).unwrap_or("Ready")
+    }
+
+    /// Creates the controller, attaches its sources, and hands it to the factory.
+    pub(super) fn build(
+        mut self,
+        factory: &FactoryCore,
+        primary: Primary<'_>,
+    ) -> (Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>) {
+        let Primary { resource, shard, source, selection, fleet } = primary;
+        self.resolve_timeouts();
+        let has_children = !self.kinds.is_empty();
+        let replaces_slow_workers = self.workers.is_none() && self.policy.is_some();
+        let default_workers = if replaces_slow_workers { MAX_WORKERS } else { ControllerConfig::WORKERS };
+        let workers = self.workers.unwrap_or(default_workers);
+        let event_source = Arc::clone(self.event_source.as_ref().or(self.field_manager.as_ref()).unwrap_or(&self.name));
+        let operator = self.take_operator_state(factory, &source.cache, fleet, &event_source);
+        let scope = self.scope(factory, resource, operator.as_ref(), event_source);
+
+        let mut sources = std::mem::take(&mut self.sources);
+        sources.insert(0, source);
+        let signal = Arc::new(Signal::new());
+        let caches = sources.iter().map(|source| Arc::clone(&source.cache)).collect();
+        let state = State::new(
+            Controller::new(self.controller_config(workers)),
+            Admission::new(self.own_writes_timeout.unwrap_or_default()),
+            SourceCaches::new(caches, self.reconcile_undecodable, &signal),
+            Relists::new(Arc::clone(factory.rollbacks())),
+            operator.clone(),
+        );
+        // Each shard has its own metrics, because a sum of counters would fall when a shard leaves.
+        let name = match shard {
+            Some(shard) => format!("{}/{shard}", self.name).into(),
+            None => Arc::clone(&self.name),
+        };
+        let core = Arc::new_cyclic(|this| ControllerCore {
+            this: this.clone(),
+            state: Mutex::new(state),
+            cluster_scoped: !resource.namespaced,
+            signal,
+            clock: factory.clock(),
+            observer: factory.observer(),
+            resource: resource.to_string(),
+            panics: Arc::clone(factory.panics()),
+            shard,
+            declared: Declared { name: self.name, namespaces: self.namespaces, stated: self.needs },
+            name,
+            source_names: sources.iter().map(|source| source.name.clone()).collect(),
+            selection,
+            adapter: OnceLock::new(),
+            limiter: Quiet::new(self.limiter),
+            is_for_kube: self.is_for_kube,
+            scope: Arc::new(scope),
+            fresh: Arc::clone(&factory.fresh),
+            gate: Mutex::new(Gate::default()),
+            ending: AtomicBool::new(false),
+            registry: Arc::downgrade(factory.registry()),
+            lives: Arc::clone(factory.lives()),
+            workers: workers.max(1),
+            replaces_slow_workers,
+            deadline: self.deadline,
+            watch: Signal::new(),
+            has_children,
+            connect: self.connect,
+            supports_plan: self.supports_plan,
+            plan: Arc::clone(&factory.plan),
+            plan_progress: Mutex::default(),
+        });
+        if let Some(operator) = &operator {
+            operator.attach(&(Arc::downgrade(&core) as _), resource);
+        }
+        if workers == 0 {
+            core.observe(&Observed::Ignored(&format!(
+                "controller {}: workers(0) runs one reconcile at a time; for no limit, use workers(usize::MAX)",
+                core.name
+            )));
+        }
+        let loops = attach_sources(&core, sources);
+        factory.adopt(&(Arc::clone(&core) as Arc<dyn Stoppable>));
+        (core, loops)
+    }
+
+    /// Zero turns a timeout off, except that children always need `read_own_writes`.
+    fn resolve_timeouts(&mut self) {
+        self.deadline = self.deadline.filter(|deadline| !deadline.is_zero());
+        self.own_writes_timeout = self.own_writes_timeout.filter(|timeout| !timeout.is_zero());
+        if !self.kinds.is_empty() {
+            self.own_writes_timeout.get_or_insert(OWN_WRITES_TIMEOUT);
+        }
+    }
+
+    fn controller_config(&self, workers: usize) -> ControllerConfig {
+        let mut config = ControllerConfig::new(random_seed()).workers(workers).limiter(self.limiter.bucket_only());
+        config.reconcile_deadline = self.deadline;
+        config.cuts_short = self.cuts_short;
+        config.debounce = self.debounce;
+        config
+    }
+
+    fn scope(
+        &self,
+        factory: &FactoryCore,
+        resource: &Resource,
+        operator: Option<&Arc<OperatorState>>,
+        event_source: Arc<str>,
+    ) -> ControllerScope {
+        ControllerScope {
+            operator: operator.map(Arc::downgrade).unwrap_or_default(),
+            client: factory.client.clone(),
+            tracks_writes: self.own_writes_timeout.is_some(),
+            condition: factory.run_condition(),
+            aborted: AtomicBool::new(false),
+            skipped_deletions: self.skips_deletions.then(|| resource.clone()),
+            term: AtomicU64::new(0),
+            rejoins: factory.rejoins,
+            on_abort: Signal::new(),
+            event_source,
+            events: OnceLock::new(),
+        }
+    }
+
+    /// Moves the settings for children, status and tracked reads into an [`OperatorState`], if the controller needs one.
+    fn take_operator_state(
+        &mut self,
+        factory: &FactoryCore,
+        primary: &Arc<dyn AnyCache>,
+        fleet: Option<Fleet>,
+        event_source: &Arc<str>,
+    ) -> Option<Arc<OperatorState>> {
+        if !self.needs_operator_state(factory) {
+            return None;
+        }
+        let primary = Arc::downgrade(primary);
+        let running = factory.controllers().into_iter().filter(|other| !other.is_stopping());
+        let mut others = running.filter_map(|other| other.scope.operator.upgrade());
+        let is_duplicate =
+            others.any(|other| other.primary.ptr_eq(&primary) && other.field_manager == self.field_manager);
+        let mut policy = self.policy.take();
+        if let Some(policy) = &mut policy {
+            policy.own_namespace = factory.config().namespace.clone();
+        }
+        Some(Arc::new(OperatorState {
+            is_duplicate,
+            primary,
+            field_manager: self.field_manager.take(),
+            writes_generation: self.writes_generation,
+            has_reported_migration: AtomicBool::new(false),
+            has_reported_dropped_fields: AtomicBool::new(false),
+            policy,
+            event_source: Arc::clone(event_source),
+            kinds: std::mem::take(&mut self.kinds),
+            rules: std::mem::take(&mut self.rules),
+            fleet,
+            reads: std::mem::take(&mut self.reads),
+            records_runs: factory.records_runs,
+            records: Mutex::default(),
+            former_parents: Mutex::default(),
+        }))
+    }
+}
+
+impl PlannedSource {
+    pub(super) fn new<T: Object>(
+        informer: &InformerHandle<T>,
+        attach: impl FnOnce(&InformerHandle<T>, Sink) -> Attached + Send + 'static,
+    ) -> Self {
+        let informer = informer.clone();
+        PlannedSource {
+            name: informer.resource().to_string(),
+            cache: informer.0.clone(),
+            attach: Box::new(move |sink| {
+                let (registration, handler) = attach(&informer, sink);
+                (Source::new(&informer, registration), handler)
+            }),
+        }
+    }
+}
+
+/// Attaches the sources, of which the first is the primary one, and returns their handler loops.
+fn attach_sources(core: &Arc<ControllerCore>, planned: Vec<PlannedSource>) -> Vec<Box<dyn HandlerLoop>> {
+    let mut sources = Vec::new();
+    let mut loops = Vec::new();
+    for (planned, trigger) in planned.into_iter().zip(PRIMARY..) {
+        let sink = Sink { core: Arc::clone(core), trigger, added: None, waiting: None };
+        let (source, handler) = (planned.attach)(sink);
+        sources.push(source);
+        loops.push(handler);
+    }
+    for source in &sources {
+        source.registration().add_listener(Arc::clone(&core.signal));
+    }
+    *core.gate.lock() = Gate::new(sources);
+    loops
+}

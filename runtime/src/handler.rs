@@ -25,7 +25,7 @@ pub use options::HandlerOptions;
 pub(crate) use options::OnQuarantine;
 #[doc(hidden)]
 pub use options::OnSynced;
-pub(crate) use receiver::Passed;
+pub(crate) use receiver::DeferredDrop;
 #[doc(hidden)]
 pub use receiver::{Deliveries, Lent, Next};
 pub use registration::Registration;

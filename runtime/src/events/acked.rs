@@ -33,7 +33,7 @@ use crate::events::Filtering;
 use crate::guard::lock_order::{self, Held, Level};
 use crate::guard::{self, Quiet};
 use crate::guard::{drop_catching_panic, drop_each};
-use crate::handler::{Channel, Deliveries, HandlerOptions, Lent, Next, OnSynced, Passed, Registration};
+use crate::handler::{Channel, DeferredDrop, Deliveries, HandlerOptions, Lent, Next, OnSynced, Registration};
 use crate::informer::namespaces::NamespaceSet;
 use crate::informer::{ForAdapters, InformerHandle};
 use crate::observe::{HandlerCall, Observed, Observer, notify_observer};
@@ -178,11 +178,11 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
         loop {
             let seen = shared.channel.signal().generation();
             // Declared before the guards, so that they are dropped after the locks are released.
-            let mut passed = Passed::default();
-            let mut owned = Passed::default();
+            let mut delivered = DeferredDrop::default();
+            let mut owned = DeferredDrop::default();
             let mut filter = shared.lock_filter();
             let mut deliveries = shared.deliveries.lock();
-            let next = deliveries.next_keeping(&mut passed);
+            let next = deliveries.next_keeping(&mut delivered);
             let filtered = match (&next, &mut filter) {
                 (Next::Delivery(Lent::Notification(notification)), Some(filter)) => {
                     shared.apply_filter(filter, notification, &mut owned)
@@ -228,7 +228,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             let until = machine.next_deadline();
             drop(machine);
             drop(filter);
-            drop((passed, owned));
+            drop((delivered, owned));
             if synced {
                 shared.report_synced();
             }
@@ -290,7 +290,7 @@ impl<T> Shared<T> {
         &self,
         filter: &mut Filtering<T>,
         notification: &'a Notification<T>,
-        owned: &'a mut Passed<T>,
+        owned: &'a mut DeferredDrop<T>,
     ) -> Option<&'a Notification<T>> {
         let _others_wait = lock_order::enter(Held::Filter);
         match guard::call(|| filter.apply(notification)) {

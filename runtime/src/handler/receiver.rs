@@ -1,4 +1,7 @@
-//! [`Deliveries`]: the receiving end of a channel.
+//! [`Deliveries`]: the receiving end of a handler's channel.
+//!
+//! The receiver takes a cursor from the ring, under the ring's lock. It then *claims* a few of the cursor's notifications at a
+//! time, without the lock. The driver can recall those that are not claimed, to coalesce them.
 
 use super::channel::{Channel, Report};
 use super::options::OnSynced;
@@ -12,9 +15,9 @@ use informer_core::listener::{self, Notification, Turn, Walk};
 pub struct Deliveries<T> {
     pub(super) channel: Arc<Channel<T>>,
     /// The cursor over the current batch or snapshot.
-    pub(super) walk: Option<Walk<T>>,
-    /// The end of the claimed range of `walk`. It is delivered unless the handler is closed.
-    claimed: usize,
+    pub(super) cursor: Option<Walk<T>>,
+    /// The end of the claimed range of `cursor`. That range is delivered unless the handler is closed.
+    claim_end: usize,
 }
 
 /// A borrowed delivery. [`Delivery`](listener::Delivery) is the owned form.
@@ -48,7 +51,6 @@ pub enum Next<'a, T> {
 }
 
 /// [`Next`] without the borrow. The notification is the current one of the cursor.
-#[derive(Clone, Copy)]
 enum Found {
     Notification,
     Synced,
@@ -58,65 +60,71 @@ enum Found {
 
 impl<T> Deliveries<T> {
     pub(crate) fn new(channel: Arc<Channel<T>>) -> Self {
-        Deliveries { channel, walk: None, claimed: 0 }
+        Deliveries { channel, cursor: None, claim_end: 0 }
     }
 
     /// Finishes the previous delivery and returns the next, without waiting. Takes no lock within a batch.
     pub fn try_next(&mut self) -> Next<'_, T> {
-        self.next_keeping(&mut Passed::default())
+        self.next_keeping(&mut DeferredDrop::default())
     }
 
-    /// Like [`try_next`](Self::try_next), for a caller that holds a lock. Moves the delivered objects into `passed`, to
+    /// Like [`try_next`](Self::try_next), for a caller that holds a lock. Moves the delivered objects into `delivered`, to
     /// be dropped after that lock is released.
-    pub(crate) fn next_keeping(&mut self, passed: &mut Passed<T>) -> Next<'_, T> {
-        match self.find(passed) {
+    pub(crate) fn next_keeping(&mut self, delivered: &mut DeferredDrop<T>) -> Next<'_, T> {
+        match self.advance(delivered) {
+            Found::Notification => Next::Delivery(self.current()),
+            Found::Synced => Next::Delivery(Lent::Synced),
             Found::Empty(seen) => Next::Empty(seen),
             Found::Closed => Next::Closed,
-            found @ (Found::Notification | Found::Synced) => Next::Delivery(self.delivery(found)),
         }
     }
 
-    /// Advances to the next delivery. `passed` keeps the delivered objects alive until the ring has released its
+    /// Advances to the next delivery. `delivered` keeps the delivered objects alive until the ring has released its
     /// references, so that their destructors do not run under the ring's lock.
-    fn find(&mut self, passed: &mut Passed<T>) -> Found {
-        if self.advance_claimed() {
+    fn advance(&mut self, delivered: &mut DeferredDrop<T>) -> Found {
+        if self.advance_within_claim() || self.advance_to_new_claim(delivered) {
             return Found::Notification;
         }
-        if let Some(walk) = &mut self.walk {
-            passed.owned = walk.take_made();
-            let from = walk.place();
-            if from >= self.claimed && walk.advance().is_some() {
-                let to = walk.reach(self.channel.claim_size - 1);
-                if self.channel.claim(from, to) {
-                    self.claimed = to;
-                    return Found::Notification;
-                }
-            }
-        }
-        passed.walk = self.walk.take();
-        self.take_turn()
+        delivered.cursor = self.cursor.take();
+        self.take_from_ring()
     }
 
     /// Advances to the next notification if it is already claimed and the handler is still open.
-    fn advance_claimed(&mut self) -> bool {
-        match &mut self.walk {
-            Some(walk) if walk.place() < self.claimed && !self.channel.shared.closed.load(Ordering::Acquire) => {
-                walk.advance().is_some()
-            }
-            _ => false,
+    fn advance_within_claim(&mut self) -> bool {
+        let Some(cursor) = &mut self.cursor else { return false };
+        if cursor.place() >= self.claim_end || self.channel.shared.closed.load(Ordering::Acquire) {
+            return false;
         }
+        cursor.advance().is_some()
+    }
+
+    /// Claims the cursor's next notifications and advances to the first. Returns false if it has none, or they were recalled.
+    fn advance_to_new_claim(&mut self, delivered: &mut DeferredDrop<T>) -> bool {
+        let Some(cursor) = &mut self.cursor else { return false };
+        delivered.owned = cursor.take_made();
+        let from = cursor.place();
+        let was_closed_within_claim = from < self.claim_end;
+        if was_closed_within_claim || cursor.advance().is_none() {
+            return false;
+        }
+        let to = cursor.reach(self.channel.claim_size - 1);
+        if !self.channel.claim(from, to) {
+            return false;
+        }
+        self.claim_end = to;
+        true
     }
 
     /// The current notification and the rest of its claim. The caller must check [`is_closed`](Self::is_closed) before
     /// delivering each further one.
     pub(crate) fn claimed(&self) -> &[Notification<T>] {
-        self.walk.as_ref().map_or(&[], |walk| walk.stretch(self.claimed))
+        self.cursor.as_ref().map_or(&[], |cursor| cursor.stretch(self.claim_end))
     }
 
     /// Makes the notification at this index of [`claimed`](Self::claimed) the current one.
     pub(crate) fn go_to(&mut self, number: usize) {
-        if let Some(walk) = &mut self.walk {
-            walk.go_to(number);
+        if let Some(cursor) = &mut self.cursor {
+            cursor.go_to(number);
         }
     }
 
@@ -126,10 +134,10 @@ impl<T> Deliveries<T> {
     }
 
     /// Takes the next run of notifications from the ring, or parks the handler if the ring is empty.
-    fn take_turn(&mut self) -> Found {
+    fn take_from_ring(&mut self) -> Found {
         let mut buffer = self.channel.buffer.lock();
         // Under the lock, so that nothing is taken once `close` has returned.
-        if self.channel.shared.closed.load(Ordering::Acquire) {
+        if self.is_closed() {
             return Found::Closed;
         }
         self.channel.recall(&mut buffer.ring);
@@ -137,12 +145,12 @@ impl<T> Deliveries<T> {
         let turn = buffer.ring.turn();
         let has_room = was_full && !buffer.ring.is_full();
         let found = match turn {
-            Some(Turn::Walk(walk)) => {
+            Some(Turn::Walk(cursor)) => {
                 if buffer.ring.is_lent() {
-                    self.channel.position.store(walk.place(), Ordering::Release);
+                    self.channel.position.store(cursor.place(), Ordering::Release);
                 }
-                self.claimed = walk.place();
-                self.walk = Some(walk);
+                self.claim_end = cursor.place();
+                self.cursor = Some(cursor);
                 Found::Notification
             }
             Some(Turn::Synced) => Found::Synced,
@@ -159,14 +167,10 @@ impl<T> Deliveries<T> {
         found
     }
 
-    fn delivery(&self, found: Found) -> Lent<'_, T> {
-        match (found, &self.walk) {
-            (Found::Notification, Some(walk)) => Lent::Notification(walk.current()),
-            (Found::Synced, _) => Lent::Synced,
-            (Found::Notification | Found::Empty(_) | Found::Closed, _) => {
-                unreachable!("a delivery is either Synced or the cursor's current notification")
-            }
-        }
+    /// The delivery after [`Found::Notification`].
+    fn current(&self) -> Lent<'_, T> {
+        let cursor = self.cursor.as_ref().expect("a notification was found, so there is a cursor");
+        Lent::Notification(cursor.current())
     }
 
     /// What to wait on after [`Next::Empty`].
@@ -182,14 +186,15 @@ impl<T> Deliveries<T> {
     /// Blocks until the next delivery. `None` when the handler is closed.
     pub fn next_blocking(&mut self) -> Option<Lent<'_, T>> {
         loop {
-            // A separate statement, so that `Passed` is dropped before the wait.
-            let found = self.find(&mut Passed::default());
+            // A separate statement, so that `DeferredDrop` is dropped before the wait.
+            let found = self.advance(&mut DeferredDrop::default());
             match found {
                 Found::Empty(seen) => {
                     self.channel.signal.wait_past(seen, None);
                 }
                 Found::Closed => return None,
-                found @ (Found::Notification | Found::Synced) => return Some(self.delivery(found)),
+                Found::Notification => return Some(self.current()),
+                Found::Synced => return Some(Lent::Synced),
             }
         }
     }
@@ -198,12 +203,13 @@ impl<T> Deliveries<T> {
     #[cfg(feature = "async")]
     pub async fn next(&mut self) -> Option<Lent<'_, T>> {
         loop {
-            // A separate statement, so that `Passed` is dropped before the wait.
-            let found = self.find(&mut Passed::default());
+            // A separate statement, so that `DeferredDrop` is dropped before the wait.
+            let found = self.advance(&mut DeferredDrop::default());
             match found {
                 Found::Empty(seen) => self.channel.signal.past(seen).await,
                 Found::Closed => return None,
-                found @ (Found::Notification | Found::Synced) => return Some(self.delivery(found)),
+                Found::Notification => return Some(self.current()),
+                Found::Synced => return Some(Lent::Synced),
             }
         }
     }
@@ -217,40 +223,40 @@ impl<T> Deliveries<T> {
     /// Counts a panic in the call for the [last delivery](Self::try_next), and passes it to `report`. That delivery is
     /// not repeated.
     pub fn mark_panic(&self, text: &str, report: impl FnOnce(&Observed<'_>)) {
-        let call = self.walk.as_ref().map_or(HandlerCall::Synced, |walk| HandlerCall::of(walk.current()));
+        let call = self.cursor.as_ref().map_or(HandlerCall::Synced, |cursor| HandlerCall::of(cursor.current()));
         self.channel.mark_panic(call, text, report);
     }
 }
 
 /// Delivered objects whose drop is deferred. Dropping this drops them and catches their panics.
-pub(crate) struct Passed<T> {
+pub(crate) struct DeferredDrop<T> {
     /// The last notification, if it was not part of a batch.
     owned: Option<Notification<T>>,
     /// A cursor that has reached its end or was recalled.
-    walk: Option<Walk<T>>,
+    cursor: Option<Walk<T>>,
 }
 
-impl<T> Default for Passed<T> {
+impl<T> Default for DeferredDrop<T> {
     fn default() -> Self {
-        Passed { owned: None, walk: None }
+        DeferredDrop { owned: None, cursor: None }
     }
 }
 
-impl<T> Passed<T> {
+impl<T> DeferredDrop<T> {
     /// Keeps a notification that a filter created, so that its drop is deferred too.
     pub(crate) fn keep(&mut self, owned: Notification<T>) -> &Notification<T> {
         self.owned.insert(owned)
     }
 }
 
-impl<T> Drop for Passed<T> {
+impl<T> Drop for DeferredDrop<T> {
     fn drop(&mut self) {
         if let Some(owned) = self.owned.take() {
             drop_each(owned.into_objects());
         }
-        match self.walk.take().map(Walk::try_into_batch) {
+        match self.cursor.take().map(Walk::try_into_batch) {
             Some(Ok(batch)) => drop_each(batch.into_objects()),
-            Some(Err(walk)) => drop_each(walk.into_objects()),
+            Some(Err(cursor)) => drop_each(cursor.into_objects()),
             None => {}
         }
     }
@@ -259,11 +265,11 @@ impl<T> Drop for Passed<T> {
 impl<T> Drop for Deliveries<T> {
     /// Marks the handler as finished, however its loop ended, so that nothing waits for it.
     fn drop(&mut self) {
-        if !self.channel.shared.closed.load(Ordering::Acquire) {
+        if !self.is_closed() {
             self.channel.close();
             (self.channel.report_to_driver)(Report::Closed);
         }
-        drop(Passed { owned: None, walk: self.walk.take() });
+        drop(DeferredDrop { owned: None, cursor: self.cursor.take() });
         self.channel.shared.finish();
     }
 }

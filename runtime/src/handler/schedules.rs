@@ -412,7 +412,7 @@ fn detects_non_atomic_claim() {
         feed(&channel, &added([1, 2]));
         assert_eq!(next(&mut deliveries), Some(1));
         let driver = spawn(move || feed(&channel, &added([3])));
-        let walk = deliveries.walk.as_mut().unwrap();
+        let walk = deliveries.cursor.as_mut().unwrap();
         let from = walk.place();
         let to = walk.advance().unwrap();
         let position = &deliveries.channel.position;

@@ -2,31 +2,48 @@
 
 use super::baseline::Baseline;
 use super::difference::Difference;
-use super::history::Outcome;
+use super::history::{Field, Outcome};
 use super::plan::Plan;
 use crate::state::TIME;
 
+/// The digits of a Unix time in milliseconds. One in seconds has ten.
+const MILLISECOND_DIGITS: usize = 13;
+
 impl Baseline<'_> {
-    /// A time in a spec that was not renewed. Whole seconds may stay the same by chance, so it must have a fraction.
+    /// Finds a time in a spec that every run without faults renews, and that `outcome` has kept.
     pub(super) fn omitted_time(&self, part: &Plan, outcome: &Outcome) -> Option<Difference> {
-        let (field_ref, _) = outcome.fields.iter().find(|&(field_ref, field)| {
-            (!part.hides_a_step()
-                && field_ref.1.starts_with("spec.")
-                && !self.rules.ignores(&field_ref.0, &field_ref.1))
-                && field.masked.as_deref().is_some_and(|it| it.trim_matches('"') == TIME)
-                && field.value.as_deref().is_some_and(has_fraction)
-                && (field.existed && !field.overwritten)
-                && self.runs.iter().all(|run| run[part.last].overwrites(field_ref))
-        })?;
-        Some(Difference::in_field(field_ref, "keeps its time instead of getting a new one"))
+        if part.hides_a_step() {
+            return None;
+        }
+        for (field_ref, field) in &outcome.fields {
+            let (object_id, path) = field_ref;
+            if !path.starts_with("spec.") || self.rules.ignores(object_id, path) {
+                continue;
+            }
+            let is_kept = field.existed && !field.overwritten;
+            if is_kept && is_precise_time(field) && self.runs.iter().all(|run| run[part.last].overwrites(field_ref)) {
+                return Some(Difference::in_field(field_ref, "keeps its time instead of getting a new one"));
+            }
+        }
+        None
     }
+}
+
+/// True if the field is a time that changes whenever it is renewed. Whole seconds can repeat.
+fn is_precise_time(field: &Field) -> bool {
+    let is_time = field.masked.as_deref().is_some_and(|masked| masked.trim_matches('"') == TIME);
+    is_time && field.value.as_deref().is_some_and(has_fraction)
 }
 
 /// True if a time is finer than seconds.
 pub(super) fn has_fraction(time: &str) -> bool {
     let time = time.trim_matches('"');
-    let is_number = time.bytes().all(|byte| byte.is_ascii_digit());
-    let after_dot = time.rsplit_once('.').map(|(_, rest)| rest);
-    (is_number && time.len() >= "1800000000000".len())
-        || (!time.contains(' ') && after_dot.is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit())))
+    let is_unix_time = time.bytes().all(|byte| byte.is_ascii_digit());
+    if is_unix_time {
+        return time.len() >= MILLISECOND_DIGITS;
+    }
+    if time.contains(' ') {
+        return false;
+    }
+    time.rsplit_once('.').is_some_and(|(_, fraction)| fraction.starts_with(|first: char| first.is_ascii_digit()))
 }

@@ -1,15 +1,16 @@
 //! What the expansion of [`adapt_kube!`](crate::adapt_kube) calls. It is not public API, and can change in any release.
 
 pub use informer_tokio::triggers::{Mapper, Predicate, When, mapped};
-pub use informer_tokio::{Informer, InformerSpec, Key, Obj, Resource};
+pub use informer_tokio::{Controller, Informer, InformerSpec, Key, Obj, Resource};
 pub use serde::de::DeserializeOwned;
 
 use crate::KubeObject;
 use informer_tokio::triggers::when;
 use informer_tokio::{Lister, Meta, Notification, Object, Vote};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A lister of whole objects or of metadata.
+/// The objects of a `Store`: a lister of whole objects or of metadata, or a fixed set.
 pub trait Cache<K>: Send + Sync {
     /// The object with this key.
     fn get(&self, namespace: Option<&str>, name: &str) -> Option<Arc<K>>;
@@ -26,6 +27,20 @@ impl<K: Send + Sync + 'static, const METADATA_ONLY: bool> Cache<K> for Lister<Ku
 
     fn list(&self) -> Vec<Arc<K>> {
         Lister::list(self).iter().map(|object| object.to_arc()).collect()
+    }
+
+    fn count(&self) -> usize {
+        self.len()
+    }
+}
+
+impl<K: Send + Sync> Cache<K> for BTreeMap<Key, Arc<K>> {
+    fn get(&self, namespace: Option<&str>, name: &str) -> Option<Arc<K>> {
+        BTreeMap::get(self, &Key::new(namespace.unwrap_or_default(), name)).cloned()
+    }
+
+    fn list(&self) -> Vec<Arc<K>> {
+        self.values().cloned().collect()
     }
 
     fn count(&self) -> usize {

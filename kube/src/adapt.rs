@@ -9,8 +9,9 @@
 /// |---|---|
 /// | `spec::<K>()` | `watcher(Api::<K>::all(..), ..)` with a reflector. Pass it to `factory.informer_with` |
 /// | `metadata_spec::<K>()` | `metadata_watcher`. The objects are `PartialObjectMeta<K>` |
-/// | `Store<K>`, from `Store::new(&informer)` | `reflector::Store<K>`, with `get`, `state`, `find`, `state_filter`, `state_filter_selector`, `len` and `is_empty` |
-/// | `mapper(f)` | the function of kube's `watches`. Pass it to `Controller::watches` |
+/// | `Store<K>`, from `Store::new(&informer)` | `reflector::Store<K>`, with `get`, `state`, `find`, `state_filter`, `state_filter_selector`, `len` and `is_empty`. A unit test builds one with `Store::default()` or `Store::from_iter(objects)` |
+/// | The trait `WatchesKube`, with `watches_kube(&informer, f)` and `watches_kube_when` | kube's `watches`. `f` must return references to the controller's kind |
+/// | `mapper(f)` | the same function, for `watches` on a running controller. Its kind is not checked |
 /// | `key(&reference)` | an `ObjectRef`, for `enqueue` and `enqueue_from` |
 /// | `predicate(p)` | `predicate_filter(p)`. Pass it to `when`, `owns_when` or `watches_when` |
 /// | `run_item(&object, result)` | an item of the stream of kube's `run`, for `start_kube_with_results` |
@@ -40,19 +41,51 @@
 ///     );
 /// }
 /// ```
+///
+/// The closure of `watches_kube` needs no type annotations:
+///
+/// ```no_run
+/// # use k8s_openapi::api::core::v1::{ConfigMap, Secret};
+/// # use kube::runtime::reflector::ObjectRef;
+/// # mod cached { informer_kube::adapt_kube!(); }
+/// use cached::WatchesKube;
+///
+/// # fn setup(factory: &informer_tokio::Factory) {
+/// let maps = informer_tokio::Controller::new(factory.informer_with(cached::spec::<ConfigMap>()));
+/// let secrets = factory.informer_with(cached::spec::<Secret>());
+/// let maps = maps.watches_kube(&secrets, |secret| Some(ObjectRef::new(&secret.metadata.name?).within("web")));
+/// # }
+/// ```
+///
+/// A reference to another kind does not compile:
+///
+/// ```compile_fail,E0271
+/// # use k8s_openapi::api::core::v1::{ConfigMap, Secret};
+/// # use kube::runtime::reflector::ObjectRef;
+/// # mod cached { informer_kube::adapt_kube!(); }
+/// # use cached::WatchesKube;
+/// # fn setup(factory: &informer_tokio::Factory) {
+/// # let maps = informer_tokio::Controller::new(factory.informer_with(cached::spec::<ConfigMap>()));
+/// # let secrets = factory.informer_with(cached::spec::<Secret>());
+/// let maps = maps.watches_kube(&secrets, |secret| Some(ObjectRef::from_obj(&secret)));
+/// # }
+/// ```
 #[macro_export]
 macro_rules! adapt_kube {
     () => {
         #[allow(dead_code)]
+        fn is_namespaced<K: kube::Resource<Scope: 'static>>() -> bool {
+            ::std::any::TypeId::of::<K::Scope>() != ::std::any::TypeId::of::<kube::core::ClusterResourceScope>()
+        }
+
+        #[allow(dead_code)]
         fn resource<K: kube::Resource<DynamicType = (), Scope: 'static>>() -> $crate::__private::Resource {
-            use ::std::any::TypeId;
-            let namespaced = TypeId::of::<K::Scope>() != TypeId::of::<kube::core::ClusterResourceScope>();
             $crate::__private::Resource::dynamic(
                 &K::group(&()),
                 &K::version(&()),
                 &K::plural(&()),
                 &K::kind(&()),
-                namespaced,
+                is_namespaced::<K>(),
             )
         }
 
@@ -134,6 +167,33 @@ macro_rules! adapt_kube {
             }
         }
 
+        /// An empty store, for unit tests.
+        impl<K: kube::Resource<Scope: 'static> + Send + Sync + 'static> Default for Store<K> {
+            fn default() -> Self {
+                ::std::iter::empty::<K>().collect()
+            }
+        }
+
+        /// A store of fixed objects, for unit tests. Of two with the same key, it keeps the later one.
+        ///
+        /// # Panics
+        ///
+        /// If an object has no name.
+        impl<K: kube::Resource<Scope: 'static> + Send + Sync + 'static> ::std::iter::FromIterator<K> for Store<K> {
+            fn from_iter<Objects: IntoIterator<Item = K>>(objects: Objects) -> Self {
+                let namespaced = is_namespaced::<K>();
+                let mut cache = ::std::collections::BTreeMap::new();
+                for object in objects {
+                    let metadata = kube::Resource::meta(&object);
+                    let namespace = metadata.namespace.as_deref().filter(|_| namespaced).unwrap_or_default();
+                    let name = metadata.name.as_deref().expect("an object in a Store needs metadata.name");
+                    let key = $crate::__private::Key::new(namespace, name);
+                    cache.insert(key, ::std::sync::Arc::new(object));
+                }
+                Store { cache: ::std::sync::Arc::new(cache), namespaced }
+            }
+        }
+
         impl<K> Clone for Store<K> {
             fn clone(&self) -> Self {
                 Store { cache: self.cache.clone(), namespaced: self.namespaced }
@@ -165,6 +225,64 @@ macro_rules! adapt_kube {
             $crate::__private::mapped(move |object: &$crate::__private::Obj<$crate::KubeObject<K, METADATA_ONLY>>| {
                 map(K::clone(object)).into_iter().map(|reference| key(&reference)).collect::<Vec<_>>()
             })
+        }
+
+        /// Adds kube's `watches` to a controller of `Primary`.
+        #[allow(dead_code, unreachable_pub)]
+        pub trait WatchesKube<Primary: kube::Resource> {
+            /// When an object in `informer` changes, enqueues what `map` returns for copies of its old and its new state.
+            #[must_use]
+            fn watches_kube<K, Keys, const METADATA_ONLY: bool>(
+                self,
+                informer: &$crate::__private::Informer<$crate::KubeObject<K, METADATA_ONLY>>,
+                map: impl Fn(K) -> Keys + Send + Sync + 'static,
+            ) -> Self
+            where
+                K: Clone + $crate::__private::DeserializeOwned + Send + Sync + 'static,
+                Keys: IntoIterator<Item = kube::runtime::reflector::ObjectRef<Primary>>;
+
+            /// Like [`watches_kube`](Self::watches_kube), for the changes that pass `predicate`.
+            #[must_use]
+            fn watches_kube_when<K, Keys, const METADATA_ONLY: bool>(
+                self,
+                informer: &$crate::__private::Informer<$crate::KubeObject<K, METADATA_ONLY>>,
+                predicate: impl $crate::__private::Predicate<$crate::KubeObject<K, METADATA_ONLY>>,
+                map: impl Fn(K) -> Keys + Send + Sync + 'static,
+            ) -> Self
+            where
+                K: Clone + $crate::__private::DeserializeOwned + Send + Sync + 'static,
+                Keys: IntoIterator<Item = kube::runtime::reflector::ObjectRef<Primary>>;
+        }
+
+        impl<Primary, const PRIMARY_METADATA_ONLY: bool> WatchesKube<Primary>
+            for $crate::__private::Controller<$crate::KubeObject<Primary, PRIMARY_METADATA_ONLY>>
+        where
+            Primary: kube::Resource + $crate::__private::DeserializeOwned + Send + Sync + 'static,
+        {
+            fn watches_kube<K, Keys, const METADATA_ONLY: bool>(
+                self,
+                informer: &$crate::__private::Informer<$crate::KubeObject<K, METADATA_ONLY>>,
+                map: impl Fn(K) -> Keys + Send + Sync + 'static,
+            ) -> Self
+            where
+                K: Clone + $crate::__private::DeserializeOwned + Send + Sync + 'static,
+                Keys: IntoIterator<Item = kube::runtime::reflector::ObjectRef<Primary>>,
+            {
+                self.watches(informer, mapper(map))
+            }
+
+            fn watches_kube_when<K, Keys, const METADATA_ONLY: bool>(
+                self,
+                informer: &$crate::__private::Informer<$crate::KubeObject<K, METADATA_ONLY>>,
+                predicate: impl $crate::__private::Predicate<$crate::KubeObject<K, METADATA_ONLY>>,
+                map: impl Fn(K) -> Keys + Send + Sync + 'static,
+            ) -> Self
+            where
+                K: Clone + $crate::__private::DeserializeOwned + Send + Sync + 'static,
+                Keys: IntoIterator<Item = kube::runtime::reflector::ObjectRef<Primary>>,
+            {
+                self.watches_when(informer, predicate, mapper(map))
+            }
         }
 
         /// Adapts a predicate for kube's `predicate_filter`. Deletions and deletion requests always pass.

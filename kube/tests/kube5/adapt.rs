@@ -1,7 +1,9 @@
 //! The items of `adapt_kube!`, on the simulator.
 
+use crate::support::cached::WatchesKube;
 use crate::support::{Simulator, cached, map, until};
 use informer_kube::{FenceLayer, KubeControllerExt};
+use informer_tokio::caching::InformerDefaults;
 use informer_tokio::{Controller, Factory, Key, LeaderElection, Manager, ManagerOptions, Object};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
 use kube::api::{DeleteParams, ObjectMeta, Patch, PatchParams, PostParams};
@@ -82,6 +84,91 @@ async fn store_reads_like_kubes() {
     assert_eq!(store.state_filter_selector(&Selector::from_iter([("app", "web")])).len(), 1);
     let web: Arc<PartialObjectMeta<Namespace>> = namespaces.get(&ObjectRef::new("web").within("ignored")).unwrap();
     assert_eq!(web.name_any(), "web");
+}
+
+#[test]
+fn store_from_objects_finds_them_by_namespace_and_name() {
+    let object = |namespace: &str, version: &str| {
+        let mut object = map("a");
+        object.metadata.namespace = Some(namespace.into());
+        object.metadata.resource_version = Some(version.into());
+        object
+    };
+    let store = cached::Store::from_iter([object("web", "1"), object("db", "2"), object("web", "3")]);
+    let version_in = |namespace| store.get(&ObjectRef::new("a").within(namespace))?.resource_version();
+    assert_eq!(["web", "db", "other"].map(version_in), [Some("3".into()), Some("2".into()), None]);
+    assert_eq!((store.len(), store.state().len()), (2, 2));
+    assert!(cached::Store::<ConfigMap>::default().is_empty());
+}
+
+#[test]
+fn store_from_cluster_scoped_objects_ignores_namespaces() {
+    let metadata = ObjectMeta { namespace: Some("stray".into()), ..map("web").metadata };
+    let store = cached::Store::from_iter([Namespace { metadata, ..Namespace::default() }]);
+    for reference in [ObjectRef::new("web"), ObjectRef::new("web").within("ignored")] {
+        assert_eq!(store.get(&reference).unwrap().name_any(), "web");
+    }
+}
+
+#[test]
+#[should_panic(expected = "needs metadata.name")]
+fn store_from_an_object_without_a_name_panics() {
+    cached::Store::from_iter([ConfigMap::default()]);
+}
+
+#[tokio::test]
+async fn watches_kube_infers_its_closure_and_applies_its_predicate() {
+    let server = Simulator::start();
+    for name in ["a", "b"] {
+        server.maps(&server.client()).create(&PostParams::default(), &map(name)).await.unwrap();
+    }
+    let factory = Factory::new(server.client());
+    let secrets = factory.informer_with(cached::spec::<Secret>());
+    let seen = Seen::default();
+    let running = Controller::new(factory.informer_with(cached::spec::<ConfigMap>()))
+        .workers(1)
+        .watches_kube_when(&secrets, cached::predicate(predicates::labels), |secret| {
+            Some(ObjectRef::new(secret.labels().get("map")?).within("default"))
+        })
+        .watches_kube(&factory.informer_with(cached::metadata_spec::<Namespace>()), |namespace| {
+            Some(ObjectRef::new(namespace.labels().get("map")?).within("default"))
+        })
+        .start_kube(
+            |map, seen| async move {
+                seen.lock().unwrap().push(map.name_any());
+                Ok::<_, String>(Action::await_change())
+            },
+            |_, _, _| unreachable!(),
+            Arc::clone(&seen),
+        );
+    start(&factory).await;
+    until("the first reconciles", || seen.lock().unwrap().len() == 2 && running.is_idle()).await;
+    seen.lock().unwrap().clear();
+    let reconciles = async |expected: &[&str]| until("the reconciles", || *seen.lock().unwrap() == expected).await;
+    let metadata =
+        |name, target: &str| ObjectMeta { labels: Some([("map".into(), target.into())].into()), ..map(name).metadata };
+
+    let api = Api::namespaced(client(&server), "default");
+    api.create(&PostParams::default(), &Secret { metadata: metadata("s", "a"), ..Secret::default() }).await.unwrap();
+    reconciles(&["a"]).await;
+    let ignored = Patch::Merge(json!({"metadata": {"annotations": {"ignored": ""}}}));
+    api.patch("s", &PatchParams::default(), &ignored).await.unwrap();
+    api.create(&PostParams::default(), &Secret { metadata: metadata("t", "b"), ..Secret::default() }).await.unwrap();
+    reconciles(&["a", "b"]).await;
+    let namespace = Namespace { metadata: metadata("web", "a"), ..Namespace::default() };
+    Api::all(client(&server)).create(&PostParams::default(), &namespace).await.unwrap();
+    reconciles(&["a", "b", "a"]).await;
+}
+
+#[tokio::test]
+async fn modify_is_replaced_by_a_json_transform() {
+    let server = Simulator::start();
+    server.maps(&server.client()).create(&PostParams::default(), &map("a")).await.unwrap();
+    let factory = Factory::new(server.client());
+    let defaults = InformerDefaults::new().transform(|json| json["data"] = json!({"added": "here"}));
+    let store = cached::Store::new(&factory.informer_with(cached::spec::<ConfigMap>().with_defaults(&defaults)));
+    start(&factory).await;
+    assert_eq!(json!(store.state()[0].data), json!({"added": "here"}));
 }
 
 #[tokio::test]

@@ -1,4 +1,6 @@
-//! `informer`: watch a cluster with informer semantics, serve a simulated one, play scenarios.
+//! To write a Kubernetes operator, depend on `informer-tokio`: this crate has only the command `informer`.
+//!
+//! The command watches a cluster, serves a simulated one, and plays conformance scenarios.
 #![forbid(unsafe_code)]
 
 mod diff;

@@ -1,7 +1,7 @@
 //! What a parent costs, and that the requests which are saved were not needed.
 
 use super::*;
-use informer_core::object::{Meta, OwnerRef};
+use informer_core::object::{Identity, Meta, OwnerRef};
 use informer_testkit::Denial;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
@@ -148,8 +148,12 @@ struct Terse {
 }
 
 #[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
 struct TerseMetadata {
+    namespace: String,
     name: String,
+    uid: String,
+    resource_version: String,
     generation: Option<i64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     finalizers: Vec<String>,
@@ -158,6 +162,11 @@ struct TerseMetadata {
 static ANNOTATION_SCANS: AtomicUsize = AtomicUsize::new(0);
 
 impl Meta for TerseMetadata {
+    fn identity(&self) -> Option<Identity<'_>> {
+        let Self { namespace, name, uid, resource_version, .. } = self;
+        Some(Identity { namespace, name, uid, resource_version })
+    }
+
     fn generation(&self) -> Option<i64> {
         self.generation
     }

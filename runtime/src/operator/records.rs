@@ -64,7 +64,7 @@ pub(super) struct StatusRecord {
     pub(super) seen: Seen,
     /// Of the update that it matched.
     pub(super) fingerprint: Option<u64>,
-    /// Of that object, if it came from the server and no write may have followed.
+    /// Of the server's last response, unless a write of ours may have followed.
     pub(super) digest: Option<StatusDigest>,
     pub(super) fields: Option<StatedFields>,
     /// This process has migrated the object's `managedFields`, or was not allowed to.

@@ -99,8 +99,8 @@ pub(super) async fn write(session: &Session, update: StatusUpdate, cached: &dyn 
     let is_behind_own_write =
         session.scope.progress().lock().parent_version.as_ref().is_some_and(|own| cached.identity().1.is_before(own));
     // The cache may still show the status from before the last write.
-    let may_be_stale = is_behind_own_write
-        || last.as_ref().is_some_and(|last| last.fingerprint != fingerprint || last.seen.is_after(cached));
+    let is_behind = is_behind_own_write || last.as_ref().is_some_and(|last| last.seen.is_after(cached));
+    let may_be_stale = is_behind || last.as_ref().is_some_and(|last| last.fingerprint != fingerprint);
     let is_unchanged = last.as_ref().is_some_and(|last| last.seen.is(cached, &*session.primary));
     if !may_be_stale && is_unchanged {
         return Ok(Written::default());
@@ -109,15 +109,17 @@ pub(super) async fn write(session: &Session, update: StatusUpdate, cached: &dyn 
     let mut verbs = Verbs::new(session.primary.scope().resource.clone(), &update.manager);
     verbs.force = true;
     let cached = cached.to_json()?;
-    let digest = last.as_ref().and_then(|last| last.digest).filter(|_| is_unchanged && !is_behind_own_write);
+    let digest = last.as_ref().and_then(|last| last.digest).filter(|_| !is_behind);
     let has_migrated = last.as_ref().is_some_and(|last| last.has_migrated);
     let fields = last.and_then(|last| last.fields);
     let write = StatusWrite::new(update, fields.as_ref(), &cached, rfc3339(system_wall_clock().as_secs()));
     let mut call = Call { session, verbs, write, fields, has_changed: false, rival: None, has_migrated };
     if !may_be_stale && call.write.is_settled(&cached) && !call.is_migration_due(&cached) {
-        call.finish(&cached, fingerprint, None);
+        call.finish(&cached, fingerprint, digest);
         return Ok(Written::default());
     }
+    // A migration writes all `managedFields`, and the digest covers only those of the status.
+    let digest = digest.filter(|_| !call.is_migration_due(&cached));
     let confirmed = digest.and_then(|digest| digest.confirm(cached, &call.session.primary.scope().resource));
     let mut dropped = session.scope.progress().lock().report.dropped();
     if let Some(stored) = call.converge(confirmed).await? {

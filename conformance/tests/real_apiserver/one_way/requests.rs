@@ -63,6 +63,22 @@ fn new_parent_costs_two_writes_and_an_edit_one() {
     assert_complete(&site, "a");
 }
 
+fn edit_is_reported_while_the_parent_cannot_be_read(site: &Site) {
+    let _running = site.run(&operator(site));
+    site.create("a", json!({"replicas": 1}));
+    until("the status", || !site.ready("a").starts_with("outdated"));
+    site.cluster.inject(Fault::fail(503).method("GET").resource("dbs").name("a").always());
+    site.edit("a", json!({"replicas": 2}));
+    until("the new status", || !site.ready("a").starts_with("outdated"));
+    site.cluster.clear_faults();
+    assert_complete(site, "a");
+}
+
+#[test]
+fn edit_needs_no_read() {
+    edit_is_reported_while_the_parent_cannot_be_read(&Site::simulated());
+}
+
 #[test]
 fn failed_edit_still_gives_the_rollout_its_generation() {
     let site = Site::simulated();
@@ -260,6 +276,12 @@ mod live {
     #[ignore = "needs a live cluster"]
     fn interrupted_creation_needs_no_slot() {
         parent_that_was_interrupted_after_its_first_child_needs_no_slot(&Site::live("interrupted"));
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn edit_needs_no_read() {
+        edit_is_reported_while_the_parent_cannot_be_read(&Site::live("edit-without-read"));
     }
 
     #[test]

@@ -1,7 +1,11 @@
 //! [`StatusDigest`]: recognises a cached object that can stand in for the server's in a status write.
+//!
+//! A cached type may hide parts of the status. The digest of the server's last response shows that it hid none then. If the
+//! status has changed since, so have its entries in `managedFields`, even if the change itself is hidden. An edit of the spec
+//! changes neither, so it needs no read.
 
 use crate::object::Resource;
-use crate::operator::json::{hash, normalize};
+use crate::operator::json::{hash, managed_fields, normalize};
 use serde_json::Value;
 
 /// A hash of the parts of an object that a [`StatusWrite`](super::StatusWrite) reads.
@@ -11,11 +15,21 @@ pub struct StatusDigest(u64);
 impl StatusDigest {
     /// The digest of an object as the server has returned it.
     pub fn of(object: &Value) -> Self {
-        let metadata = ["name", "resourceVersion", "generation", "managedFields"].map(|name| &object["metadata"][name]);
-        StatusDigest(metadata.into_iter().fold(hash(&object["status"]), |all, part| all.rotate_left(1) ^ hash(part)))
+        let metadata = &object["metadata"];
+        let mut parts = alloc::vec![&object["status"], &metadata["name"]];
+        let mut status_entries =
+            managed_fields(object).iter().filter(|entry| entry["subresource"] == "status").peekable();
+        if status_entries.peek().is_some() {
+            parts.extend(status_entries);
+        } else {
+            // Only the version can show that nobody has written the status.
+            parts.extend([&metadata["resourceVersion"], &metadata["managedFields"]]);
+        }
+        let has_generation = u64::from(metadata["generation"].is_number());
+        StatusDigest(parts.into_iter().fold(has_generation, |all, part| all.rotate_left(1) ^ hash(part)))
     }
 
-    /// Returns `cached` as the server would, unless it has another version, or its type or a transform has changed those parts.
+    /// Returns `cached` as the server would, unless the status was written since, or its type or a transform hides those parts.
     pub fn confirm(self, mut cached: Value, resource: &Resource) -> Option<Value> {
         // A struct may write null for every `None`.
         normalize(cached.get_mut("status")?);
@@ -36,7 +50,9 @@ mod tests {
     fn stored() -> Value {
         json!({
             "apiVersion": "example.com/v1", "kind": "Site",
-            "metadata": {"name": "a", "resourceVersion": "7", "generation": 2, "managedFields": [{"manager": "c-status"}]},
+            "metadata": {"name": "a", "resourceVersion": "7", "generation": 2, "managedFields": [
+                {"manager": "c-status", "subresource": "status"},
+            ]},
             "status": {"conditions": [{"type": "Ready", "severity": "Info"}], "replicas": 1},
         })
     }
@@ -48,6 +64,32 @@ mod tests {
         assert_eq!(StatusDigest::of(&stored()).confirm(cached, &SITES), Some(stored()));
     }
 
+    fn later(entry: Value) -> Value {
+        let mut object = stored();
+        object["metadata"]["resourceVersion"] = "8".into();
+        object["metadata"]["managedFields"].as_array_mut().unwrap().push(entry);
+        object
+    }
+
+    #[test]
+    fn digest_confirms_an_edit_of_the_spec_but_not_a_hidden_write_of_the_status() {
+        let digest = StatusDigest::of(&stored());
+        let mut edited = later(json!({"manager": "kubectl-edit"}));
+        edited["metadata"]["generation"] = 3.into();
+        assert_eq!(digest.confirm(edited.clone(), &SITES), Some(edited));
+        assert_eq!(digest.confirm(later(json!({"manager": "other", "subresource": "status"})), &SITES), None);
+    }
+
+    #[test]
+    fn digest_without_status_entries_confirms_only_the_same_version() {
+        let mut object = stored();
+        remove(&mut object["metadata"], "managedFields");
+        let digest = StatusDigest::of(&object);
+        assert!(digest.confirm(object.clone(), &SITES).is_some());
+        object["metadata"]["resourceVersion"] = "8".into();
+        assert_eq!(digest.confirm(object, &SITES), None);
+    }
+
     #[test]
     fn digest_rejects_a_cached_object_that_hides_anything() {
         for (pointer, name) in [
@@ -56,7 +98,6 @@ mod tests {
             ("/status/conditions/0", "severity"),
             ("/metadata", "managedFields"),
             ("/metadata", "generation"),
-            ("/metadata", "resourceVersion"),
             ("/metadata", "name"),
         ] {
             let mut cached = stored();

@@ -28,6 +28,7 @@ mod config;
 mod io;
 #[cfg(test)]
 mod simulation;
+pub(crate) mod term;
 #[cfg(test)]
 mod tests;
 

@@ -428,4 +428,9 @@ impl FactoryCore {
     pub fn is_stopping(&self) -> bool {
         self.registry.is_stopping()
     }
+
+    /// True once a stop was requested and every thread or task has ended.
+    pub(crate) fn has_stopped(&self) -> bool {
+        self.is_stopping() && self.wait_group.count() == 0
+    }
 }

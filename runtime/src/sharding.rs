@@ -16,4 +16,4 @@ pub use host::{ManagedFactory, ShardHost};
 pub use options::Sharding;
 #[doc(hidden)]
 pub use poller::{LeasePoller, PollStep};
-pub(crate) use slot::{ABORT_TIMEOUT, ShardFailure};
+pub(crate) use slot::ShardFailure;

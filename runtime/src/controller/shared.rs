@@ -33,6 +33,12 @@ impl ControllerScope {
         self.on_abort.notify();
     }
 
+    /// Cancels the reconciles that began before this call.
+    pub(super) fn cancel_term(&self) {
+        self.term.fetch_add(1, Ordering::SeqCst);
+        self.on_abort.notify();
+    }
+
     /// True if the controller's reconciles have to end now.
     pub(super) fn is_cancelled(&self) -> bool {
         self.aborted.load(Ordering::Acquire) || self.condition.get().is_some_and(|may_run| !may_run())

@@ -1,29 +1,42 @@
-//! Ends the work that a factory's controllers do under one term of a Lease, and keeps their queues and caches for the next.
+//! Cancels the reconciles of a lost Lease, and keeps the controllers' queues and caches for the next term.
 
 use super::trigger::PRIMARY;
 use crate::factory::FactoryCore;
+use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
+use informer_core::Key;
+
+/// A reconcile that has not returned.
+pub(crate) struct RunningReconcile {
+    pub(crate) controller: Arc<str>,
+    pub(crate) key: Key,
+}
 
 impl FactoryCore {
-    /// Cancels the running reconciles for good. No other starts until a new barrier has been passed.
-    pub(crate) fn end_term(&self) {
-        self.fresh.store(!self.needs_fresh_caches, Ordering::SeqCst);
+    /// Cancels the running reconciles. Their writes stay refused even if the Lease is acquired again.
+    pub(crate) fn cancel_term(&self) {
+        // Another leader may write before the next term, so the caches have to catch up again.
+        if self.needs_fresh_caches {
+            self.fresh.store(false, Ordering::SeqCst);
+        }
         for controller in self.controllers() {
-            controller.scope.term.fetch_add(1, Ordering::SeqCst);
-            controller.scope.on_abort.notify();
+            controller.scope.cancel_term();
         }
     }
 
-    /// Names a reconcile that is still running.
-    pub(crate) fn running_reconcile(&self) -> Option<String> {
-        self.controllers().iter().find_map(|controller| {
-            let key = controller.state.lock().running.first()?.key.clone();
-            Some(format!("the reconcile of {key} in controller {}", controller.name()))
-        })
+    /// Returns one of the running reconciles, if there is any.
+    pub(crate) fn running_reconcile(&self) -> Option<RunningReconcile> {
+        for controller in self.controllers() {
+            let state = controller.state.lock();
+            if let Some(running) = state.running.first() {
+                return Some(RunningReconcile { controller: Arc::clone(&controller.name), key: running.key.clone() });
+            }
+        }
+        None
     }
 
-    /// Leaves each controller as a restart would: every key is queued, and nothing is remembered that another leader can
-    /// outdate. Call it once no reconcile is running.
+    /// Enqueues every key and forgets the records of parents, as a restart would, because another leader may change them.
+    /// Call it once no reconcile is running.
     pub(crate) fn prepare_next_term(&self) {
         for controller in self.controllers() {
             if let Some(operator) = controller.scope.operator.upgrade() {

@@ -20,7 +20,7 @@ use super::hooks::Hooks;
 use super::options::ManagerOptions;
 use super::signals::Subscription;
 use super::task::{BoxError, RunWhen, Task, TaskBody, TaskFactory};
-use crate::controller::{SyncLimits, start_without_failing_informers};
+use crate::controller::{Barrier, SyncLimits, start_without_failing_informers};
 use crate::error::Error;
 use crate::factory::FactoryOptions;
 use crate::informer::{InformerSpec, Round};
@@ -29,11 +29,12 @@ use crate::leader::host::Host;
 use crate::sharding::{ManagedFactory, ShardFailure, ShardGroup, ShardHost, Sharding};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, deadline};
+use informer_core::__private::{Holder, Term};
+use informer_core::time::Time;
 use plan::Planning;
 use shutdown::Shutdown;
 use std::mem;
 use std::time::{Duration, Instant};
-use term::Term;
 
 /// How often to check whether work has ended or caches have caught up. Each factory and controller has its own signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -47,6 +48,8 @@ pub struct ManagerCore {
     /// When `run` was called, or last waited for a CRD.
     started: Round,
     term: Term,
+    /// Set while this replica leads.
+    barrier: Option<Barrier>,
     groups: Vec<ShardGroup>,
     planning: Option<Planning>,
     factory_options: FactoryOptions,
@@ -126,7 +129,8 @@ impl ManagerCore {
             host: None,
             phase: Phase::New,
             started: Round::now(),
-            term: Term::Standby,
+            term: Term::new(Holder::Manager, factory_options.rejoins),
+            barrier: None,
             groups: Vec::new(),
             planning: None,
             factory_options,
@@ -258,6 +262,11 @@ impl ManagerCore {
         drop(previous); // frees caches, so not under the lock
     }
 
+    /// The current time, for the core's state machines.
+    fn time(&self) -> Time {
+        self.handle.factory().clock().now()
+    }
+
     fn sync_limits(&self) -> SyncLimits {
         SyncLimits { timeout: self.sync_timeout, holds_controllers: self.starts_independently }
     }
@@ -273,7 +282,7 @@ impl ManagerCore {
 
     /// A replica must not keep a shard that it cannot run. Returns true if the manager has begun to stop.
     fn supervise_shards(&mut self, now: Instant) -> bool {
-        let time = self.handle.factory().clock().now();
+        let time = self.time();
         let limits = self.sync_limits();
         match self.groups.iter_mut().find_map(|group| group.supervise(time, limits)) {
             None => return false,
@@ -390,7 +399,7 @@ impl ManagerCore {
     fn stop_if_due(&mut self, now: Instant) -> bool {
         // Taken first: a task that failed because its write was fenced must not hide the loss of the Lease.
         let failure = self.handle.0.tasks.take_failure();
-        if let Some(error) = self.handle.lease_lost() {
+        if let Some(error) = self.check_lease() {
             self.begin_abort(now, error);
         } else if let Some(error) = self.handle.informer_died().or(failure) {
             self.begin_drain(now, Err(error));

@@ -3,7 +3,7 @@
 use super::host::{ManagedFactory, ShardHost};
 use super::options::Sharding;
 use super::poller::{GROUP_LABEL, LeasePoller};
-use super::slot::{Phase, ShardFailure, Slot};
+use super::slot::{ShardFailure, Slot};
 use super::sources::unsynced_informers;
 use super::withdrawal::Withdrawal;
 use crate::clock::random_seed;
@@ -248,13 +248,13 @@ impl ShardGroup {
     }
 
     /// Cancels all work and leaves the Leases to expire.
-    pub(crate) fn abort(&mut self) {
+    pub(crate) fn abort(&mut self, now: Time) {
         self.stop_polling();
         if let Some(member) = &self.member {
             member.handle(Input::Abandon);
         }
         for slot in self.slots.values_mut() {
-            slot.abort(Time::ZERO);
+            slot.abort(now);
             slot.elector.handle(Input::Abandon);
         }
     }
@@ -298,16 +298,11 @@ impl ShardGroup {
         let group_error = self.poller.list_error.lock().clone().or_else(|| self.member.as_ref()?.last_error());
         self.shards.iter().map(move |shard| {
             let slot = self.slots.get(&shard.index());
-            let (state, is_running) = match slot.map(|slot| slot.phase) {
-                None if self.is_withdrawn() => ("left to other replicas, because a source does not sync", false),
-                None | Some(Phase::Ended) => ("not assigned", false),
-                Some(Phase::Campaigning) => ("waiting for the Lease", false),
-                Some(Phase::Acquired { .. }) => ("checking for shards of other settings", false),
-                Some(Phase::Running { .. }) if slot.is_some_and(Slot::is_catching_up) => ("catching up", false),
-                Some(Phase::Running { .. }) => ("running", true),
-                Some(Phase::Draining { .. }) => ("handing over", false),
-                Some(Phase::Aborting { .. } | Phase::EndingTerm { .. }) => ("waiting for cancelled reconciles", false),
+            let state = match slot {
+                None if self.is_withdrawn() => "left to other replicas, because a source does not sync",
+                None | Some(_) => slot.and_then(Slot::describe).unwrap_or("not assigned"),
             };
+            let is_running = slot.is_some_and(Slot::is_running);
             let error = slot.and_then(|slot| slot.elector.last_error()).or_else(|| group_error.clone());
             let assignment = self.poller.assignment.lock();
             let holder = assignment.holder(&assignment.shard_lease(*shard)).map(String::from);

@@ -38,7 +38,7 @@ impl Withdrawal {
     }
 
     pub(super) fn has_stopped(&self) -> bool {
-        self.is_stopping() && self.factory.core().lives().count() == 0
+        self.factory.core().has_stopped()
     }
 
     /// Returns an informer that has died, or has not synced within the limits.

@@ -1,22 +1,22 @@
 //! The order in which a manager stops.
 //!
 //! ```text
-//!  Draining ─────► AfterSync tasks ─► Informers ─► Releasing ─► BeforeSync tasks
-//!     │ timeout      ▲                   │ aborted                 ▲
-//!  Aborting ─────────┘                   └─────────────────────────┘
-//!     ▲ Lease lost
+//! Leader's work ─► AfterSync tasks ─► Informers ─► Elections ─► BeforeSync tasks
+//!       ▲                                 │ │ overdue                ▲
+//!       └───── abort, at most once ───────┘ └────────────────────────┘
 //! ```
 //!
-//! The stages share the shutdown timeout. Each gets at least [`ABORT_TIMEOUT`], so that one stuck task does not make the
-//! later ones fail too.
+//! The core's `Term` decides when to abort, and whether the Lease is released. The stages share the shutdown timeout. Each gets
+//! at least [`ABORT_TIMEOUT`], so that one stuck task does not make the later ones fail too.
 
 use super::{ManagerCore, ManagerStep, POLL_INTERVAL, Phase};
 use crate::guard;
 use crate::manager::exit::{ManagerError, StopReason};
 use crate::manager::task::RunWhen;
-use crate::sharding::{ABORT_TIMEOUT, ShardGroup};
+use crate::sharding::ShardGroup;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, deadline};
+use informer_core::__private::{ABORT_TIMEOUT, Activity, TermAction};
 use informer_core::leader::Input;
 use std::mem;
 use std::time::Instant;
@@ -24,26 +24,24 @@ use std::time::Instant;
 /// A shutdown in progress.
 #[derive(Clone, Copy)]
 pub(super) struct Shutdown {
-    stage: Stage,
-    /// The deadline of this stage.
-    until: Instant,
+    stage: ShutdownStage,
     /// The deadline of all stages.
     deadline: Instant,
-    /// The leader's work was cancelled, so the Lease is not released.
-    is_aborted: bool,
 }
 
 /// What a shutdown is waiting for.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stage {
-    /// Reconciles and leader tasks finish. The caches stay current and the Lease is renewed.
-    Draining,
-    /// Reconciles and leader tasks were cancelled.
-    Aborting,
-    AfterSyncTasks,
+enum ShutdownStage {
+    /// Reconciles and leader tasks finish, or were cancelled.
+    LeaderWork,
+    AfterSyncTasks {
+        until: Instant,
+    },
     Informers,
-    Releasing,
-    BeforeSyncTasks,
+    Elections,
+    BeforeSyncTasks {
+        until: Instant,
+    },
 }
 
 impl ManagerCore {
@@ -59,74 +57,83 @@ impl ManagerCore {
         self.handle.0.failed.store(result.is_err(), Ordering::Release);
         self.result = result;
         let tasks = &self.handle.0.tasks;
-        let deadline = deadline(now, self.shutdown_timeout);
         tasks.drop_unstarted();
-        let until = if tasks.is_running(RunWhen::Leader) { deadline.max(now + ABORT_TIMEOUT) } else { deadline };
-        self.phase = Phase::Stopping(Shutdown { stage: Stage::Draining, until, deadline, is_aborted: false });
-        None
+        let timeout = self.shutdown_timeout;
+        let drain_timeout = if tasks.is_running(RunWhen::Leader) { timeout.max(ABORT_TIMEOUT) } else { timeout };
+        self.term.leave(self.time(), drain_timeout);
+        self.enter(ShutdownStage::LeaderWork, deadline(now, timeout))
     }
 
     pub(super) fn begin_abort(&mut self, now: Instant, error: ManagerError) -> Option<ManagerStep> {
         self.abort();
         _ = guard::call(|| tracing::warn!("aborting: {error}"));
         self.fail(error);
-        let until = now + ABORT_TIMEOUT;
-        let deadline = self.shutdown_deadline(now);
-        self.phase = Phase::Stopping(Shutdown { stage: Stage::Aborting, until, deadline, is_aborted: true });
-        None
+        self.enter(ShutdownStage::LeaderWork, self.shutdown_deadline(now))
     }
 
     /// Advances the shutdown. A stage ends when its work has stopped or its deadline has passed.
     pub(super) fn shut_down(&mut self, shutdown: Shutdown, seen: u64, now: Instant) -> Option<ManagerStep> {
-        let Shutdown { stage, until, is_aborted, .. } = shutdown;
-        self.end_term_if_lost(now);
+        let Shutdown { stage, deadline } = shutdown;
         let tasks = Arc::clone(&self.handle.0.tasks);
         let failure = tasks.take_failure();
-        let holds_lease = !is_aborted && !matches!(stage, Stage::Releasing | Stage::BeforeSyncTasks);
-        if holds_lease && let Some(error) = self.handle.lease_lost() {
+        if let Some(error) = self.check_lease() {
             return self.begin_abort(now, error);
         }
         if let Some(error) = failure {
             self.fail(error);
         }
 
-        let poll = Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)));
-        let is_late = now >= until;
-        match stage {
-            Stage::Draining | Stage::Aborting if self.stop_leader_work() => {
-                self.enter(Stage::AfterSyncTasks, shutdown, now)
-            }
-            Stage::Draining if is_late => {
+        let is_waiting = match stage {
+            ShutdownStage::LeaderWork | ShutdownStage::Informers => false,
+            ShutdownStage::AfterSyncTasks { until } => tasks.poll_stop(RunWhen::AfterSync, now, until).is_some(),
+            // The requests of an election have their own timeouts.
+            ShutdownStage::Elections => !self.have_elections_ended(),
+            ShutdownStage::BeforeSyncTasks { until } => tasks.poll_stop(RunWhen::BeforeSync, now, until).is_some(),
+        };
+        let wait = Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)));
+        if is_waiting {
+            return wait;
+        }
+
+        let activity = self.stop_leader_work(stage);
+        let time = self.time();
+        let action = self.term.poll(time, activity);
+        let is_overdue = self.term.is_overdue(time);
+        let timed_out = ManagerError::ShutdownTimeout(self.shutdown_timeout);
+        let until = deadline.max(now + ABORT_TIMEOUT);
+        match (stage, action) {
+            (ShutdownStage::LeaderWork, Some(TermAction::Abort)) => {
                 tasks.report_overdue(RunWhen::Leader);
-                self.begin_abort(
-                    now,
-                    self.overdue_tasks().unwrap_or(ManagerError::ShutdownTimeout(self.shutdown_timeout)),
-                )
+                self.begin_abort(now, self.overdue_tasks().unwrap_or(timed_out))
             }
-            Stage::Aborting if is_late => {
+            (_, Some(TermAction::Abort)) => self.begin_abort(now, timed_out),
+            (_, Some(TermAction::Release)) => {
+                self.close(Input::Release);
+                self.enter(ShutdownStage::Elections, deadline)
+            }
+            (_, Some(TermAction::Abandon)) => {
+                self.close(Input::Abandon);
+                self.enter(ShutdownStage::Elections, deadline)
+            }
+            // These tasks may still read the caches.
+            (ShutdownStage::LeaderWork, Some(TermAction::StopInformers)) => {
+                self.enter(ShutdownStage::AfterSyncTasks { until }, deadline)
+            }
+            (ShutdownStage::LeaderWork, _) if is_overdue => {
                 tasks.report_overdue(RunWhen::Leader);
                 // Cancelled work is still running, so the process should exit before the next leader starts.
-                self.enter(Stage::AfterSyncTasks, Shutdown { deadline: now, ..shutdown }, now)
+                self.enter(ShutdownStage::AfterSyncTasks { until: now + ABORT_TIMEOUT }, now)
             }
-            Stage::Draining | Stage::Aborting => poll,
-            Stage::AfterSyncTasks if tasks.poll_stop(RunWhen::AfterSync, now, until).is_some() => poll,
-            Stage::AfterSyncTasks => {
+            (ShutdownStage::AfterSyncTasks { .. }, _) => {
                 self.handle.0.factory.request_stop();
-                self.enter(Stage::Informers, shutdown, now)
+                self.enter(ShutdownStage::Informers, deadline)
             }
-            Stage::Informers if is_aborted && (self.is_idle() || is_late || !self.stop_leader_work()) => {
-                self.enter(Stage::BeforeSyncTasks, shutdown, now)
+            (ShutdownStage::Informers, _) if is_overdue => {
+                self.enter(ShutdownStage::BeforeSyncTasks { until }, deadline)
             }
-            Stage::Informers if self.is_idle() => {
-                self.close(Input::Release);
-                self.enter(Stage::Releasing, shutdown, now)
-            }
-            Stage::Informers if is_late => self.begin_abort(now, ManagerError::ShutdownTimeout(self.shutdown_timeout)),
-            // The requests of an election have their own timeouts.
-            Stage::Releasing if self.have_elections_ended() => self.enter(Stage::BeforeSyncTasks, shutdown, now),
-            Stage::Informers | Stage::Releasing => poll,
-            Stage::BeforeSyncTasks if tasks.poll_stop(RunWhen::BeforeSync, now, until).is_some() => poll,
-            Stage::BeforeSyncTasks => {
+            (ShutdownStage::LeaderWork | ShutdownStage::Informers, _) => wait,
+            (ShutdownStage::Elections, _) => self.enter(ShutdownStage::BeforeSyncTasks { until }, deadline),
+            (ShutdownStage::BeforeSyncTasks { .. }, _) => {
                 self.phase = Phase::Stopped;
                 None
             }
@@ -145,11 +152,8 @@ impl ManagerCore {
         mem::replace(&mut self.result, Ok(StopReason::Requested))
     }
 
-    fn enter(&mut self, stage: Stage, shutdown: Shutdown, now: Instant) -> Option<ManagerStep> {
-        let earliest = now + ABORT_TIMEOUT;
-        let is_urgent = shutdown.is_aborted && stage == Stage::Informers;
-        let until = if is_urgent { earliest } else { shutdown.deadline.max(earliest) };
-        self.phase = Phase::Stopping(Shutdown { stage, until, ..shutdown });
+    fn enter(&mut self, stage: ShutdownStage, deadline: Instant) -> Option<ManagerStep> {
+        self.phase = Phase::Stopping(Shutdown { stage, deadline });
         None
     }
 
@@ -161,14 +165,24 @@ impl ManagerCore {
         }
     }
 
-    /// Asks the controllers and the leader tasks to stop. Returns true once they have.
-    fn stop_leader_work(&self) -> bool {
+    /// Asks the controllers and the leader tasks to stop, and returns what is left at this stage.
+    fn stop_leader_work(&self, stage: ShutdownStage) -> Activity {
         let tasks = &self.handle.0.tasks;
         let controllers = self.handle.gather(|factory| factory.controllers());
-        controllers.iter().for_each(|controller| controller.stop());
+        for controller in &controllers {
+            controller.stop();
+        }
         tasks.stop(RunWhen::Leader);
-        !tasks.is_running(RunWhen::Leader)
-            && (controllers.iter().all(|controller| controller.is_stopped()) || self.is_idle())
+        let has_work_ended = !tasks.is_running(RunWhen::Leader)
+            && (controllers.iter().all(|controller| controller.is_stopped()) || self.is_idle());
+        match stage {
+            _ if !has_work_ended => Activity::Busy,
+            ShutdownStage::LeaderWork | ShutdownStage::AfterSyncTasks { .. } => Activity::Idle,
+            ShutdownStage::Informers if !self.is_idle() => Activity::Busy,
+            ShutdownStage::Informers | ShutdownStage::Elections | ShutdownStage::BeforeSyncTasks { .. } => {
+                Activity::Stopped
+            }
+        }
     }
 
     /// True if no thread or task of the factory or of a shard is left.
@@ -192,11 +206,17 @@ impl ManagerCore {
         }
     }
 
-    /// Cancels the leader's work. The Lease is not released, because that work may still have a request in flight.
+    /// Cancels the leader's work. Unlike a single shard, it stops renewing at once, because the process is about to exit.
     fn abort(&mut self) {
-        self.groups.iter_mut().for_each(ShardGroup::abort);
+        let time = self.time();
+        self.term.abort(time);
+        for group in &mut self.groups {
+            group.abort(time);
+        }
         self.close(Input::Abandon);
-        self.handle.factory().dependents().iter().for_each(|controller| controller.abort());
+        for controller in self.handle.factory().dependents() {
+            controller.abort();
+        }
         self.handle.0.tasks.cancel(RunWhen::Leader);
         self.handle.0.tasks.drop_unstarted();
     }

@@ -280,7 +280,8 @@ impl ShardGroup {
 
     /// The factories of the shards that may still have work running.
     pub(crate) fn factories(&self) -> impl Iterator<Item = &Arc<dyn ManagedFactory>> {
-        let withdrawn = self.withdrawal().map(|withdrawal| &withdrawal.factory);
+        let withdrawal = self.withdrawal().filter(|withdrawal| !withdrawal.has_stopped());
+        let withdrawn = withdrawal.map(|withdrawal| &withdrawal.factory);
         self.slots.values().flat_map(|slot| &slot.factory).chain(withdrawn)
     }
 

@@ -382,6 +382,23 @@ fn sharded_replica_whose_source_cannot_sync_is_not_ready_and_gives_its_shards_ba
 }
 
 #[test]
+fn sharded_replica_that_gave_its_shards_back_stops_gracefully() {
+    with_cluster(|cluster| {
+        cluster.inject(Fault::fail(403).resource("widgets").always());
+        let mut manager = cluster.observed_manager(options(true).independent_controllers());
+        add_controller(&mut manager, true, |sites| {
+            Controller::new(sites).start(|_, _| reconcile!(Ok(Outcome::done())));
+        });
+        let (handle, run) = spawn_run(manager);
+        let leases = || cluster.served.with(|server, _| server.list(&LEASES));
+        let is_released = |json: &str| serde_json::from_str::<Value>(json).unwrap()["spec"]["holderIdentity"] == "";
+        until(|| cluster.reported("403") > 0 && leases().iter().all(|lease| is_released(lease.json())));
+        handle.stop();
+        assert_eq!(run.join().unwrap().unwrap(), StopReason::Requested);
+    });
+}
+
+#[test]
 fn independent_controllers_lead_again_although_a_kind_has_lost_its_permission() {
     with_cluster(|cluster| {
         cluster.site("a", "10.0.0.1");

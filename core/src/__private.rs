@@ -34,7 +34,7 @@ pub use crate::operator::readiness::{
 };
 pub use crate::operator::rollout::{CREATION_NOTE, HELD, ROLLOUT_ANNOTATION, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS};
 pub use crate::operator::rollout::{Candidate, ChildWrite, Decision, RolloutEnding, RolloutEvent, StoredChild};
-pub use crate::operator::rollout::{ParentCache, Phase, RolloutRules, RolloutState, Slots, StuckPod};
+pub use crate::operator::rollout::{ParentCache, RolloutPhase, RolloutRules, RolloutState, Slots, StuckPod};
 pub use crate::operator::rollout::{
     child_id, is_restored_child_of, restored_index_query, restored_index_values, stuck_pod_selector,
 };

@@ -26,7 +26,7 @@ use crate::informer::manual::{FedSpec, Feeder};
 use crate::informer::namespaces::{NamespaceSet, Namespaces, SetKind, checked_names};
 use crate::informer::rollbacks::SharedRollbacks;
 use crate::informer::source::Source;
-use crate::informer::{Health, InformerHandle, InformerSpec, Shared, Status};
+use crate::informer::{FactoryShared, Health, InformerHandle, InformerSpec, Status};
 use crate::observe::panics::PanicLog;
 use crate::observe::trace::Trace;
 use crate::observe::{Gate, Observed, Observer};
@@ -50,9 +50,9 @@ pub(crate) type RunCondition = Arc<OnceLock<Arc<dyn Fn() -> bool + Send + Sync>>
 /// The informers of one client.
 pub struct FactoryCore {
     config: Config,
-    shared: Arc<Shared>,
+    shared: Arc<FactoryShared>,
     /// For a shard: that of its manager's factory.
-    parent_shared: Weak<Shared>,
+    parent_shared: Weak<FactoryShared>,
     gate: Option<Gate>,
     registry: Arc<InformerRegistry>,
     /// The running controllers. Their workers hold the strong references.
@@ -86,7 +86,7 @@ impl FactoryCore {
         rollbacks.subscribe(&wake);
         let core = FactoryCore {
             config,
-            shared: Arc::new(Shared {
+            shared: Arc::new(FactoryShared {
                 server,
                 clock: options.async_runtime.map_or_else(Clock::start, |tasks| Clock::reading(tasks.now)),
                 wake,

@@ -30,7 +30,7 @@ pub mod wait;
 #[doc(hidden)]
 pub use adapter::ForAdapters;
 pub(crate) use any_cache::AnyCache;
-pub(crate) use context::Shared;
+pub(crate) use context::FactoryShared;
 pub use defaults::InformerDefaults;
 pub(crate) use freshness::{ChangeListener, Round};
 pub use handle::InformerHandle;

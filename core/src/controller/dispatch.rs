@@ -250,7 +250,7 @@ pub struct Counts {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
+enum DispatchPhase {
     /// A cache has not synced, so a reconcile could miss objects that exist.
     Gated,
     Running,
@@ -266,7 +266,7 @@ pub struct Controller {
     clock: Clock,
     queue: WorkQueue<Key>,
     workers: usize,
-    phase: Phase,
+    phase: DispatchPhase,
     counts: Counts,
     tracker: RunTracker,
     debounce: Duration,
@@ -283,7 +283,7 @@ impl Controller {
             clock: Clock::default(),
             queue: WorkQueue::new(config.queue),
             workers: config.workers.max(1),
-            phase: Phase::Gated,
+            phase: DispatchPhase::Gated,
             counts: Counts::default(),
             debounce: config.debounce,
             debounced: BTreeMap::new(),
@@ -293,8 +293,8 @@ impl Controller {
     /// Allows runs to start. Call it when all caches that reconciles read have synced, including secondary ones. It has
     /// no effect after [`stop`](Self::stop) or [`drain`](Self::drain).
     pub fn open(&mut self) {
-        if self.phase == Phase::Gated {
-            self.phase = Phase::Running;
+        if self.phase == DispatchPhase::Gated {
+            self.phase = DispatchPhase::Running;
         }
     }
 
@@ -406,8 +406,8 @@ impl Controller {
     /// True if a ready key would run now.
     fn may_start(&self) -> bool {
         let open = match self.phase {
-            Phase::Running | Phase::Draining => true,
-            Phase::Gated | Phase::Stopping => false,
+            DispatchPhase::Running | DispatchPhase::Draining => true,
+            DispatchPhase::Gated | DispatchPhase::Stopping => false,
         };
         open && self.queue.processing() < self.workers
     }
@@ -514,7 +514,7 @@ impl Controller {
     /// Stops the controller: running reconciles may finish, but no further one starts. [`unfinished`](Self::unfinished)
     /// returns the keys that stay queued, and delayed keys do not run. It also ends a [`drain`](Self::drain) early.
     pub fn stop(&mut self) {
-        self.phase = Phase::Stopping;
+        self.phase = DispatchPhase::Stopping;
         self.queue.shut_down();
         self.check_step();
     }
@@ -524,12 +524,12 @@ impl Controller {
     /// can run, so this acts as [`stop`](Self::stop).
     pub fn drain(&mut self) {
         match self.phase {
-            Phase::Gated => self.stop(),
-            Phase::Running => {
-                self.phase = Phase::Draining;
+            DispatchPhase::Gated => self.stop(),
+            DispatchPhase::Running => {
+                self.phase = DispatchPhase::Draining;
                 self.queue.shut_down_with_drain();
             }
-            Phase::Draining | Phase::Stopping => {}
+            DispatchPhase::Draining | DispatchPhase::Stopping => {}
         }
         self.check_step();
     }
@@ -537,9 +537,9 @@ impl Controller {
     /// True once the controller was stopped or drained, and nothing runs or will run any more.
     pub fn is_stopped(&self) -> bool {
         match self.phase {
-            Phase::Gated | Phase::Running => false,
-            Phase::Draining => self.queue.is_drained(),
-            Phase::Stopping => self.queue.processing() == 0,
+            DispatchPhase::Gated | DispatchPhase::Running => false,
+            DispatchPhase::Draining => self.queue.is_drained(),
+            DispatchPhase::Stopping => self.queue.processing() == 0,
         }
     }
 
@@ -547,9 +547,9 @@ impl Controller {
     /// count. Returns false before [`open`](Self::open), because the initial keys are not known yet.
     pub fn is_idle(&self) -> bool {
         match self.phase {
-            Phase::Gated => false,
-            Phase::Running | Phase::Draining => self.queue.is_empty() && self.queue.processing() == 0,
-            Phase::Stopping => self.queue.processing() == 0,
+            DispatchPhase::Gated => false,
+            DispatchPhase::Running | DispatchPhase::Draining => self.queue.is_empty() && self.queue.processing() == 0,
+            DispatchPhase::Stopping => self.queue.processing() == 0,
         }
     }
 
@@ -599,7 +599,7 @@ impl Controller {
 
     fn check_counts(&self) {
         assert!(self.queue.processing() <= self.workers, "more runs than workers");
-        let ending = matches!(self.phase, Phase::Draining | Phase::Stopping);
+        let ending = matches!(self.phase, DispatchPhase::Draining | DispatchPhase::Stopping);
         assert_eq!(ending, self.queue.is_shutting_down(), "the queue shuts down with its controller");
         let Counts { reconciles, done, requeued, failures, given_up, panics, unanswered, cut_short, overdue: _ } =
             self.counts;

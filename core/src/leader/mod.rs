@@ -53,7 +53,7 @@ pub struct Election {
     clock: Clock,
     rng: Rng,
     role: Role,
-    step: Step,
+    step: NextRequest,
     /// The Lease in the last response that returned it; `None` if it does not exist.
     lease: Option<Record>,
     /// When the other candidate that holds `lease` has certainly stopped leading.
@@ -77,7 +77,7 @@ enum Role {
 
 /// The next request and when it is due, or the request in flight.
 #[derive(Clone, Copy, Debug)]
-enum Step {
+enum NextRequest {
     Due(Action, Time),
     Sent(Action, Time),
 }
@@ -105,7 +105,7 @@ impl Election {
             clock: Clock::default(),
             rng: Rng::derive(seed, identity),
             role: Role::Standby,
-            step: Step::Due(Action::Read, Time::ZERO),
+            step: NextRequest::Due(Action::Read, Time::ZERO),
             lease: None,
             free_at: Time::ZERO,
             may_have_written: false,
@@ -156,11 +156,11 @@ impl Election {
 
     fn handle_after_end(&mut self, now: Time, end: End, input: &Input<'_>) {
         match input {
-            Input::Response(_) => self.step = Step::Due(Action::Read, now),
+            Input::Response(_) => self.step = NextRequest::Due(Action::Read, now),
             Input::Rejoin if matches!(end, End::Expired | End::Displaced) => {
                 self.role = Role::Standby;
-                if matches!(self.step, Step::Due(..)) {
-                    self.step = Step::Due(Action::Read, now);
+                if matches!(self.step, NextRequest::Due(..)) {
+                    self.step = NextRequest::Due(Action::Read, now);
                 }
             }
             Input::Rejoin | Input::Tick | Input::Watched(_) | Input::Release | Input::Abandon => {}
@@ -177,12 +177,12 @@ impl Election {
             Role::Releasing { until } => Some(Deadline { at: until, why: "release timeout" }),
         };
         match self.step {
-            Step::Sent(..) => Output::Wait(limit),
-            Step::Due(_, at) if at > now => {
+            NextRequest::Sent(..) => Output::Wait(limit),
+            NextRequest::Due(_, at) if at > now => {
                 Output::Wait(Deadline::sooner(limit, Some(Deadline { at, why: "retry period" })))
             }
-            Step::Due(action, _) => {
-                self.step = Step::Sent(action, now);
+            NextRequest::Due(action, _) => {
+                self.step = NextRequest::Sent(action, now);
                 // Half the deadline leaves time for a second attempt after a request that hangs.
                 let timeout =
                     limit.map_or(Duration::MAX, |limit| limit.at.since(now)).min(self.timing.renew_deadline / 2);
@@ -206,9 +206,11 @@ impl Election {
     fn on_watched(&mut self, now: Time, holder: &str) {
         match self.step {
             // The response in flight may be older than this event, even if the event matches the previous response.
-            Step::Sent(..) => self.recheck = holder != self.identity,
-            Step::Due(action, _) if holder != self.holder().unwrap_or_default() => self.step = Step::Due(action, now),
-            Step::Due(..) => {}
+            NextRequest::Sent(..) => self.recheck = holder != self.identity,
+            NextRequest::Due(action, _) if holder != self.holder().unwrap_or_default() => {
+                self.step = NextRequest::Due(action, now)
+            }
+            NextRequest::Due(..) => {}
         }
     }
 
@@ -218,17 +220,19 @@ impl Election {
         }
         self.role = Role::Releasing { until: now + self.timing.renew_deadline };
         match self.step {
-            Step::Sent(Action::Claim | Action::Free, _) => {}
-            Step::Sent(Action::Read, _) | Step::Due(..) if !self.may_have_written => {
+            NextRequest::Sent(Action::Claim | Action::Free, _) => {}
+            NextRequest::Sent(Action::Read, _) | NextRequest::Due(..) if !self.may_have_written => {
                 self.role = Role::Ended(End::Released)
             }
-            Step::Sent(Action::Read, _) => {}
-            Step::Due(..) => self.step = Step::Due(if self.holds_lease() { Action::Free } else { Action::Read }, now),
+            NextRequest::Sent(Action::Read, _) => {}
+            NextRequest::Due(..) => {
+                self.step = NextRequest::Due(if self.holds_lease() { Action::Free } else { Action::Read }, now)
+            }
         }
     }
 
     fn on_response(&mut self, now: Time, response: Response) {
-        let Step::Sent(action, sent) = self.step else { return };
+        let NextRequest::Sent(action, sent) = self.step else { return };
         match (action, response) {
             (Action::Read, Response::Lease(lease)) => self.on_read(now, Some(lease)),
             (Action::Read, Response::NotFound) => self.on_read(now, None),
@@ -241,8 +245,8 @@ impl Election {
             }
         }
         if mem::take(&mut self.recheck) {
-            if let Step::Due(action, _) = self.step {
-                self.step = Step::Due(action, now);
+            if let NextRequest::Due(action, _) = self.step {
+                self.step = NextRequest::Due(action, now);
             }
         }
     }
@@ -250,16 +254,18 @@ impl Election {
     fn on_read(&mut self, now: Time, lease: Option<Record>) {
         self.observe(now, lease);
         match self.role {
-            Role::Standby if self.holds_lease() || now >= self.free_at => self.step = Step::Due(Action::Claim, now),
-            Role::Standby => self.step = Step::Due(Action::Read, self.free_at.min(now + self.poll_interval())),
+            Role::Standby if self.holds_lease() || now >= self.free_at => {
+                self.step = NextRequest::Due(Action::Claim, now)
+            }
+            Role::Standby => self.step = NextRequest::Due(Action::Read, self.free_at.min(now + self.poll_interval())),
             Role::Leading { .. } if self.holds_lease() || self.lease.is_none() => {
-                self.step = Step::Due(Action::Claim, now)
+                self.step = NextRequest::Due(Action::Claim, now)
             }
             Role::Leading { .. } => {
                 self.role = Role::Ended(End::Displaced);
-                self.step = Step::Due(Action::Read, now);
+                self.step = NextRequest::Due(Action::Read, now);
             }
-            Role::Releasing { .. } if self.holds_lease() => self.step = Step::Due(Action::Free, now),
+            Role::Releasing { .. } if self.holds_lease() => self.step = NextRequest::Due(Action::Free, now),
             Role::Releasing { .. } => self.role = Role::Ended(End::Released),
             Role::Ended(_) => {}
         }
@@ -274,21 +280,21 @@ impl Election {
         }
         self.observe(now, Some(lease));
         self.role = Role::Leading { until };
-        self.step = Step::Due(Action::Claim, sent + self.timing.retry_period);
+        self.step = NextRequest::Due(Action::Claim, sent + self.timing.retry_period);
     }
 
     /// Reads the Lease again: at once after the first failure, and after the retry period while failures continue.
     fn on_write_failed(&mut self, now: Time, sent: Time) {
         match mem::replace(&mut self.write_failed, true) {
             true => self.retry_later(sent),
-            false => self.step = Step::Due(Action::Read, now),
+            false => self.step = NextRequest::Due(Action::Read, now),
         }
     }
 
     fn retry_later(&mut self, sent: Time) {
         match self.role {
-            Role::Standby => self.step = Step::Due(Action::Read, sent + self.poll_interval()),
-            Role::Leading { .. } => self.step = Step::Due(Action::Read, sent + self.timing.retry_period),
+            Role::Standby => self.step = NextRequest::Due(Action::Read, sent + self.poll_interval()),
+            Role::Leading { .. } => self.step = NextRequest::Due(Action::Read, sent + self.timing.retry_period),
             // Waiting for the server would delay the shutdown, and the Lease expires anyway.
             Role::Releasing { .. } => self.role = Role::Ended(End::Abandoned),
             Role::Ended(_) => {}

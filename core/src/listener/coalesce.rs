@@ -16,43 +16,48 @@
 //! uids that it never saw, and `old` identifies the object that it has.
 
 use super::Notification;
-use super::entry::Entry;
+use super::entry::RingEntry;
 
 /// The result of coalescing a new change with a key's last buffered one.
 pub(super) enum Joined<T> {
     /// One entry replaces the earlier one.
-    One(Entry<T>),
-    /// The change fills the key's `Entry::Nothing` placeholder.
-    Refilled(Entry<T>),
+    One(RingEntry<T>),
+    /// The change fills the key's `RingEntry::Nothing` placeholder.
+    Refilled(RingEntry<T>),
     /// The earlier entry stays; the later one is appended.
-    Two(Entry<T>, Notification<T>),
+    Two(RingEntry<T>, Notification<T>),
 }
 
 /// Coalesces a change into its key's last buffered entry. The handler still sees a valid sequence with the same end
 /// state.
-pub(super) fn join<T>(before: Entry<T>, after: Notification<T>) -> Joined<T> {
+pub(super) fn join<T>(before: RingEntry<T>, after: Notification<T>) -> Joined<T> {
     use Notification::{Added, Deleted, Updated};
     match (before, after) {
-        (Entry::Nothing(_), after) => {
+        (RingEntry::Nothing(_), after) => {
             debug_assert!(matches!(after, Added { .. }), "only an add can follow a delete");
-            Joined::Refilled(Entry::Change(after))
+            Joined::Refilled(RingEntry::Change(after))
         }
-        (Entry::Change(Added { initial, cause, .. }), Updated { new, .. }) => {
-            Joined::One(Entry::Change(Added { object: new, initial, cause }))
+        (RingEntry::Change(Added { initial, cause, .. }), Updated { new, .. }) => {
+            Joined::One(RingEntry::Change(Added { object: new, initial, cause }))
         }
-        (Entry::Change(Added { object, .. }), Deleted { .. }) => Joined::One(Entry::Nothing(object.key().to_key())),
-        (Entry::Change(Updated { old, .. }), Updated { new, cause, .. }) => {
-            Joined::One(Entry::Change(Updated { old, new, cause }))
+        (RingEntry::Change(Added { object, .. }), Deleted { .. }) => {
+            Joined::One(RingEntry::Nothing(object.key().to_key()))
         }
-        (Entry::Change(Updated { old, .. }), Deleted { object, cause, final_state_known, .. }) => {
+        (RingEntry::Change(Updated { old, .. }), Updated { new, cause, .. }) => {
+            Joined::One(RingEntry::Change(Updated { old, new, cause }))
+        }
+        (RingEntry::Change(Updated { old, .. }), Deleted { object, cause, final_state_known, .. }) => {
             // If the final state is unknown, `object` is the last state that the informer knew. That is still newer
             // than what the handler saw.
-            Joined::One(Entry::Change(Notification::ended(old, object, cause, final_state_known)))
+            Joined::One(RingEntry::Change(Notification::ended(old, object, cause, final_state_known)))
         }
-        (before @ Entry::Change(Deleted { .. }), after @ Added { .. }) => Joined::Two(before, after),
-        (before @ Entry::Change(Added { .. } | Updated { .. }), after @ Added { .. })
-        | (before @ Entry::Change(Deleted { .. }), after @ (Updated { .. } | Deleted { .. }))
-        | (before @ (Entry::Batch { .. } | Entry::Replay(_) | Entry::Resync(_) | Entry::Synced), after) => {
+        (before @ RingEntry::Change(Deleted { .. }), after @ Added { .. }) => Joined::Two(before, after),
+        (before @ RingEntry::Change(Added { .. } | Updated { .. }), after @ Added { .. })
+        | (before @ RingEntry::Change(Deleted { .. }), after @ (Updated { .. } | Deleted { .. }))
+        | (
+            before @ (RingEntry::Batch { .. } | RingEntry::Replay(_) | RingEntry::Resync(_) | RingEntry::Synced),
+            after,
+        ) => {
             debug_assert!(false, "{after} cannot follow the buffered entry for its key");
             // In release builds, deliver both: an extra notification is safer than a missed change.
             Joined::Two(before, after)
@@ -83,10 +88,10 @@ mod tests {
     }
 
     fn describe(joined: &Joined<u32>) -> String {
-        let entry = |entry: &Entry<u32>| match entry {
-            Entry::Change(change) => change.to_string(),
-            Entry::Nothing(_) => "nothing".to_string(),
-            Entry::Batch { .. } | Entry::Replay(_) | Entry::Resync(_) | Entry::Synced => {
+        let entry = |entry: &RingEntry<u32>| match entry {
+            RingEntry::Change(change) => change.to_string(),
+            RingEntry::Nothing(_) => "nothing".to_string(),
+            RingEntry::Batch { .. } | RingEntry::Replay(_) | RingEntry::Resync(_) | RingEntry::Synced => {
                 unreachable!("not a single-key entry")
             }
         };
@@ -114,9 +119,9 @@ mod tests {
         for (before, after, becomes) in wanted {
             let joined = catch_unwind(|| {
                 let buffered = if before == "nothing" {
-                    Entry::Nothing(Key::new("ns", "a"))
+                    RingEntry::Nothing(Key::new("ns", "a"))
                 } else {
-                    Entry::Change(change(before, 2))
+                    RingEntry::Change(change(before, 2))
                 };
                 describe(&join(buffered, change(after, 3)))
             });

@@ -13,7 +13,7 @@ use core::slice::from_ref;
 /// it, and claims each step there, so that recalled notifications are not delivered. See
 /// [`Ring::turn`](super::Ring::turn).
 pub struct Walk<T> {
-    source: Source<T>,
+    source: CursorInput<T>,
     /// The position after the current notification.
     at: usize,
     /// The current notification, unless it is read directly from a batch.
@@ -21,7 +21,7 @@ pub struct Walk<T> {
 }
 
 /// Where a cursor's notifications come from.
-enum Source<T> {
+enum CursorInput<T> {
     Batch(Batch<T>),
     /// A batch under [`Recreated::Flagged`]. It is a separate variant so that other handlers skip the check for
     /// recreations.
@@ -34,25 +34,25 @@ enum Source<T> {
 
 impl<T> Walk<T> {
     pub(super) fn one(notification: Notification<T>) -> Self {
-        Walk { source: Source::One, at: 0, owned: Some(notification) }
+        Walk { source: CursorInput::One, at: 0, owned: Some(notification) }
     }
 
     /// Creates a cursor at `batch[at]`, which must exist.
     pub(super) fn batch(batch: Batch<T>, at: usize, recreated: Recreated) -> Self {
         let (at, owned) = recreated.step(&batch, at);
         let source = match recreated {
-            Recreated::Split => Source::Batch(batch),
-            Recreated::Flagged => Source::Flagged(batch),
+            Recreated::Split => CursorInput::Batch(batch),
+            Recreated::Flagged => CursorInput::Flagged(batch),
         };
         Walk { source, at, owned }
     }
 
     pub(super) fn replay(snapshot: Snapshot<T>, at: usize, current: Notification<T>) -> Self {
-        Walk { source: Source::Replay(snapshot), at, owned: Some(current) }
+        Walk { source: CursorInput::Replay(snapshot), at, owned: Some(current) }
     }
 
     pub(super) fn resync(snapshot: Snapshot<T>, at: usize, current: Notification<T>) -> Self {
-        Walk { source: Source::Resync(snapshot), at, owned: Some(current) }
+        Walk { source: CursorInput::Resync(snapshot), at, owned: Some(current) }
     }
 
     /// The notification that is to be delivered now.
@@ -62,9 +62,9 @@ impl<T> Walk<T> {
     /// If it was [taken](Self::take_made).
     pub fn current(&self) -> &Notification<T> {
         match &self.source {
-            Source::Batch(batch) => &batch[self.at - 1],
-            Source::Flagged(batch) => self.owned.as_ref().unwrap_or_else(|| &batch[self.at - 1]),
-            Source::Replay(_) | Source::Resync(_) | Source::One => {
+            CursorInput::Batch(batch) => &batch[self.at - 1],
+            CursorInput::Flagged(batch) => self.owned.as_ref().unwrap_or_else(|| &batch[self.at - 1]),
+            CursorInput::Replay(_) | CursorInput::Resync(_) | CursorInput::One => {
                 self.owned.as_ref().expect("current() was called after take_made()")
             }
         }
@@ -78,9 +78,9 @@ impl<T> Walk<T> {
     /// Returns [`place`](Self::place) plus up to `most` further notifications that can be read directly from the batch.
     pub fn reach(&self, most: usize) -> usize {
         match &self.source {
-            Source::Batch(batch) => batch.len().min(self.at + most),
+            CursorInput::Batch(batch) => batch.len().min(self.at + most),
             // Coalesced and generated notifications are delivered one at a time.
-            Source::Flagged(_) | Source::Replay(_) | Source::Resync(_) | Source::One => self.at,
+            CursorInput::Flagged(_) | CursorInput::Replay(_) | CursorInput::Resync(_) | CursorInput::One => self.at,
         }
     }
 
@@ -91,8 +91,10 @@ impl<T> Walk<T> {
     /// If `place` is before the current notification or beyond the batch, or if [`current`](Self::current) panics.
     pub fn stretch(&self, place: usize) -> &[Notification<T>] {
         match &self.source {
-            Source::Batch(batch) => &batch[self.at - 1..place],
-            Source::Flagged(_) | Source::Replay(_) | Source::Resync(_) | Source::One => from_ref(self.current()),
+            CursorInput::Batch(batch) => &batch[self.at - 1..place],
+            CursorInput::Flagged(_) | CursorInput::Replay(_) | CursorInput::Resync(_) | CursorInput::One => {
+                from_ref(self.current())
+            }
         }
     }
 
@@ -100,7 +102,7 @@ impl<T> Walk<T> {
     pub fn go_to(&mut self, number: usize) {
         self.at += number;
         debug_assert!(
-            number == 0 || matches!(&self.source, Source::Batch(batch) if self.at <= batch.len()),
+            number == 0 || matches!(&self.source, CursorInput::Batch(batch) if self.at <= batch.len()),
             "go_to() must stay within stretch()"
         );
     }
@@ -108,21 +110,21 @@ impl<T> Walk<T> {
     /// Moves to the next notification and returns the position after it, or `None` at the end.
     pub fn advance(&mut self) -> Option<usize> {
         match &self.source {
-            Source::Batch(batch) => {
+            CursorInput::Batch(batch) => {
                 if self.at == batch.len() {
                     return None;
                 }
                 self.at += 1;
             }
-            Source::Flagged(batch) => {
+            CursorInput::Flagged(batch) => {
                 if self.at == batch.len() {
                     return None;
                 }
                 (self.at, self.owned) = Recreated::Flagged.step(batch, self.at);
             }
-            Source::Replay(snapshot) => self.owned = Some(replayed(snapshot, &mut self.at)?),
-            Source::Resync(snapshot) => self.owned = Some(repeated(snapshot, &mut self.at)?),
-            Source::One => return None,
+            CursorInput::Replay(snapshot) => self.owned = Some(replayed(snapshot, &mut self.at)?),
+            CursorInput::Resync(snapshot) => self.owned = Some(repeated(snapshot, &mut self.at)?),
+            CursorInput::One => return None,
         }
         Some(self.at)
     }
@@ -137,9 +139,9 @@ impl<T> Walk<T> {
     /// shared batch or snapshot.
     pub fn into_objects(self) -> impl Iterator<Item = Obj<T>> {
         let (batch, snapshot) = match self.source {
-            Source::Batch(batch) | Source::Flagged(batch) => (Some(batch), None),
-            Source::Replay(snapshot) | Source::Resync(snapshot) => (None, Some(snapshot)),
-            Source::One => (None, None),
+            CursorInput::Batch(batch) | CursorInput::Flagged(batch) => (Some(batch), None),
+            CursorInput::Replay(snapshot) | CursorInput::Resync(snapshot) => (None, Some(snapshot)),
+            CursorInput::One => (None, None),
         };
         objects(batch, self.owned, snapshot)
     }
@@ -148,7 +150,7 @@ impl<T> Walk<T> {
     #[doc(hidden)]
     pub fn try_into_batch(self) -> Result<Batch<T>, Self> {
         match self {
-            Walk { source: Source::Batch(batch), owned: None, .. } => Ok(batch),
+            Walk { source: CursorInput::Batch(batch), owned: None, .. } => Ok(batch),
             other => Err(other),
         }
     }
@@ -180,10 +182,10 @@ pub(super) fn repeated<T>(snapshot: &Snapshot<T>, at: &mut usize) -> Option<Noti
 impl<T> fmt::Debug for Walk<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let of = match &self.source {
-            Source::Batch(_) | Source::Flagged(_) => "a batch",
-            Source::Replay(_) => "the initial state",
-            Source::Resync(_) => "a resync",
-            Source::One => "one notification",
+            CursorInput::Batch(_) | CursorInput::Flagged(_) => "a batch",
+            CursorInput::Replay(_) => "the initial state",
+            CursorInput::Resync(_) => "a resync",
+            CursorInput::One => "one notification",
         };
         write!(f, "walk of {of} at {}", self.at)
     }

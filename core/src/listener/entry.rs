@@ -6,7 +6,7 @@ use crate::object::{Key, KeyRef};
 use crate::store::Snapshot;
 
 /// Undelivered notifications, or a marker, in a handler's ring.
-pub(super) enum Entry<T> {
+pub(super) enum RingEntry<T> {
     /// The undelivered part of a batch, starting at `at`.
     Batch {
         batch: Batch<T>,
@@ -14,25 +14,25 @@ pub(super) enum Entry<T> {
     },
     Change(Notification<T>),
     /// The initial state.
-    Replay(Place<T>),
-    Resync(Place<T>),
+    Replay(SnapshotPosition<T>),
+    Resync(SnapshotPosition<T>),
     Synced,
     /// A placeholder for an add and delete that cancelled out. It is reused if the key is added again.
     Nothing(Key),
 }
 
 /// A position in a snapshot.
-pub(super) struct Place<T> {
+pub(super) struct SnapshotPosition<T> {
     pub(super) snapshot: Snapshot<T>,
     pub(super) at: usize,
 }
 
-impl<T> Entry<T> {
+impl<T> RingEntry<T> {
     pub(super) fn key(&self) -> Option<KeyRef<'_>> {
         match self {
-            Entry::Change(notification) => Some(notification.key()),
-            Entry::Nothing(key) => Some(key.borrowed()),
-            Entry::Batch { .. } | Entry::Replay(_) | Entry::Resync(_) | Entry::Synced => None,
+            RingEntry::Change(notification) => Some(notification.key()),
+            RingEntry::Nothing(key) => Some(key.borrowed()),
+            RingEntry::Batch { .. } | RingEntry::Replay(_) | RingEntry::Resync(_) | RingEntry::Synced => None,
         }
     }
 }

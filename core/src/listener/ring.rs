@@ -14,7 +14,7 @@
 
 use super::coalesce::{Joined, join};
 use super::cursor::{objects, repeated, replayed};
-use super::entry::{Entry, Place};
+use super::entry::{RingEntry, SnapshotPosition};
 use super::overflow::{DEFAULT_LIMIT, Overflow};
 use super::{Batch, Notification, Recreated, Walk};
 use crate::object::{KeyRef, Obj};
@@ -47,7 +47,7 @@ pub enum Turn<T> {
 
 /// One handler's buffer of undelivered notifications.
 pub struct Ring<T> {
-    entries: VecDeque<Entry<T>>,
+    entries: VecDeque<RingEntry<T>>,
     /// The sequence number of the first entry. An entry keeps its number while earlier ones are popped.
     first: u64,
     overflow: Overflow,
@@ -119,22 +119,22 @@ impl<T> Ring<T> {
     /// Queues the first part of the initial state. Everything pushed before [`complete`](Self::complete) also belongs
     /// to it.
     pub fn begin(&mut self, snapshot: Snapshot<T>) {
-        self.entries.push_back(Entry::Replay(Place { snapshot, at: 0 }));
+        self.entries.push_back(RingEntry::Replay(SnapshotPosition { snapshot, at: 0 }));
     }
 
     /// Ends the initial state by queueing [`Delivery::Synced`].
     pub fn complete(&mut self) {
         if !self.disconnected {
-            self.entries.push_back(Entry::Synced);
+            self.entries.push_back(RingEntry::Synced);
         }
     }
 
     /// Queues a repeat of each object of `snapshot` behind the buffered notifications. Does nothing if the ring is
     /// merging, since the handler is already behind, or if the previous resync is unfinished.
     pub fn resync(&mut self, snapshot: Snapshot<T>) {
-        let busy = self.merging.is_some() || self.entries.iter().any(|entry| matches!(entry, Entry::Resync(_)));
+        let busy = self.merging.is_some() || self.entries.iter().any(|entry| matches!(entry, RingEntry::Resync(_)));
         if !busy && !self.disconnected {
-            self.entries.push_back(Entry::Resync(Place { snapshot, at: 0 }));
+            self.entries.push_back(RingEntry::Resync(SnapshotPosition { snapshot, at: 0 }));
         }
     }
 
@@ -181,7 +181,7 @@ impl<T> Ring<T> {
         };
         if whole {
             self.buffered += batch.len();
-            self.entries.push_back(Entry::Batch { batch: batch.clone(), at: 0 });
+            self.entries.push_back(RingEntry::Batch { batch: batch.clone(), at: 0 });
             self.after_push();
         } else {
             for notification in self.recreated.copied(batch, 0) {
@@ -228,7 +228,7 @@ impl<T> Ring<T> {
     fn pop_next(&mut self) -> Option<Delivery<T>> {
         loop {
             match self.entries.front_mut()? {
-                Entry::Batch { batch, at } => {
+                RingEntry::Batch { batch, at } => {
                     let (next, joined) = self.recreated.step(batch, *at);
                     let notification = joined.unwrap_or_else(|| batch[*at].clone());
                     self.buffered -= next - *at;
@@ -238,31 +238,31 @@ impl<T> Ring<T> {
                     }
                     return Some(Delivery::Notification(notification));
                 }
-                Entry::Replay(place) => {
+                RingEntry::Replay(place) => {
                     if let Some(added) = replayed(&place.snapshot, &mut place.at) {
                         return Some(Delivery::Notification(added));
                     }
                 }
-                Entry::Resync(place) => {
+                RingEntry::Resync(place) => {
                     if let Some(repeat) = repeated(&place.snapshot, &mut place.at) {
                         return Some(Delivery::Notification(repeat));
                     }
                 }
-                Entry::Change(_) | Entry::Synced | Entry::Nothing(_) => {}
+                RingEntry::Change(_) | RingEntry::Synced | RingEntry::Nothing(_) => {}
             }
             match self.pop_entry()? {
-                Entry::Change(notification) => {
+                RingEntry::Change(notification) => {
                     self.buffered -= 1;
                     return Some(Delivery::Notification(notification));
                 }
-                Entry::Synced => return Some(Delivery::Synced),
-                Entry::Nothing(_) => self.placeholders -= 1,
-                Entry::Batch { .. } | Entry::Replay(_) | Entry::Resync(_) => {}
+                RingEntry::Synced => return Some(Delivery::Synced),
+                RingEntry::Nothing(_) => self.placeholders -= 1,
+                RingEntry::Batch { .. } | RingEntry::Replay(_) | RingEntry::Resync(_) => {}
             }
         }
     }
 
-    fn pop_entry(&mut self) -> Option<Entry<T>> {
+    fn pop_entry(&mut self) -> Option<RingEntry<T>> {
         let entry = self.entries.pop_front()?;
         self.unindex(self.first, &entry);
         self.first += 1;
@@ -306,11 +306,11 @@ impl<T> Ring<T> {
     /// not be dropped here, under the caller's lock.
     fn pop_with_batch(&mut self) -> Option<Walk<T>> {
         match self.entries.front() {
-            Some(Entry::Batch { batch, at })
+            Some(RingEntry::Batch { batch, at })
                 if !self.disconnected && self.recreated.step(batch, *at).0 == batch.len() => {}
             _ => return None,
         }
-        let Some(Entry::Batch { batch, at }) = self.pop_entry() else { return None };
+        let Some(RingEntry::Batch { batch, at }) = self.pop_entry() else { return None };
         self.buffered -= batch.len() - at;
         Some(Walk::batch(batch, at, self.recreated))
     }
@@ -322,21 +322,21 @@ impl<T> Ring<T> {
             return None;
         }
         match self.entries.front_mut()? {
-            Entry::Batch { batch, at } if !self.full => {
+            RingEntry::Batch { batch, at } if !self.full => {
                 let walk = Walk::batch(batch.clone(), *at, self.recreated);
                 self.buffered -= walk.place() - *at;
                 *at = walk.place();
                 Some(walk)
             }
-            Entry::Replay(place) => {
+            RingEntry::Replay(place) => {
                 let added = replayed(&place.snapshot, &mut place.at)?;
                 Some(Walk::replay(place.snapshot.clone(), place.at, added))
             }
-            Entry::Resync(place) => {
+            RingEntry::Resync(place) => {
                 let repeat = repeated(&place.snapshot, &mut place.at)?;
                 Some(Walk::resync(place.snapshot.clone(), place.at, repeat))
             }
-            Entry::Batch { .. } | Entry::Change(_) | Entry::Synced | Entry::Nothing(_) => None,
+            RingEntry::Batch { .. } | RingEntry::Change(_) | RingEntry::Synced | RingEntry::Nothing(_) => None,
         }
     }
 
@@ -351,12 +351,12 @@ impl<T> Ring<T> {
             return;
         }
         match self.entries.front_mut() {
-            Some(Entry::Batch { at, .. }) => {
+            Some(RingEntry::Batch { at, .. }) => {
                 self.buffered -= place - *at;
                 *at = place;
             }
-            Some(Entry::Replay(of) | Entry::Resync(of)) => of.at = place,
-            Some(Entry::Change(_) | Entry::Synced | Entry::Nothing(_)) | None => {
+            Some(RingEntry::Replay(of) | RingEntry::Resync(of)) => of.at = place,
+            Some(RingEntry::Change(_) | RingEntry::Synced | RingEntry::Nothing(_)) | None => {
                 unreachable!("a borrowed first entry is a batch or a snapshot")
             }
         }
@@ -366,7 +366,7 @@ impl<T> Ring<T> {
     pub fn recall(&mut self, place: usize) {
         self.walked(place);
         if core::mem::take(&mut self.borrowed)
-            && matches!(self.entries.front(), Some(Entry::Batch { batch, at }) if *at == batch.len())
+            && matches!(self.entries.front(), Some(RingEntry::Batch { batch, at }) if *at == batch.len())
         {
             self.pop_entry();
         }
@@ -387,12 +387,11 @@ impl<T> Ring<T> {
     pub fn into_objects(self) -> impl Iterator<Item = Obj<T>> {
         self.entries.into_iter().flat_map(|entry| {
             let (batch, change, snapshot) = match entry {
-                Entry::Batch { batch, .. } => (Some(batch), None, None),
-                Entry::Change(notification) => (None, Some(notification), None),
-                Entry::Replay(Place { snapshot, .. }) | Entry::Resync(Place { snapshot, .. }) => {
-                    (None, None, Some(snapshot))
-                }
-                Entry::Synced | Entry::Nothing(_) => (None, None, None),
+                RingEntry::Batch { batch, .. } => (Some(batch), None, None),
+                RingEntry::Change(notification) => (None, Some(notification), None),
+                RingEntry::Replay(SnapshotPosition { snapshot, .. })
+                | RingEntry::Resync(SnapshotPosition { snapshot, .. }) => (None, None, Some(snapshot)),
+                RingEntry::Synced | RingEntry::Nothing(_) => (None, None, None),
             };
             objects(batch, change, snapshot)
         })
@@ -431,7 +430,7 @@ impl<T> Ring<T> {
 
     /// True if the handler is idle and will take the first entry as soon as it wakes. That change counts as running.
     fn first_counts_as_running(&self) -> bool {
-        self.idle && matches!(self.entries.front(), Some(Entry::Change(_) | Entry::Batch { .. }))
+        self.idle && matches!(self.entries.front(), Some(RingEntry::Change(_) | RingEntry::Batch { .. }))
     }
 
     /// The number of notifications that count against the limit.
@@ -441,7 +440,7 @@ impl<T> Ring<T> {
 
     fn append(&mut self, notification: Notification<T>) {
         self.buffered += 1;
-        self.entries.push_back(Entry::Change(notification));
+        self.entries.push_back(RingEntry::Change(notification));
     }
 
     fn check_push(&self, more: usize) {
@@ -465,14 +464,18 @@ impl<T> Ring<T> {
         let mut entries = VecDeque::with_capacity(self.buffered + 1);
         for (at, entry) in core::mem::take(&mut self.entries).into_iter().enumerate() {
             match entry {
-                Entry::Batch { batch, at } => {
+                RingEntry::Batch { batch, at } => {
                     let before = entries.len();
-                    entries.extend(self.recreated.copied(&batch, at).map(Entry::Change));
+                    entries.extend(self.recreated.copied(&batch, at).map(RingEntry::Change));
                     // Each joined recreation now counts as one instead of two.
                     self.buffered -= (batch.len() - at) - (entries.len() - before);
                 }
-                Entry::Resync(place) if at > 0 || place.at == 0 => drop(place),
-                Entry::Resync(_) | Entry::Replay(_) | Entry::Synced | Entry::Change(_) | Entry::Nothing(_) => {
+                RingEntry::Resync(place) if at > 0 || place.at == 0 => drop(place),
+                RingEntry::Resync(_)
+                | RingEntry::Replay(_)
+                | RingEntry::Synced
+                | RingEntry::Change(_)
+                | RingEntry::Nothing(_) => {
                     entries.push_back(entry);
                 }
             }
@@ -510,11 +513,11 @@ impl<T> Ring<T> {
         };
         let at = (number - self.first) as usize;
         // `Synced` only fills the position until the joined entry replaces it.
-        let before = core::mem::replace(&mut self.entries[at], Entry::Synced);
+        let before = core::mem::replace(&mut self.entries[at], RingEntry::Synced);
         match join(before, notification) {
             Joined::One(joined) => {
                 self.stats.merged += 1;
-                if matches!(joined, Entry::Nothing(_)) {
+                if matches!(joined, RingEntry::Nothing(_)) {
                     // The add and the delete cancelled out. The key keeps its position.
                     self.buffered -= 1;
                     self.placeholders += 1;
@@ -533,7 +536,7 @@ impl<T> Ring<T> {
             }
         }
         if self.placeholders > 64 && self.placeholders > self.entries.len() / 2 {
-            self.entries.retain(|entry| !matches!(entry, Entry::Nothing(_)));
+            self.entries.retain(|entry| !matches!(entry, RingEntry::Nothing(_)));
             self.placeholders = 0;
             self.index_entries();
         }
@@ -554,7 +557,7 @@ impl<T> Ring<T> {
     }
 
     /// Removes a popped entry from the merge index. `self.first` is still its number.
-    fn unindex(&mut self, number: u64, entry: &Entry<T>) {
+    fn unindex(&mut self, number: u64, entry: &RingEntry<T>) {
         let (Some(last), Some(key)) = (&mut self.merging, entry.key()) else { return };
         if let Ok(found) = last.find_entry(self.hasher.hash_one(key), |other| *other == number) {
             found.remove();

@@ -18,7 +18,7 @@
 use super::objects::{Found, MIN_OBJECTS_PER_CHUNK, Objects};
 use crate::object::{Meta, Obj, Object};
 use crate::selector::{LabelSelector, LabelTest, Requirement};
-use crate::store::{Block, Blocks, Index, Slot, Source, Span, Store, merge};
+use crate::store::{Block, Blocks, Index, IndexedBy, Slot, Span, Store, merge};
 use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
@@ -145,13 +145,13 @@ impl<'a, 's, T> Selection<'a, 's, T> {
         let mut object_tests = ObjectTests { namespace: None, requirements: SmallVec::new(), holds };
         let mut clauses = SmallVec::<[Clause<'a, 's>; 2]>::new();
         if !namespace.is_empty() {
-            match store.index_from(|source| *source == Source::Namespace) {
+            match store.index_from(|source| *source == IndexedBy::Namespace) {
                 Some(index) => clauses.push(Clause { index, condition: Condition::Namespace(namespace) }),
                 None => object_tests.namespace = Some(namespace),
             }
         }
         for requirement in requirements {
-            let known = |source: &Source| matches!(source, Source::Label(label) if **label == *requirement.key());
+            let known = |source: &IndexedBy| matches!(source, IndexedBy::Label(label) if **label == *requirement.key());
             match store.index_from(known) {
                 Some(index) => clauses.push(Clause { index, condition: Condition::Label(requirement) }),
                 None => object_tests.requirements.push(requirement),

@@ -161,12 +161,12 @@ pub struct WorkQueue<K> {
     again: usize,
     /// The number of the last ticket.
     tickets: u32,
-    phase: Phase,
+    phase: QueuePhase,
 }
 
 /// Whether the queue is open or shutting down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
+enum QueuePhase {
     Open,
     ShutDown,
     Draining,
@@ -203,14 +203,14 @@ impl<K> WorkQueue<K> {
 
     /// True after [`shut_down`](Self::shut_down) or [`shut_down_with_drain`](Self::shut_down_with_drain).
     pub fn is_shutting_down(&self) -> bool {
-        self.phase != Phase::Open
+        self.phase != QueuePhase::Open
     }
 
     /// True if the last shutdown call was [`shut_down_with_drain`](Self::shut_down_with_drain). To wait for a drain,
     /// wait while this is true and [`is_drained`](Self::is_drained) is false. A later [`shut_down`](Self::shut_down)
     /// then ends the wait immediately.
     pub fn is_draining(&self) -> bool {
-        self.phase == Phase::Draining
+        self.phase == QueuePhase::Draining
     }
 
     /// True once the queue is shutting down and no key is ready or in processing. Unlike client-go, which waits only
@@ -274,16 +274,16 @@ impl<K> WorkQueue<K> {
     /// Shuts the queue down. Further adds are ignored and delays are dropped, but ready keys are still handed out. It
     /// also ends a wait for a drain.
     pub fn shut_down(&mut self) {
-        self.end(Phase::ShutDown);
+        self.end(QueuePhase::ShutDown);
     }
 
     /// Like [`shut_down`](Self::shut_down), but the caller should wait until [`is_drained`](Self::is_drained). Retries
     /// of failing workers are rejected, so the drain terminates.
     pub fn shut_down_with_drain(&mut self) {
-        self.end(Phase::Draining);
+        self.end(QueuePhase::Draining);
     }
 
-    fn end(&mut self, phase: Phase) {
+    fn end(&mut self, phase: QueuePhase) {
         self.phase = phase;
         for timer in self.timers.take() {
             self.entries[timer.slot as usize].timer = NO_TIMER;
@@ -474,7 +474,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             processing: 0,
             again: 0,
             tickets: config.seed as u32, // helps to detect another queue's ticket
-            phase: Phase::Open,
+            phase: QueuePhase::Open,
         }
     }
 

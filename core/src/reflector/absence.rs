@@ -26,7 +26,7 @@ const MAX_VERSIONS: usize = 64;
 /// A check in progress of whether a resource is installed.
 pub(super) struct InstallCheck {
     /// The current request is last.
-    steps: Vec<Step>,
+    steps: Vec<InstallRequest>,
     has_objects: bool,
     /// The discovery document that an installation would change, as far as the responses so far show.
     sentinel: Sentinel,
@@ -42,7 +42,7 @@ pub(super) enum Sentinel {
 }
 
 /// One request of an [`InstallCheck`].
-enum Step {
+enum InstallRequest {
     Groups,
     Version {
         name: String,
@@ -99,20 +99,20 @@ struct Entry {
 
 impl InstallCheck {
     pub(super) fn new(has_objects: bool) -> Self {
-        InstallCheck { steps: alloc::vec![Step::Groups], has_objects, sentinel: Sentinel::Groups(Vec::new()) }
+        InstallCheck { steps: alloc::vec![InstallRequest::Groups], has_objects, sentinel: Sentinel::Groups(Vec::new()) }
     }
 
     /// Requests only the document of `sentinel`.
     pub(super) fn poll(sentinel: Sentinel) -> Self {
-        InstallCheck { steps: alloc::vec![Step::Poll], has_objects: false, sentinel }
+        InstallCheck { steps: alloc::vec![InstallRequest::Poll], has_objects: false, sentinel }
     }
 
     pub(super) fn is_poll(&self) -> bool {
-        matches!(self.steps.last(), Some(Step::Poll))
+        matches!(self.steps.last(), Some(InstallRequest::Poll))
     }
 
     pub(super) fn reads_definition(&self) -> bool {
-        matches!(self.steps.last(), Some(Step::Definition))
+        matches!(self.steps.last(), Some(InstallRequest::Definition))
     }
 
     pub(super) fn into_sentinel(self) -> Sentinel {
@@ -122,10 +122,10 @@ impl InstallCheck {
     /// The path to request next.
     pub(super) fn path(&self, resource: &Resource) -> String {
         match self.steps.last().expect("a finished check is dropped") {
-            Step::Groups => "/apis".into(),
-            Step::Version { name, .. } => version_path(resource, name),
-            Step::Poll => self.sentinel.path(resource),
-            Step::Definition => format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{resource}"),
+            InstallRequest::Groups => "/apis".into(),
+            InstallRequest::Version { name, .. } => version_path(resource, name),
+            InstallRequest::Poll => self.sentinel.path(resource),
+            InstallRequest::Definition => format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{resource}"),
         }
     }
 
@@ -135,7 +135,7 @@ impl InstallCheck {
         let unreadable =
             |what: &str| Finding::Failed(Fault::new(reason::UNDECODABLE, format_args!("GET {path}: {what}")));
         match (self.steps.pop().expect("a finished check is dropped"), response) {
-            (Step::Groups, Ok(body)) => {
+            (InstallRequest::Groups, Ok(body)) => {
                 let Some(listed) = listed_versions(body, resource) else { return unreadable("not an APIGroupList") };
                 if listed.len() > MAX_VERSIONS || !listed.iter().all(|name| is_subdomain(name)) {
                     return unreadable("the group has too many versions, or an invalid one");
@@ -143,11 +143,11 @@ impl InstallCheck {
                 self.sentinel = Sentinel::Groups(listed.clone());
                 let is_listed = listed.iter().any(|name| *name == resource.version);
                 let others = listed.into_iter().filter(|name| *name != resource.version);
-                self.steps.extend(self.has_objects.then_some(Step::Definition));
-                self.steps.extend(others.map(|name| Step::Version { name, is_listed: true }));
-                self.steps.push(Step::Version { name: resource.version.as_ref().into(), is_listed });
+                self.steps.extend(self.has_objects.then_some(InstallRequest::Definition));
+                self.steps.extend(others.map(|name| InstallRequest::Version { name, is_listed: true }));
+                self.steps.push(InstallRequest::Version { name: resource.version.as_ref().into(), is_listed });
             }
-            (Step::Version { name, .. }, Ok(body)) => {
+            (InstallRequest::Version { name, .. }, Ok(body)) => {
                 let Some(entries) = listed_resources(body) else { return unreadable("not an APIResourceList") };
                 if let Some(entry) = entries.iter().find(|entry| entry.is(resource)) {
                     return Finding::Known(format!("discovery lists it as {path}/{}", excerpt(entry.name.as_bytes())));
@@ -156,19 +156,21 @@ impl InstallCheck {
                     self.sentinel = Sentinel::Version;
                 }
             }
-            (Step::Poll, _) => unreachable!("the response to a poll is not recorded"),
-            (Step::Version { is_listed: false, .. }, Err(Status { code: 404, .. })) => {}
-            (Step::Version { is_listed: true, .. }, Err(Status { code: 404, .. })) => {
+            (InstallRequest::Poll, _) => unreachable!("the response to a poll is not recorded"),
+            (InstallRequest::Version { is_listed: false, .. }, Err(Status { code: 404, .. })) => {}
+            (InstallRequest::Version { is_listed: true, .. }, Err(Status { code: 404, .. })) => {
                 return Finding::Known(format!("discovery lists {path}, which is not found"));
             }
-            (Step::Definition, Ok(_)) => {
+            (InstallRequest::Definition, Ok(_)) => {
                 return Finding::Known("its CustomResourceDefinition exists, but does not serve it".into());
             }
-            (Step::Definition, Err(status)) if status.is_missing(&format!("{resource}")) => {
+            (InstallRequest::Definition, Err(status)) if status.is_missing(&format!("{resource}")) => {
                 return Finding::NotInstalled(Objects::Deleted);
             }
-            (Step::Definition, Err(Status { code: 403, .. })) => return Finding::NotInstalled(Objects::Unknown),
-            (Step::Groups | Step::Version { .. } | Step::Definition, Err(status)) => {
+            (InstallRequest::Definition, Err(Status { code: 403, .. })) => {
+                return Finding::NotInstalled(Objects::Unknown);
+            }
+            (InstallRequest::Groups | InstallRequest::Version { .. } | InstallRequest::Definition, Err(status)) => {
                 let message = format!("cannot tell whether it is installed: GET {path}: {}", status.message);
                 return Finding::Failed(Fault { message, ..Fault::status(status) });
             }

@@ -44,7 +44,7 @@ pub(super) struct CatchUp {
     /// The round that `step` will confirm.
     in_progress: u64,
     confirmed: u64,
-    step: Step,
+    step: RoundProgress,
     /// The estimated size of a list.
     pub(super) bytes: u64,
     /// How many other reflectors catch up at the same time and share the size limit of a list.
@@ -58,7 +58,7 @@ pub(super) struct CatchUp {
 
 /// The progress of the current round.
 #[derive(Default)]
-enum Step {
+enum RoundProgress {
     #[default]
     Idle,
     Listing {
@@ -81,7 +81,7 @@ impl CatchUp {
     }
 
     fn may_start(&self, now: Time) -> bool {
-        matches!(self.step, Step::Idle) && self.is_pending() && now >= self.not_before
+        matches!(self.step, RoundProgress::Idle) && self.is_pending() && now >= self.not_before
     }
 
     fn has_budget(&self, now: Time) -> bool {
@@ -111,9 +111,12 @@ impl CatchUp {
             self.retries += 1;
         }
         match &mut self.step {
-            Step::Probing => self.step = Step::ProbeFailed,
-            Step::Watching { from, .. } => *from = None,
-            Step::Idle | Step::Listing { .. } | Step::ProbeFailed | Step::Committing => {}
+            RoundProgress::Probing => self.step = RoundProgress::ProbeFailed,
+            RoundProgress::Watching { from, .. } => *from = None,
+            RoundProgress::Idle
+            | RoundProgress::Listing { .. }
+            | RoundProgress::ProbeFailed
+            | RoundProgress::Committing => {}
         }
     }
 
@@ -127,27 +130,30 @@ impl CatchUp {
 
     pub(super) fn list_sent(&mut self, attempt: u64, freshness: &Freshness) {
         self.in_progress = self.requested;
-        self.step =
-            if self.is_pending() && *freshness == Freshness::Latest { Step::Listing { attempt } } else { Step::Idle };
+        self.step = if self.is_pending() && *freshness == Freshness::Latest {
+            RoundProgress::Listing { attempt }
+        } else {
+            RoundProgress::Idle
+        };
     }
 
     pub(super) fn list_committed(&mut self, committed: u64) {
-        if matches!(self.step, Step::Listing { attempt } if attempt == committed) {
+        if matches!(self.step, RoundProgress::Listing { attempt } if attempt == committed) {
             self.confirmed = self.in_progress;
-            self.step = Step::Idle;
+            self.step = RoundProgress::Idle;
         }
     }
 
     /// There is nothing to watch, so a round that has not sent a list starts again.
     pub(super) fn require_list(&mut self) {
-        if matches!(self.step, Step::Probing | Step::ProbeFailed | Step::Watching { .. }) {
-            self.step = Step::Idle;
+        if matches!(self.step, RoundProgress::Probing | RoundProgress::ProbeFailed | RoundProgress::Watching { .. }) {
+            self.step = RoundProgress::Idle;
         }
     }
 
     pub(super) fn probed(&mut self, now: Time, newest: &Version) {
-        if matches!(self.step, Step::Probing) && newest.is_decimal() && !newest.is_unset() {
-            self.step = Step::Watching { target: newest.clone(), from: None, until: now };
+        if matches!(self.step, RoundProgress::Probing) && newest.is_decimal() && !newest.is_unset() {
+            self.step = RoundProgress::Watching { target: newest.clone(), from: None, until: now };
         }
     }
 }
@@ -174,8 +180,8 @@ impl Reflector {
     pub(crate) fn catch_up_committed(&mut self, round: u64) {
         let catch_up = &mut self.memory.catch_up;
         catch_up.confirmed = catch_up.confirmed.max(round);
-        if matches!(catch_up.step, Step::Committing) {
-            catch_up.step = Step::Idle;
+        if matches!(catch_up.step, RoundProgress::Committing) {
+            catch_up.step = RoundProgress::Idle;
         }
     }
 
@@ -214,16 +220,16 @@ impl Reflector {
         let is_interruptible = matches!(self.state, State::Opening(_) | State::Watching(_) | State::Backoff(_));
         let is_reading = self.exchange().is_some_and(|exchange| !exchange.is_paused());
         match catch_up.step {
-            Step::Idle if catch_up.is_pending() && is_interruptible => {
+            RoundProgress::Idle if catch_up.is_pending() && is_interruptible => {
                 Some(Deadline { at: catch_up.not_before, why: why::BACKOFF })
             }
-            Step::Watching { until, .. } if is_reading => Some(Deadline { at: until, why: why::END_OF_WATCH }),
-            Step::Idle
-            | Step::Listing { .. }
-            | Step::Probing
-            | Step::ProbeFailed
-            | Step::Watching { .. }
-            | Step::Committing => None,
+            RoundProgress::Watching { until, .. } if is_reading => Some(Deadline { at: until, why: why::END_OF_WATCH }),
+            RoundProgress::Idle
+            | RoundProgress::Listing { .. }
+            | RoundProgress::Probing
+            | RoundProgress::ProbeFailed
+            | RoundProgress::Watching { .. }
+            | RoundProgress::Committing => None,
         }
     }
 
@@ -233,31 +239,31 @@ impl Reflector {
         let catch_up = &mut self.memory.catch_up;
         let may_start = catch_up.may_start(now);
         match &mut catch_up.step {
-            Step::Idle if !may_start => return false,
-            Step::Listing { .. } | Step::Committing => return false,
-            Step::Idle => {
+            RoundProgress::Idle if !may_start => return false,
+            RoundProgress::Listing { .. } | RoundProgress::Committing => return false,
+            RoundProgress::Idle => {
                 let tuning = &self.config.tuning;
                 let is_small = catch_up.bytes <= tuning.catch_up_relist_bytes / (catch_up.siblings + 1);
                 if catch_up.start_round(now, tuning.pace) && is_small {
                     self.list_to_catch_up(now);
                 } else {
-                    catch_up.step = Step::Probing;
+                    catch_up.step = RoundProgress::Probing;
                     self.begin_probe(now);
                 }
             }
-            Step::ProbeFailed => {
+            RoundProgress::ProbeFailed => {
                 catch_up.in_progress = catch_up.requested;
-                catch_up.step = Step::Probing;
+                catch_up.step = RoundProgress::Probing;
                 self.begin_probe(now);
             }
-            Step::Watching { from, until, .. }
+            RoundProgress::Watching { from, until, .. }
                 if from.as_ref().is_none_or(|from| from.is_before(&self.memory.version)) =>
             {
                 *from = Some(self.memory.version.clone());
                 *until = now + SHORT_WATCH_TIMEOUT;
                 self.send_watch(now, SHORT_WATCH_SECONDS);
             }
-            Step::Probing | Step::Watching { .. } => self.list_to_catch_up(now),
+            RoundProgress::Probing | RoundProgress::Watching { .. } => self.list_to_catch_up(now),
         }
         true
     }
@@ -272,10 +278,10 @@ impl Reflector {
 
     fn check_target(&mut self) {
         let catch_up = &mut self.memory.catch_up;
-        let Step::Watching { target, .. } = &catch_up.step else { return };
+        let RoundProgress::Watching { target, .. } = &catch_up.step else { return };
         let is_trusted = self.memory.rolled_back.is_none() && !matches!(self.state, State::Stopped);
         if is_trusted && self.memory.version.compare(target).is_some_and(Ordering::is_ge) {
-            catch_up.step = Step::Committing;
+            catch_up.step = RoundProgress::Committing;
             self.effects.push_back(Effect::CaughtUp(catch_up.in_progress));
         }
     }

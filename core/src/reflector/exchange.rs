@@ -23,7 +23,7 @@ pub(super) struct Exchange {
     last_byte: Time,
     /// When a streaming list last delivered an initial object; at first, when the headers arrived.
     pub(super) last_object: Time,
-    stage: Stage,
+    stage: ResponseStage,
     head_timeout: Duration,
     /// When the server should end the body, if the request had `timeoutSeconds`.
     ends_at: Option<Time>,
@@ -34,7 +34,7 @@ pub(super) struct Exchange {
 }
 
 /// How far the response has come.
-enum Stage {
+enum ResponseStage {
     Connecting,
     AwaitingHead,
     Open,
@@ -54,7 +54,7 @@ impl Exchange {
             opened_at: now,
             last_byte: now,
             last_object: now,
-            stage: Stage::Connecting,
+            stage: ResponseStage::Connecting,
             head_timeout,
             ends_at: None,
             paused_at: None,
@@ -69,8 +69,8 @@ impl Exchange {
     }
 
     pub(super) fn connected(&mut self) {
-        if matches!(self.stage, Stage::Connecting) {
-            self.stage = Stage::AwaitingHead;
+        if matches!(self.stage, ResponseStage::Connecting) {
+            self.stage = ResponseStage::AwaitingHead;
         }
     }
 
@@ -85,11 +85,11 @@ impl Exchange {
         self.last_object = now;
         self.last_byte = now;
         if head.status == 200 {
-            self.stage = Stage::Open;
+            self.stage = ResponseStage::Open;
             return Some(Body::new(head.content_encoding.as_deref()));
         }
         let body = Body::new(head.content_encoding.as_deref()).ok();
-        self.stage = Stage::Failing { head: head.clone(), body, text: Vec::new() };
+        self.stage = ResponseStage::Failing { head: head.clone(), body, text: Vec::new() };
         None
     }
 
@@ -98,18 +98,18 @@ impl Exchange {
     pub(super) fn body(&mut self, now: Time, bytes: &[u8]) -> bool {
         self.last_byte = now;
         match &mut self.stage {
-            Stage::Open => true,
-            Stage::Failing { body, text, .. } => {
+            ResponseStage::Open => true,
+            ResponseStage::Failing { body, text, .. } => {
                 append_error_text(body, text, bytes);
                 false
             }
-            Stage::Connecting | Stage::AwaitingHead => false,
+            ResponseStage::Connecting | ResponseStage::AwaitingHead => false,
         }
     }
 
     /// Returns the `Status` and the `Retry-After` delay, if the response is an error.
     pub(super) fn failure(&self) -> Option<(Status, Option<Duration>)> {
-        let Stage::Failing { head, text, .. } = &self.stage else { return None };
+        let ResponseStage::Failing { head, text, .. } = &self.stage else { return None };
         // Redirects and 2xx codes other than 200 are not part of the protocol, so they are errors too.
         let status = response_status(head.status, text);
         let retry_after = head.retry_after_at(self.unix).or(status.retry_after);
@@ -122,19 +122,19 @@ impl Exchange {
     /// Both cost the server as little as a refused connection. A request that was pending for longer may have reached it.
     pub(super) fn delay_after_loss(&self, now: Time, tuning: &Tuning) -> Delay {
         match self.stage {
-            Stage::Connecting => Delay::Refused,
-            Stage::AwaitingHead if now.since(self.sent_at) < tuning.short_watch => Delay::Refused,
-            Stage::AwaitingHead | Stage::Open | Stage::Failing { .. } => Delay::Step,
+            ResponseStage::Connecting => Delay::Refused,
+            ResponseStage::AwaitingHead if now.since(self.sent_at) < tuning.short_watch => Delay::Refused,
+            ResponseStage::AwaitingHead | ResponseStage::Open | ResponseStage::Failing { .. } => Delay::Step,
         }
     }
 
     pub(super) fn is_open(&self) -> bool {
-        matches!(self.stage, Stage::Open)
+        matches!(self.stage, ResponseStage::Open)
     }
 
     /// Returns true until the response headers have arrived.
     pub(super) fn awaits_head(&self) -> bool {
-        matches!(self.stage, Stage::Connecting | Stage::AwaitingHead)
+        matches!(self.stage, ResponseStage::Connecting | ResponseStage::AwaitingHead)
     }
 
     pub(super) fn is_paused(&self) -> bool {
@@ -167,14 +167,16 @@ impl Exchange {
             return None;
         }
         match self.stage {
-            Stage::Connecting => Some(Deadline { at: self.sent_at + tuning.connect, why: why::CONNECTING }),
-            Stage::AwaitingHead => Some(Deadline { at: self.sent_at + self.head_timeout, why: why::HEAD }),
-            Stage::Open => {
+            ResponseStage::Connecting => Some(Deadline { at: self.sent_at + tuning.connect, why: why::CONNECTING }),
+            ResponseStage::AwaitingHead => Some(Deadline { at: self.sent_at + self.head_timeout, why: why::HEAD }),
+            ResponseStage::Open => {
                 let silence = silence.map(|silence| Deadline { at: self.last_byte + silence, why: why::SILENCE });
                 let end = self.ends_at.map(|at| Deadline { at: at + tuning.watch_grace, why: why::END_OF_WATCH });
                 Deadline::sooner(silence, end)
             }
-            Stage::Failing { .. } => Some(Deadline { at: self.opened_at + tuning.error_body, why: why::ERROR_BODY }),
+            ResponseStage::Failing { .. } => {
+                Some(Deadline { at: self.opened_at + tuning.error_body, why: why::ERROR_BODY })
+            }
         }
     }
 }

@@ -57,7 +57,7 @@ pub use staged::Staged;
 
 pub(crate) use bitset::{Block, Blocks, merge};
 pub(crate) use commit::{Change, Spare, VersionUpdate};
-pub(crate) use index::{AllValues, Index, Source, Span, ValuesRef};
+pub(crate) use index::{AllValues, Index, IndexedBy, Span, ValuesRef};
 pub(crate) use item::{Gone, Item};
 pub(crate) use quarantine::Rejected;
 pub(crate) use slots::{Part, PartIter};
@@ -448,7 +448,7 @@ impl<T> Store<T> {
     }
 
     /// Finds an index by its source, whatever its name.
-    pub(crate) fn index_from(&self, source: impl Fn(&Source) -> bool) -> Option<&Index> {
+    pub(crate) fn index_from(&self, source: impl Fn(&IndexedBy) -> bool) -> Option<&Index> {
         self.indexes.iter().find(|index| source(index.source()))
     }
 
@@ -531,8 +531,8 @@ impl<T> Store<T> {
         let mut computed = fresh.values.iter();
         for index in &mut self.indexes {
             let values = match index.source() {
-                Source::Namespace => &[][..],
-                Source::Function | Source::Label(_) => computed.next().expect("each computed index has values"),
+                IndexedBy::Namespace => &[][..],
+                IndexedBy::Function | IndexedBy::Label(_) => computed.next().expect("each computed index has values"),
             };
             match old {
                 Some(_) => index.change(slot, values),

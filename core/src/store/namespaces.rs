@@ -2,7 +2,7 @@
 
 use super::Store;
 use super::commit::{Change, Commit, Committed, VersionUpdate};
-use super::index::Source;
+use super::index::IndexedBy;
 use super::slot::Slot;
 use super::staged::Staged;
 use crate::event::{Cause, Notification};
@@ -90,7 +90,7 @@ impl<T> Store<T> {
     /// The cached objects that a list covers and does not contain.
     pub(super) fn missing_from(&self, list: &Staged<T>) -> Vec<Slot> {
         let missing = |slot: &Slot| !list.survivors.contains(*slot);
-        match (&list.namespace, self.index_from(|source| matches!(source, Source::Namespace))) {
+        match (&list.namespace, self.index_from(|source| matches!(source, IndexedBy::Namespace))) {
             (Some(namespace), Some(index)) => index.slots(namespace).filter(missing).collect(),
             _ => self.slots().filter(missing).filter(|slot| list.covers(self.at(*slot).key().namespace())).collect(),
         }

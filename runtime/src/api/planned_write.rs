@@ -15,14 +15,14 @@ use std::sync::Arc;
 pub(super) struct PlannedWrite {
     plan: PlanEntry,
     write: ApiRequest,
-    stage: Stage,
+    stage: PlannedWriteStage,
     /// The stored object: null if there is none, and `None` if it could not be read.
     before: Option<Value>,
 }
 
 /// The progress of a planned write.
 #[derive(PartialEq, Eq)]
-enum Stage {
+enum PlannedWriteStage {
     Reading,
     Writing,
     Recorded,
@@ -57,18 +57,23 @@ impl PlannedWrite {
         let resource = &write.resource;
         let is_event = resource.plural == "events" && matches!(&*resource.group, "" | "events.k8s.io");
         if request.dry_run || is_event {
-            let planned = PlannedWrite { plan, write: write.clone(), stage: Stage::Unlisted, before: None };
+            let planned = PlannedWrite { plan, write: write.clone(), stage: PlannedWriteStage::Unlisted, before: None };
             return Ok((write, Box::new(planned)));
         }
         if write.name.is_empty() {
-            let planned = PlannedWrite { plan, write: write.clone(), stage: Stage::Writing, before: Some(Value::Null) };
+            let planned = PlannedWrite {
+                plan,
+                write: write.clone(),
+                stage: PlannedWriteStage::Writing,
+                before: Some(Value::Null),
+            };
             return Ok((write, Box::new(planned)));
         }
         // The other subresources respond with the object itself, and need not be readable.
         let subresource = Some("scale").filter(|scale| write.subresource == *scale);
         let key = Key::new(&write.namespace, &write.name);
         let read = ApiRequest::object(Verb::Get, resource, key.borrowed(), subresource)?;
-        Ok((read, Box::new(PlannedWrite { plan, write, stage: Stage::Reading, before: None })))
+        Ok((read, Box::new(PlannedWrite { plan, write, stage: PlannedWriteStage::Reading, before: None })))
     }
 
     pub(super) fn dry_run(&self) -> ApiRequest {
@@ -79,7 +84,7 @@ impl PlannedWrite {
     ///
     /// An unlisted write has one too, because `apply_child` sends its own dry runs, and lists their result itself.
     pub(super) fn warning_listener(&self) -> Option<WarningListener> {
-        if self.stage == Stage::Reading {
+        if self.stage == PlannedWriteStage::Reading {
             return None;
         }
         let plan = self.plan.clone();
@@ -89,16 +94,16 @@ impl PlannedWrite {
 
     /// Takes the final response to a request.
     pub(super) fn responded(&mut self, response: Result<&[u8], &ApiError>) -> Next {
-        if self.stage == Stage::Unlisted {
+        if self.stage == PlannedWriteStage::Unlisted {
             return Next::Return(None);
         }
         let response = response.map(|body| serde_json::from_slice(body).ok().filter(Value::is_object));
-        if self.stage == Stage::Reading {
+        if self.stage == PlannedWriteStage::Reading {
             self.before = response.unwrap_or_else(|error| error.is_not_found().then_some(Value::Null));
-            self.stage = Stage::Writing;
+            self.stage = PlannedWriteStage::Writing;
             return Next::Write;
         }
-        self.stage = Stage::Recorded;
+        self.stage = PlannedWriteStage::Recorded;
         match response {
             Ok(Some(after)) if self.write.is_collection_delete() => self.record_collection(&after),
             Ok(Some(mut after)) => {
@@ -197,7 +202,7 @@ impl PlannedWrite {
 
 impl Drop for PlannedWrite {
     fn drop(&mut self) {
-        if matches!(self.stage, Stage::Reading | Stage::Writing) {
+        if matches!(self.stage, PlannedWriteStage::Reading | PlannedWriteStage::Writing) {
             self.mark_incomplete("no response arrived");
         }
     }

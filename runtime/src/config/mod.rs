@@ -41,7 +41,7 @@ pub(crate) use proxy::Proxy;
 pub use tls::{TlsFiles, TlsSettings};
 pub(crate) use warnings::{WarningListener, Warnings};
 
-use auth::{ExitGuard, Plugin, Source};
+use auth::{ExitGuard, Plugin, PluginKind};
 use proxy::ProxySetting;
 use search::{Environment, load};
 use std::path::{Path, PathBuf};
@@ -474,8 +474,8 @@ impl Config {
     pub(crate) fn active_plugin(&self) -> Option<&Arc<Plugin>> {
         let has_header = !matches!(self.token, TokenSource::None) || self.basic.is_some();
         self.plugin.as_ref().filter(|plugin| match plugin.source {
-            Source::Exec(_) => !has_header && !self.has_certificate(),
-            Source::Oidc(_) => !has_header,
+            PluginKind::Exec(_) => !has_header && !self.has_certificate(),
+            PluginKind::Oidc(_) => !has_header,
         })
     }
 

@@ -2,7 +2,7 @@
 
 use super::running::ControllerCore;
 use super::source::{self, Attached, Sink};
-use super::startup::{AddedSource, Source};
+use super::startup::{AddedSource, SourceHandler};
 use super::trigger::ADDED;
 use crate::error::Error;
 use crate::factory::Lease;
@@ -77,7 +77,7 @@ impl ControllerCore {
         let (registration, handler) =
             attach(Sink { core: Arc::clone(self), trigger: ADDED, added: Some(id), waiting: None });
         registration.add_listener(Arc::clone(&self.signal));
-        let source = Source::new(informer, registration);
+        let source = SourceHandler::new(informer, registration);
         let added = AddedSource { source, waiting_since: Some(self.clock.now()), _lease: lease };
         let mut gate = self.gate.lock();
         // A stop sets its flag before it takes the sources.

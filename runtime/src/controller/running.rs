@@ -51,7 +51,7 @@ pub(super) type Selection = Box<dyn Fn() -> Vec<Key> + Send + Sync>;
 pub struct ControllerCore {
     /// For its reconciles, which must not keep it alive.
     pub(super) this: Weak<ControllerCore>,
-    pub(super) state: Mutex<State>,
+    pub(super) state: Mutex<ControllerState>,
     /// The primary resource is cluster-scoped.
     pub(super) cluster_scoped: bool,
     pub(crate) shard: Option<Shard>,
@@ -95,7 +95,7 @@ pub struct ControllerCore {
     pub(super) plan_progress: Mutex<PlanProgress>,
 }
 
-pub(super) struct State {
+pub(super) struct ControllerState {
     pub(super) machine: Controller,
     pub(super) admission: Admission<ExpectedWrite>,
     /// Read under this lock, so that no release of a held key is missed.
@@ -139,7 +139,7 @@ enum Report {
     Unwatched { source: String, key: Key },
 }
 
-impl State {
+impl ControllerState {
     pub(super) fn new(
         machine: Controller,
         admission: Admission<ExpectedWrite>,
@@ -147,7 +147,7 @@ impl State {
         relists: Relists,
         operator: Option<Arc<OperatorState>>,
     ) -> Self {
-        State {
+        ControllerState {
             machine,
             admission,
             caches,
@@ -164,7 +164,7 @@ impl State {
     }
 
     fn next(&mut self, now: Time, conditions: Conditions, reports: &mut Vec<Report>) -> Option<Run> {
-        let State { machine, admission, caches, .. } = self;
+        let ControllerState { machine, admission, caches, .. } = self;
         let namespaces_changed = caches.report_changes(admission);
         let run = admission.next(now, machine, conditions, caches);
         let _namespaces = std::mem::take(&mut caches.guards);
@@ -288,7 +288,7 @@ impl ControllerCore {
         self.enqueue_with([key], |state, now, key| state.echoes.updated(now, &mut state.machine, key, update.clone()));
     }
 
-    fn enqueue_with(&self, keys: impl IntoIterator<Item = Key>, enqueue: impl Fn(&mut State, Time, Key)) {
+    fn enqueue_with(&self, keys: impl IntoIterator<Item = Key>, enqueue: impl Fn(&mut ControllerState, Time, Key)) {
         let now = self.clock.now();
         self.update(|state| {
             let before = next_timer(&state.machine);
@@ -307,7 +307,7 @@ impl ControllerCore {
 
     /// Enqueues a key if it was held because its object did not decode.
     pub(super) fn release(&self, key: &Key) {
-        self.update(|State { admission, machine, .. }| {
+        self.update(|ControllerState { admission, machine, .. }| {
             admission.recheck_key(self.clock.now(), machine, key, HoldReason::Undecodable)
         });
     }
@@ -322,7 +322,7 @@ impl ControllerCore {
         }
     }
 
-    pub(super) fn conditions(&self, state: &State, leading: bool) -> Conditions {
+    pub(super) fn conditions(&self, state: &ControllerState, leading: bool) -> Conditions {
         let fresh = self.fresh.load(Ordering::SeqCst)
             && !state.caches.has_skipped_source()
             && !state.relists.holds(&state.caches.all, &state.caches.listener);
@@ -330,7 +330,7 @@ impl ControllerCore {
     }
 
     /// Changes the state, and wakes the waiting workers if `change` returns true.
-    pub(super) fn update(&self, change: impl FnOnce(&mut State) -> bool) {
+    pub(super) fn update(&self, change: impl FnOnce(&mut ControllerState) -> bool) {
         let mut state = self.state.lock();
         if change(&mut state) && std::mem::take(&mut state.parked) {
             drop(state);
@@ -486,7 +486,7 @@ impl ControllerCore {
         if let Some(position) = state.running.iter().position(|running| running.key == *run.key()) {
             state.running.remove(position);
         }
-        let State { echoes, machine, .. } = &mut *state;
+        let ControllerState { echoes, machine, .. } = &mut *state;
         let timer = next_timer(machine);
         echoes.run_ended(now, machine, &mut run, &verdict);
         let has_new_timer = timer != next_timer(machine);

@@ -9,7 +9,7 @@
 //! - every write, under `read_own_writes`, so that the key does not run again before the caches contain it.
 
 use super::own_writes::ExpectedWrite;
-use super::running::{ControllerCore, State};
+use super::running::{ControllerCore, ControllerState};
 use super::shared::ControllerScope;
 use crate::api::plan_log::PlanEntry;
 use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget, Written};
@@ -184,7 +184,7 @@ impl ControllerCore {
         self.add_source_caches(&mut caches);
         let expected: Vec<_> = caches.iter().filter_map(|cache| ExpectedWrite::new(cache, target, outcome)).collect();
         let now = self.clock.now();
-        self.update(|State { admission, machine, .. }| {
+        self.update(|ControllerState { admission, machine, .. }| {
             admission.write_ended(now, key, expected);
             admission.recheck_key(now, machine, key, HoldReason::OwnWrites)
         });

@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 pub const GATE_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The handler on one informer that enqueues keys for the controller.
-pub(super) struct Source {
+pub(super) struct SourceHandler {
     registration: Registration,
     status: Arc<Status>,
     cache: Weak<dyn AnyCache>,
@@ -32,7 +32,7 @@ pub(super) struct Source {
 ///
 /// Dropping it removes its handler, which may drop user code. Do that under no lock.
 pub(super) struct AddedSource {
-    pub(super) source: Source,
+    pub(super) source: SourceHandler,
     /// When it was added; `None` once it has synced or was reported as late.
     pub(super) waiting_since: Option<Time>,
     pub(super) _lease: Lease,
@@ -68,7 +68,7 @@ pub(super) enum GateCheck {
 /// All sources of one controller, its own informer first.
 #[derive(Default)]
 pub(super) struct Gate {
-    sources: Vec<Source>,
+    sources: Vec<SourceHandler>,
     /// Sources that were added to the running controller. They do not delay the start.
     pub(super) added: BTreeMap<u64, AddedSource>,
     opened: bool,
@@ -77,12 +77,12 @@ pub(super) struct Gate {
     stalled_since: Option<Time>,
 }
 
-impl Source {
+impl SourceHandler {
     pub(super) fn new<T: Send + Sync + 'static>(informer: &InformerHandle<T>, registration: Registration) -> Self {
         let registry = Weak::clone(&informer.0.registry);
         let factory_is_stopping = Box::new(move || registry.upgrade().is_none_or(|registry| registry.is_stopping()));
         let cache = Arc::downgrade(&(Arc::clone(&informer.0) as Arc<dyn AnyCache>));
-        Source { registration, status: Arc::clone(&informer.0.status), cache, factory_is_stopping }
+        SourceHandler { registration, status: Arc::clone(&informer.0.status), cache, factory_is_stopping }
     }
 
     pub(super) fn registration(&self) -> &Registration {
@@ -110,7 +110,7 @@ impl Source {
 }
 
 impl Gate {
-    pub(super) fn new(sources: Vec<Source>) -> Self {
+    pub(super) fn new(sources: Vec<SourceHandler>) -> Self {
         Gate { sources, ..Gate::default() }
     }
 
@@ -129,7 +129,7 @@ impl Gate {
         if self.opened {
             return self.check_added(now);
         }
-        let awaited: Vec<_> = self.sources.iter().filter_map(Source::awaited).collect();
+        let awaited: Vec<_> = self.sources.iter().filter_map(SourceHandler::awaited).collect();
         if awaited.is_empty() {
             self.opened = true;
             return GateCheck::Opened;
@@ -167,7 +167,7 @@ impl Gate {
     /// Finds a source that has ended. Its cache is stale from then on, so the controller must not continue.
     fn ended(&self) -> Option<Ended> {
         let added = self.added.values().map(|added| &added.source);
-        self.sources.iter().chain(added).find(|source| source.has_ended()).map(Source::ended)
+        self.sources.iter().chain(added).find(|source| source.has_ended()).map(SourceHandler::ended)
     }
 
     fn wait(&mut self, now: Time, awaited: Vec<Awaited>) -> GateCheck {
@@ -194,7 +194,7 @@ impl Gate {
             Awaited::Informer(lagging) => !lagging.started || lagging.fed,
             Awaited::Delivery(_) => false,
         };
-        let is_ready = |source: &Source| source.status.synced.load(Ordering::Acquire);
+        let is_ready = |source: &SourceHandler| source.status.synced.load(Ordering::Acquire);
         awaited.iter().any(needs_help) || self.sources.iter().any(is_ready)
     }
 }
@@ -218,7 +218,7 @@ mod tests {
             .iter()
             .map(|informer| {
                 let (registration, deliveries) = informer.channel(HandlerOptions::default());
-                (Source::new(informer, registration), deliveries)
+                (SourceHandler::new(informer, registration), deliveries)
             })
             .unzip();
         let mut gate = Gate::new(sources);

@@ -1,6 +1,6 @@
 //! What `informer-testkit` needs from a controller.
 
-use super::running::{ControllerCore, State};
+use super::running::{ControllerCore, ControllerState};
 use informer_core::__private::skip_delays_until;
 use informer_core::time::Duration;
 
@@ -37,7 +37,7 @@ impl ControllerCore {
         }
         let mut state = self.state.lock();
         let now = self.clock.now();
-        let State { machine, admission, .. } = &mut *state;
+        let ControllerState { machine, admission, .. } = &mut *state;
         if caches_current_after == Some(machine.counts().reconciles) {
             admission.forget_writes();
         }

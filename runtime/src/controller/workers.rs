@@ -2,7 +2,7 @@
 //!
 //! Below the limit, one worker is always free. It takes the next key and fires the timers, however many reconciles hang.
 
-use super::running::{ControllerCore, State};
+use super::running::{ControllerCore, ControllerState};
 use informer_core::controller::ControllerConfig;
 
 /// The limit of a controller that replaces slow workers. On threads, each hung reconcile keeps one.
@@ -47,7 +47,7 @@ impl ControllerCore {
         true
     }
 
-    fn free_workers(&self, state: &State) -> usize {
+    fn free_workers(&self, state: &ControllerState) -> usize {
         (self.permanent_workers() + state.extra_workers).saturating_sub(state.running.len())
     }
 }

@@ -36,7 +36,7 @@ pub struct FactoryOptions {
     pub(crate) needs_fresh_caches: bool,
     /// Set by `ManagerOptions::standby_on_lease_loss`.
     pub(crate) rejoins: bool,
-    pub(crate) parent_shared: Weak<crate::informer::Shared>,
+    pub(crate) parent_shared: Weak<crate::informer::FactoryShared>,
     /// Controllers keep the recent runs of each key, for the status page.
     pub(crate) records_runs: bool,
 }

@@ -20,7 +20,7 @@ use crate::informer::driver::{Drive, InformerDriver};
 use crate::informer::manual::{FedSpec, Feeder};
 use crate::informer::namespaces::{SetKind, checked_names};
 use crate::informer::source::Source;
-use crate::informer::{AnyCache, InformerHandle, InformerSpec, Inner, RegistryRef, Round, Shared, Status};
+use crate::informer::{AnyCache, FactoryShared, InformerHandle, InformerSpec, Inner, RegistryRef, Round, Status};
 use crate::observe::Observed;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{Arc, Mutex, Weak};
@@ -91,7 +91,7 @@ impl InformerRegistry {
     pub(crate) fn informer<T: Send + Sync + 'static>(
         self: &Arc<Self>,
         spec: InformerSpec<T>,
-        shared: &Arc<Shared>,
+        shared: &Arc<FactoryShared>,
         hold: Hold,
     ) -> Result<InformerHandle<T>, Error> {
         if let Some(SetKind::Fixed(names)) = &spec.namespaces {
@@ -107,7 +107,7 @@ impl InformerRegistry {
     pub(crate) fn fed<T: Send + Sync + 'static>(
         self: &Arc<Self>,
         spec: FedSpec<T>,
-        shared: &Arc<Shared>,
+        shared: &Arc<FactoryShared>,
     ) -> Result<(InformerHandle<T>, Feeder<T>), Error> {
         let spec = shared.defaults.apply_resync(spec.into_spec());
         let number = self.feeders.fetch_add(1, Ordering::Relaxed) + 1;
@@ -126,7 +126,7 @@ impl InformerRegistry {
         self: &Arc<Self>,
         source: &Source,
         spec: InformerSpec<T>,
-        shared: &Arc<Shared>,
+        shared: &Arc<FactoryShared>,
     ) -> Result<InformerHandle<T>, Error> {
         let spec = shared.defaults.apply_resync(spec.for_custom_source()?);
         let number = self.feeders.fetch_add(1, Ordering::Relaxed) + 1;
@@ -143,7 +143,7 @@ impl InformerRegistry {
         self: &Arc<Self>,
         mut spec: InformerSpec<T>,
         options: Fingerprint,
-        shared: &Arc<Shared>,
+        shared: &Arc<FactoryShared>,
         hold: Hold,
         drive: impl FnOnce(InformerDriver<T>, Arc<Inner<T>>) -> Box<dyn Drive>,
     ) -> Result<InformerHandle<T>, Error> {

@@ -28,7 +28,7 @@ pub struct Channel<T> {
     /// How many notifications may accumulate before `push` wakes a parked handler.
     wake_after: usize,
     pub(super) signal: Signal,
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<HandlerShared>,
     /// Reports to the driver that a full ring has room again, or that the receiver is gone.
     pub(super) report_to_driver: Box<ReportFn>,
     /// The factory's log, and the informer's resource.
@@ -88,7 +88,7 @@ pub(crate) enum Pushed {
 }
 
 /// A handler's identity and status flags, which do not depend on the object type.
-pub(super) struct Shared {
+pub(super) struct HandlerShared {
     pub(super) id: HandlerId,
     pub(super) name: String,
     /// The handler has processed the initial state.
@@ -124,7 +124,7 @@ impl<T> Channel<T> {
             report_to_driver: driver,
             panic_log: None,
             signal: Signal::new(),
-            shared: Arc::new(Shared {
+            shared: Arc::new(HandlerShared {
                 id,
                 name: options.name.clone(),
                 synced: AtomicBool::new(false),
@@ -355,7 +355,7 @@ impl<T> Channel<T> {
     }
 }
 
-impl Shared {
+impl HandlerShared {
     pub(super) fn finish(&self) {
         self.finished.store(true, Ordering::Release);
         self.notify_state_change();

@@ -1,6 +1,6 @@
 //! [`Registration`]: the user's handle to a handler.
 
-use super::channel::{Channel, Shared};
+use super::channel::{Channel, HandlerShared};
 use crate::error::Error;
 use crate::guard;
 use crate::sync::atomic::Ordering;
@@ -18,7 +18,7 @@ type Count = dyn Fn() -> (usize, RingStats) + Send + Sync;
 #[doc(alias = "ResourceEventHandlerRegistration")]
 #[derive(Clone)]
 pub struct Registration {
-    shared: Arc<Shared>,
+    shared: Arc<HandlerShared>,
     remove: Arc<Remove>,
     count: Arc<Count>,
     in_async_runtime: Option<fn() -> bool>,

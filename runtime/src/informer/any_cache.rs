@@ -2,7 +2,7 @@
 
 use super::freshness::Round;
 use super::namespaces::NamespaceSet;
-use super::{Inner, Shared, Status};
+use super::{FactoryShared, Inner, Status};
 use crate::api::current_scope;
 use crate::error::Lagging;
 use crate::sync::Arc;
@@ -17,7 +17,7 @@ use informer_core::{Key, Uid, Version};
 /// Except for `keys`, these methods run no user code, so they can be called under a controller's lock.
 pub(crate) trait AnyCache: Send + Sync {
     fn status(&self) -> &Status;
-    fn shared(&self) -> &Shared;
+    fn shared(&self) -> &FactoryShared;
     fn scope(&self) -> &Scope;
     fn shard(&self) -> Option<Shard>;
     fn is_optional(&self) -> bool;
@@ -115,7 +115,7 @@ impl<T: Send + Sync + 'static> AnyCache for Inner<T> {
         &self.status
     }
 
-    fn shared(&self) -> &Shared {
+    fn shared(&self) -> &FactoryShared {
         &self.shared
     }
 

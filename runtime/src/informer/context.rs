@@ -11,7 +11,7 @@ use crate::observe::{Observed, Observer, ResponseHook, notify_observer};
 use crate::sync::{Arc, Signal};
 
 /// The state that a factory shares with its informers and their drivers.
-pub(crate) struct Shared {
+pub(crate) struct FactoryShared {
     /// Wakes the drivers when commands are pending or the factory stops.
     pub(crate) wake: Arc<Signal>,
     /// Notified when an informer or handler syncs, fails or stops.
@@ -34,7 +34,7 @@ pub(crate) struct Shared {
     pub(crate) rollbacks: Arc<SharedRollbacks>,
 }
 
-impl Shared {
+impl FactoryShared {
     pub(crate) fn observe(&self, observed: &Observed<'_>) {
         notify_observer(self.observer.as_ref(), observed);
     }

@@ -162,7 +162,7 @@ pub(crate) struct InformerDriver<T> {
     machine: Machine<T>,
     codec: Quiet<Codec<T>>,
     inner: Arc<Inner<T>>,
-    shared: Arc<crate::informer::Shared>,
+    shared: Arc<crate::informer::FactoryShared>,
     waiting: Vec<Arc<Channel<T>>>,
     attached: Vec<Arc<Channel<T>>>,
     /// Created at the first event, because a `tracing` subscriber is user code and must not run under the registry's lock.
@@ -185,7 +185,11 @@ pub(crate) struct InformerDriver<T> {
 }
 
 impl<T: Send + Sync + 'static> InformerDriver<T> {
-    pub(crate) fn new(spec: InformerSpec<T>, inner: Arc<Inner<T>>, shared: Arc<crate::informer::Shared>) -> Self {
+    pub(crate) fn new(
+        spec: InformerSpec<T>,
+        inner: Arc<Inner<T>>,
+        shared: Arc<crate::informer::FactoryShared>,
+    ) -> Self {
         let is_optional = spec.config.reflector.optional;
         let mut machine =
             Machine::new(spec.config, shared.fixed_seed.unwrap_or_else(random_seed), inner.namespaces.clone());

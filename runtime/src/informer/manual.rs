@@ -59,7 +59,7 @@ pub use spec::FedSpec;
 use crate::error::{Error, Refusal};
 use crate::guard;
 use crate::informer::driver::InformerDriver;
-use crate::informer::{InformerHandle, Inner, Shared};
+use crate::informer::{FactoryShared, InformerHandle, Inner};
 use crate::sync::{Arc, deadline};
 use driver::{DriverSlot, ManualDrive};
 use informer_core::fifo::COMMIT_EVENTS;
@@ -86,7 +86,11 @@ pub struct Feeder<T> {
 
 impl<T: Send + Sync + 'static> Feeder<T> {
     /// Shares a new driver between a feeder and the handle that the adapter runs.
-    pub(crate) fn new(driver: InformerDriver<T>, inner: Arc<Inner<T>>, shared: &Arc<Shared>) -> (Self, ManualDrive<T>) {
+    pub(crate) fn new(
+        driver: InformerDriver<T>,
+        inner: Arc<Inner<T>>,
+        shared: &Arc<FactoryShared>,
+    ) -> (Self, ManualDrive<T>) {
         let (slot, drive) = DriverSlot::new(driver, &inner, shared);
         (Feeder { slot, inner }, drive)
     }

@@ -1,6 +1,6 @@
 //! [`Namespaces`]: the set of namespaces that a multi-namespace informer watches.
 
-use super::context::Shared;
+use super::context::FactoryShared;
 use super::freshness::Round;
 use super::status::Status;
 use crate::error::Error;
@@ -142,7 +142,7 @@ pub(crate) struct NamespaceSet {
     /// Incremented after every change, before the listeners are notified.
     generation: AtomicU64,
     status: Arc<Status>,
-    shared: Arc<Shared>,
+    shared: Arc<FactoryShared>,
 }
 
 /// The namespaces and their listeners, behind the set's lock.
@@ -214,7 +214,7 @@ impl State {
 }
 
 impl NamespaceSet {
-    pub(super) fn new(kind: &SetKind, status: Arc<Status>, shared: Arc<Shared>) -> Self {
+    pub(super) fn new(kind: &SetKind, status: Arc<Status>, shared: Arc<FactoryShared>) -> Self {
         let mut state = State::default();
         match kind {
             SetKind::Editable(names) | SetKind::Fixed(names) => want_only(&mut state.entries, names.iter().cloned()),

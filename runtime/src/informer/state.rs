@@ -1,6 +1,6 @@
 //! The state that an informer's handles share with its driver.
 
-use super::context::Shared;
+use super::context::FactoryShared;
 use super::namespaces::NamespaceSet;
 use super::spec::InformerSpec;
 use super::status::Status;
@@ -43,7 +43,7 @@ pub(crate) trait RegistryRef<T>: Send + Sync {
 /// One informer, as its handles and its driver share it.
 ///
 /// The cached objects are in [`SharedStore`], and the flags and health that do not depend on `T` in [`Status`].
-/// [`Shared`] belongs to the factory, and is the same for all of its informers.
+/// [`FactoryShared`] belongs to the factory, and is the same for all of its informers.
 pub(crate) struct Inner<T> {
     pub(crate) resource: Resource,
     pub(crate) store: Arc<SharedStore<T>>,
@@ -62,7 +62,7 @@ pub(crate) struct Inner<T> {
     /// The name of the format of saved objects.
     pub(super) schema: String,
     pub(super) next_handler: AtomicU64,
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<FactoryShared>,
 }
 
 impl<T: Send + Sync + 'static> Inner<T> {
@@ -70,7 +70,7 @@ impl<T: Send + Sync + 'static> Inner<T> {
         spec: &InformerSpec<T>,
         scope: Scope,
         status: Arc<Status>,
-        shared: &Arc<Shared>,
+        shared: &Arc<FactoryShared>,
         registry: Weak<dyn RegistryRef<T>>,
     ) -> Self {
         let resource = spec.config.reflector.resource.clone();

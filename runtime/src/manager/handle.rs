@@ -16,10 +16,10 @@ use std::net::SocketAddr;
 
 /// Stops a manager and reads its state. It is cheap to clone, and no method waits except for your own health checks.
 #[derive(Clone)]
-pub struct ManagerHandle(pub(super) Arc<Shared>);
+pub struct ManagerHandle(pub(super) Arc<ManagerShared>);
 
 /// The state that a manager shares with its handles.
-pub(super) struct Shared {
+pub(super) struct ManagerShared {
     pub(super) factory: Box<dyn ManagedFactory>,
     /// The factories of the shards that run in this replica.
     pub(super) shards: Mutex<Vec<Arc<dyn ManagedFactory>>>,

@@ -15,7 +15,7 @@ mod term;
 
 use super::checks::Checks;
 use super::exit::{ManagerError, StopReason};
-use super::handle::{ManagerHandle, Shared};
+use super::handle::{ManagerHandle, ManagerShared};
 use super::hooks::Hooks;
 use super::options::ManagerOptions;
 use super::signals::Subscription;
@@ -44,7 +44,7 @@ pub struct ManagerCore {
     handle: ManagerHandle,
     /// Set by `run`. A caller of `step` runs the elections itself, and cannot have tasks.
     host: Option<Arc<dyn Host>>,
-    phase: Phase,
+    phase: ManagerPhase,
     /// When `run` was called, or last waited for a CRD.
     started: Round,
     term: Term,
@@ -67,7 +67,7 @@ pub struct ManagerCore {
 
 /// The phases of a manager, in order.
 #[derive(Clone, Copy)]
-enum Phase {
+enum ManagerPhase {
     New,
     /// The informers wait for the `BeforeSync` tasks to run.
     Starting,
@@ -105,7 +105,7 @@ impl ManagerCore {
         }
         let condition = Arc::clone(&hooks);
         factory.core().set_run_condition(Arc::new(move || condition.may_reconcile()));
-        let handle = ManagerHandle(Arc::new(Shared {
+        let handle = ManagerHandle(Arc::new(ManagerShared {
             factory,
             shards: Mutex::default(),
             shard_statuses: Mutex::default(),
@@ -121,13 +121,13 @@ impl ManagerCore {
             stop: OnceLock::new(),
             address: OnceLock::new(),
         }));
-        handle.factory().supervisor.get_or_init(|| Arc::<Shared>::downgrade(&handle.0));
+        handle.factory().supervisor.get_or_init(|| Arc::<ManagerShared>::downgrade(&handle.0));
         Ok(ManagerCore {
             #[cfg(feature = "http-server")]
             _server: super::http::serve(options.http, &handle)?,
             handle,
             host: None,
-            phase: Phase::New,
+            phase: ManagerPhase::New,
             started: Round::now(),
             term: Term::new(Holder::Manager, factory_options.rejoins),
             barrier: None,
@@ -225,16 +225,16 @@ impl ManagerCore {
             let now = factory.clock().instant_now();
             self.step_shards();
             let step = match self.phase {
-                Phase::New => self.start(now),
-                Phase::Starting => self.start_informers(seen, now),
-                Phase::Syncing(until) => self.sync(seen, now, until),
-                Phase::Running if self.planning.is_some() => self.supervise_plan(seen, now),
-                Phase::Running => self.supervise(seen, now),
-                Phase::Stopping(shutdown) => {
+                ManagerPhase::New => self.start(now),
+                ManagerPhase::Starting => self.start_informers(seen, now),
+                ManagerPhase::Syncing(until) => self.sync(seen, now, until),
+                ManagerPhase::Running if self.planning.is_some() => self.supervise_plan(seen, now),
+                ManagerPhase::Running => self.supervise(seen, now),
+                ManagerPhase::Stopping(shutdown) => {
                     self.stop_checks();
                     self.shut_down(shutdown, seen, now)
                 }
-                Phase::Stopped => Some(ManagerStep::Done(self.take_result())),
+                ManagerPhase::Stopped => Some(ManagerStep::Done(self.take_result())),
             };
             if let Some(step) = step {
                 *self.handle.0.shard_statuses.lock() = self.groups.iter().flat_map(ShardGroup::statuses).collect();
@@ -248,12 +248,16 @@ impl ManagerCore {
         let factory = self.handle.factory();
         for group in &mut self.groups {
             match self.phase {
-                Phase::Running if self.handle.stop_reason().is_none() => group.run(factory, self.shutdown_timeout),
-                Phase::New | Phase::Starting | Phase::Syncing(_) | Phase::Running => {}
-                Phase::Stopping(_) | Phase::Stopped => group.drain(factory.clock().now(), self.shutdown_timeout),
+                ManagerPhase::Running if self.handle.stop_reason().is_none() => {
+                    group.run(factory, self.shutdown_timeout)
+                }
+                ManagerPhase::New | ManagerPhase::Starting | ManagerPhase::Syncing(_) | ManagerPhase::Running => {}
+                ManagerPhase::Stopping(_) | ManagerPhase::Stopped => {
+                    group.drain(factory.clock().now(), self.shutdown_timeout)
+                }
             }
         }
-        if let (Some(planning), Phase::Stopping(_)) = (&mut self.planning, self.phase) {
+        if let (Some(planning), ManagerPhase::Stopping(_)) = (&mut self.planning, self.phase) {
             planning.stop_shards();
         }
         let planned = self.planning.iter().flat_map(Planning::shards);
@@ -317,7 +321,7 @@ impl ManagerCore {
             tracing::warn!("leader tasks run on every replica, because this sharded manager has no leader election");
         }
         self.start_tasks(RunWhen::BeforeSync, now);
-        self.phase = Phase::Starting;
+        self.phase = ManagerPhase::Starting;
         None
     }
 
@@ -336,7 +340,7 @@ impl ManagerCore {
             return Some(ManagerStep::Wait(seen, starting_until));
         }
         self.handle.0.factory.start();
-        self.phase = Phase::Syncing(deadline(now, self.sync_timeout));
+        self.phase = ManagerPhase::Syncing(deadline(now, self.sync_timeout));
         None
     }
 
@@ -361,11 +365,11 @@ impl ManagerCore {
             }
             self.handle.0.hooks.synced.store(true, Ordering::Release);
             self.start_tasks(RunWhen::AfterSync, now);
-            self.phase = Phase::Running;
+            self.phase = ManagerPhase::Running;
             self.handle.elector().filter(|_| self.planning.is_none()).cloned().map(ManagerStep::Campaign)
         } else if self.handle.0.check_error().is_some() {
             // The cause is known and logged, and a restart would not cure it.
-            self.phase = Phase::Syncing(deadline(now, self.sync_timeout));
+            self.phase = ManagerPhase::Syncing(deadline(now, self.sync_timeout));
             Some(ManagerStep::Wait(seen, Some(now + 10 * POLL_INTERVAL)))
         } else if now >= until {
             if self.handle.0.tasks.is_running(RunWhen::BeforeSync) {
@@ -406,6 +410,6 @@ impl ManagerCore {
         } else if let Some(reason) = self.handle.stop_reason() {
             self.begin_drain(now, Ok(reason));
         }
-        matches!(self.phase, Phase::Stopping(_))
+        matches!(self.phase, ManagerPhase::Stopping(_))
     }
 }

@@ -5,7 +5,7 @@ use crate::controller::ControllerStatus;
 use crate::controller::rollout::RolloutStatus;
 use crate::informer::InformerHealth;
 use crate::sharding::ShardStatus;
-use informer_core::__private::Phase;
+use informer_core::__private::RolloutPhase;
 use informer_core::controller::Counts;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
@@ -138,7 +138,7 @@ fn rollouts(out: &mut DescriptorEncoder, rollouts: &[(&str, RolloutStatus)]) -> 
         "informer_rollout_oldest_change_seconds",
         "Time since the oldest Progressing parent was admitted.",
         |rollout| {
-            let progressing = rollout.changing.iter().filter(|(_, state, _)| state.phase == Phase::Progressing);
+            let progressing = rollout.changing.iter().filter(|(_, state, _)| state.phase == RolloutPhase::Progressing);
             progressing.map(|(_, _, age)| age.as_secs_f64()).fold(0.0, f64::max)
         },
     )

@@ -8,7 +8,7 @@ pub(super) use audit::Audit;
 pub(super) use inspection::inspect;
 pub(super) use startup::StartupCheck;
 
-use super::handle::Shared;
+use super::handle::ManagerShared;
 use informer_core::__private::{KindUse, Needs};
 use informer_core::operator::Need;
 use serde_json::Value;
@@ -44,7 +44,7 @@ impl StatedNeeds {
     }
 }
 
-impl Shared {
+impl ManagerShared {
     /// Everything that has been declared so far.
     pub(super) fn needs(&self) -> Needs {
         let mut needs = self.needs_outside_factory.lock().clone();

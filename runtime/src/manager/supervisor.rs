@@ -1,12 +1,12 @@
 //! Reports to the test kit whether a manager has started all of its controllers, and what it has not declared.
 
-use super::handle::Shared;
+use super::handle::ManagerShared;
 use crate::factory::FactoryCore;
 use crate::factory::supervisor::ManagerStatus;
 use crate::sync::atomic::Ordering;
 use informer_core::time::Time;
 
-impl ManagerStatus for Shared {
+impl ManagerStatus for ManagerShared {
     fn blocked_reason(&self, since: Time) -> Option<String> {
         if !self.hooks.synced.load(Ordering::Acquire) {
             let not_started = || "the manager has not started; call Manager::run on another thread or task".into();

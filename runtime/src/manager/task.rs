@@ -53,7 +53,7 @@ pub enum RunWhen {
 
 /// The lifecycle of a task.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum TaskState {
     NotStarted,
     /// Spawned at this instant, but not yet running.
     Starting(Instant),
@@ -71,7 +71,7 @@ pub struct Task {
     factory: Mutex<Option<TaskFactory>>,
     pub(super) is_repeated: bool,
     hooks: Arc<Hooks>,
-    state: Mutex<State>,
+    state: Mutex<TaskState>,
     /// Set before the state becomes `Failed`.
     failure: Mutex<Option<BoxError>>,
     stopping: AtomicBool,
@@ -91,7 +91,7 @@ impl Task {
             factory: Mutex::default(),
             is_repeated: false,
             hooks,
-            state: Mutex::new(State::NotStarted),
+            state: Mutex::new(TaskState::NotStarted),
             failure: Mutex::default(),
             stopping: AtomicBool::new(false),
             cancelled: AtomicBool::new(false),
@@ -155,19 +155,19 @@ impl Task {
     /// Lets the manager start the next phase. A task that blocks has to call it, because its first poll is its last.
     pub fn mark_running(&self) {
         let mut state = self.state.lock();
-        if matches!(*state, State::Starting(_)) {
-            *state = State::Running;
+        if matches!(*state, TaskState::Starting(_)) {
+            *state = TaskState::Running;
             drop(state);
             self.changed.notify();
         }
     }
 
-    pub(super) fn state(&self) -> State {
+    pub(super) fn state(&self) -> TaskState {
         *self.state.lock()
     }
 
     pub(super) fn is_running(&self) -> bool {
-        matches!(self.state(), State::Starting(_) | State::Running)
+        matches!(self.state(), TaskState::Starting(_) | TaskState::Running)
     }
 
     pub(super) fn take_failure(&self) -> Option<BoxError> {
@@ -188,7 +188,7 @@ impl Task {
     }
 
     pub(super) fn spawn(self: &Arc<Self>, body: TaskBody, host: &Arc<dyn Host>, now: Instant) {
-        *self.state.lock() = State::Starting(now);
+        *self.state.lock() = TaskState::Starting(now);
         let mut body = body(Arc::clone(self));
         if self.is_repeated {
             body = Box::pin(Arc::clone(self).restart_after_errors(body, Arc::clone(host)));
@@ -297,18 +297,18 @@ impl Drop for Run {
         guard::drop_catching_panic(self.body.take());
         let task = &self.task;
         let (state, failure) = match self.result.take() {
-            Some(Ok(())) => (State::Finished, None),
+            Some(Ok(())) => (TaskState::Finished, None),
             // Its requests fail once the Lease is lost, which is no reason to stop the manager.
             Some(Err(error)) if task.is_repeated && task.is_cancelled() => {
                 _ = guard::call(move || {
                     let cause = with_sources(&*error);
                     tracing::info!("the cancelled task \"{}\" ended: {}", Escaped(&task.name), Escaped(&cause));
                 });
-                (State::Cancelled, None)
+                (TaskState::Cancelled, None)
             }
-            Some(Err(error)) => (State::Failed, Some(error)),
-            None if task.is_cancelled() => (State::Cancelled, None),
-            None => (State::Failed, Some("its async runtime shut down".into())),
+            Some(Err(error)) => (TaskState::Failed, Some(error)),
+            None if task.is_cancelled() => (TaskState::Cancelled, None),
+            None => (TaskState::Failed, Some("its async runtime shut down".into())),
         };
         *task.failure.lock() = failure;
         *task.state.lock() = state;

@@ -1,7 +1,7 @@
 //! [`Tasks`]: starts and stops the user's tasks, one phase at a time.
 
 use super::exit::ManagerError;
-use super::task::{RunWhen, State, Task, TaskBody};
+use super::task::{RunWhen, Task, TaskBody, TaskState};
 use crate::clock::Clock;
 use crate::guard;
 use crate::leader::host::Host;
@@ -62,8 +62,12 @@ impl Tasks {
     /// While a task is starting, returns how long the next phase waits for it.
     pub(super) fn starting_until(&self, now: Instant) -> Option<Instant> {
         self.all().iter().find_map(|task| match task.state() {
-            State::Starting(since) => Some(since + START_TIMEOUT).filter(|until| now < *until),
-            State::NotStarted | State::Running | State::Finished | State::Failed | State::Cancelled => None,
+            TaskState::Starting(since) => Some(since + START_TIMEOUT).filter(|until| now < *until),
+            TaskState::NotStarted
+            | TaskState::Running
+            | TaskState::Finished
+            | TaskState::Failed
+            | TaskState::Cancelled => None,
         })
     }
 

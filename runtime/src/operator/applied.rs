@@ -27,7 +27,7 @@ pub struct AppliedChild {
 pub(super) struct ChildState {
     pub(super) resource: Resource,
     pub(super) key: Key,
-    pub(super) state: State,
+    pub(super) state: ChildContent,
     pub(super) rule: Option<ReadinessRule>,
     pub(super) tracker: Arc<Tracker>,
     /// Another client has changed it, and its repair is delayed.
@@ -36,7 +36,7 @@ pub(super) struct ChildState {
     pub(super) is_planned: bool,
 }
 
-pub(super) enum State {
+pub(super) enum ChildContent {
     Cached(Box<dyn Cached>),
     Parsed(Value),
     Response(Vec<u8>),
@@ -58,10 +58,10 @@ impl AppliedChild {
 
     fn json(&self) -> Result<Cow<'_, [u8]>, Error> {
         match &self.child.state {
-            State::Cached(cached) => Ok(cached.to_json()?.to_string().into_bytes().into()),
-            State::Parsed(object) => Ok(object.to_string().into_bytes().into()),
-            State::Response(body) => Ok(body.into()),
-            State::MetadataOnly => Err(Error::Context(format!("cannot decode the child: {ONLY_METADATA}"))),
+            ChildContent::Cached(cached) => Ok(cached.to_json()?.to_string().into_bytes().into()),
+            ChildContent::Parsed(object) => Ok(object.to_string().into_bytes().into()),
+            ChildContent::Response(body) => Ok(body.into()),
+            ChildContent::MetadataOnly => Err(Error::Context(format!("cannot decode the child: {ONLY_METADATA}"))),
         }
     }
 
@@ -89,10 +89,10 @@ impl ChildState {
     /// Null if only its metadata is known.
     pub(super) fn object(&self) -> Result<Value, Error> {
         match &self.state {
-            State::Cached(cached) => cached.to_json(),
-            State::Parsed(object) => Ok(object.clone()),
-            State::Response(body) => decode_masked(body, FieldMask::ALL),
-            State::MetadataOnly => Ok(Value::Null),
+            ChildContent::Cached(cached) => cached.to_json(),
+            ChildContent::Parsed(object) => Ok(object.clone()),
+            ChildContent::Response(body) => decode_masked(body, FieldMask::ALL),
+            ChildContent::MetadataOnly => Ok(Value::Null),
         }
     }
 
@@ -127,10 +127,10 @@ impl ChildState {
     /// At least the fields of `mask`, or `None` if only the metadata is known.
     fn masked(&self, mask: FieldMask) -> Result<Option<Cow<'_, Value>>, Error> {
         Ok(match &self.state {
-            State::Cached(cached) => Some(Cow::Owned(cached.masked(mask)?)),
-            State::Parsed(object) => Some(Cow::Borrowed(object)),
-            State::Response(body) => Some(Cow::Owned(decode_masked(body, mask)?)),
-            State::MetadataOnly => None,
+            ChildContent::Cached(cached) => Some(Cow::Owned(cached.masked(mask)?)),
+            ChildContent::Parsed(object) => Some(Cow::Borrowed(object)),
+            ChildContent::Response(body) => Some(Cow::Owned(decode_masked(body, mask)?)),
+            ChildContent::MetadataOnly => None,
         })
     }
 }

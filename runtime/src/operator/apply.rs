@@ -1,6 +1,6 @@
 //! Implements `cx.apply_child`: drives the core's [`Apply`], and reports what it has done.
 
-use super::applied::{AppliedChild, ChildState, State};
+use super::applied::{AppliedChild, ChildContent, ChildState};
 use super::kinds::{Cached, ChildKind};
 use super::records::ChildRecord;
 use super::requests::Requests;
@@ -295,9 +295,9 @@ impl<'a> Call<'a> {
         let state = match (object, cached) {
             (ChildObject::Cached, Some(cached)) => {
                 self.check_cached_owner(&*cached)?;
-                State::Cached(cached)
+                ChildContent::Cached(cached)
             }
-            (ChildObject::Cached, None) => State::Parsed(Value::Null),
+            (ChildObject::Cached, None) => ChildContent::Parsed(Value::Null),
             (ChildObject::Parsed(object), cached) => {
                 let metadata = &object["metadata"];
                 let is_same = |cached: &dyn Cached| metadata["resourceVersion"] == cached.identity().1.as_str();
@@ -306,9 +306,9 @@ impl<'a> Call<'a> {
                 {
                     self.check_cached_owner(&*cached)?;
                 }
-                State::Parsed(object)
+                ChildContent::Parsed(object)
             }
-            (ChildObject::Response(body), _) => State::Response(body),
+            (ChildObject::Response(body), _) => ChildContent::Response(body),
         };
         let child = self.session.state.child_state(self.index, &self.key, state);
         let is_planned = was_changed && self.session.scope.plan_entry().is_some();

@@ -8,7 +8,9 @@ use crate::error::Error;
 use crate::informer::InformerHandle;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex};
-use informer_core::__private::{Candidate, ParentCache, Phase, ROLLOUT_FIELDS, RolloutRules, RolloutState, Slots};
+use informer_core::__private::{
+    Candidate, ParentCache, ROLLOUT_FIELDS, RolloutPhase, RolloutRules, RolloutState, Slots,
+};
 use informer_core::object::Meta;
 use informer_core::time::Duration;
 use informer_core::{Key, Obj, Object, Resource, Version};
@@ -76,7 +78,7 @@ impl<T: Object + Serialize> Parents for Indexed<T> {
 fn index_values(rules: &RolloutRules, parent: &dyn Cached) -> Vec<String> {
     let parent = Candidate::new(&parent.masked(ROLLOUT_FIELDS).unwrap_or_default(), rules.condition_type(), "");
     let phase = rules.counted_phase(&parent);
-    let repair = parent.state.filter(|_| phase == Phase::Repairing);
+    let repair = parent.state.filter(|_| phase == RolloutPhase::Repairing);
     let period = repair.map(|state| repairs_in(rules.repair_period(state.since)));
     [phase.name().to_string()].into_iter().chain(period).collect()
 }
@@ -181,7 +183,7 @@ impl Fleet {
     }
 
     fn has_child_of(&self, kind: &dyn ChildKind, manager: &str) -> Result<bool, Error> {
-        for (_, parent) in Phase::ALL.into_iter().flat_map(|phase| self.parents.indexed(phase.name())) {
+        for (_, parent) in RolloutPhase::ALL.into_iter().flat_map(|phase| self.parents.indexed(phase.name())) {
             if !kind.children(&parent.identity().0.to_string(), manager)?.is_empty() {
                 return Ok(true);
             }
@@ -208,12 +210,12 @@ impl ParentCache for Fleet {
         (cached_uid == informer_core::Uid::new(uid)).then(|| version.to_version())
     }
 
-    fn count(&self, phase: Phase) -> usize {
+    fn count(&self, phase: RolloutPhase) -> usize {
         self.parents.count(phase.name())
     }
 
     fn recent_repairs(&self, now: Duration) -> usize {
-        if self.count(Phase::Repairing) == 0 {
+        if self.count(RolloutPhase::Repairing) == 0 {
             return 0;
         }
         self.rules.recent_repair_periods(now).map(|period| self.parents.count(&repairs_in(period))).sum()

@@ -112,7 +112,7 @@ struct Pruning<'a> {
 }
 
 /// An unwanted object and the first decision about it.
-struct Candidate {
+struct PruneCandidate {
     /// The index of its kind.
     kind: usize,
     key: Key,
@@ -152,12 +152,12 @@ impl Pruning<'_> {
     }
 
     /// Takes out the children that hold data or that Pods may still use, and records one that needs a person.
-    fn without_retained(&self, policy: &Policy, candidates: Vec<Candidate>) -> Result<Vec<Candidate>, Error> {
+    fn without_retained(&self, policy: &Policy, candidates: Vec<PruneCandidate>) -> Result<Vec<PruneCandidate>, Error> {
         if candidates.is_empty() {
             return Ok(candidates);
         }
         let scope = &self.session.scope;
-        let holds_data = |candidate: &Candidate| {
+        let holds_data = |candidate: &PruneCandidate| {
             let resource = self.resource(candidate.kind);
             Retention::of_child(resource, candidate.stored.object()) == Retention::HoldsData
                 && !policy.prunable.iter().any(|allowed| is_same_resource(allowed, resource))
@@ -215,14 +215,14 @@ impl Pruning<'_> {
     }
 
     /// Returns `None` for an object that needs nothing.
-    async fn examine(&self, kind: usize, unwanted: Unwanted) -> Result<Option<Candidate>, Error> {
+    async fn examine(&self, kind: usize, unwanted: Unwanted) -> Result<Option<PruneCandidate>, Error> {
         let Unwanted { key, uid, cached } = unwanted;
         let is_spared =
             self.record(kind, &key, |record| record.spared.as_ref().is_some_and(|spared| spared.uid == uid));
         if is_spared && !self.session.parent.is_terminating {
             return Ok(None);
         }
-        let mut candidate = Candidate { kind, key, uid, stored: Stored::Missing, decision: Leftover::Read };
+        let mut candidate = PruneCandidate { kind, key, uid, stored: Stored::Missing, decision: Leftover::Read };
         if let Some(cached) = cached {
             self.decide(&mut candidate, Stored::Cached(cached.to_json()?));
         }
@@ -237,14 +237,14 @@ impl Pruning<'_> {
         Ok(Some(candidate))
     }
 
-    fn decide(&self, candidate: &mut Candidate, stored: Stored) {
+    fn decide(&self, candidate: &mut PruneCandidate, stored: Stored) {
         let was_applied =
             self.record(candidate.kind, &candidate.key, |record| record.memory.was_applied(&candidate.uid));
         candidate.decision = self.session.parent.leftover(&stored, was_applied);
         candidate.stored = stored;
     }
 
-    async fn read(&self, candidate: &mut Candidate) -> Result<(), Error> {
+    async fn read(&self, candidate: &mut PruneCandidate) -> Result<(), Error> {
         let live = self.session.get(self.resource(candidate.kind), &candidate.key).await?;
         let live = live.filter(|live| live["metadata"]["uid"] == candidate.uid);
         self.decide(candidate, live.map_or(Stored::Missing, Stored::Read));
@@ -266,7 +266,7 @@ impl Pruning<'_> {
     }
 
     /// An object that is no longer ours counts as gone.
-    async fn settle(&mut self, mut candidate: Candidate) -> Result<Deleted, Error> {
+    async fn settle(&mut self, mut candidate: PruneCandidate) -> Result<Deleted, Error> {
         let mut conflicts = 0;
         loop {
             let result = match &candidate.decision {
@@ -287,7 +287,7 @@ impl Pruning<'_> {
         }
     }
 
-    async fn delete(&mut self, candidate: &Candidate, proof: Proof) -> Result<Deleted, Error> {
+    async fn delete(&mut self, candidate: &PruneCandidate, proof: Proof) -> Result<Deleted, Error> {
         let deletion = Deletion::new(candidate.stored.object(), proof, self.confirm().await?);
         let resource = self.resource(candidate.kind);
         let deleted = match self.session.delete(&self.session.verbs(resource), &candidate.key, &deletion).await {

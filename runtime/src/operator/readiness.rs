@@ -1,6 +1,6 @@
 //! Implements `cx.readiness`.
 
-use super::applied::{ChildState, State};
+use super::applied::{ChildContent, ChildState};
 use super::host::Reconcile;
 use super::progress::Admission;
 use super::state::OperatorState;
@@ -41,7 +41,8 @@ pub(crate) fn readiness(scope: Option<&dyn Reconcile>, parent_uid: &str) -> Resu
         all.add(&child.resource, &child.key, &child.readiness()?);
     }
     for (kind, key) in skipped.difference(&stated) {
-        let cached = state.kinds[*kind].get(key).map(|cached| state.child_state(*kind, key, State::Cached(cached)));
+        let cached =
+            state.kinds[*kind].get(key).map(|cached| state.child_state(*kind, key, ChildContent::Cached(cached)));
         let readiness =
             cached.map_or(Ok(Readiness::in_progress("Missing", "it does not exist")), |child| child.readiness());
         all.add(state.kinds[*kind].resource(), key, &readiness?);
@@ -72,7 +73,7 @@ impl Workloads {
         drop(progress);
         for (kind, key) in &skipped {
             let cached = state.kinds[*kind].get(key);
-            children.extend(cached.map(|cached| Arc::new(state.child_state(*kind, key, State::Cached(cached)))));
+            children.extend(cached.map(|cached| Arc::new(state.child_state(*kind, key, ChildContent::Cached(cached)))));
         }
         children.retain(|child| is_workload(&child.resource));
         Workloads(children)
@@ -97,12 +98,12 @@ impl Workloads {
 }
 
 impl OperatorState {
-    pub(super) fn child_state(&self, kind: usize, key: &Key, state: State) -> ChildState {
+    pub(super) fn child_state(&self, kind: usize, key: &Key, state: ChildContent) -> ChildState {
         let kind = &self.kinds[kind];
         let resource = kind.resource().clone();
         let rule = self.rules.iter().rfind(|(of, _)| of.group == resource.group && of.plural == resource.plural);
         // A response has the whole object, but using it would hide that later reconciles get only the metadata.
-        let state = if kind.is_metadata_only() { State::MetadataOnly } else { state };
+        let state = if kind.is_metadata_only() { ChildContent::MetadataOnly } else { state };
         ChildState {
             rule: rule.map(|(_, rule)| rule.clone()),
             tracker: Arc::clone(kind.tracker()),
@@ -120,7 +121,7 @@ impl OperatorState {
         let mut children = Vec::new();
         for (index, kind) in self.kinds.iter().enumerate() {
             let orphans = kind.orphans(parent, manager)?.into_iter();
-            children.extend(orphans.map(|(key, child)| self.child_state(index, &key, State::Cached(child))));
+            children.extend(orphans.map(|(key, child)| self.child_state(index, &key, ChildContent::Cached(child))));
         }
         Ok(children)
     }
@@ -134,7 +135,9 @@ impl OperatorState {
             let mut cached = kind.children(parent_uid, manager)?;
             cached.retain(|(key, _)| !applied.contains(&(&kind.resource().kind, key)));
             cached.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-            children.extend(cached.into_iter().map(|(key, child)| self.child_state(index, &key, State::Cached(child))));
+            children.extend(
+                cached.into_iter().map(|(key, child)| self.child_state(index, &key, ChildContent::Cached(child))),
+            );
         }
         Ok(children)
     }

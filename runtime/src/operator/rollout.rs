@@ -1,6 +1,6 @@
 //! Passes the events of a reconcile to the core's rollout, and writes the state that it decides on.
 
-use super::applied::State;
+use super::applied::ChildContent;
 use super::fleet::Fleet;
 use super::kinds::KeyAndObject;
 use super::progress::Admission;
@@ -12,7 +12,9 @@ use crate::api::adapter::Verbs;
 use crate::clock::system_wall_clock;
 use crate::error::Error;
 use crate::observe::Observed;
-use informer_core::__private::{Candidate, Decision, Phase, RolloutEnding, RolloutEvent, RolloutState, StoredChild};
+use informer_core::__private::{
+    Candidate, Decision, RolloutEnding, RolloutEvent, RolloutPhase, RolloutState, StoredChild,
+};
 use informer_core::__private::{ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, child_id};
 use informer_core::{DynamicObject, Key, Version};
 use serde_json::Value;
@@ -107,7 +109,7 @@ struct ParentRollout<'a> {
 
 /// What a decision is based on. Only one that is followed by a write reserves a slot.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Source {
+enum ReadFrom {
     Cache,
     Server,
 }
@@ -148,7 +150,7 @@ impl<'a> ParentRollout<'a> {
     fn note_in_plan(&self) -> Result<bool, Error> {
         let Some(plan) = self.session.scope.plan_entry() else { return Ok(false) };
         let parent = self.fleet.candidate(&self.cached()?);
-        if parent.is_held() && self.fleet.rules.counted_phase(&parent) == Phase::Held {
+        if parent.is_held() && self.fleet.rules.counted_phase(&parent) == RolloutPhase::Held {
             plan.mark_rollout_held();
         }
         Ok(true)
@@ -157,7 +159,7 @@ impl<'a> ParentRollout<'a> {
     /// Decides, and writes the state. Returns `None` if the parent on the server was edited, or is being deleted.
     async fn settle(&self, event: &RolloutEvent) -> Result<Option<Decision>, Error> {
         let cached = self.cached()?;
-        let decision = self.decide(&cached, event, Source::Cache)?;
+        let decision = self.decide(&cached, event, ReadFrom::Cache)?;
         let Some(state) = &decision.write else { return Ok(Some(decision)) };
         // If an earlier reconcile has left the parent without a state, its type or CRD may drop it, which `write` reports.
         let is_known =
@@ -172,7 +174,7 @@ impl<'a> ParentRollout<'a> {
             if is_cached && self.fleet.rules.state(&live) != self.fleet.rules.state(&cached) {
                 return Err(self.not_kept("the parent's type and its informer's transform"));
             }
-            let decision = self.decide(&live, event, Source::Server)?;
+            let decision = self.decide(&live, event, ReadFrom::Server)?;
             let Some(state) = &decision.write else { return Ok(Some(decision)) };
             match self.write(&live, state).await {
                 Ok(()) => return Ok(Some(decision)),
@@ -216,16 +218,16 @@ impl<'a> ParentRollout<'a> {
         Ok(object)
     }
 
-    fn decide(&self, object: &Value, event: &RolloutEvent, source: Source) -> Result<Decision, Error> {
+    fn decide(&self, object: &Value, event: &RolloutEvent, source: ReadFrom) -> Result<Decision, Error> {
         let parent = &self.session.parent;
         let rules = &self.fleet.rules;
         let mut candidate = self.fleet.candidate(object);
-        if source == Source::Server || !rules.is_current(&candidate) {
+        if source == ReadFrom::Server || !rules.is_current(&candidate) {
             self.describe(&mut candidate)?;
         }
         let mut slots = self.fleet.slots.lock();
         let decision = rules.decide(system_wall_clock(), &parent.key, &candidate, event, &mut slots, self.fleet);
-        if decision.takes_slot && decision.write.is_some() && source == Source::Server {
+        if decision.takes_slot && decision.write.is_some() && source == ReadFrom::Server {
             let version = Version::new(object["metadata"]["resourceVersion"].as_str().unwrap_or_default());
             slots.reserve(&parent.key, &parent.reference.uid, version);
         }
@@ -279,7 +281,7 @@ impl<'a> ParentRollout<'a> {
                 continue;
             }
             let mut child = StoredChild::new(id, resource, &object.masked(ROLLOUT_CHILD_FIELDS)?);
-            child.is_ready = state.child_state(kind, &key, State::Cached(object)).readiness()?.is_ready();
+            child.is_ready = state.child_state(kind, &key, ChildContent::Cached(object)).readiness()?.is_ready();
             child.is_orphan = is_orphan;
             candidate.children.push(child);
         }
@@ -321,8 +323,8 @@ impl<'a> ParentRollout<'a> {
         if let Some(warning) = earlier.as_ref().and_then(|earlier| self.fleet.downgrade_warning(earlier)) {
             tracing::warn!("controller {}: {warning}", controller.name());
         }
-        let earlier = earlier.map_or(Phase::Complete, |earlier| earlier.phase);
-        let is_news = earlier != state.phase && (state.phase != Phase::Waiting || earlier.is_changing());
+        let earlier = earlier.map_or(RolloutPhase::Complete, |earlier| earlier.phase);
+        let is_news = earlier != state.phase && (state.phase != RolloutPhase::Waiting || earlier.is_changing());
         if is_news {
             let reason = state.phase.name();
             controller.observe(&Observed::RolloutChanged {

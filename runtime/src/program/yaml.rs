@@ -11,7 +11,7 @@ const LEADING: [&str; 6] = ["apiVersion", "kind", "metadata", "name", "namespace
 pub(super) fn documents(objects: &[Value]) -> Result<String, String> {
     let mut text = String::new();
     for object in objects {
-        let document = serde_saphyr::to_string(&Node { value: object, place: Place::Document });
+        let document = serde_saphyr::to_string(&Node { value: object, place: YamlContext::Document });
         text += "---\n";
         text += &document.map_err(|error| format!("cannot print the {} as YAML: {error}", object["kind"]))?;
     }
@@ -20,11 +20,11 @@ pub(super) fn documents(objects: &[Value]) -> Result<String, String> {
 
 struct Node<'a> {
     value: &'a Value,
-    place: Place,
+    place: YamlContext,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum YamlContext {
     Document,
     /// The rules of a role, which get one line each.
     Rules,
@@ -33,7 +33,7 @@ enum Place {
 
 impl<'a> Node<'a> {
     fn of(value: &'a Value) -> Self {
-        Node { value, place: Place::Other }
+        Node { value, place: YamlContext::Other }
     }
 }
 
@@ -46,11 +46,11 @@ impl Serialize for Node<'_> {
                     (LEADING.iter().position(|it| it == name).unwrap_or(LEADING.len()), *name)
                 });
                 serializer.collect_map(members.into_iter().map(|(name, value)| {
-                    let is_rules = self.place == Place::Document && name == "rules";
-                    (name, Node { value, place: if is_rules { Place::Rules } else { Place::Other } })
+                    let is_rules = self.place == YamlContext::Document && name == "rules";
+                    (name, Node { value, place: if is_rules { YamlContext::Rules } else { YamlContext::Other } })
                 }))
             }
-            Value::Array(rules) if self.place == Place::Rules => {
+            Value::Array(rules) if self.place == YamlContext::Rules => {
                 serializer.collect_seq(rules.iter().map(|rule| FlowMap(Node::of(rule))))
             }
             Value::Array(items) => serializer.collect_seq(items.iter().map(Node::of)),

@@ -1,7 +1,7 @@
 //! Fetches the credentials of a [`Config`]. This is above `config` because it needs TLS, and for OIDC an HTTP client.
 
 use super::{oidc, tls};
-use crate::config::auth::{Credential, Pending, Plugin, Source, bearer};
+use crate::config::auth::{Credential, Pending, Plugin, PluginKind, bearer};
 use crate::config::{Config, ConfigError, Secret};
 use std::sync::Arc;
 
@@ -34,8 +34,8 @@ impl Config {
 
 fn fetch(config: &Config, plugin: &Arc<Plugin>) -> Result<Credential, ConfigError> {
     let credential = match &plugin.source {
-        Source::Oidc(settings) => oidc::fetch(config, settings)?,
-        Source::Exec(exec) => {
+        PluginKind::Oidc(settings) => oidc::fetch(config, settings)?,
+        PluginKind::Exec(exec) => {
             // This thread holds the last reference once every client and configuration is dropped.
             let output = exec.run(config.exec_timeout, || Arc::strong_count(plugin) == 1)?;
             let certificate = output.certificate.map(|(chain, key)| tls::identity(&config.tls, chain.as_bytes(), &key));

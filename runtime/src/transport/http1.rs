@@ -84,7 +84,7 @@ pub const MAX_HEADERS: usize = 128;
 
 /// The requests and responses of one connection, one at a time. See the [module](self).
 pub struct Exchange {
-    stage: Stage,
+    stage: Http1Stage,
     /// The encoded request. Freed once it is written.
     outgoing: Vec<u8>,
     sent: usize,
@@ -111,7 +111,7 @@ pub struct Exchange {
 
 /// The progress of the connection's current request.
 #[derive(Debug)]
-enum Stage {
+enum Http1Stage {
     /// Ready for a request.
     Idle,
     /// A request with this method is in flight.
@@ -156,7 +156,7 @@ impl Exchange {
     /// Creates the state of a newly opened connection.
     pub fn new() -> Self {
         Exchange {
-            stage: Stage::Idle,
+            stage: Http1Stage::Idle,
             outgoing: Vec::new(),
             sent: 0,
             unsendable: None,
@@ -190,7 +190,7 @@ impl Exchange {
         self.warnings = Some(outgoing.warnings.clone());
         self.sent = 0;
         self.answered = false;
-        self.stage = Stage::AwaitingHead(outgoing.head.method().clone());
+        self.stage = Http1Stage::AwaitingHead(outgoing.head.method().clone());
         Ok(())
     }
 
@@ -221,7 +221,7 @@ impl Exchange {
     /// Describes a request that got no response head, for the decision to resend it. `opened` is true if the connection
     /// was opened for this request. If no byte was written, the server cannot have processed it.
     pub fn unanswered(&self, opened: bool) -> Unanswered {
-        let awaiting_head = matches!(self.stage, Stage::AwaitingHead(_));
+        let awaiting_head = matches!(self.stage, Http1Stage::AwaitingHead(_));
         Unanswered { unread: awaiting_head && self.sent == 0, dead: awaiting_head, answered: self.answered, opened }
     }
 
@@ -286,7 +286,7 @@ impl Exchange {
 
     /// True if another request can be made.
     pub fn is_idle(&self) -> bool {
-        matches!(self.stage, Stage::Idle) && self.start == self.end && !self.closed
+        matches!(self.stage, Http1Stage::Idle) && self.start == self.end && !self.closed
     }
 
     /// Returns the response head, or `None` if more must be read. Skips interim (1xx) responses, except 101.
@@ -304,7 +304,7 @@ impl Exchange {
 
     /// Like [`head`](Self::head), and passes all headers to `inspect`.
     pub(super) fn head_with(&mut self, inspect: impl FnOnce(&[httparse::Header<'_>])) -> Result<Option<Head>, Fault> {
-        let Stage::AwaitingHead(method) = &self.stage else {
+        let Http1Stage::AwaitingHead(method) = &self.stage else {
             panic!("head() was called while no response head is expected")
         };
         loop {
@@ -338,7 +338,7 @@ impl Exchange {
             inspect(response.headers);
             let head = head(status, fields);
             self.start += length;
-            self.stage = Stage::Body { framing, keep_alive };
+            self.stage = Http1Stage::Body { framing, keep_alive };
             return Ok(Some(head));
         }
         if self.closed {
@@ -365,9 +365,9 @@ impl Exchange {
     /// If the head has not been returned yet.
     pub fn part(&mut self) -> Result<Part, Fault> {
         let (framing, keep_alive) = match &mut self.stage {
-            Stage::Body { framing, keep_alive } => (framing, *keep_alive),
-            Stage::Idle | Stage::Finished => return Ok(Part::Done),
-            Stage::AwaitingHead(_) => panic!("part() was called before the response head arrived"),
+            Http1Stage::Body { framing, keep_alive } => (framing, *keep_alive),
+            Http1Stage::Idle | Http1Stage::Finished => return Ok(Part::Done),
+            Http1Stage::AwaitingHead(_) => panic!("part() was called before the response head arrived"),
         };
         let read = &self.buffer[self.start..self.end];
         let mut part = Vec::new();
@@ -396,7 +396,7 @@ impl Exchange {
         };
         if done {
             let sent = self.unsent().is_empty() && self.unsendable.is_none();
-            self.stage = if keep_alive && sent { Stage::Idle } else { Stage::Finished };
+            self.stage = if keep_alive && sent { Http1Stage::Idle } else { Http1Stage::Finished };
         }
         match () {
             () if !part.is_empty() => Ok(Part::Bytes(part)),

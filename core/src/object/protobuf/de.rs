@@ -30,7 +30,7 @@ impl<'a> Value<'_, 'a> {
         } else if let Node::Root(kind, bytes) = *self.node {
             (kind.message, bytes, Some(kind))
         } else if let Node::Map(map) = *self.node {
-            return Ok(ObjectAccess { source: Source::Map(map), value: Node::Null, uncovered: self.uncovered });
+            return Ok(ObjectAccess { source: MapInput::Map(map), value: Node::Null, uncovered: self.uncovered });
         } else {
             return Err(Invalid);
         };
@@ -42,7 +42,7 @@ impl<'a> Value<'_, 'a> {
             }
         }
         Ok(ObjectAccess {
-            source: Source::Message(Members::new(message, bytes, root)),
+            source: MapInput::Message(Members::new(message, bytes, root)),
             value: Node::Null,
             uncovered: self.uncovered,
         })
@@ -156,12 +156,12 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
 
 /// Gives serde the members of a message or map.
 struct ObjectAccess<'a> {
-    source: Source<'a>,
+    source: MapInput<'a>,
     value: Node<'a>,
     uncovered: Option<&'a Cell<bool>>,
 }
 
-enum Source<'a> {
+enum MapInput<'a> {
     Message(Members<'a>),
     Map(Repeated<'a>),
 }
@@ -169,15 +169,15 @@ enum Source<'a> {
 impl<'a> ObjectAccess<'a> {
     fn next_key_text(&mut self) -> Result<Option<Cow<'a, str>>, Invalid> {
         match &mut self.source {
-            Source::Message(members) => loop {
+            MapInput::Message(members) => loop {
                 let Some(name) = members.next(&mut self.value)? else { return Ok(None) };
                 // A rejected `null` must not end a coverage check early.
                 if self.uncovered.is_none() || !matches!(self.value, Node::Null) {
                     return Ok(Some(name.into()));
                 }
             },
-            Source::Map(map) if map.len == 0 => Ok(None),
-            Source::Map(map) => {
+            MapInput::Map(map) if map.len == 0 => Ok(None),
+            MapInput::Map(map) => {
                 let key;
                 (key, self.value) = map.next_entry()?;
                 Ok(Some(repair_utf8(key)))

@@ -83,7 +83,11 @@ impl Ownership {
             let contents = members(body).filter(|(name, _)| *name != "metadata");
             let owned_values = count_owned_members(contents, &entry["fieldsV1"], &all);
             if owned_values > 0 {
-                candidates.push(Candidate { manager: &entry["manager"], owned_values, time: text(&entry["time"]) });
+                candidates.push(PossibleCreator {
+                    manager: &entry["manager"],
+                    owned_values,
+                    time: text(&entry["time"]),
+                });
             }
         }
         // Of two that own equally much, the earlier writer is the author.
@@ -136,7 +140,7 @@ impl Ownership {
 }
 
 /// A field manager that may have created an unowned object.
-struct Candidate<'a> {
+struct PossibleCreator<'a> {
     manager: &'a Value,
     /// How many of the values that we state it owns.
     owned_values: usize,

@@ -48,12 +48,12 @@ pub struct Need {
     subresource: String,
     verbs: Vec<String>,
     name: String,
-    place: Place,
+    place: NeededIn,
 }
 
 /// Where a need applies.
 #[derive(Clone, Debug)]
-enum Place {
+enum NeededIn {
     Unstated,
     Namespace(String),
     OwnNamespace,
@@ -70,7 +70,7 @@ impl Need {
     /// Like [`of`](Self::of), for a resource that has no type.
     pub fn new(resource: Resource, verbs: &[&str]) -> Self {
         let verbs = verbs.iter().map(ToString::to_string).collect();
-        Need { resource, subresource: String::new(), verbs, name: String::new(), place: Place::Unstated }
+        Need { resource, subresource: String::new(), verbs, name: String::new(), place: NeededIn::Unstated }
     }
 
     /// Applies to a subresource, such as `scale`, instead of the object.
@@ -85,17 +85,17 @@ impl Need {
 
     /// Applies in this namespace.
     pub fn in_namespace(self, namespace: &str) -> Self {
-        Need { place: Place::Namespace(namespace.into()), ..self }
+        Need { place: NeededIn::Namespace(namespace.into()), ..self }
     }
 
     /// Applies in the namespace of the operator's Pod or kubeconfig context.
     pub fn in_own_namespace(self) -> Self {
-        Need { place: Place::OwnNamespace, ..self }
+        Need { place: NeededIn::OwnNamespace, ..self }
     }
 
     /// Applies in all namespaces, also if the operator watches only some.
     pub fn cluster_wide(self) -> Self {
-        Need { place: Place::Cluster, ..self }
+        Need { place: NeededIn::Cluster, ..self }
     }
 
     /// Describes the first invalid argument.
@@ -109,7 +109,7 @@ impl Need {
             "the resource needs a plural name without a slash; use Need::subresource".into()
         } else if self.subresource.contains('/') {
             format!("the subresource {:?} must not contain a slash", self.subresource)
-        } else if let Place::Namespace(name) = &self.place {
+        } else if let NeededIn::Namespace(name) = &self.place {
             Some(name).filter(|name| !is_label(name)).map(|name| format!("{name:?} is not a valid namespace"))?
         } else {
             return None;
@@ -149,10 +149,10 @@ impl Need {
     fn namespace<'a>(&'a self, own_namespace: &'a str) -> Option<&'a str> {
         match &self.place {
             _ if !self.resource.namespaced => Some(""),
-            Place::Unstated => None,
-            Place::Namespace(namespace) => Some(namespace),
-            Place::OwnNamespace => Some(own_namespace),
-            Place::Cluster => Some(""),
+            NeededIn::Unstated => None,
+            NeededIn::Namespace(namespace) => Some(namespace),
+            NeededIn::OwnNamespace => Some(own_namespace),
+            NeededIn::Cluster => Some(""),
         }
     }
 

@@ -5,7 +5,7 @@
 //! have. Each pattern gives back the exact entry when the names are put in again, so a group hides no difference.
 
 use super::values::{Transition, Values};
-use super::{Change, Entry, ObjectName, Plan};
+use super::{Change, ObjectName, ParentChanges, Plan};
 use crate::object::Key;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -26,7 +26,7 @@ pub(super) struct Group<'a> {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Pattern {
     pub(super) parent: Option<ObjectName>,
-    pub(super) entry: Entry,
+    pub(super) entry: ParentChanges,
 }
 
 /// What a pattern replaces with placeholders, apart from the parent itself and the namespace that a child shares with it.
@@ -70,7 +70,7 @@ impl Plan {
 }
 
 /// The distinct patterns of an entry.
-fn patterns(parent: Option<&ObjectName>, entry: &Entry) -> Vec<Pattern> {
+fn patterns(parent: Option<&ObjectName>, entry: &ParentChanges) -> Vec<Pattern> {
     let Some(parent) = parent else { return Vec::new() };
     let reaches = [Reach::Nothing, Reach::Objects, Reach::Text, Reach::TextAndNamespace];
     let mut patterns = Vec::from_iter(reaches.iter().filter_map(|&reach| Replacer { parent, reach }.pattern(entry)));
@@ -85,10 +85,10 @@ struct Replacer<'a> {
 }
 
 impl Replacer<'_> {
-    fn pattern(&self, entry: &Entry) -> Option<Pattern> {
+    fn pattern(&self, entry: &ParentChanges) -> Option<Pattern> {
         let changes = entry.changes.iter().map(|(object, change)| self.object(object).zip(self.change(change)));
         let statuses = entry.statuses.iter().map(|(object, fields)| self.object(object).zip(self.texts(fields)));
-        let entry = Entry {
+        let entry = ParentChanges {
             changes: changes.collect::<Option<_>>()?,
             statuses: statuses.collect::<Option<_>>()?,
             incomplete: self.texts(&entry.incomplete)?,

@@ -1,6 +1,6 @@
 //! Writes a [`Plan`] as JSON.
 
-use super::{Action, Change, Entry, ObjectName, Plan};
+use super::{Action, Change, ObjectName, ParentChanges, Plan};
 use crate::escape::Escaped;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -36,7 +36,7 @@ impl Plan {
     }
 }
 
-fn entry_json(parent: Option<&ObjectName>, entry: &Entry) -> Value {
+fn entry_json(parent: Option<&ObjectName>, entry: &ParentChanges) -> Value {
     let changes = entry.changes.iter().map(|(object, change)| change_json(object, change));
     let statuses = entry.statuses.iter().map(|(object, fields)| json!({"object": name_json(object), "fields": fields}));
     json!({

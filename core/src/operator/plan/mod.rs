@@ -48,7 +48,7 @@ use values::Values;
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Plan {
     /// The key `None` has what belongs to no parent. No entry is empty.
-    entries: BTreeMap<Option<ObjectName>, Entry>,
+    entries: BTreeMap<Option<ObjectName>, ParentChanges>,
     /// How many parents were reconciled.
     parents: usize,
 }
@@ -143,7 +143,7 @@ impl fmt::Display for ObjectName {
 
 /// What the reconciles of one parent would do.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Entry {
+struct ParentChanges {
     changes: BTreeMap<ObjectName, Change>,
     /// The changed fields of each status.
     statuses: BTreeMap<ObjectName, BTreeSet<String>>,

@@ -3,7 +3,7 @@
 use super::diff::{content_fields, status_fields};
 use super::restart::{Restart, deletion_stops_pods};
 use super::values::Values;
-use super::{Action, Change, Entry, ObjectName, Plan};
+use super::{Action, Change, ObjectName, ParentChanges, Plan};
 use crate::object::Resource;
 use crate::operator::children::Dependents;
 use crate::redact::{MessageOrigin, redact};
@@ -191,7 +191,7 @@ impl Planner {
         }
     }
 
-    fn entry(&mut self, parent: Option<&ObjectName>) -> &mut Entry {
+    fn entry(&mut self, parent: Option<&ObjectName>) -> &mut ParentChanges {
         self.plan.entries.entry(parent.cloned()).or_default()
     }
 }

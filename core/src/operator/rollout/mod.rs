@@ -34,7 +34,7 @@ pub use notes::child_id;
 pub use restored::{is_restored_child_of, restored_index_query, restored_index_values};
 pub use settings::{Rollout, RolloutRules};
 pub use slots::{ParentCache, Slots};
-pub use state::{Phase, RolloutState};
+pub use state::{RolloutPhase, RolloutState};
 pub use stuck_pod::{StuckPod, stuck_pod_selector};
 
 /// With the annotation, an administrator holds or releases one parent. With the label, it marks a canary.

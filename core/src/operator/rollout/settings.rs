@@ -1,7 +1,7 @@
 //! [`Rollout`]: the user's settings, and [`RolloutRules`]: what follows from them alone.
 
 use super::candidate::Candidate;
-use super::state::{Phase, RolloutState, UNKNOWN_REVISION};
+use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
 use crate::time::Duration;
 use alloc::format;
 use alloc::string::String;
@@ -151,16 +151,19 @@ impl RolloutRules {
 
     /// True if the parent has completed this revision. The decision about it then needs no children.
     pub fn is_current(&self, parent: &Candidate) -> bool {
-        parent.state.as_ref().is_some_and(|state| state.phase == Phase::Complete && state.completed == self.revision())
+        parent
+            .state
+            .as_ref()
+            .is_some_and(|state| state.phase == RolloutPhase::Complete && state.completed == self.revision())
     }
 
     /// The phase in which a parent is counted. One that has not been decided about counts as waiting.
-    pub fn counted_phase(&self, parent: &Candidate) -> Phase {
+    pub fn counted_phase(&self, parent: &Candidate) -> RolloutPhase {
         match &parent.state {
             Some(state) if state.phase.is_changing() => state.phase,
-            Some(_) | None if parent.completed() == Some(self.revision()) => Phase::Complete,
-            Some(_) | None if parent.is_held() => Phase::Held,
-            Some(_) | None => Phase::Waiting,
+            Some(_) | None if parent.completed() == Some(self.revision()) => RolloutPhase::Complete,
+            Some(_) | None if parent.is_held() => RolloutPhase::Held,
+            Some(_) | None => RolloutPhase::Waiting,
         }
     }
 

@@ -1,7 +1,7 @@
 //! [`Slots`]: which parents count towards the limit of a rollout, and in which order the others get a slot.
 
 use super::settings::RolloutRules;
-use super::state::Phase;
+use super::state::RolloutPhase;
 use crate::object::{Key, Version};
 use crate::time::Duration;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ pub trait ParentCache {
     /// The version of the parent with this key and uid.
     fn version(&self, key: &Key, uid: &str) -> Option<Version>;
     /// How many parents are [counted](RolloutRules::counted_phase) in this phase.
-    fn count(&self, phase: Phase) -> usize;
+    fn count(&self, phase: RolloutPhase) -> usize;
     /// How many of the `Repairing` ones were admitted less than the repair timeout before `now`.
     fn recent_repairs(&self, now: Duration) -> usize;
 }
@@ -146,7 +146,7 @@ impl Slots {
     /// The number of slots.
     pub fn limit(&self, rules: &RolloutRules, cache: &dyn ParentCache) -> usize {
         rules.fixed_limit().unwrap_or_else(|| {
-            let parents: usize = Phase::ALL.into_iter().map(|phase| cache.count(phase)).sum();
+            let parents: usize = RolloutPhase::ALL.into_iter().map(|phase| cache.count(phase)).sum();
             if self.troubled.is_empty() { (1 + self.successes).min(parents / LARGEST_SHARE).max(1) } else { 1 }
         })
     }
@@ -251,12 +251,15 @@ impl Slots {
             let cached = cache.version(key, &reservation.uid);
             cached.is_some_and(|cached| cached == reservation.version || cached.is_before(&reservation.version))
         });
-        let progressing = cache.count(Phase::Progressing);
+        let progressing = cache.count(RolloutPhase::Progressing);
         // A parent may have been unready only for a moment, as in a node drain. So until the revision has worked once, a repair
         // that takes long may be the revision's fault.
         let has_healthy = progressing > 0 || self.first_rank().is_some_and(|rank| rank < Rank::Broken);
-        let repairs =
-            if has_healthy && !self.has_succeeded { cache.count(Phase::Repairing) } else { cache.recent_repairs(now) };
+        let repairs = if has_healthy && !self.has_succeeded {
+            cache.count(RolloutPhase::Repairing)
+        } else {
+            cache.recent_repairs(now)
+        };
         self.limit(rules, cache).saturating_sub(self.reservations.len() + progressing + repairs)
     }
 }

@@ -15,7 +15,7 @@ const ARROW: &str = " -> ";
 
 /// The reason of the condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Phase {
+pub enum RolloutPhase {
     /// The parent's children are those of the completed revision.
     Complete,
     /// No slot is free.
@@ -30,34 +30,40 @@ pub enum Phase {
     Released,
 }
 
-impl Phase {
+impl RolloutPhase {
     /// In the order in which they are shown.
-    pub const ALL: [Phase; 6] =
-        [Phase::Complete, Phase::Progressing, Phase::Repairing, Phase::Released, Phase::Waiting, Phase::Held];
+    pub const ALL: [RolloutPhase; 6] = [
+        RolloutPhase::Complete,
+        RolloutPhase::Progressing,
+        RolloutPhase::Repairing,
+        RolloutPhase::Released,
+        RolloutPhase::Waiting,
+        RolloutPhase::Held,
+    ];
 
     /// The reason in the condition.
     pub fn name(self) -> &'static str {
         match self {
-            Phase::Complete => "Complete",
-            Phase::Waiting => "Waiting",
-            Phase::Held => "Held",
-            Phase::Progressing => "Progressing",
-            Phase::Repairing => "Repairing",
-            Phase::Released => "Released",
+            RolloutPhase::Complete => "Complete",
+            RolloutPhase::Waiting => "Waiting",
+            RolloutPhase::Held => "Held",
+            RolloutPhase::Progressing => "Progressing",
+            RolloutPhase::Repairing => "Repairing",
+            RolloutPhase::Released => "Released",
         }
     }
 
     /// True if the parent's children may be of any revision.
     pub fn is_changing(self) -> bool {
-        matches!(self, Phase::Progressing | Phase::Repairing | Phase::Released)
+        matches!(self, RolloutPhase::Progressing | RolloutPhase::Repairing | RolloutPhase::Released)
     }
 
     /// An admission changes the status, and so `lastTransitionTime` is its time.
     fn status(self) -> &'static str {
         match self {
-            Phase::Complete => "True",
-            Phase::Waiting | Phase::Held => "False",
-            Phase::Progressing | Phase::Repairing | Phase::Released => "Unknown",
+            RolloutPhase::Complete => "True",
+            RolloutPhase::Waiting | RolloutPhase::Held => "False",
+            RolloutPhase::Progressing | RolloutPhase::Repairing | RolloutPhase::Released => "Unknown",
         }
     }
 }
@@ -66,7 +72,7 @@ impl Phase {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RolloutState {
     /// The condition's reason.
-    pub phase: Phase,
+    pub phase: RolloutPhase,
     /// The last revision that it has completed.
     pub completed: String,
     /// The revision of the operator that wrote this.
@@ -83,8 +89,10 @@ impl RolloutState {
     pub(super) fn read(parent: &Value, condition_type: &str) -> Option<Self> {
         let condition = items(&parent["status"]["conditions"]).iter().find(|one| one["type"] == condition_type)?;
         // A reason from a later release may mean that the children have changed.
-        let phase =
-            Phase::ALL.into_iter().find(|phase| condition["reason"] == phase.name()).unwrap_or(Phase::Progressing);
+        let phase = RolloutPhase::ALL
+            .into_iter()
+            .find(|phase| condition["reason"] == phase.name())
+            .unwrap_or(RolloutPhase::Progressing);
         let message = text(&condition["message"]);
         let (completed, target) = message.split_once(ARROW).unwrap_or((message, message));
         let notes = items(&parent["status"]["conditions"]).iter().find(|one| one["type"] == notes_type(condition_type));
@@ -103,8 +111,12 @@ impl RolloutState {
     /// The condition's message.
     pub fn message(&self) -> String {
         match self.phase {
-            Phase::Complete => self.completed.clone(),
-            Phase::Waiting | Phase::Held | Phase::Progressing | Phase::Repairing | Phase::Released => {
+            RolloutPhase::Complete => self.completed.clone(),
+            RolloutPhase::Waiting
+            | RolloutPhase::Held
+            | RolloutPhase::Progressing
+            | RolloutPhase::Repairing
+            | RolloutPhase::Released => {
                 format!("{}{ARROW}{}", self.completed, self.target)
             }
         }
@@ -112,7 +124,7 @@ impl RolloutState {
 
     /// The condition of a complete parent, for a write that sets its generation and time.
     pub fn condition(&self, condition_type: &str) -> Condition {
-        Condition::new(condition_type, self.phase == Phase::Complete, self.phase.name(), self.message())
+        Condition::new(condition_type, self.phase == RolloutPhase::Complete, self.phase.name(), self.message())
     }
 
     /// The merge patch of the status that gives `parent` this state at the Unix time `now`. It has a version precondition.

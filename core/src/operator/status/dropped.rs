@@ -14,10 +14,10 @@ const NAMED_FIELDS: usize = 5;
 
 /// The paths of the fields that a write of the status has lost. `Display` explains them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct DroppedFields(Vec<Vec<Step>>);
+pub struct DroppedFields(Vec<Vec<StatusPathSegment>>);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Step {
+enum StatusPathSegment {
     Member(String),
     Item(usize),
 }
@@ -50,8 +50,8 @@ impl DroppedFields {
     /// The members of the status that contain them.
     pub(super) fn members(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter_map(|path| match path.first()? {
-            Step::Member(name) => Some(name.as_str()),
-            Step::Item(_) => None,
+            StatusPathSegment::Member(name) => Some(name.as_str()),
+            StatusPathSegment::Item(_) => None,
         })
     }
 
@@ -68,10 +68,10 @@ impl DroppedFields {
 
 impl fmt::Display for DroppedFields {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = |path: &Vec<Step>| {
+        let name = |path: &Vec<StatusPathSegment>| {
             path.iter().fold("status".to_string(), |name, step| match step {
-                Step::Member(member) => format!("{name}.{member}"),
-                Step::Item(index) => format!("{name}[{index}]"),
+                StatusPathSegment::Member(member) => format!("{name}.{member}"),
+                StatusPathSegment::Item(index) => format!("{name}[{index}]"),
             })
         };
         let names = abridged(&Vec::from_iter(self.0.iter().map(name)), NAMED_FIELDS);
@@ -79,12 +79,18 @@ impl fmt::Display for DroppedFields {
     }
 }
 
-fn collect(stated: &Value, stored: &Value, omits_zeros: bool, path: &mut Vec<Step>, found: &mut Vec<Vec<Step>>) {
-    let named = members(stated).map(|(name, value)| (Step::Member(name.clone()), value, &stored[name]));
+fn collect(
+    stated: &Value,
+    stored: &Value,
+    omits_zeros: bool,
+    path: &mut Vec<StatusPathSegment>,
+    found: &mut Vec<Vec<StatusPathSegment>>,
+) {
+    let named = members(stated).map(|(name, value)| (StatusPathSegment::Member(name.clone()), value, &stored[name]));
     // A webhook may have edited a list, whose items then cannot be paired.
     let is_paired = items(stated).len() == items(stored).len();
     let pairs = items(stated).iter().zip(items(stored)).filter(|_| is_paired);
-    let indexed = pairs.enumerate().map(|(index, (stated, stored))| (Step::Item(index), stated, stored));
+    let indexed = pairs.enumerate().map(|(index, (stated, stored))| (StatusPathSegment::Item(index), stated, stored));
     for (step, stated, stored) in named.chain(indexed) {
         path.push(step);
         let may_be_absent = stated.is_null() || (omits_zeros && is_zero(stated));
@@ -97,10 +103,10 @@ fn collect(stated: &Value, stored: &Value, omits_zeros: bool, path: &mut Vec<Ste
     }
 }
 
-fn at<'a>(status: &'a Value, path: &[Step]) -> &'a Value {
+fn at<'a>(status: &'a Value, path: &[StatusPathSegment]) -> &'a Value {
     path.iter().fold(status, |value, step| match step {
-        Step::Member(name) => &value[name],
-        Step::Item(index) => &value[index],
+        StatusPathSegment::Member(name) => &value[name],
+        StatusPathSegment::Item(index) => &value[index],
     })
 }
 

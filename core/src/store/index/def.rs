@@ -45,7 +45,7 @@ pub(crate) enum ValuesRef<'a> {
 
 /// Where the values of an index come from. Listers use the two kinds whose meaning they know.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum Source {
+pub(crate) enum IndexedBy {
     /// A user-defined function.
     Function,
     /// The namespace in the key. It needs no function and does not change while the object exists.
@@ -58,7 +58,7 @@ pub(crate) enum Source {
 #[doc(alias = "IndexFunc")]
 pub struct IndexDef<T> {
     name: Arc<str>,
-    source: Source,
+    source: IndexedBy,
     value_type: ValueType,
     function: Function<T>,
 }
@@ -82,7 +82,7 @@ impl<T> IndexDef<T> {
     pub fn new<V: IndexValues>(name: &str, function: impl Fn(&Obj<T>) -> V + Send + Sync + 'static) -> Self {
         IndexDef {
             name: name.into(),
-            source: Source::Function,
+            source: IndexedBy::Function,
             value_type: ValueType::of::<V::Value>(),
             function: Function::Made(Arc::new(move |object| function(object).into_values())),
         }
@@ -93,7 +93,7 @@ impl<T> IndexDef<T> {
     pub fn namespace() -> Self {
         IndexDef {
             name: NAMESPACE.into(),
-            source: Source::Namespace,
+            source: IndexedBy::Namespace,
             value_type: ValueType::of::<String>(),
             function: Function::Nothing,
         }
@@ -108,12 +108,12 @@ impl<T> IndexDef<T> {
         self.name.clone()
     }
 
-    pub(crate) fn source(&self) -> &Source {
+    pub(crate) fn source(&self) -> &IndexedBy {
         &self.source
     }
 
     pub(crate) fn is_by_namespace(&self) -> bool {
-        self.source == Source::Namespace
+        self.source == IndexedBy::Namespace
     }
 
     pub(crate) fn value_type(&self) -> ValueType {
@@ -131,7 +131,7 @@ impl<T> IndexDef<T> {
     /// Like [`values`](Self::values), but borrows a label's value instead of copying it.
     pub(crate) fn borrow_values<'a>(&self, object: &'a Obj<T>) -> ValuesRef<'a> {
         match (&self.function, &self.source) {
-            (Function::Label { read, .. }, Source::Label(label)) => ValuesRef::One(read(object, label)),
+            (Function::Label { read, .. }, IndexedBy::Label(label)) => ValuesRef::One(read(object, label)),
             (Function::Made(function), _) => ValuesRef::Made(function(object)),
             (Function::Nothing | Function::Label { .. }, _) => ValuesRef::One(None),
         }
@@ -171,7 +171,7 @@ impl<T: Object> IndexDef<T> {
     pub fn label(label: &str) -> Self {
         IndexDef {
             name: format!("{LABEL_PREFIX}{label}").into(),
-            source: Source::Label(label.into()),
+            source: IndexedBy::Label(label.into()),
             value_type: ValueType::of::<String>(),
             function: Function::Label {
                 read: |object, label| object.metadata().label(label),

@@ -1,6 +1,6 @@
 //! The set of index functions that a store uses at one time.
 
-use super::def::{IndexDef, Source};
+use super::def::{IndexDef, IndexedBy};
 use super::value::Values;
 use crate::object::Obj;
 use alloc::format;
@@ -34,7 +34,7 @@ impl<T> Indexers<T> {
 
     /// The indexes that need a function, which is all but the namespace index.
     fn computed(&self) -> impl Iterator<Item = &IndexDef<T>> {
-        self.list.iter().filter(|index| *index.source() != Source::Namespace)
+        self.list.iter().filter(|index| *index.source() != IndexedBy::Namespace)
     }
 
     /// Appends the values of each computed index to `values`, which must be empty. If a function panics, `values` holds

@@ -28,7 +28,7 @@ pub use def::{IndexDef, IndexError, LABEL_PREFIX, NAMESPACE};
 pub use indexers::Indexers;
 pub use value::{IndexValue, IndexValues, ValueText, Values};
 
-pub(crate) use def::{Source, ValuesRef};
+pub(crate) use def::{IndexedBy, ValuesRef};
 pub(crate) use indexers::AllValues;
 pub(super) use value::ValueType;
 
@@ -53,7 +53,7 @@ type Numbers = SmallVec<[u32; 4]>;
 #[derive(Clone)]
 pub(crate) struct Index {
     name: Arc<str>,
-    source: Source,
+    source: IndexedBy,
     value_type: ValueType,
     hasher: SeedableRandomState,
     /// Bucket numbers by value.
@@ -111,7 +111,7 @@ impl Index {
         &self.name
     }
 
-    pub(crate) fn source(&self) -> &Source {
+    pub(crate) fn source(&self) -> &IndexedBy {
         &self.source
     }
 
@@ -122,25 +122,27 @@ impl Index {
     /// Indexes a new object. The namespace index reads the key and ignores `values`.
     pub(crate) fn add<T>(&mut self, slot: Slot, object: &Obj<T>, values: &[ValueText]) {
         match self.source {
-            Source::Namespace => self.set(slot, [object.key().namespace().as_bytes()]),
-            Source::Function | Source::Label(_) => self.set(slot, values.iter().map(ValueText::as_bytes)),
+            IndexedBy::Namespace => self.set(slot, [object.key().namespace().as_bytes()]),
+            IndexedBy::Function | IndexedBy::Label(_) => self.set(slot, values.iter().map(ValueText::as_bytes)),
         }
     }
 
     /// Reindexes `slot` for a new version of its object.
     pub(crate) fn change(&mut self, slot: Slot, values: &[ValueText]) {
         match self.source {
-            Source::Namespace => {} // the key is the same
-            Source::Function | Source::Label(_) => self.set(slot, values.iter().map(ValueText::as_bytes)),
+            IndexedBy::Namespace => {} // the key is the same
+            IndexedBy::Function | IndexedBy::Label(_) => self.set(slot, values.iter().map(ValueText::as_bytes)),
         }
     }
 
     /// Like [`change`](Self::change), with possibly borrowed values.
     pub(crate) fn change_to(&mut self, slot: Slot, values: &ValuesRef<'_>) {
         match (&self.source, values) {
-            (Source::Namespace, _) => {} // the key is the same
-            (Source::Function | Source::Label(_), ValuesRef::One(value)) => self.set(slot, value.map(str::as_bytes)),
-            (Source::Function | Source::Label(_), ValuesRef::Made(values)) => self.change(slot, values),
+            (IndexedBy::Namespace, _) => {} // the key is the same
+            (IndexedBy::Function | IndexedBy::Label(_), ValuesRef::One(value)) => {
+                self.set(slot, value.map(str::as_bytes))
+            }
+            (IndexedBy::Function | IndexedBy::Label(_), ValuesRef::Made(values)) => self.change(slot, values),
         }
     }
 
@@ -243,7 +245,7 @@ impl Index {
 
     /// Parses a label's value for the `>` and `<` requirements. `None` for other indexes.
     fn integer(&self, value: &ValueText) -> Option<i64> {
-        matches!(self.source, Source::Label(_)).then(|| value.as_str().parse().ok()).flatten()
+        matches!(self.source, IndexedBy::Label(_)).then(|| value.as_str().parse().ok()).flatten()
     }
 
     fn drop_bucket(&mut self, number: u32) {

@@ -57,7 +57,7 @@ pub struct ListEnd {
 #[derive(Debug)]
 pub struct ListDecoder {
     limits: Limits,
-    phase: Phase,
+    phase: ExpectedToken,
     buffer: ValueBuffer,
     opening: Opening,
     /// Bytes of the body before the current feed.
@@ -72,7 +72,7 @@ pub struct ListDecoder {
 
 /// The token that the list decoder expects next.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Phase {
+enum ExpectedToken {
     Start,
     KeyOrEnd,
     Key,
@@ -102,7 +102,7 @@ impl ListDecoder {
     pub fn new(limits: Limits) -> Self {
         ListDecoder {
             limits,
-            phase: Phase::Start,
+            phase: ExpectedToken::Start,
             buffer: ValueBuffer::new(),
             opening: Opening::default(),
             offset: 0,
@@ -144,7 +144,7 @@ impl ListDecoder {
         if let Some(error) = self.opening.at_the_end() {
             return Err(error);
         }
-        if self.phase != Phase::Finished {
+        if self.phase != ExpectedToken::Finished {
             return Err(WireError::Truncated);
         }
         // A custom resource's list kind can be any name, but such a list has `items`.
@@ -163,31 +163,33 @@ impl ListDecoder {
                 continue;
             }
             match (self.phase, byte) {
-                (Phase::Value, _) => self.value(bytes, &mut at)?,
-                (Phase::FirstItem, b']') if !self.buffer.is_partial() => self.step(&mut at, Phase::CommaOrEnd),
-                (Phase::FirstItem | Phase::Item, _) => {
+                (ExpectedToken::Value, _) => self.value(bytes, &mut at)?,
+                (ExpectedToken::FirstItem, b']') if !self.buffer.is_partial() => {
+                    self.step(&mut at, ExpectedToken::CommaOrEnd)
+                }
+                (ExpectedToken::FirstItem | ExpectedToken::Item, _) => {
                     let item = self.buffer.read(Shape::Item, bytes, &mut at, self.offset, self.limits)?;
                     // Leave `FirstItem` even if the item is incomplete, so that a `]` in its remainder does not end the
                     // list.
-                    self.phase = if item.is_some() { Phase::NextItem } else { Phase::Item };
+                    self.phase = if item.is_some() { ExpectedToken::NextItem } else { ExpectedToken::Item };
                     if let Some(item) = item {
                         let whole = 0..item.json.len();
                         out.append(ItemKind::Listed, item.json, whole, &item.marks);
                     }
                 }
-                (Phase::NextItem, b',') => self.step(&mut at, Phase::Item),
-                (Phase::NextItem, b']') => self.step(&mut at, Phase::CommaOrEnd),
-                (Phase::KeyOrEnd | Phase::Key, b'"') => self.key(bytes, &mut at)?,
-                (Phase::Key, _) if self.buffer.is_partial() => self.key(bytes, &mut at)?,
-                (Phase::Colon, b':') => self.step(&mut at, Phase::Value),
-                (Phase::CommaOrEnd, b',') => self.step(&mut at, Phase::Key),
-                (Phase::KeyOrEnd | Phase::CommaOrEnd, b'}') => {
-                    self.step(&mut at, Phase::Finished);
+                (ExpectedToken::NextItem, b',') => self.step(&mut at, ExpectedToken::Item),
+                (ExpectedToken::NextItem, b']') => self.step(&mut at, ExpectedToken::CommaOrEnd),
+                (ExpectedToken::KeyOrEnd | ExpectedToken::Key, b'"') => self.key(bytes, &mut at)?,
+                (ExpectedToken::Key, _) if self.buffer.is_partial() => self.key(bytes, &mut at)?,
+                (ExpectedToken::Colon, b':') => self.step(&mut at, ExpectedToken::Value),
+                (ExpectedToken::CommaOrEnd, b',') => self.step(&mut at, ExpectedToken::Key),
+                (ExpectedToken::KeyOrEnd | ExpectedToken::CommaOrEnd, b'}') => {
+                    self.step(&mut at, ExpectedToken::Finished);
                     self.closed()?;
                 }
-                (Phase::Start, _) => {
+                (ExpectedToken::Start, _) => {
                     if self.opening.accept(&bytes[at..])? {
-                        self.phase = Phase::KeyOrEnd;
+                        self.phase = ExpectedToken::KeyOrEnd;
                     }
                     at += 1;
                 }
@@ -197,27 +199,27 @@ impl ListDecoder {
         Ok(())
     }
 
-    fn step(&mut self, at: &mut usize, phase: Phase) {
+    fn step(&mut self, at: &mut usize, phase: ExpectedToken) {
         *at += 1;
         self.phase = phase;
     }
 
-    fn unexpected(&self, phase: Phase, at: usize) -> WireError {
+    fn unexpected(&self, phase: ExpectedToken, at: usize) -> WireError {
         let expected = match phase {
-            Phase::KeyOrEnd => "a key in quotes or \"}\"",
-            Phase::Key => "a key in quotes",
-            Phase::Colon => "\":\"",
-            Phase::CommaOrEnd => "\",\" or \"}\"",
-            Phase::NextItem => "\",\" or \"]\"",
-            Phase::Finished => "the end",
-            Phase::Start | Phase::Value | Phase::FirstItem | Phase::Item => "a value",
+            ExpectedToken::KeyOrEnd => "a key in quotes or \"}\"",
+            ExpectedToken::Key => "a key in quotes",
+            ExpectedToken::Colon => "\":\"",
+            ExpectedToken::CommaOrEnd => "\",\" or \"}\"",
+            ExpectedToken::NextItem => "\",\" or \"]\"",
+            ExpectedToken::Finished => "the end",
+            ExpectedToken::Start | ExpectedToken::Value | ExpectedToken::FirstItem | ExpectedToken::Item => "a value",
         };
         WireError::Malformed { at: self.offset + at as u64, expected }
     }
 
     fn key(&mut self, bytes: &[u8], at: &mut usize) -> Result<(), WireError> {
         let key = self.buffer.read(Shape::Any, bytes, at, self.offset, self.limits)?;
-        self.phase = if key.is_some() { Phase::Colon } else { Phase::Key };
+        self.phase = if key.is_some() { ExpectedToken::Colon } else { ExpectedToken::Key };
         let Some(key) = key else { return Ok(()) };
         self.member = match text(&key.json).as_str() {
             "kind" => Member::Kind,
@@ -238,7 +240,7 @@ impl ListDecoder {
     fn value(&mut self, bytes: &[u8], at: &mut usize) -> Result<(), WireError> {
         if self.member == Member::Other {
             if self.buffer.skip(bytes, at, self.offset, self.limits)? {
-                self.phase = Phase::CommaOrEnd;
+                self.phase = ExpectedToken::CommaOrEnd;
             }
             return Ok(());
         }
@@ -250,12 +252,12 @@ impl ListDecoder {
             }
             if bytes.get(*at) == Some(&b'[') {
                 self.has_items = true;
-                self.step(at, Phase::FirstItem);
+                self.step(at, ExpectedToken::FirstItem);
                 return Ok(());
             }
         }
         let Some(value) = self.buffer.read(Shape::Any, bytes, at, self.offset, self.limits)? else { return Ok(()) };
-        self.phase = Phase::CommaOrEnd;
+        self.phase = ExpectedToken::CommaOrEnd;
         match self.member {
             Member::Kind => {
                 self.end.kind = text(&value.json);

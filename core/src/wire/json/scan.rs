@@ -180,7 +180,7 @@ enum State {
 
 /// The object whose members are being parsed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Place {
+enum ScannedObject {
     Top,
     Frame,
     Item,
@@ -192,7 +192,7 @@ enum Place {
 pub(crate) struct Scanner {
     shape: Shape,
     state: State,
-    place: Place,
+    place: ScannedObject,
     field: Field,
     /// The next byte to look at.
     pos: usize,
@@ -216,7 +216,7 @@ impl Scanner {
         Scanner {
             shape,
             state: State::Value,
-            place: Place::Top,
+            place: ScannedObject::Top,
             field: Field::Other,
             pos: 0,
             token: 0,
@@ -296,9 +296,11 @@ impl Scanner {
             (State::KeyOrEnd | State::CommaOrEnd, b'}') => {
                 self.close();
                 (self.place, self.field) = match self.place {
-                    Place::Metadata => (Place::Item, Field::Metadata),
-                    Place::Item if self.shape == Shape::Frame => (Place::Frame, Field::Object),
-                    Place::Item | Place::Frame | Place::Top => (Place::Top, Field::Other),
+                    ScannedObject::Metadata => (ScannedObject::Item, Field::Metadata),
+                    ScannedObject::Item if self.shape == Shape::Frame => (ScannedObject::Frame, Field::Object),
+                    ScannedObject::Item | ScannedObject::Frame | ScannedObject::Top => {
+                        (ScannedObject::Top, Field::Other)
+                    }
                 };
                 self.pos += 1;
                 self.end_value();
@@ -315,13 +317,15 @@ impl Scanner {
     /// The first byte of a value.
     fn value_at(&mut self, byte: u8) -> Result<(), ScanError> {
         match (self.place, self.field) {
-            (Place::Frame, Field::Object) => {
+            (ScannedObject::Frame, Field::Object) => {
                 // A later duplicate replaces an earlier one, whatever it is.
                 self.marks.forget(OF_ITEM);
                 self.marks.set(Field::Object, self.pos, self.pos, false);
             }
-            (Place::Item, Field::Metadata) => self.marks.forget(OF_METADATA),
-            (Place::Item | Place::Metadata | Place::Frame, field) if (field as usize) < MARKED => {
+            (ScannedObject::Item, Field::Metadata) => self.marks.forget(OF_METADATA),
+            (ScannedObject::Item | ScannedObject::Metadata | ScannedObject::Frame, field)
+                if (field as usize) < MARKED =>
+            {
                 self.marks.forget(field as usize..field as usize + 1);
             }
             _ => {}
@@ -331,9 +335,11 @@ impl Scanner {
             OPEN => {
                 let inner = match (self.place, self.field, self.shape) {
                     _ if byte == b'[' => None,
-                    (Place::Top, _, Shape::Item) | (Place::Frame, Field::Object, _) => Some(Place::Item),
-                    (Place::Top, _, Shape::Frame) => Some(Place::Frame),
-                    (Place::Item, Field::Metadata, _) => Some(Place::Metadata),
+                    (ScannedObject::Top, _, Shape::Item) | (ScannedObject::Frame, Field::Object, _) => {
+                        Some(ScannedObject::Item)
+                    }
+                    (ScannedObject::Top, _, Shape::Frame) => Some(ScannedObject::Frame),
+                    (ScannedObject::Item, Field::Metadata, _) => Some(ScannedObject::Metadata),
                     _ => None,
                 };
                 self.skip_from = self.depth;
@@ -385,7 +391,7 @@ impl Scanner {
 
     /// Finishes the value that ended at `pos`: the top-level value, or a member of a parsed object.
     fn end_value(&mut self) {
-        if (self.place, self.field) == (Place::Frame, Field::Object) {
+        if (self.place, self.field) == (ScannedObject::Frame, Field::Object) {
             let start = self.marks.span(Field::Object).start as usize;
             self.marks.set(Field::Object, start, self.pos, false);
         }
@@ -462,15 +468,15 @@ impl Scanner {
     fn field_of(&self, key: &[u8]) -> Field {
         let decoded = if self.escaped { unescape(key) } else { None };
         match (self.place, decoded.as_deref().map_or(key, str::as_bytes)) {
-            (Place::Frame, b"type") => Field::Type,
-            (Place::Frame, b"object") => Field::Object,
-            (Place::Item, b"metadata") => Field::Metadata,
-            (Place::Item, b"apiVersion") => Field::ApiVersion,
-            (Place::Item, b"kind") => Field::Kind,
-            (Place::Metadata, b"name") => Field::Name,
-            (Place::Metadata, b"namespace") => Field::Namespace,
-            (Place::Metadata, b"uid") => Field::Uid,
-            (Place::Metadata, b"resourceVersion") => Field::Version,
+            (ScannedObject::Frame, b"type") => Field::Type,
+            (ScannedObject::Frame, b"object") => Field::Object,
+            (ScannedObject::Item, b"metadata") => Field::Metadata,
+            (ScannedObject::Item, b"apiVersion") => Field::ApiVersion,
+            (ScannedObject::Item, b"kind") => Field::Kind,
+            (ScannedObject::Metadata, b"name") => Field::Name,
+            (ScannedObject::Metadata, b"namespace") => Field::Namespace,
+            (ScannedObject::Metadata, b"uid") => Field::Uid,
+            (ScannedObject::Metadata, b"resourceVersion") => Field::Version,
             _ => Field::Other,
         }
     }

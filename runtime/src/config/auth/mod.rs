@@ -11,7 +11,7 @@ mod token;
 pub(crate) use exec::{Exec, InteractiveMode};
 pub use impersonation::Impersonation;
 pub(crate) use oidc::{Oidc, OidcState, OidcTokens};
-pub(crate) use plugin::{Credential, ExitGuard, Pending, Plugin, Source, now};
+pub(crate) use plugin::{Credential, ExitGuard, Pending, Plugin, PluginKind, now};
 pub use secret::Secret;
 pub use token::{TOKEN_FILE_PERIOD, TokenCell, TokenFile, TokenSource};
 

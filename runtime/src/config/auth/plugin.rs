@@ -21,14 +21,14 @@ type Fetched = Result<Arc<Credential>, ConfigError>;
 
 /// A source of credentials and its cache. All clones of a `Config` share it.
 pub(crate) struct Plugin {
-    pub(crate) source: Source,
+    pub(crate) source: PluginKind,
     state: Mutex<State>,
     finished: Signal,
 }
 
 /// Where a credential is fetched from.
 #[cfg_attr(shuttle, expect(clippy::large_enum_variant, reason = "only shuttle's mutex is large"))]
-pub(crate) enum Source {
+pub(crate) enum PluginKind {
     Exec(Exec),
     Oidc(Oidc),
 }
@@ -61,17 +61,17 @@ pub(crate) struct Pending<'a> {
 }
 
 impl Plugin {
-    pub(crate) fn new(source: Source) -> Arc<Self> {
+    pub(crate) fn new(source: PluginKind) -> Arc<Self> {
         let refresh = match source {
-            Source::Exec(_) => Refresh::default(),
-            Source::Oidc(_) => Refresh::foreground(),
+            PluginKind::Exec(_) => Refresh::default(),
+            PluginKind::Oidc(_) => Refresh::foreground(),
         };
         Arc::new(Plugin { source, state: Mutex::new(State { refresh, ..State::default() }), finished: Signal::new() })
     }
 
     /// The guard for the `Config`, if an interrupted fetch would lose the login.
     pub(crate) fn exit_guard(self: &Arc<Self>) -> Option<Arc<ExitGuard>> {
-        matches!(self.source, Source::Oidc(_)).then(|| Arc::new(ExitGuard(Arc::clone(self))))
+        matches!(self.source, PluginKind::Oidc(_)).then(|| Arc::new(ExitGuard(Arc::clone(self))))
     }
 
     /// Asks for the credential without blocking. If a fetch is due, `prepare` returns the function that performs it.
@@ -176,8 +176,8 @@ impl Pending<'_> {
 
     fn unfinished(&self) -> ConfigError {
         let stderr = match &self.plugin.source {
-            Source::Exec(exec) => exec.stderr_note(),
-            Source::Oidc(_) => String::new(),
+            PluginKind::Exec(exec) => exec.stderr_note(),
+            PluginKind::Oidc(_) => String::new(),
         };
         credential_error(format!("has not finished yet{stderr}")).at(self.plugin)
     }
@@ -210,8 +210,8 @@ pub(crate) fn now() -> Time {
 impl fmt::Display for Plugin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.source {
-            Source::Exec(exec) => write!(f, "exec plugin {:?}", exec.command),
-            Source::Oidc(_) => f.write_str("auth provider \"oidc\""),
+            PluginKind::Exec(exec) => write!(f, "exec plugin {:?}", exec.command),
+            PluginKind::Oidc(_) => f.write_str("auth provider \"oidc\""),
         }
     }
 }

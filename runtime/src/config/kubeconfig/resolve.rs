@@ -1,7 +1,7 @@
 //! Turns the cluster and user of a context into a [`Config`].
 
 use super::schema::{AuthProvider, Cluster, Exec, User, given};
-use crate::config::auth::{self, InteractiveMode, Oidc, OidcState, Plugin, Source};
+use crate::config::auth::{self, InteractiveMode, Oidc, OidcState, Plugin, PluginKind};
 use crate::config::{
     BasicAuth, Config, Endpoint, Impersonation, Scheme, Secret, TlsFiles, TlsSettings, TokenFile, TokenSource, file,
 };
@@ -84,10 +84,10 @@ impl User {
             (None, None) => None,
             (Some(exec), None) => {
                 let exec = exec.resolve(folder_of(file), cluster.exec_info(config.tls.ca.as_deref()));
-                Some(Source::Exec(exec.map_err(|error| error.at("field exec"))?))
+                Some(PluginKind::Exec(exec.map_err(|error| error.at("field exec"))?))
             }
             (None, Some(provider)) => {
-                Some(Source::Oidc(provider.resolve(file, name).map_err(|error| error.at("field auth-provider"))?))
+                Some(PluginKind::Oidc(provider.resolve(file, name).map_err(|error| error.at("field auth-provider"))?))
             }
             (Some(_), Some(_)) => return Err(invalid("has both exec and auth-provider; keep one")),
         };

@@ -6,10 +6,10 @@ use crate::controller::needs::Declared;
 use crate::controller::related::Related;
 use crate::controller::relists::Relists;
 use crate::controller::rollout::Connect;
-use crate::controller::running::{ControllerCore, Selection, State};
+use crate::controller::running::{ControllerCore, ControllerState, Selection};
 use crate::controller::shared::ControllerScope;
 use crate::controller::source::{self, Attached, Sink};
-use crate::controller::startup::{Gate, Source};
+use crate::controller::startup::{Gate, SourceHandler};
 use crate::controller::trigger::PRIMARY;
 use crate::controller::workers::MAX_WORKERS;
 use crate::factory::{FactoryCore, Stoppable};
@@ -81,7 +81,7 @@ pub(super) struct PlannedSource {
     attach: Attach,
 }
 
-type Attach = Box<dyn FnOnce(Sink) -> (Source, Box<dyn HandlerLoop>) + Send>;
+type Attach = Box<dyn FnOnce(Sink) -> (SourceHandler, Box<dyn HandlerLoop>) + Send>;
 
 impl Settings {
     /// The defaults for a controller of `resource`.
@@ -206,7 +206,7 @@ impl Settings {
         sources.insert(0, source);
         let signal = Arc::new(Signal::new());
         let caches = sources.iter().map(|source| Arc::clone(&source.cache)).collect();
-        let state = State::new(
+        let state = ControllerState::new(
             Controller::new(self.controller_config(workers)),
             Admission::new(self.own_writes_timeout.unwrap_or_default()),
             SourceCaches::new(caches, self.reconcile_undecodable, &signal),
@@ -355,7 +355,7 @@ impl PlannedSource {
             cache: informer.0.clone(),
             attach: Box::new(move |sink| {
                 let (registration, handler) = attach(&informer, sink);
-                (Source::new(&informer, registration), handler)
+                (SourceHandler::new(&informer, registration), handler)
             }),
         }
     }

@@ -5,7 +5,7 @@ use crate::guard;
 use crate::guard::Quiet;
 use crate::guard::lock_order::{self, Held, Level, Section};
 use crate::informer::driver::{Drive, InformerDriver, IoAction, IoEvent};
-use crate::informer::{Inner, Shared};
+use crate::informer::{FactoryShared, Inner};
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Condvar, Life, Mutex};
 use informer_core::fifo::COMMIT_EVENTS;
@@ -17,7 +17,7 @@ pub(crate) struct DriverSlot<T> {
     pub(super) state: Mutex<SlotState<T>>,
     /// Notified when the driver is returned while a feeder waits.
     pub(super) free: Condvar,
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<FactoryShared>,
 }
 
 /// The shared driver, and the threads that wait for it.
@@ -55,7 +55,7 @@ impl<T: Send + Sync + 'static> DriverSlot<T> {
     pub(super) fn new(
         mut driver: InformerDriver<T>,
         inner: &Arc<Inner<T>>,
-        shared: &Arc<Shared>,
+        shared: &Arc<FactoryShared>,
     ) -> (Arc<Self>, ManualDrive<T>) {
         let wait_guard = driver.take_wait_guard();
         let state = SlotState {

@@ -5,7 +5,7 @@ use crate::controller::{ControllerCore, ControllerStatus, KeyProblem};
 use crate::informer::InformerHealth;
 use crate::manager::handle::ManagerHandle;
 use crate::manager::metrics::errors;
-use crate::manager::task::{RunWhen, State, Task};
+use crate::manager::task::{RunWhen, Task, TaskState};
 use crate::sharding::ShardStatus;
 use crate::sync::Arc;
 use informer_core::Key;
@@ -223,12 +223,12 @@ fn task_row(task: &Task) -> [String; 3] {
         RunWhen::Leader => "on the leader",
     };
     let state = match task.state() {
-        State::NotStarted => "not started",
-        State::Starting(_) | State::Running if task.is_stopping() => "stopping",
-        State::Starting(_) | State::Running => "running",
-        State::Finished => "finished",
-        State::Failed => "failed; see the log",
-        State::Cancelled => "cancelled",
+        TaskState::NotStarted => "not started",
+        TaskState::Starting(_) | TaskState::Running if task.is_stopping() => "stopping",
+        TaskState::Starting(_) | TaskState::Running => "running",
+        TaskState::Finished => "finished",
+        TaskState::Failed => "failed; see the log",
+        TaskState::Cancelled => "cancelled",
     };
     [task.name.clone(), when.into(), state.into()]
 }

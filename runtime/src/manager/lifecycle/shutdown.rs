@@ -9,7 +9,7 @@
 //! The core's `Term` decides when to abort, and whether the Lease is released. The stages share the shutdown timeout. Each gets
 //! at least [`ABORT_TIMEOUT`], so that one stuck task does not make the later ones fail too.
 
-use super::{ManagerCore, ManagerStep, POLL_INTERVAL, Phase};
+use super::{ManagerCore, ManagerPhase, ManagerStep, POLL_INTERVAL};
 use crate::guard;
 use crate::manager::exit::{ManagerError, StopReason};
 use crate::manager::task::RunWhen;
@@ -134,7 +134,7 @@ impl ManagerCore {
             (ShutdownStage::LeaderWork | ShutdownStage::Informers, _) => wait,
             (ShutdownStage::Elections, _) => self.enter(ShutdownStage::BeforeSyncTasks { until }, deadline),
             (ShutdownStage::BeforeSyncTasks { .. }, _) => {
-                self.phase = Phase::Stopped;
+                self.phase = ManagerPhase::Stopped;
                 None
             }
         }
@@ -153,12 +153,12 @@ impl ManagerCore {
     }
 
     fn enter(&mut self, stage: ShutdownStage, deadline: Instant) -> Option<ManagerStep> {
-        self.phase = Phase::Stopping(Shutdown { stage, deadline });
+        self.phase = ManagerPhase::Stopping(Shutdown { stage, deadline });
         None
     }
 
     fn shutdown_deadline(&self, now: Instant) -> Instant {
-        if let Phase::Stopping(shutdown) = self.phase {
+        if let ManagerPhase::Stopping(shutdown) = self.phase {
             shutdown.deadline
         } else {
             deadline(now, self.shutdown_timeout)
@@ -238,7 +238,11 @@ impl Drop for ManagerCore {
         shared.factory.request_stop();
         // A check may hold a handle, which would keep it alive.
         [&shared.readiness, &shared.liveness].iter().for_each(|checks| checks.clear());
-        match self.host.as_ref().filter(|_| !matches!(self.phase, Phase::Stopped) && !shared.tasks.all().is_empty()) {
+        match self
+            .host
+            .as_ref()
+            .filter(|_| !matches!(self.phase, ManagerPhase::Stopped) && !shared.tasks.all().is_empty())
+        {
             None => shared.tasks.all().iter().for_each(|task| task.cancel()),
             Some(host) => {
                 let tasks = Arc::clone(&shared.tasks);

@@ -91,8 +91,8 @@ fn parse_error(response: impl AsRef<[u8]>) -> String {
     let mut exchange = in_flight();
     let (_, first) = play(&mut exchange, response.as_ref(), &[usize::MAX], true).unwrap_err();
     let again = match &exchange.stage {
-        Stage::AwaitingHead(_) => exchange.head().unwrap_err(),
-        Stage::Idle | Stage::Body { .. } | Stage::Finished => exchange.part().unwrap_err(),
+        Http1Stage::AwaitingHead(_) => exchange.head().unwrap_err(),
+        Http1Stage::Idle | Http1Stage::Body { .. } | Http1Stage::Finished => exchange.part().unwrap_err(),
     };
     assert_eq!(first.text, again.text, "errors are sticky");
     assert!(!exchange.is_idle());

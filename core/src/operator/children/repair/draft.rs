@@ -17,7 +17,7 @@ const EDITABLE_METADATA: [&str; 4] = ["labels", "annotations", "ownerReferences"
 
 /// One step into a draft. Items sort by their index.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Step {
+pub(super) enum PathSegment {
     Member(String),
     Item {
         index: usize,
@@ -28,30 +28,30 @@ pub(super) enum Step {
     },
 }
 
-impl Step {
+impl PathSegment {
     /// The name of the member or the item.
     pub(super) fn name(&self) -> &str {
-        let (Step::Member(name) | Step::Item { name, .. }) = self;
+        let (PathSegment::Member(name) | PathSegment::Item { name, .. }) = self;
         name
     }
 }
 
-pub(super) type Path = Vec<Step>;
+pub(super) type Path = Vec<PathSegment>;
 
-pub(super) fn names(path: &[Step]) -> Vec<&str> {
-    path.iter().map(Step::name).collect()
+pub(super) fn names(path: &[PathSegment]) -> Vec<&str> {
+    path.iter().map(PathSegment::name).collect()
 }
 
 /// The steps of a path as `managedFields` has them.
-pub(super) fn set_steps(path: &[Step]) -> Vec<String> {
-    let step = |step: &Step| match step {
-        Step::Member(name) => format!("f:{name}"),
-        Step::Item { key, .. } => key.clone(),
+pub(super) fn set_steps(path: &[PathSegment]) -> Vec<String> {
+    let step = |step: &PathSegment| match step {
+        PathSegment::Member(name) => format!("f:{name}"),
+        PathSegment::Item { key, .. } => key.clone(),
     };
     path.iter().map(step).collect()
 }
 
-pub(super) fn describe_path(path: &[Step]) -> String {
+pub(super) fn describe_path(path: &[PathSegment]) -> String {
     describe(set_steps(path).iter().map(String::as_str))
 }
 
@@ -114,14 +114,14 @@ impl Draft {
     /// Like [`without`](Self::without), but keeps the member at `renamed`, which is one of `paths`, under another name.
     pub(super) fn with_renamed(&self, renamed: &Path, paths: &BTreeSet<Path>) -> Value {
         let mut object = self.object.clone();
-        if let Some((Step::Member(name), above)) = renamed.split_last() {
+        if let Some((PathSegment::Member(name), above)) = renamed.split_last() {
             let holder = descend(&mut object, above);
             holder[format!("{name}x")] = holder[name].clone();
         }
         remove_paths(object, paths)
     }
 
-    fn at<R>(&mut self, step: Step, work: impl FnOnce(&mut Self) -> R) -> R {
+    fn at<R>(&mut self, step: PathSegment, work: impl FnOnce(&mut Self) -> R) -> R {
         self.path.push(step);
         let result = work(self);
         self.path.pop();
@@ -149,14 +149,14 @@ impl Draft {
         let mut has_change = false;
         for (name, value) in members(body) {
             let stored = &node.live[name];
-            let value = self.at(Step::Member(name.clone()), |draft| draft.merge(value, node.member(name)));
+            let value = self.at(PathSegment::Member(name.clone()), |draft| draft.merge(value, node.member(name)));
             has_change |= value != *stored && !(stored.is_object() || stored.is_array());
             merged[name] = value;
         }
         let unstated: Vec<_> = members(node.live).filter(|(name, _)| body.get(name).is_none()).collect();
         has_change |= unstated.iter().any(|(name, _)| !field(node.ours, name).is_null());
         for (name, _) in unstated {
-            self.at(Step::Member(name.clone()), |draft| draft.add_unstated(node.member(name), has_change));
+            self.at(PathSegment::Member(name.clone()), |draft| draft.add_unstated(node.member(name), has_change));
         }
         merged
     }
@@ -192,7 +192,7 @@ impl Draft {
         let mut merged = Vec::new();
         for (index, (stated, position)) in order.into_iter().enumerate() {
             let (key, item) = position.map_or(("", Node::NONE), |position| nodes[position]);
-            let step = Step::Item { index, key: key.into(), name: text(&item.live["name"]).into() };
+            let step = PathSegment::Item { index, key: key.into(), name: text(&item.live["name"]).into() };
             merged.push(self.at(step, |draft| match stated {
                 Some(stated) => draft.merge(&list[stated], item),
                 None => {
@@ -210,7 +210,7 @@ impl Draft {
 
     /// Records the current value, and the parts in it, as dropped or as suspects.
     fn add_part(&mut self, node: Node<'_>, root: usize, is_beside_change: bool) {
-        let is_item = matches!(self.path.last(), Some(Step::Item { .. }));
+        let is_item = matches!(self.path.last(), Some(PathSegment::Item { .. }));
         let is_theirs =
             if is_item { is_leaf(node.others) || !node.others["."].is_null() } else { !node.others.is_null() };
         if !node.ours.is_null() && !is_theirs {
@@ -219,23 +219,25 @@ impl Draft {
         }
         if !is_leaf(node.all) {
             for (index, (key, item)) in node.items().into_iter().enumerate() {
-                let step = Step::Item { index, key: key.into(), name: text(&item.live["name"]).into() };
+                let step = PathSegment::Item { index, key: key.into(), name: text(&item.live["name"]).into() };
                 self.at(step, |draft| draft.add_part(item, root, is_beside_change));
             }
             // An item that lacks one of its scalars, such as a port without its name, is not what its author wanted.
             let parts = members(node.live).filter(|(_, value)| !is_item || value.is_object() || value.is_array());
             for (name, _) in parts {
-                self.at(Step::Member(name.clone()), |draft| draft.add_part(node.member(name), root, is_beside_change));
+                self.at(PathSegment::Member(name.clone()), |draft| {
+                    draft.add_part(node.member(name), root, is_beside_change)
+                });
             }
         }
         self.suspects.push(Suspect { path: self.path.clone(), root, is_beside_change });
     }
 }
 
-fn descend<'a>(object: &'a mut Value, path: &[Step]) -> &'a mut Value {
+fn descend<'a>(object: &'a mut Value, path: &[PathSegment]) -> &'a mut Value {
     path.iter().fold(object, |value, step| match step {
-        Step::Member(name) => &mut value[name],
-        Step::Item { index, .. } => &mut value[index],
+        PathSegment::Member(name) => &mut value[name],
+        PathSegment::Item { index, .. } => &mut value[index],
     })
 }
 
@@ -243,13 +245,13 @@ fn remove_paths(mut object: Value, paths: &BTreeSet<Path>) -> Value {
     // From the end, so that no removal moves an item that is still to be removed.
     for (last, above) in paths.iter().rev().filter_map(|path| path.split_last()) {
         match (last, descend(&mut object, above)) {
-            (Step::Member(name), holder) => {
+            (PathSegment::Member(name), holder) => {
                 remove(holder, name);
             }
-            (Step::Item { index, .. }, Value::Array(list)) => {
+            (PathSegment::Item { index, .. }, Value::Array(list)) => {
                 list.remove(*index);
             }
-            (Step::Item { .. }, _) => {}
+            (PathSegment::Item { .. }, _) => {}
         }
     }
     object

@@ -94,7 +94,7 @@ pub(super) enum DiagnosisStep {
 
 /// One diagnosis in progress.
 pub(super) struct Diagnoser {
-    stage: Stage,
+    stage: RepairStage,
     /// The body of the refused apply.
     body: Value,
     fields: Vec<(ImmutableField, History)>,
@@ -111,7 +111,7 @@ pub(super) struct Diagnoser {
 }
 
 /// The dry run in flight. The module's diagram explains them.
-enum Stage {
+enum RepairStage {
     NewObject,
     Merged,
     MergedAsNew,
@@ -130,7 +130,7 @@ impl Diagnoser {
         fields: Vec<(ImmutableField, History)>,
     ) -> (Self, Value) {
         let diagnoser = Diagnoser {
-            stage: Stage::NewObject,
+            stage: RepairStage::NewObject,
             body,
             fields,
             created: Value::Null,
@@ -148,32 +148,36 @@ impl Diagnoser {
         let admission_may_count =
             matches!(self.refusal, Refusal::Denied { .. }) || !subject.desired.named_fields.is_empty();
         match (&mut self.stage, result) {
-            (Stage::NewObject, Err(own)) if own.causes().iter().any(|cause| self.refusal.causes().contains(cause)) => {
+            (RepairStage::NewObject, Err(own))
+                if own.causes().iter().any(|cause| self.refusal.causes().contains(cause)) =>
+            {
                 DiagnosisStep::Done(Diagnosis::Invalid)
             }
-            (Stage::NewObject, created) => {
+            (RepairStage::NewObject, created) => {
                 self.created = created.unwrap_or_default();
                 self.body = self.with_stored_values(subject, &self.body);
-                self.update(subject, Changes::All, Stage::Merged)
+                self.update(subject, Changes::All, RepairStage::Merged)
             }
-            (Stage::Merged, Ok(_)) => self.repair(subject, &self.draft.dropped),
-            (Stage::Merged, Err(Refusal::Denied { .. } | Refusal::Rejected(_))) if !admission_may_count => {
+            (RepairStage::Merged, Ok(_)) => self.repair(subject, &self.draft.dropped),
+            (RepairStage::Merged, Err(Refusal::Denied { .. } | Refusal::Rejected(_))) if !admission_may_count => {
                 DiagnosisStep::Done(Diagnosis::Blocked("admission has denied a dry run of its repair".into()))
             }
-            (Stage::Merged, Err(refusal)) => self.create_draft(subject, refusal, Stage::MergedAsNew),
-            (Stage::MergedAsNew, as_new) => self.start_search(subject, as_new.err()),
-            (Stage::Searching(search), result) => {
+            (RepairStage::Merged, Err(refusal)) => self.create_draft(subject, refusal, RepairStage::MergedAsNew),
+            (RepairStage::MergedAsNew, as_new) => self.start_search(subject, as_new.err()),
+            (RepairStage::Searching(search), result) => {
                 let step = search.resume(&self.draft, result.map(drop));
                 self.continue_search(subject, step)
             }
-            (Stage::OwnChanges, Ok(_)) => self.irreversible(),
-            (Stage::OwnChanges, Err(refusal)) => self.create_draft(subject, refusal, Stage::OwnChangesAsNew),
-            (Stage::OwnChangesAsNew, as_new) => {
+            (RepairStage::OwnChanges, Ok(_)) => self.irreversible(),
+            (RepairStage::OwnChanges, Err(refusal)) => {
+                self.create_draft(subject, refusal, RepairStage::OwnChangesAsNew)
+            }
+            (RepairStage::OwnChangesAsNew, as_new) => {
                 self.also_new = as_new.err().map(|refusal| refusal.causes().to_vec()).unwrap_or_default();
                 if self.is_refused_as_update() { self.conclude(subject) } else { self.irreversible() }
             }
-            (Stage::WithoutNamed(change), Ok(_)) => DiagnosisStep::Done(Diagnosis::Immutable(change.clone())),
-            (Stage::WithoutNamed(_), Err(_)) => DiagnosisStep::Done(Diagnosis::Unexplained),
+            (RepairStage::WithoutNamed(change), Ok(_)) => DiagnosisStep::Done(Diagnosis::Immutable(change.clone())),
+            (RepairStage::WithoutNamed(_), Err(_)) => DiagnosisStep::Done(Diagnosis::Unexplained),
         }
     }
 
@@ -186,13 +190,13 @@ impl Diagnoser {
         with_stored_values(body, subject.live, &self.created, &subject.parent.manager, &is_settled)
     }
 
-    fn update(&mut self, subject: Subject<'_>, changes: Changes, stage: Stage) -> DiagnosisStep {
+    fn update(&mut self, subject: Subject<'_>, changes: Changes, stage: RepairStage) -> DiagnosisStep {
         self.stage = stage;
         self.draft = Draft::new(&self.body, subject.live, &subject.parent.manager, changes);
         DiagnosisStep::MergePatch(merge_patch(subject.live, &self.draft.result()))
     }
 
-    fn create_draft(&mut self, subject: Subject<'_>, refusal: Refusal, stage: Stage) -> DiagnosisStep {
+    fn create_draft(&mut self, subject: Subject<'_>, refusal: Refusal, stage: RepairStage) -> DiagnosisStep {
         self.stage = stage;
         self.refusal = refusal;
         let mut object = self.draft.result();
@@ -214,7 +218,7 @@ impl Diagnoser {
         }
         self.also_new = as_new.map(|refusal| refusal.causes().to_vec()).unwrap_or_default();
         let step = search.start(&self.draft);
-        self.stage = Stage::Searching(Box::new(search));
+        self.stage = RepairStage::Searching(Box::new(search));
         self.continue_search(subject, step)
     }
 
@@ -226,7 +230,7 @@ impl Diagnoser {
                 "no field of another client is shown to conflict with the desired ones, so none is removed".into(),
             )),
             SearchStep::NotFound if self.draft.reverted.is_empty() => self.conclude(subject),
-            SearchStep::NotFound => self.update(subject, Changes::OnlyOurs, Stage::OwnChanges),
+            SearchStep::NotFound => self.update(subject, Changes::OnlyOurs, RepairStage::OwnChanges),
         }
     }
 
@@ -244,7 +248,7 @@ impl Diagnoser {
         match self.judge(subject) {
             Judgement::Final(diagnosis) => DiagnosisStep::Done(diagnosis),
             Judgement::IfAccepted { contents, change } => {
-                self.stage = Stage::WithoutNamed(change);
+                self.stage = RepairStage::WithoutNamed(change);
                 DiagnosisStep::MergePatch(merge_patch(subject.live, &contents))
             }
         }

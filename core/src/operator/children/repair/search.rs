@@ -7,7 +7,7 @@
 //! A part of another client is removed only if the server's own validation shows that it conflicts with our fields. A limit
 //! shows nothing of the sort, because any other part would break it just as well. Nor does a quota or a denial.
 
-use super::draft::{Draft, Path, Step, Suspect, names};
+use super::draft::{Draft, Path, PathSegment, Suspect, names};
 use crate::operator::children::refusal::{Cause, Refusal};
 use crate::operator::children::release::Released;
 use alloc::collections::{BTreeSet, VecDeque};
@@ -20,7 +20,7 @@ const MAX_CANDIDATES: usize = 32;
 /// The state of a search for the parts of a draft that make it invalid.
 pub(super) struct Search {
     state: State,
-    candidates: VecDeque<Candidate>,
+    candidates: VecDeque<FieldCandidate>,
     tried: usize,
     /// The candidates that were toggled, and that are not known to be necessary.
     toggled: Vec<Path>,
@@ -45,7 +45,7 @@ enum State {
     Renaming,
 }
 
-enum Candidate {
+enum FieldCandidate {
     /// A dropped field that may be kept.
     Dropped(Path),
     Suspect(Suspect),
@@ -77,7 +77,7 @@ impl Search {
     pub(super) fn allow_keeping_dropped_fields(&mut self, draft: &Draft) {
         let mut dropped: Vec<_> = draft.dropped.iter().cloned().collect();
         dropped.sort_by_key(Vec::len);
-        self.candidates.extend(dropped.into_iter().map(Candidate::Dropped));
+        self.candidates.extend(dropped.into_iter().map(FieldCandidate::Dropped));
     }
 
     pub(super) fn allow_removing_suspects(&mut self, draft: &Draft, released: &[Released]) {
@@ -92,7 +92,7 @@ impl Search {
             let is_named = self.latest.causes().iter().any(|cause| cause.members().starts_with(&root));
             (!self.is_near_cause(&suspect.path[..suspect.root], suspect.root), !suspect.is_beside_change, !is_named)
         });
-        self.candidates.extend(suspects.into_iter().cloned().map(Candidate::Suspect));
+        self.candidates.extend(suspects.into_iter().cloned().map(FieldCandidate::Suspect));
     }
 
     pub(super) fn start(&mut self, draft: &Draft) -> SearchStep {
@@ -138,9 +138,9 @@ impl Search {
     fn toggle_next(&mut self, draft: &Draft) -> SearchStep {
         while let Some(candidate) = self.candidates.pop_front().filter(|_| self.tried < MAX_CANDIDATES) {
             let path = match candidate {
-                Candidate::Dropped(path) if self.is_near_cause(&path, 0) => path,
-                Candidate::Suspect(suspect) if self.may_conflict(&suspect) => suspect.path,
-                Candidate::Dropped(_) | Candidate::Suspect(_) => continue,
+                FieldCandidate::Dropped(path) if self.is_near_cause(&path, 0) => path,
+                FieldCandidate::Suspect(suspect) if self.may_conflict(&suspect) => suspect.path,
+                FieldCandidate::Dropped(_) | FieldCandidate::Suspect(_) => continue,
             };
             self.tried += 1;
             self.toggle(&path);
@@ -175,7 +175,7 @@ impl Search {
 
     /// Notes that the draft is invalid without the change at `path`.
     fn confirm(&mut self, draft: &Draft, path: Path) {
-        let is_foreign_member = matches!(path.last(), Some(Step::Member(_))) && !draft.dropped.contains(&path);
+        let is_foreign_member = matches!(path.last(), Some(PathSegment::Member(_))) && !draft.dropped.contains(&path);
         if let Some(unrenamed) = self.unrenamed.as_mut().filter(|_| is_foreign_member) {
             unrenamed.push(path);
         }
@@ -189,7 +189,7 @@ impl Search {
 
     /// An error about a list as a whole may be a limit, so an item has to be named by one.
     fn may_conflict(&self, suspect: &Suspect) -> bool {
-        let is_item = matches!(suspect.path.last(), Some(Step::Item { .. }));
+        let is_item = matches!(suspect.path.last(), Some(PathSegment::Item { .. }));
         let list = members(&suspect.path);
         if is_item && !self.latest.causes().iter().any(|cause| cause.is_in_item_of(&list)) {
             return false;
@@ -198,7 +198,7 @@ impl Search {
     }
 
     /// True if a cause is in this part, or the part is in the map around a cause and begins at most one level below it.
-    fn is_near_cause(&self, path: &[Step], root: usize) -> bool {
+    fn is_near_cause(&self, path: &[PathSegment], root: usize) -> bool {
         let root_depth = members(&path[..root]).len();
         let path = members(path);
         self.latest.causes().iter().any(|cause| {
@@ -216,6 +216,6 @@ impl Search {
 }
 
 /// The path without its list items, as in [`Cause::members`].
-fn members(path: &[Step]) -> Vec<&str> {
-    path.iter().filter(|step| matches!(step, Step::Member(_))).map(Step::name).collect()
+fn members(path: &[PathSegment]) -> Vec<&str> {
+    path.iter().filter(|step| matches!(step, PathSegment::Member(_))).map(PathSegment::name).collect()
 }

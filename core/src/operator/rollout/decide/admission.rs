@@ -5,7 +5,7 @@ use crate::operator::children::Alteration;
 use crate::operator::rollout::event::{ChildWrite, Decision, RolloutEvent};
 use crate::operator::rollout::notes::{Noted, Notes};
 use crate::operator::rollout::slots::Rank;
-use crate::operator::rollout::state::Phase;
+use crate::operator::rollout::state::RolloutPhase;
 
 impl Case<'_> {
     pub(super) fn request(&mut self, event: &RolloutEvent) -> Decision {
@@ -25,29 +25,29 @@ impl Case<'_> {
         let exceeds_limit = self.parent.has_pending_edit() && (!is_ready || !self.rules.is_automatic);
         let rank = self.rank(is_ready, &notes);
         if self.parent.is_held() {
-            self.wait(Phase::Held, notes, event)
+            self.wait(RolloutPhase::Held, notes, event)
         } else if exceeds_limit || self.slots.request(self.now, self.key, rank, self.rules, self.cache) {
             self.take_slot(is_ready)
         } else {
-            self.wait(Phase::Waiting, notes, event)
+            self.wait(RolloutPhase::Waiting, notes, event)
         }
     }
 
     /// The phase in which the parent goes ahead, if it needs no slot or has one.
-    pub(super) fn phase_without_new_slot(&self) -> Option<Phase> {
+    pub(super) fn phase_without_new_slot(&self) -> Option<RolloutPhase> {
         let revision = self.rules.revision();
         let state = self.parent.state.as_ref();
         let is_rollback = self.parent.completed() == Some(revision);
         // A parent that is still changing has been admitted only to the revision that it was changing to.
         let is_admitted = is_rollback || state.is_some_and(|state| state.target == revision);
         match self.changing() {
-            Some(_) if self.is_released() => Some(Phase::Released),
+            Some(_) if self.is_released() => Some(RolloutPhase::Released),
             Some(phase) if is_admitted => Some(phase),
-            _ if is_rollback => Some(Phase::Complete),
+            _ if is_rollback => Some(RolloutPhase::Complete),
             _ if self.parent.is_held() => None,
-            Some(Phase::Progressing) if self.inherits_slot() => Some(Phase::Progressing),
-            None if self.parent.is_new() => Some(Phase::Complete),
-            _ if self.is_released() => Some(Phase::Released),
+            Some(RolloutPhase::Progressing) if self.inherits_slot() => Some(RolloutPhase::Progressing),
+            None if self.parent.is_new() => Some(RolloutPhase::Complete),
+            _ if self.is_released() => Some(RolloutPhase::Released),
             _ => None,
         }
     }
@@ -86,9 +86,9 @@ impl Case<'_> {
         }
     }
 
-    fn go_on(&mut self, phase: Phase) -> Decision {
+    fn go_on(&mut self, phase: RolloutPhase) -> Decision {
         let mut notes = if self.changing() == Some(phase) { self.notes() } else { Notes::default() };
-        if phase == Phase::Progressing {
+        if phase == RolloutPhase::Progressing {
             // The edit with which it was admitted has left it its Pods, and a further one may take them away.
             let is_same_target = self.parent.state.as_ref().is_some_and(|state| state.target == self.rules.revision());
             let is_edited_again = is_same_target && self.parent.has_pending_edit();
@@ -100,7 +100,7 @@ impl Case<'_> {
     }
 
     fn take_slot(&mut self, is_ready: bool) -> Decision {
-        let phase = if is_ready { Phase::Progressing } else { Phase::Repairing };
+        let phase = if is_ready { RolloutPhase::Progressing } else { RolloutPhase::Repairing };
         self.hold(phase, false);
         self.slots.admit(self.key, self.parent.generation);
         // An edit may be meant to stop its Pods.

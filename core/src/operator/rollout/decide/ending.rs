@@ -4,7 +4,7 @@ use super::Case;
 use crate::operator::readiness::Readiness;
 use crate::operator::rollout::event::{Decision, RolloutEnding, RolloutEvent};
 use crate::operator::rollout::notes::Notes;
-use crate::operator::rollout::state::{Phase, UNKNOWN_REVISION};
+use crate::operator::rollout::state::{RolloutPhase, UNKNOWN_REVISION};
 use crate::time::Duration;
 use alloc::format;
 
@@ -17,7 +17,7 @@ impl Case<'_> {
             None if self.rules.is_current(self.parent) => self.end_at_revision(ending),
             None => self.end_unchanged(ending),
             // What an earlier revision has not repaired says nothing about this one.
-            Some(Phase::Repairing) if self.phase_without_new_slot().is_none() => self.end_unchanged(ending),
+            Some(RolloutPhase::Repairing) if self.phase_without_new_slot().is_none() => self.end_unchanged(ending),
             Some(_) => self.end_changing(ending),
         }
     }
@@ -26,13 +26,13 @@ impl Case<'_> {
     fn end_at_revision(&mut self, ending: &RolloutEnding) -> Decision {
         if self.relapses(ending) {
             self.slots.fail();
-            self.hold(Phase::Progressing, true);
+            self.hold(RolloutPhase::Progressing, true);
             let notes = Notes { has_relapsed: true, was_running: self.parent.has_pods(), ..Notes::default() };
-            return Decision { takes_slot: true, ..self.enter(Phase::Progressing, notes) };
+            return Decision { takes_slot: true, ..self.enter(RolloutPhase::Progressing, notes) };
         }
-        self.hold(Phase::Complete, false);
+        self.hold(RolloutPhase::Complete, false);
         match ending {
-            RolloutEnding::Complete { .. } => self.enter(Phase::Complete, Notes::default()),
+            RolloutEnding::Complete { .. } => self.enter(RolloutPhase::Complete, Notes::default()),
             RolloutEnding::Waiting | RolloutEnding::Paused | RolloutEnding::Failed => Decision::default(),
         }
     }
@@ -49,20 +49,20 @@ impl Case<'_> {
         // The write of a relapse is repeated even if the parent has recovered. Only a new version ends its reservation.
         let is_due = (has_failed && was_ready) || self.slots.is_troubled(self.key);
         let is_exempt = !self.rules.is_automatic || self.is_released() || self.parent.has_pending_edit();
-        is_due && !is_exempt && self.cache.count(Phase::Waiting) > 0
+        is_due && !is_exempt && self.cache.count(RolloutPhase::Waiting) > 0
     }
 
     /// The parent is at another revision, and this one has changed nothing that needs a slot.
     fn end_unchanged(&mut self, ending: &RolloutEnding) -> Decision {
         let phase = match ending {
-            _ if self.phase_without_new_slot() == Some(Phase::Complete) => Phase::Complete,
+            _ if self.phase_without_new_slot() == Some(RolloutPhase::Complete) => RolloutPhase::Complete,
             RolloutEnding::Waiting | RolloutEnding::Failed => return Decision::default(),
-            _ if self.parent.is_held() => Phase::Held,
-            RolloutEnding::Complete { has_skipped: false, .. } => Phase::Complete,
-            RolloutEnding::Complete { has_skipped: true, .. } | RolloutEnding::Paused => Phase::Waiting,
+            _ if self.parent.is_held() => RolloutPhase::Held,
+            RolloutEnding::Complete { has_skipped: false, .. } => RolloutPhase::Complete,
+            RolloutEnding::Complete { has_skipped: true, .. } | RolloutEnding::Paused => RolloutPhase::Waiting,
         };
         self.hold(phase, false);
-        if phase == Phase::Complete {
+        if phase == RolloutPhase::Complete {
             return self.enter(phase, Notes::default());
         }
         self.enter(phase, self.waiting_notes(&RolloutEvent::Prune))
@@ -96,11 +96,11 @@ impl Case<'_> {
         if let Some(delay) = self.time_to_settle(&notes) {
             return Decision { recheck: Some(delay), ..self.keep_slot(&notes, false) };
         }
-        if !is_untouched && self.parent.has_tried_revision() && self.changing() != Some(Phase::Released) {
+        if !is_untouched && self.parent.has_tried_revision() && self.changing() != Some(RolloutPhase::Released) {
             self.slots.succeed(self.key, self.parent.generation);
         }
-        self.hold(Phase::Complete, false);
-        self.enter(Phase::Complete, Notes::default())
+        self.hold(RolloutPhase::Complete, false);
+        self.enter(RolloutPhase::Complete, Notes::default())
     }
 
     fn end_paused(&mut self, notes: &Notes) -> Decision {
@@ -120,10 +120,10 @@ impl Case<'_> {
     fn keep_slot(&mut self, notes: &Notes, has_failed: bool) -> Decision {
         let Some(state) = &self.parent.state else { return Decision::default() };
         if self.is_released() {
-            self.hold(Phase::Released, false);
-            return self.enter(Phase::Released, Notes::default());
+            self.hold(RolloutPhase::Released, false);
+            return self.enter(RolloutPhase::Released, Notes::default());
         }
-        let is_progressing = state.phase == Phase::Progressing;
+        let is_progressing = state.phase == RolloutPhase::Progressing;
         if is_progressing && has_failed {
             self.slots.fail();
         }
@@ -136,7 +136,7 @@ impl Case<'_> {
 
     /// Its children may be of any revision, so it has completed none.
     fn give_up_slot(&mut self, has_skipped: bool) -> Decision {
-        let phase = if self.parent.is_held() { Phase::Held } else { Phase::Waiting };
+        let phase = if self.parent.is_held() { RolloutPhase::Held } else { RolloutPhase::Waiting };
         self.hold(phase, false);
         let notes =
             Notes { has_skipped, was_failing: false, has_relapsed: false, ..self.waiting_notes(&RolloutEvent::Prune) };

@@ -14,7 +14,7 @@ use super::event::{Decision, RolloutEvent};
 use super::notes::Notes;
 use super::settings::RolloutRules;
 use super::slots::{Holding, ParentCache, Slots};
-use super::state::{Phase, RolloutState, UNKNOWN_REVISION};
+use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
 use crate::object::Key;
 use crate::time::Duration;
 
@@ -52,7 +52,7 @@ impl RolloutRules {
 
 /// What is known about the parent, and its next state.
 impl Case<'_> {
-    fn changing(&self) -> Option<Phase> {
+    fn changing(&self) -> Option<RolloutPhase> {
         self.parent.state.as_ref().map(|state| state.phase).filter(|phase| phase.is_changing())
     }
 
@@ -66,7 +66,7 @@ impl Case<'_> {
                     && *stored == RolloutState { generation: stored.generation, ..state.clone() }
             }
         };
-        state.phase == Phase::Complete && is_implied
+        state.phase == RolloutPhase::Complete && is_implied
     }
 
     fn is_released(&self) -> bool {
@@ -93,25 +93,25 @@ impl Case<'_> {
     }
 
     /// Tells the slots in which phase the parent is going to be.
-    fn hold(&mut self, phase: Phase, is_troubled: bool) {
+    fn hold(&mut self, phase: RolloutPhase, is_troubled: bool) {
         let holding = match phase {
-            Phase::Progressing => Some(Holding { is_canary: self.parent.is_canary, is_troubled }),
-            Phase::Repairing => Some(Holding::default()),
-            Phase::Complete | Phase::Waiting | Phase::Held | Phase::Released => None,
+            RolloutPhase::Progressing => Some(Holding { is_canary: self.parent.is_canary, is_troubled }),
+            RolloutPhase::Repairing => Some(Holding::default()),
+            RolloutPhase::Complete | RolloutPhase::Waiting | RolloutPhase::Held | RolloutPhase::Released => None,
         };
         self.slots.set_holding(self.key, holding);
     }
 
-    fn enter(&self, phase: Phase, notes: Notes) -> Decision {
+    fn enter(&self, phase: RolloutPhase, notes: Notes) -> Decision {
         let state = self.state_in(phase, notes);
         Decision { write: Some(state).filter(|state| Some(state) != self.parent.state.as_ref()), ..Decision::default() }
     }
 
-    fn state_in(&self, phase: Phase, notes: Notes) -> RolloutState {
+    fn state_in(&self, phase: RolloutPhase, notes: Notes) -> RolloutState {
         let earlier = self.parent.state.as_ref();
-        let is_waiting = matches!(phase, Phase::Waiting | Phase::Held);
+        let is_waiting = matches!(phase, RolloutPhase::Waiting | RolloutPhase::Held);
         let completed = match earlier {
-            _ if phase == Phase::Complete => self.rules.revision(),
+            _ if phase == RolloutPhase::Complete => self.rules.revision(),
             None => UNKNOWN_REVISION,
             // Its children are no longer those of the revision that it last completed.
             Some(state) if is_waiting && state.phase.is_changing() => &state.target,

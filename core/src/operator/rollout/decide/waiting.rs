@@ -6,7 +6,7 @@ use crate::operator::rollout::ROLLOUT_ANNOTATION;
 use crate::operator::rollout::candidate::AWAITING_REPAIR;
 use crate::operator::rollout::event::{Decision, RolloutEvent};
 use crate::operator::rollout::notes::{Noted, Notes, can_store};
-use crate::operator::rollout::state::Phase;
+use crate::operator::rollout::state::RolloutPhase;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -15,8 +15,8 @@ use alloc::vec::Vec;
 pub const HELD: &str = "Held";
 
 impl Case<'_> {
-    pub(super) fn wait(&mut self, phase: Phase, notes: Notes, event: &RolloutEvent) -> Decision {
-        if phase == Phase::Held {
+    pub(super) fn wait(&mut self, phase: RolloutPhase, notes: Notes, event: &RolloutEvent) -> Decision {
+        if phase == RolloutPhase::Held {
             self.slots.dequeue(self.key);
         }
         self.hold(phase, false);
@@ -62,7 +62,11 @@ impl Case<'_> {
 
     /// The notes of a parent that waits. Its children are noted once for each revision, and stay noted when they disappear.
     pub(super) fn waiting_notes(&self, event: &RolloutEvent) -> Notes {
-        let waiting = self.parent.state.as_ref().filter(|state| matches!(state.phase, Phase::Waiting | Phase::Held));
+        let waiting = self
+            .parent
+            .state
+            .as_ref()
+            .filter(|state| matches!(state.phase, RolloutPhase::Waiting | RolloutPhase::Held));
         let earlier = waiting.map(|state| state.notes.clone()).unwrap_or_default();
         let mut notes = if waiting.is_some() { self.notes() } else { Notes::default() };
         let blocked = match event {

@@ -21,7 +21,7 @@
 use super::cluster::{Child, Flaw, Spec, WORKLOAD};
 use super::history::Incident;
 use super::world::{REPAIR_SECONDS, START_SECONDS, World};
-use crate::operator::rollout::{Candidate, ParentCache, Phase, RolloutState};
+use crate::operator::rollout::{Candidate, ParentCache, RolloutPhase, RolloutState};
 use alloc::collections::BTreeSet;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -68,7 +68,7 @@ impl World {
         if !self.server[index].has_ready_children() {
             self.harm.records[index].unready_at = self.now;
         }
-        if self.has_late_flaw() && self.operator.cache.count(Phase::Waiting) == 0 {
+        if self.has_late_flaw() && self.operator.cache.count(RolloutPhase::Waiting) == 0 {
             for victim in &self.harm.victims {
                 self.harm.records[*victim].is_excused = true;
             }
@@ -85,7 +85,7 @@ impl World {
         record.was_admitted_unready = record.unready_at + LAG_SECONDS >= self.now;
         let was_edited = earlier.is_some_and(|earlier| earlier.generation < state.generation);
         let had_slot =
-            earlier.is_some_and(|earlier| earlier.phase == Phase::Progressing && !earlier.notes.has_relapsed);
+            earlier.is_some_and(|earlier| earlier.phase == RolloutPhase::Progressing && !earlier.notes.has_relapsed);
         record.is_excused |= (was_edited || had_slot) && (record.was_admitted_unready || !self.setup.is_automatic);
     }
 
@@ -156,8 +156,10 @@ impl World {
     pub(super) fn assert_no_parent_is_ready_without_workload(&self) {
         for (index, parent) in self.server.iter().enumerate() {
             // A release that has no workload decides what is ready for the parents that it has admitted.
-            let is_admitted =
-                || self.state(index).is_some_and(|state| !matches!(state.phase, Phase::Waiting | Phase::Held));
+            let is_admitted = || {
+                self.state(index)
+                    .is_some_and(|state| !matches!(state.phase, RolloutPhase::Waiting | RolloutPhase::Held))
+            };
             let is_exempt = self.release.flaw == Some(Flaw::ForgetsWorkload) && is_admitted();
             assert!(is_exempt || !parent.is_ready() || parent.children[WORKLOAD].is_some(), "{index} has no workload");
         }

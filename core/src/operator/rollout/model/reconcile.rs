@@ -10,7 +10,7 @@ use crate::object::{Condition, Version};
 use crate::operator::children::Alteration;
 use crate::operator::json::{items, text};
 use crate::operator::readiness::{CombinedReadiness, Readiness};
-use crate::operator::rollout::{CREATION_NOTE, Candidate, ChildWrite, Decision, Phase};
+use crate::operator::rollout::{CREATION_NOTE, Candidate, ChildWrite, Decision, RolloutPhase};
 use crate::operator::rollout::{RolloutEnding, RolloutEvent, RolloutState, child_id};
 use crate::time::Duration;
 use crate::wire::rfc3339;
@@ -242,7 +242,9 @@ impl Reconcile {
     fn status_patch(&self, world: &World, ready: Option<Condition>) -> Option<Value> {
         let stored = &world.server[self.index].json;
         let is_contradicted = |state| {
-            world.state(self.index).is_some_and(|stored| stored.phase != Phase::Complete || stored.completed != state)
+            world
+                .state(self.index)
+                .is_some_and(|stored| stored.phase != RolloutPhase::Complete || stored.completed != state)
         };
         let deferred = self.deferred.as_ref().filter(|state| !is_contradicted(state.completed.clone()));
         let with_state = deferred.map(|state| state.patch(stored, "RolledOut", world.now));

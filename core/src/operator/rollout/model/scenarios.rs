@@ -4,7 +4,7 @@ use super::GOOD;
 use super::cluster::{Flaw, Release, SERVICE};
 use super::history::Incident;
 use super::world::{Setup, World};
-use crate::operator::rollout::Phase;
+use crate::operator::rollout::RolloutPhase;
 
 const HOUR: u64 = 3_600;
 const NEXT: Release = Release { revision: "v3", template: 3, ..GOOD };
@@ -28,7 +28,7 @@ impl World {
         self.harm.victims.len()
     }
 
-    fn count(&self, phase: Phase) -> usize {
+    fn count(&self, phase: RolloutPhase) -> usize {
         (0..self.setup.parents).filter(|index| self.state(*index).is_some_and(|state| state.phase == phase)).count()
     }
 }
@@ -57,7 +57,7 @@ fn late_crash_takes_a_slot_again_and_is_corrected_first() {
     let mut world = fleet(true);
     world.deploy(broken(Flaw::CrashesLate));
     assert_eq!(world.victims_after_an_hour(), 4);
-    assert_eq!(world.count(Phase::Progressing), 4);
+    assert_eq!(world.count(RolloutPhase::Progressing), 4);
     let victims = world.harm.victims.clone();
     world.deploy(NEXT);
     world.run_for(400);
@@ -70,7 +70,7 @@ fn skipped_workload_is_not_upgraded() {
         world.happen(Incident::ToggleFreeze, 0);
         world.deploy(broken(Flaw::NeverReady));
         world.assert_nothing_is_written_at_rest();
-        assert_eq!(world.count(Phase::Waiting), 6);
+        assert_eq!(world.count(RolloutPhase::Waiting), 6);
         world.happen(Incident::Release, 5);
         world.assert_nothing_is_written_at_rest();
         world.happen(Incident::RemoveAnnotation, 5);
@@ -86,7 +86,7 @@ fn errors_of_the_new_process_make_no_parent_a_repair() {
         world.deploy(broken(Flaw::NeverReady));
         world.happen_to_all(Incident::Errors);
         assert_eq!(world.victims_after_an_hour(), 2);
-        assert_eq!(world.count(Phase::Progressing), 2);
+        assert_eq!(world.count(RolloutPhase::Progressing), 2);
     }
 }
 
@@ -113,7 +113,7 @@ fn drained_parents_do_not_time_out_while_ready_ones_wait() {
         world.happen_to_all(Incident::Drain);
         world.deploy(broken(Flaw::NeverReady));
         assert_eq!(world.victims_after_an_hour(), 2);
-        assert_eq!(world.count(Phase::Repairing), 2);
+        assert_eq!(world.count(RolloutPhase::Repairing), 2);
     }
 }
 
@@ -125,7 +125,7 @@ fn relapses_do_not_admit_parents_to_the_next_release() {
     world.run_for(HOUR);
     world.happen_to_all(Incident::Drain);
     world.run_for(1);
-    assert_eq!(world.count(Phase::Progressing), 5);
+    assert_eq!(world.count(RolloutPhase::Progressing), 5);
     world.deploy(broken(Flaw::NeverReady));
     assert_eq!(world.victims_after_an_hour(), 2);
 }
@@ -150,7 +150,7 @@ fn repairs_time_out_if_no_ready_parent_waits() {
         world.deploy(NEXT);
         for repairs in [2, 4, 6] {
             world.run_for(500);
-            assert_eq!(world.count(Phase::Repairing), repairs);
+            assert_eq!(world.count(RolloutPhase::Repairing), repairs);
             world.run_for(100);
         }
     }
@@ -165,10 +165,13 @@ fn parents_that_stay_broken_or_are_held_do_not_stop_a_good_release() {
         world.run_for(1);
         world.deploy(NEXT);
         world.run_for(1);
-        let waiting = (3..6).find(|index| world.state(*index).unwrap().phase == Phase::Waiting).unwrap();
+        let waiting = (3..6).find(|index| world.state(*index).unwrap().phase == RolloutPhase::Waiting).unwrap();
         world.happen(Incident::Hold, waiting);
         world.run_for(HOUR);
-        assert_eq!([Phase::Complete, Phase::Repairing, Phase::Held].map(|phase| world.count(phase)), [2, 3, 1]);
+        assert_eq!(
+            [RolloutPhase::Complete, RolloutPhase::Repairing, RolloutPhase::Held].map(|phase| world.count(phase)),
+            [2, 3, 1]
+        );
     }
 }
 
@@ -192,14 +195,14 @@ fn paused_parent_frees_its_slot_once_its_children_are_ready() {
         world.deploy(NEXT);
         world.run_for(1);
         for index in 0..6 {
-            if world.state(index).unwrap().phase == Phase::Progressing {
+            if world.state(index).unwrap().phase == RolloutPhase::Progressing {
                 world.happen(Incident::TogglePause, index);
             }
         }
         world.run_for(100);
-        assert_eq!(world.count(Phase::Waiting), 4);
+        assert_eq!(world.count(RolloutPhase::Waiting), 4);
         world.run_for(HOUR);
-        assert_eq!([Phase::Complete, Phase::Waiting].map(|phase| world.count(phase)), [4, 2]);
+        assert_eq!([RolloutPhase::Complete, RolloutPhase::Waiting].map(|phase| world.count(phase)), [4, 2]);
     }
 }
 

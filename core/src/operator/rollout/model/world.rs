@@ -6,7 +6,7 @@ use super::harm::Harm;
 use super::reconcile::Reconcile;
 use crate::object::{Key, Version};
 use crate::operator::json::{merge, text};
-use crate::operator::rollout::{Candidate, ParentCache, Phase, Rollout, RolloutRules, RolloutState, Slots};
+use crate::operator::rollout::{Candidate, ParentCache, Rollout, RolloutPhase, RolloutRules, RolloutState, Slots};
 use crate::rng::Rng;
 use crate::time::Duration;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -71,7 +71,7 @@ pub(super) struct Operator {
 
 pub(super) struct Cache {
     pub(super) parents: Vec<Parent>,
-    phases: Vec<Phase>,
+    phases: Vec<RolloutPhase>,
     counts: [usize; 6],
     /// When each `Repairing` parent was admitted.
     repairs: BTreeMap<usize, u64>,
@@ -93,7 +93,8 @@ impl Cache {
         self.counts[phase as usize] += 1;
         self.phases[index] = phase;
         self.repairs.remove(&index);
-        self.repairs.extend(candidate.state.filter(|_| phase == Phase::Repairing).map(|state| (index, state.since)));
+        self.repairs
+            .extend(candidate.state.filter(|_| phase == RolloutPhase::Repairing).map(|state| (index, state.since)));
         self.parents[index] = parent;
     }
 }
@@ -104,7 +105,7 @@ impl ParentCache for Cache {
         (parent.metadata("uid") == uid).then(|| Version::new(text(parent.metadata("resourceVersion"))))
     }
 
-    fn count(&self, phase: Phase) -> usize {
+    fn count(&self, phase: RolloutPhase) -> usize {
         self.counts[phase as usize]
     }
 
@@ -120,9 +121,9 @@ impl Operator {
             rollout = rollout.max_parents(count);
         }
         let rules = RolloutRules::new(rollout, setup.is_automatic);
-        let phases = vec![Phase::Waiting; server.len()];
+        let phases = vec![RolloutPhase::Waiting; server.len()];
         let mut cache = Cache { parents: server.to_vec(), phases, counts: [0; 6], repairs: BTreeMap::new() };
-        cache.counts[Phase::Waiting as usize] = server.len();
+        cache.counts[RolloutPhase::Waiting as usize] = server.len();
         for (index, parent) in server.iter().enumerate() {
             cache.store(index, parent.clone(), &rules);
         }

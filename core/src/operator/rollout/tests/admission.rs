@@ -1,7 +1,7 @@
 //! Which calls go ahead, and what a waiting parent reports.
 
 use super::*;
-use Phase::{Complete, Held, Progressing, Released, Repairing, Waiting};
+use RolloutPhase::{Complete, Held, Progressing, Released, Repairing, Waiting};
 
 #[test]
 fn gate_decides_by_state_and_annotation() {

@@ -27,7 +27,7 @@ fn creation_note_is_only_for_a_new_parent_that_is_not_held() {
 #[test]
 fn noted_parent_gets_its_other_children_without_a_slot() {
     let mut case = interrupted("1 u1 RolledOut v2");
-    assert_eq!(case.rules.counted_phase(&case.candidate()), Phase::Complete);
+    assert_eq!(case.rules.counted_phase(&case.candidate()), RolloutPhase::Complete);
     let decision = case.decide(creation());
     assert!(decision.is_admitted && decision.may_write_later && !decision.takes_slot);
     assert!(case.rules.is_current(&case.candidate()));
@@ -45,7 +45,7 @@ fn note_of_another_parent_controller_revision_or_format_is_ignored() {
 #[test]
 fn note_is_ignored_once_the_parent_has_a_state() {
     let mut case = interrupted("1 u1 RolledOut v2");
-    case.store(&state(Phase::Complete, "v3"));
+    case.store(&state(RolloutPhase::Complete, "v3"));
     assert!(!case.decide(change()).is_allowed);
 }
 

@@ -1,7 +1,7 @@
 //! When a parent completes, and when it holds a slot again.
 
 use super::*;
-use Phase::{Complete, Progressing, Released, Repairing, Waiting};
+use RolloutPhase::{Complete, Progressing, Released, Repairing, Waiting};
 
 #[test]
 fn parent_completes_without_a_slot_unless_a_child_was_skipped() {
@@ -36,7 +36,7 @@ fn paused_holder_gives_up_its_slot_when_ready_or_released() {
 fn held_parent_that_gives_up_its_slot_is_held() {
     let mut case = admitted();
     case.annotate("hold");
-    assert_eq!(case.phase_after(skipped()), Phase::Held);
+    assert_eq!(case.phase_after(skipped()), RolloutPhase::Held);
 }
 
 #[test]

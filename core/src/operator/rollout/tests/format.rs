@@ -8,25 +8,25 @@ fn condition_format_is_stable() {
     let other = json!({"type": "Other", "extra": 1});
     let mut parent = json!({"metadata": {"resourceVersion": "7"}, "status": {"conditions": [other]}});
     for (now, (phase, expected)) in (1..).zip([
-        (Phase::Waiting, stored("False", "Waiting", "v1 -> v2", "1970-01-01T00:00:01Z")),
-        (Phase::Held, stored("False", "Held", "v1 -> v2", "1970-01-01T00:00:01Z")),
-        (Phase::Progressing, stored("Unknown", "Progressing", "v1 -> v2", "1970-01-01T00:00:03Z")),
-        (Phase::Repairing, stored("Unknown", "Repairing", "v1 -> v2", "1970-01-01T00:00:03Z")),
-        (Phase::Released, stored("Unknown", "Released", "v1 -> v2", "1970-01-01T00:00:03Z")),
-        (Phase::Complete, stored("True", "Complete", "v2", "1970-01-01T00:00:06Z")),
+        (RolloutPhase::Waiting, stored("False", "Waiting", "v1 -> v2", "1970-01-01T00:00:01Z")),
+        (RolloutPhase::Held, stored("False", "Held", "v1 -> v2", "1970-01-01T00:00:01Z")),
+        (RolloutPhase::Progressing, stored("Unknown", "Progressing", "v1 -> v2", "1970-01-01T00:00:03Z")),
+        (RolloutPhase::Repairing, stored("Unknown", "Repairing", "v1 -> v2", "1970-01-01T00:00:03Z")),
+        (RolloutPhase::Released, stored("Unknown", "Released", "v1 -> v2", "1970-01-01T00:00:03Z")),
+        (RolloutPhase::Complete, stored("True", "Complete", "v2", "1970-01-01T00:00:06Z")),
     ]) {
-        let state = state(phase, if phase == Phase::Complete { "v2" } else { "v1" });
+        let state = state(phase, if phase == RolloutPhase::Complete { "v2" } else { "v1" });
         parent = state.patch(&parent, "RolledOut", now);
         assert_eq!(parent, json!({"metadata": {"resourceVersion": "7"}, "status": {"conditions": [other, expected]}}));
         assert!(state.is_kept_in(rules("v2").state(&parent).as_ref()));
     }
     parent["status"]["conditions"][1]["observedGeneration"].take();
-    assert!(!state(Phase::Complete, "v2").is_kept_in(rules("v2").state(&parent).as_ref()));
+    assert!(!state(RolloutPhase::Complete, "v2").is_kept_in(rules("v2").state(&parent).as_ref()));
 }
 
 #[test]
 fn admission_to_another_revision_restarts_the_timer() {
-    let earlier = state(Phase::Repairing, "v1");
+    let earlier = state(RolloutPhase::Repairing, "v1");
     let later = RolloutState { target: "v3".into(), ..earlier.clone() };
     let parent = later.patch(&earlier.patch(&json!({}), "RolledOut", 1), "RolledOut", 2);
     assert_eq!(rules("v3").state(&parent).unwrap().since, 2);
@@ -43,7 +43,7 @@ fn notes_format_is_stable() {
         blocked: Some(("StatefulSet/db".into(), 255)),
         children: [("ConfigMap/db".into(), Noted::Unchanged), ("Role/a=b:c".into(), Noted::Stored(10))].into(),
     };
-    let noted = RolloutState { notes, ..state(Phase::Waiting, "v1") };
+    let noted = RolloutState { notes, ..state(RolloutPhase::Waiting, "v1") };
     let parent = noted.patch(&json!({}), "RolledOut", 1);
     let expected = json!({
         "type": "RolledOutNotes", "status": "False", "reason": "Waiting", "message": message, "observedGeneration": 1,
@@ -52,7 +52,7 @@ fn notes_format_is_stable() {
     assert_eq!(parent["status"]["conditions"][1], expected);
     assert!(noted.is_kept_in(rules("v2").state(&parent).as_ref()));
 
-    let complete = state(Phase::Complete, "v2").patch(&parent, "RolledOut", 2);
+    let complete = state(RolloutPhase::Complete, "v2").patch(&parent, "RolledOut", 2);
     assert_eq!(items(&complete["status"]["conditions"]).len(), 1);
 }
 
@@ -70,7 +70,7 @@ fn notes_ignore_unknown_words_formats_and_revisions() {
 
 #[test]
 fn notes_that_release_9c0085d_has_left_behind_are_ignored() {
-    let noted = RolloutState { notes: Notes::parse("1 v2 skipped", "v2"), ..state(Phase::Waiting, "v1") };
+    let noted = RolloutState { notes: Notes::parse("1 v2 skipped", "v2"), ..state(RolloutPhase::Waiting, "v1") };
     for (member, value) in [("reason", "Progressing"), ("message", "v1 -> v3")] {
         let mut parent = noted.patch(&json!({}), "RolledOut", 1);
         parent["status"]["conditions"][0][member] = value.into();
@@ -96,12 +96,12 @@ fn notes_fit_in_a_condition() {
 fn conditions_of_release_9c0085d_keep_their_meaning() {
     const ADMITTED_AT: u64 = 1_798_352_347;
     let expected = [
-        (Phase::Complete, "v2-bad", ADMITTED_AT, true),
-        (Phase::Progressing, "v1", ADMITTED_AT, true),
-        (Phase::Repairing, "v1", ADMITTED_AT, true),
-        (Phase::Released, "v1", ADMITTED_AT, true),
-        (Phase::Waiting, "v1", ADMITTED_AT - 1, false),
-        (Phase::Held, "v1", ADMITTED_AT - 1, false),
+        (RolloutPhase::Complete, "v2-bad", ADMITTED_AT, true),
+        (RolloutPhase::Progressing, "v1", ADMITTED_AT, true),
+        (RolloutPhase::Repairing, "v1", ADMITTED_AT, true),
+        (RolloutPhase::Released, "v1", ADMITTED_AT, true),
+        (RolloutPhase::Waiting, "v1", ADMITTED_AT - 1, false),
+        (RolloutPhase::Held, "v1", ADMITTED_AT - 1, false),
     ];
     let lines = include_str!("../9c0085d.jsonl").lines();
     assert_eq!(lines.clone().count(), expected.len());

@@ -31,7 +31,7 @@ fn rules(revision: &str) -> RolloutRules {
     RolloutRules::new(Rollout::new(revision), true)
 }
 
-fn state(phase: Phase, completed: &str) -> RolloutState {
+fn state(phase: RolloutPhase, completed: &str) -> RolloutState {
     let target = "v2".into();
     RolloutState { phase, completed: completed.into(), target, generation: Some(1), since: 1, notes: Notes::default() }
 }
@@ -75,13 +75,13 @@ impl ParentCache for Counts {
         Some(Version::new("1"))
     }
 
-    fn count(&self, phase: Phase) -> usize {
+    fn count(&self, phase: RolloutPhase) -> usize {
         self.calls.set(self.calls.get() + 1);
         match phase {
-            Phase::Waiting => self.waiting,
-            Phase::Progressing => self.progressing,
-            Phase::Repairing => self.repairing,
-            Phase::Complete | Phase::Held | Phase::Released => 0,
+            RolloutPhase::Waiting => self.waiting,
+            RolloutPhase::Progressing => self.progressing,
+            RolloutPhase::Repairing => self.repairing,
+            RolloutPhase::Complete | RolloutPhase::Held | RolloutPhase::Released => 0,
         }
     }
 
@@ -139,7 +139,7 @@ impl Fixture {
             slots: Slots::default(),
             cache: Counts { waiting: 100, ..Counts::default() },
         };
-        case.store(&state(Phase::Complete, "v1"));
+        case.store(&state(RolloutPhase::Complete, "v1"));
         case.set_ready("True", "Ready");
         case
     }
@@ -196,7 +196,7 @@ impl Fixture {
         decision
     }
 
-    fn phase_after(&mut self, event: RolloutEvent) -> Phase {
+    fn phase_after(&mut self, event: RolloutEvent) -> RolloutPhase {
         self.decide(event);
         self.state().phase
     }

@@ -17,7 +17,10 @@ fn slots_go_to_canaries_relapsed_edited_ready_broken_and_failing_parents_in_turn
         |_| {},
         Fixture::edit,
         |case| {
-            case.store(&RolloutState { notes: Notes::parse("1 v2 relapsed", "v2"), ..state(Phase::Progressing, "v2") });
+            case.store(&RolloutState {
+                notes: Notes::parse("1 v2 relapsed", "v2"),
+                ..state(RolloutPhase::Progressing, "v2")
+            });
             case.children[0].is_ready = false;
         },
         |case| case.parent["metadata"]["labels"][ROLLOUT_ANNOTATION] = "canary".into(),

@@ -9,6 +9,7 @@ pub use crate::controller::echoes::{Echoes, ParentUpdate, ParentWrite};
 pub use crate::controller::ending::{AfterCleanup, Conclusion, ReconcileFacts, failure_cause};
 pub use crate::controller::outcome::describe_failure;
 pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds, cluster_wide_with_fallback};
+pub use crate::leader::term::{ABORT_TIMEOUT, Activity, Holder, Term, TermAction, TermState};
 pub use crate::object::json::decode_json;
 pub use crate::operator::children::{
     Alteration, Churn, Retention, Rewrites, Rival, is_workload, requires, restoration,
@@ -33,7 +34,7 @@ pub use crate::operator::readiness::{
 };
 pub use crate::operator::rollout::{CREATION_NOTE, HELD, ROLLOUT_ANNOTATION, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS};
 pub use crate::operator::rollout::{Candidate, ChildWrite, Decision, RolloutEnding, RolloutEvent, StoredChild};
-pub use crate::operator::rollout::{ParentCache, Phase, RolloutRules, RolloutState, Slots, StuckPod};
+pub use crate::operator::rollout::{ParentCache, RolloutPhase, RolloutRules, RolloutState, Slots, StuckPod};
 pub use crate::operator::rollout::{
     child_id, is_restored_child_of, restored_index_query, restored_index_values, stuck_pod_selector,
 };

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -42,7 +42,7 @@ pub struct Cluster {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Backend {
-    Simulated(Arc<Served>),
+    Simulated(Arc<RwLock<Served>>),
     Real(Arc<Real>),
 }
 
@@ -134,7 +134,7 @@ impl Cluster {
         server.enable_garbage_collection();
         let served = Served::start(server, (Ipv4Addr::LOCALHOST, 0).into());
         let served = served.map_err(|error| Error::setup("cannot start the simulator", error))?;
-        Ok(Cluster::on(Backend::Simulated(Arc::new(served))))
+        Ok(Cluster::on(Backend::Simulated(Arc::new(RwLock::new(served)))))
     }
 
     fn on(backend: Backend) -> Cluster {
@@ -182,7 +182,10 @@ impl Cluster {
     /// The configuration for a client of this server.
     pub fn config(&self) -> Config {
         match &self.backend {
-            Backend::Simulated(served) => Config::from_url(&served.url()).expect("a loopback address is a valid URL"),
+            Backend::Simulated(served) => {
+                let url = served.read().unwrap_or_else(PoisonError::into_inner).url();
+                Config::from_url(&url).expect("a loopback address is a valid URL")
+            }
             Backend::Real(real) => real.config(self.identity.as_ref()),
         }
     }
@@ -252,7 +255,7 @@ impl Cluster {
         let Backend::Simulated(served) = &self.backend else {
             panic!("Cluster::server needs the simulator, but this is a real server; use Cluster::simulated()");
         };
-        served.with(|server, _| work(server))
+        served.read().unwrap_or_else(PoisonError::into_inner).with(|server, _| work(server))
     }
 
     /// Adds a fault rule for the requests of clients.

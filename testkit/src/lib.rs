@@ -15,6 +15,7 @@ mod fixtures;
 mod idle;
 mod objects;
 mod operator;
+mod outage;
 mod panics;
 mod pod_state;
 mod real;
@@ -29,5 +30,13 @@ pub use explore::{Explorer, Finding, Objects, Report};
 pub use idle::Idle;
 pub use informer_sim::{Fault, Server};
 pub use operator::RunningOperator;
+pub use outage::EtcdSnapshot;
 pub use pod_state::PodState;
 pub use webhook::{Admission, Denial, Webhook};
+
+/// The launcher of a real server, for this project's own tests. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::real::process::{Processes, Program};
+    pub use crate::real::servers::{Options, Overrides, Ports, Servers, Storage, stable_listener};
+}

@@ -10,15 +10,18 @@
 //! kube-controller-manager.
 
 mod caches;
+mod credentials;
 mod garbage;
 mod gateway;
 mod http;
 mod kubelet;
 mod live;
-mod process;
+mod outage;
+pub(crate) mod process;
 mod proxy;
 mod rbac;
 mod resources;
+pub(crate) mod servers;
 mod webhooks;
 
 pub(crate) use live::Activity;
@@ -34,9 +37,11 @@ use informer_sim::__private::Rules;
 use informer_sim::HttpRequest;
 use kubelet::{Kubelet, Pass};
 use live::{ControllerManager, Versions};
-use process::Servers;
+use outage::ServerState;
+use process::Program;
 use proxy::Proxy;
 use serde_json::{Value, json};
+use servers::{Options, Servers};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::PathBuf;
@@ -48,6 +53,10 @@ use std::time::{Duration, Instant};
 const SERVER_TIMEOUT: Duration = Duration::from_secs(300);
 
 const BETWEEN_POLLS: Duration = Duration::from_millis(20);
+
+/// These plugins rely on a controller manager: one rejects Pods until their ServiceAccount exists, and the other adds a
+/// finalizer to volumes and claims.
+const WITHOUT_CONTROLLER_MANAGER: &str = "--disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection";
 
 pub(crate) struct Real {
     proxy: Proxy,
@@ -63,14 +72,23 @@ pub(crate) struct Real {
     /// Started for the first webhook.
     webhooks: Mutex<Option<Arc<webhooks::Listener>>>,
     controller_manager: Option<ControllerManager>,
+    /// Locked for a whole stop, start or restore, before any other lock.
+    state: Mutex<ServerState>,
     servers: Mutex<Servers>,
 }
 
 impl Real {
     pub(crate) fn start() -> Result<Real, Error> {
-        let (mut servers, gateway) = Servers::start()?;
-        let controller_manager = ControllerManager::start(&mut servers)?;
-        let gateway = Arc::new(gateway);
+        let assets = assets()?;
+        let manager = Some(assets.join(Program::ControllerManager.name())).filter(|file| file.is_file());
+        let mut servers = Servers::start(Options {
+            etcd: assets.join(Program::Etcd.name()),
+            apiserver: assets.join(Program::ApiServer.name()),
+            flags: Vec::from_iter(manager.is_none().then(|| WITHOUT_CONTROLLER_MANAGER.into())),
+            ..Options::default()
+        })?;
+        let controller_manager = manager.map(|file| ControllerManager::start(&mut servers, file)).transpose()?;
+        let gateway = Arc::new(servers.gateway(servers.address())?);
         let proxy = Proxy::start(Arc::clone(&gateway)).map_err(|error| Error::setup("the proxy", error))?;
         Ok(Real {
             proxy,
@@ -81,12 +99,13 @@ impl Real {
             tokens: AtomicU64::new(0),
             webhooks: Mutex::default(),
             controller_manager,
+            state: Mutex::new(ServerState::Running),
             servers: Mutex::new(servers),
         })
     }
 
     pub(crate) fn kubeconfig(&self) -> PathBuf {
-        lock(&self.servers).kubeconfig()
+        lock(&self.servers).folder().join(credentials::KUBECONFIG)
     }
 
     /// Runs one pass of the fake kubelet, and returns whether it or kube-controller-manager is still changing objects.
@@ -223,6 +242,19 @@ impl Objects for &Real {
 impl fmt::Debug for Real {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Real").field("address", &self.proxy.address).finish_non_exhaustive()
+    }
+}
+
+fn assets() -> Result<PathBuf, Error> {
+    if !cfg!(unix) {
+        return Err(Error::Setup("that needs a Unix system".into()));
+    }
+    let fix = "set it to a folder with etcd and kube-apiserver, as `setup-envtest use -p path` prints";
+    let folder = std::env::var_os("KUBEBUILDER_ASSETS").and_then(|folder| std::path::absolute(folder).ok());
+    let folder = folder.ok_or_else(|| Error::Setup(format!("KUBEBUILDER_ASSETS is not set; {fix}")))?;
+    match [Program::Etcd, Program::ApiServer].into_iter().find(|program| !folder.join(program.name()).is_file()) {
+        Some(name) => Err(Error::Setup(format!("KUBEBUILDER_ASSETS ({}) has no {name}; {fix}", folder.display()))),
+        None => Ok(folder),
     }
 }
 

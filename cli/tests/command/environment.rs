@@ -1,14 +1,12 @@
 //! Connection settings that come from the environment of the process.
 
-#[path = "../../../runtime/tests/adapters/mock_proxy.rs"]
-mod mock_proxy;
 #[path = "../../../runtime/tests/adapters/mock_server.rs"]
 mod mock_server;
 
 use super::*;
-use mock_proxy::MockProxy;
 use mock_server::MockServer;
 use serde_json::json;
+use test_support::MockProxy;
 
 #[test]
 fn context_flag_https_proxy_and_system_roots_are_obeyed() {

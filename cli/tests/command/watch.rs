@@ -3,10 +3,10 @@
 use super::{Running, finished, informer};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
 use std::process::Stdio;
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
+use test_support::listen;
 
 const NAME: &str = "a\n\u{1b}[2J\u{9b}";
 
@@ -17,8 +17,8 @@ fn site(version: &str, size: u32) -> Value {
 /// Serves one site and one update of it. The first `absent_for` discoveries do not list the resource. Returns the URL and
 /// the requested paths.
 fn serve(mut absent_for: u32) -> (String, Receiver<String>) {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
+    let (listener, address) = listen();
+    let url = format!("http://{address}");
     let (requested, paths) = mpsc::channel();
     thread::spawn(move || {
         let mut watches = Vec::new();

@@ -495,9 +495,9 @@ impl Side<'_> {
                 }
                 return Value::Null;
             }
-            ["ESTABLISHED", target] => return self.until(target, 200),
-            ["GONE", target] => return self.until(target, 404),
-            ["FINALIZERS", target, finalizer] => return self.until_finalizer(target, finalizer),
+            ["ESTABLISHED", target] => return self.await_status(target, 200),
+            ["GONE", target] => return self.await_status(target, 404),
+            ["FINALIZERS", target, finalizer] => return self.await_finalizer(target, finalizer),
             ["UNDER-WATCH", watch, method, target] => self.endpoint.watch_and(watch, || {
                 self.endpoint.must(method, target, &body);
             }),
@@ -523,7 +523,7 @@ impl Side<'_> {
         value
     }
 
-    fn until(&self, target: &str, status: u16) -> Value {
+    fn await_status(&self, target: &str, status: u16) -> Value {
         eventually(target, || {
             let answer = self.endpoint.ask("GET", target, "");
             if answer.status == status { Ok(Value::Null) } else { Err(format!("{} {}", answer.status, answer.body)) }
@@ -531,7 +531,7 @@ impl Side<'_> {
     }
 
     /// Waits until an object has this finalizer alone.
-    fn until_finalizer(&self, target: &str, finalizer: &str) -> Value {
+    fn await_finalizer(&self, target: &str, finalizer: &str) -> Value {
         eventually(target, || {
             let object = self.endpoint.must("GET", target, "");
             let has = object.pointer("/metadata/finalizers");

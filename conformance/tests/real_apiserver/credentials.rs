@@ -1,26 +1,24 @@
 //! Informers and writers behind a CONNECT proxy, with an exec plugin whose tokens expire within seconds.
 
-#[path = "../../../runtime/tests/adapters/mock_proxy.rs"]
-mod mock_proxy;
-
-use crate::harness::{Cluster, cluster, eventually};
+use crate::harness::{Cluster, eventually};
 use crate::http::Endpoint;
 use crate::network::quick;
-use crate::proxy::Proxy;
 use crate::watcher::Watcher;
 use informer_core::reflector::reason;
 use informer_runtime::config::Impersonation;
 use informer_runtime::informer::InformerSpec;
 use informer_runtime::{Config, Error};
 use k8s_openapi::api::core::v1::ConfigMap;
-use mock_proxy::MockProxy;
 use serde_json::json;
 use std::fs;
 use std::path::Path;
+use std::process::Command;
+use test_support::MockProxy;
+use test_support::Proxy;
 
 const NAMESPACE: &str = "plugin";
 
-/// Signs a service account token with the test cluster's key, because TokenRequest issues none shorter than ten minutes.
+/// Signs a service account token with a key that the server trusts, because TokenRequest issues none shorter than ten minutes.
 /// The server allows 60 s of clock skew, so the token works for 5 s. Files in its folder switch the plugin's behaviour.
 const PLUGIN: &str = r#"
 cd "$0"
@@ -28,7 +26,7 @@ if [ -e fail ]; then echo "your login has ended" >&2; exit 1; fi
 encode() { openssl base64 -A | tr '+/' '-_' | tr -d =; }
 now=$(date +%s)
 signed=$(printf '{"alg":"RS256"}' | encode).$(printf '{"exp":%s,%s' $((now - 55)) "$CLAIMS" | encode)
-token=$signed.$(printf %s "$signed" | openssl dgst -sha256 -sign "$SIGNER" | encode)
+token=$signed.$(printf %s "$signed" | openssl dgst -sha256 -sign signer.key | encode)
 echo "$token" >>tokens
 expiry=\"$(date -u -d @$((now + 4)) +%FT%TZ 2>/dev/null || date -u -r $((now + 4)) +%FT%TZ)\"
 if [ -e hide-expiry ]; then expiry=null; fi
@@ -60,7 +58,7 @@ fn plugin_config(cluster: &Cluster, folder: &Path, proxy: &MockProxy) -> Config 
         "users": [{"name": "u", "user": {"exec": {
             "apiVersion": "client.authentication.k8s.io/v1", "interactiveMode": "Never",
             "command": "sh", "args": ["-c", PLUGIN, folder],
-            "env": [{"name": "CLAIMS", "value": claims.to_string()[1..]}, {"name": "SIGNER", "value": pki.join("sa.key")}],
+            "env": [{"name": "CLAIMS", "value": claims.to_string()[1..]}],
         }}}],
     });
     fs::write(folder.join("config"), text.to_string()).unwrap();
@@ -86,10 +84,20 @@ fn writers(config: &Config) -> impl Fn() -> Vec<Result<ConfigMap, Error>> + use<
 #[test]
 #[ignore = "needs a real API server"]
 fn informers_and_writers_survive_expiring_tokens_and_a_failing_plugin_behind_a_proxy() {
-    let cluster = cluster();
-    cluster.namespace(NAMESPACE);
     let folder = tempfile::tempdir().unwrap();
     let file = |name| folder.path().join(name);
+    // The server's own key is for ES256, whose signatures openssl does not write in the form of a JWT.
+    assert!(
+        Command::new("openssl")
+            .args(["genrsa", "-out"])
+            .arg(file("signer.key"))
+            .arg("2048")
+            .status()
+            .unwrap()
+            .success()
+    );
+    let cluster = Cluster::start("plugin", &[&format!("--service-account-key-file={}", file("signer.key").display())]);
+    cluster.namespace(NAMESPACE);
     let network = Proxy::to(cluster.address());
     let proxy = MockProxy::start(network.address(), None);
     let config = plugin_config(&cluster, folder.path(), &proxy);

@@ -1,28 +1,26 @@
 //! A replica with lagging watches takes over. No child may be rolled back at any point in its history.
 
 use crate::harness::{Cluster, PATIENCE, cluster, eventually};
-use crate::late_watches::LateWatches;
 use example_operator::App;
 use example_operator::tasks::Release;
 use informer_blocking::prelude::*;
-use informer_blocking::{ManagerHandle, Observed, Tuning};
+use informer_blocking::{Observed, Tuning};
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
-use std::thread::{JoinHandle, spawn};
+use test_support::LateWatches;
+use test_support::Replica;
+
+/// The name under which `one_way` imports it.
+pub(crate) use test_support::eventually as until;
 
 type Names = Arc<Mutex<BTreeSet<String>>>;
 
-#[track_caller]
-pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    eventually(what, || holds().then_some(()).ok_or_else(String::new));
-}
-
-struct Replica {
+/// A replica behind its own proxy.
+struct Lagging {
+    replica: Replica,
     proxy: LateWatches,
-    handle: ManagerHandle,
-    run: JoinHandle<()>,
     /// The controller and the name of each finished reconcile.
     reconciled: Names,
 }
@@ -35,7 +33,7 @@ fn start(
     identity: &str,
     (sharded, waits): (bool, bool),
     external: &Names,
-) -> Replica {
+) -> Lagging {
     let proxy = LateWatches::to(cluster.config("admin"), namespace);
     let reconciled = Names::default();
     let log = Arc::clone(&reconciled);
@@ -94,7 +92,7 @@ fn start(
         setup(manager.factory().informer_with(spec()));
         example(factory.informer_with(typed()));
     }
-    Replica { proxy, handle: manager.handle(), run: spawn(|| _ = manager.run().unwrap()), reconciled }
+    Lagging { replica: Replica::spawn(manager.handle(), || manager.run()), proxy, reconciled }
 }
 
 /// Two identities, of which the first keeps a single shard when the second joins.
@@ -123,7 +121,7 @@ fn trial(cluster: &Cluster, sharded: bool, waits: bool) -> Vec<&'static str> {
         let spec = json!({"image": image, "replicas": 1, "secret": "credentials"});
         let app = json!({"apiVersion": "example.com/v1", "kind": "App", "metadata": {"name": name}, "spec": spec})
             .to_string();
-        until("the App is stored", || {
+        eventually("the App is stored", || {
             admin.ask("APPLY", &format!("{apps}/{name}?fieldManager=user"), &app).status < 300
         });
     };
@@ -134,7 +132,7 @@ fn trial(cluster: &Cluster, sharded: bool, waits: bool) -> Vec<&'static str> {
     ];
     let converges = |name: &str, value: &str| {
         for (what, path, field) in &fields {
-            until(what, || {
+            eventually(what, || {
                 admin.ask("GET", &format!("{path}/{name}"), "").json().pointer(field) == Some(&json!(value))
             });
         }
@@ -149,7 +147,7 @@ fn trial(cluster: &Cluster, sharded: bool, waits: bool) -> Vec<&'static str> {
         converges(name, "v1");
     }
     let standby = start(cluster, &namespace, second, (sharded, waits), &external);
-    until("the standby has synced", || standby.handle.is_ready());
+    eventually("the standby has synced", || standby.replica.handle.is_ready());
     standby.proxy.hold();
     if waits {
         cluster.kill();
@@ -162,22 +160,20 @@ fn trial(cluster: &Cluster, sharded: bool, waits: bool) -> Vec<&'static str> {
     converges("changed", "v2");
     set_app("new", "v2");
     converges("new", "v2");
-    until("the cleanup", || !external.lock().unwrap().contains("deleted"));
+    eventually("the cleanup", || !external.lock().unwrap().contains("deleted"));
     let version = admin.must("GET", &maps, "")["metadata"]["resourceVersion"].as_str().unwrap().to_string();
     if sharded {
         // The informers that start with the shard must be able to sync.
         standby.proxy.hold_open();
     }
-    leader.handle.stop();
-    leader.run.join().unwrap();
+    leader.replica.stop();
 
     // Each controller has two keys, whether its cache is old or new.
-    until("the takeover", || standby.reconciled.lock().unwrap().len() >= 4);
+    eventually("the takeover", || standby.reconciled.lock().unwrap().len() >= 4);
     let mut faults = Vec::from_iter(external.lock().unwrap().contains("deleted").then_some("recreated"));
     standby.proxy.release();
     converges("changed", "v2");
-    standby.handle.stop();
-    standby.run.join().unwrap();
+    standby.replica.stop();
 
     for (what, path, field) in fields {
         let history = admin.ask("GET", &format!("{path}?watch=true&resourceVersion={version}&timeoutSeconds=1"), "");
@@ -276,15 +272,13 @@ fn annotating_a_dead_holders_lease_does_not_prevent_takeover() {
     let mut manager = Manager::new(Client::connect(cluster.config("admin")).unwrap(), options).unwrap();
     let sharding = Sharding::new("lock", 1).namespace(&namespace).identity(identities()[1]);
     manager.sharded(sharding, move || InformerSpec::<Pod>::new().namespace(&namespace), |_, _| {}).unwrap();
-    let handle = manager.handle();
-    let run = spawn(|| manager.run());
+    let replica = Replica::spawn(manager.handle(), || manager.run());
     let mut round = 0;
-    until("both takeovers", || {
+    eventually("both takeovers", || {
         round += 1;
         let patch = json!({"metadata": {"annotations": {"round": round.to_string()}}}).to_string();
         let patched = names.map(|name| admin.ask("PATCH", &format!("{leases}/{name}"), &patch).json());
         patched[..2].iter().all(|lease| lease["spec"]["holderIdentity"] == identities()[1])
     });
-    handle.stop();
-    run.join().unwrap().unwrap();
+    replica.stop();
 }

@@ -3,7 +3,6 @@
 
 use crate::harness::{cluster, eventually};
 use crate::network::impatient;
-use crate::proxy::{Network, Proxy};
 use crate::sync::{CONFIG_MAPS, map_template};
 use crate::watcher::{Collection, Watcher};
 use informer_core::reflector::{ListStrategy, Phase, reason};
@@ -12,6 +11,7 @@ use informer_runtime::informer::InformerSpec;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 use std::sync::atomic::Ordering;
+use test_support::{Network, Proxy};
 
 /// Returns text that does not compress, even across objects, so that a gzipped list is still large.
 fn noise(rng: &mut Rng) -> String {

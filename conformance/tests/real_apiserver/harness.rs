@@ -1,156 +1,107 @@
 //! [`Cluster`]: one etcd and kube-apiserver for all tests of this process; they take turns.
 //!
-//! The servers end with the process (`--owner`). Their folder stays until the next run, for a look at the logs.
-//!
-//! Unlike `informer_testkit::Cluster::real`, these can be restarted and restored, and have HTTP/2 and client certificates.
+//! The servers end with the process. Their folder stays until the next run, for a look at the logs.
 
 use crate::http::Endpoint;
-use crate::proxy::Proxy;
 use informer_core::reflector::ListStrategy;
 use informer_runtime::Config;
 use std::fs;
-use std::net::SocketAddr;
-use std::ops::Deref;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, id};
+use std::process::{Command, id};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use test_support::Proxy;
+use test_support::cluster::{self as launcher, CERTIFICATE, Join};
 
-/// How long anything here may take that is bound to happen. Generous: no test passes or fails by speed.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) use test_support::{TIMEOUT as PATIENCE, eventually};
 
-/// The servers of one folder.
+const NO_FLAGS: &[&str] = &[];
+
+/// The servers of one folder. Dropping it stops them.
 pub(crate) struct Cluster {
-    dir: PathBuf,
+    servers: launcher::Cluster,
+    flags: Vec<String>,
 }
 
 /// The cluster, for one test at a time, with its server up. Panics if the server is not built.
 pub(crate) fn cluster() -> MutexGuard<'static, Cluster> {
     static CLUSTER: OnceLock<Mutex<Cluster>> = OnceLock::new();
     // A test that failed may have left it down; what it asserted does not matter to this one.
-    let cluster =
-        CLUSTER.get_or_init(|| Mutex::new(Cluster::start("", &[]))).lock().unwrap_or_else(PoisonError::into_inner);
+    let cluster = CLUSTER
+        .get_or_init(|| Mutex::new(Cluster::start("shared", &[])))
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner);
     cluster.heal();
     cluster
 }
 
-/// Servers that one test has for itself. Dropping it stops them.
-pub(crate) struct OwnCluster(Cluster);
-
-impl OwnCluster {
-    /// Starts etcd and kube-apiserver. `flags` apply to every start of the server.
+impl Cluster {
+    /// Starts servers that one test has for itself. `flags` apply to every start of kube-apiserver.
     pub(crate) fn start(name: &str, flags: &[&str]) -> Self {
-        OwnCluster::start_with(name, &[&["--"], flags].concat())
+        Cluster::launch(name, flags.iter().map(|flag| flag.to_string()).collect(), None)
     }
 
     /// Starts another kube-apiserver with the keys and flags of `first`, which reaches its etcd at this port of 127.0.0.1.
     pub(crate) fn join(name: &str, first: &Cluster, etcd_port: u16) -> Self {
-        let flags = fs::read_to_string(first.dir.join("apiserver.flags")).expect("the script wrote the flags");
-        let etcd_port = etcd_port.to_string();
-        let mut arguments = vec!["--join", first.dir.to_str().expect("the path is UTF-8"), &etcd_port, "--"];
-        arguments.extend(flags.lines());
-        OwnCluster::start_with(name, &arguments)
+        Cluster::launch(name, first.flags.clone(), Some(Join { folder: first.servers.folder(), etcd_port }))
     }
 
-    fn start_with(name: &str, arguments: &[&str]) -> Self {
-        OwnCluster(Cluster::start(&format!("-{name}"), arguments))
-    }
-}
-
-impl Deref for OwnCluster {
-    type Target = Cluster;
-
-    fn deref(&self) -> &Cluster {
-        &self.0
-    }
-}
-
-impl Drop for OwnCluster {
-    fn drop(&mut self) {
-        // If this fails, the servers end with the process.
-        drop(self.run("stop", &[]));
-    }
-}
-
-fn scripts() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../peers/apiserver")
-}
-
-impl Cluster {
-    fn start(suffix: &str, arguments: &[&str]) -> Self {
+    fn launch(name: &str, flags: Vec<String>, join: Option<Join<'_>>) -> Self {
         let base = Path::new(env!("CARGO_TARGET_TMPDIR"));
         remove_old(base);
-        let cluster = Cluster { dir: base.join(format!("real-apiserver-{}{suffix}", id())) };
-        cluster.must("start", &[&["--owner", &id().to_string()], arguments].concat());
-        cluster
-    }
-
-    fn run(&self, command: &str, arguments: &[&str]) -> Output {
-        let mut run = Command::new(scripts().join("run"));
-        run.arg(command).arg(&self.dir).args(arguments).output().expect("peers/apiserver/run can be run")
-    }
-
-    fn must(&self, command: &str, arguments: &[&str]) -> String {
-        let output = self.run(command, arguments);
-        assert!(output.status.success(), "{command} {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
-        String::from_utf8(output.stdout).expect("the script prints text")
+        let folder = base.join(format!("real-apiserver-{}-{name}", id()));
+        Cluster { servers: launcher::Cluster::start(&folder, &flags, join).unwrap(), flags }
     }
 
     fn heal(&self) {
-        let status = self.must("status", &[]);
-        let has = |wanted: &str| status.lines().any(|line| line == wanted);
-        if !has("ready") || !has("certificate server") {
-            if status.lines().any(|line| line.starts_with("apiserver ")) {
-                self.kill();
-            }
+        if self.servers.certificate() != CERTIFICATE || !self.servers.is_ready() {
             self.start_server();
         }
     }
 
     /// Kills the API server: connections are reset, the port refuses.
     pub(crate) fn kill(&self) {
-        self.must("stop-server", &["KILL"]);
+        self.servers.signal("KILL").unwrap();
     }
 
     /// Ends the API server as a deployment would: watches end cleanly, the port refuses.
     pub(crate) fn terminate(&self) {
-        self.must("stop-server", &["TERM"]);
+        self.servers.signal("TERM").unwrap();
     }
 
     /// Brings the API server back, on its port and with its data.
     pub(crate) fn start_server(&self) {
-        self.must("start-server", &[]);
+        self.start_server_as(CERTIFICATE);
     }
 
     /// The same, and it shows the certificate of this name (peers/apiserver/README.md has the list).
     pub(crate) fn start_server_as(&self, certificate: &str) {
-        self.must("start-server", &["--certificate", certificate]);
+        self.servers.start_server(certificate, NO_FLAGS).unwrap();
     }
 
     /// Brings the API server back with an extra flag, for this start only.
     pub(crate) fn start_server_with(&self, flag: &str) {
-        self.must("start-server", &["--", flag]);
+        self.servers.start_server(CERTIFICATE, &[flag]).unwrap();
     }
 
     /// Starts or restarts kube-controller-manager. Its garbage collector takes up to 30 s to notice a CRD that is created later.
     pub(crate) fn start_controllers(&self, program: &str) {
-        self.must("start-controllers", &[program]);
+        self.servers.start_controllers(program.as_ref()).unwrap();
     }
 
     /// Keeps a copy of etcd's data as it is now.
     pub(crate) fn snapshot(&self, name: &str) {
-        self.must("snapshot", &[name]);
+        self.servers.snapshot(name).unwrap();
     }
 
     /// Sets etcd back to a copy, and starts both servers anew: revisions since the copy are given out again.
     pub(crate) fn restore(&self, name: &str) {
-        self.must("restore", &[name]);
+        self.servers.restore(name).unwrap();
     }
 
     /// Makes the authority `name` the one that the user `ca-file` trusts.
     pub(crate) fn trust(&self, name: &str) {
-        let pki = self.dir.join("pki");
+        let pki = self.servers.folder().join("pki");
         // As an agent that rotates files does it: the file is whole at every moment.
         fs::copy(pki.join(format!("{name}.crt")), pki.join("trusted.new")).expect("the authority is there");
         fs::rename(pki.join("trusted.new"), pki.join("trusted.crt")).expect("one folder");
@@ -158,18 +109,17 @@ impl Cluster {
 
     /// Stops the API server's process where it stands: the kernel takes connections, and nothing answers.
     pub(crate) fn freeze(&self) {
-        self.must("stop-server", &["STOP"]);
+        self.servers.signal("STOP").unwrap();
     }
 
     /// Lets it go on.
     pub(crate) fn thaw(&self) {
-        self.must("stop-server", &["CONT"]);
+        self.servers.signal("CONT").unwrap();
     }
 
     /// Raw requests to etcd's JSON gateway.
     pub(crate) fn etcd(&self) -> Endpoint {
-        let ports = fs::read_to_string(self.dir.join("ports")).expect("the script wrote the ports");
-        let port = ports.split_whitespace().next().expect("etcd's port comes first");
+        let port = self.servers.ports().etcd;
         Endpoint(Config::from_url(&format!("http://127.0.0.1:{port}")).expect("a URL"))
     }
 
@@ -183,7 +133,7 @@ impl Cluster {
 
     /// The path of a user's kubeconfig.
     pub(crate) fn kubeconfig(&self, user: &str) -> PathBuf {
-        self.dir.join("kubeconfig").join(user)
+        self.servers.kubeconfig(user)
     }
 
     /// A user's configuration.
@@ -201,8 +151,7 @@ impl Cluster {
 
     /// The address of the API server.
     pub(crate) fn address(&self) -> SocketAddr {
-        let server = self.config("admin").server;
-        SocketAddr::new(server.host().parse().expect("the script names an address"), server.port())
+        (Ipv4Addr::LOCALHOST, self.servers.ports().apiserver).into()
     }
 
     /// Raw requests of a user.
@@ -244,20 +193,7 @@ impl Cluster {
     }
 }
 
-/// Waits until something holds that is bound to come true, and says what did not.
-#[track_caller]
-pub(crate) fn eventually<T>(what: &str, mut look: impl FnMut() -> Result<T, String>) -> T {
-    let until = Instant::now() + PATIENCE;
-    loop {
-        match look() {
-            Ok(found) => return found,
-            Err(why) if Instant::now() >= until => panic!("not within {PATIENCE:?}: {what}: {why}"),
-            Err(_) => sleep(Duration::from_millis(50)),
-        }
-    }
-}
-
-/// Removes the folders of processes that are gone, and what still runs in them.
+/// Removes the folders of processes that are gone.
 fn remove_old(base: &Path) {
     let Ok(entries) = fs::read_dir(base) else { return };
     for entry in entries.flatten() {
@@ -266,12 +202,8 @@ fn remove_old(base: &Path) {
         let Some(owner) = owner.and_then(|owner| owner.split('-').next()?.parse::<u32>().ok()) else { continue };
         let alive = Command::new("kill").args(["-0", &owner.to_string()]).output();
         if alive.is_ok_and(|output| !output.status.success()) {
-            // Its servers may run for another second: they are found by the files in the folder, so they end first.
-            let cluster = Cluster { dir: entry.path() };
-            if cluster.run("stop", &[]).status.success() {
-                // Another run that does the same is as welcome to do it.
-                drop(fs::remove_dir_all(&cluster.dir));
-            }
+            // Another run may be removing it too.
+            drop(fs::remove_dir_all(entry.path()));
         }
     }
 }

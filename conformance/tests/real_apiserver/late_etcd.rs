@@ -5,9 +5,10 @@
 
 use std::collections::HashMap;
 use std::io::{self, BufReader, Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
+use std::net::{Shutdown, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread::spawn;
+use test_support::Acceptor;
 
 const PREFACE_BYTES: usize = 24;
 const HEADER_BYTES: usize = 9;
@@ -17,7 +18,7 @@ const END_STREAM: u8 = 1;
 const LARGE_WINDOW: [u8; 13] = [0, 0, 4, 8, 0, 0, 0, 0, 0, 0x40, 0, 0, 0];
 
 pub(crate) struct LateEtcd {
-    port: u16,
+    acceptor: Acceptor,
     state: Arc<Mutex<State>>,
 }
 
@@ -38,20 +39,17 @@ struct Connection {
 impl LateEtcd {
     /// `etcd` is a host and port.
     pub(crate) fn to(etcd: String) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let proxy = LateEtcd { port: listener.local_addr().unwrap().port(), state: Arc::default() };
-        let state = Arc::downgrade(&proxy.state);
-        spawn(move || {
-            while let (Ok((apiserver, _)), Some(state)) = (listener.accept(), state.upgrade()) {
-                // If this fails, the connection closes and the server opens another.
-                drop(TcpStream::connect(&etcd).and_then(|etcd| connect(apiserver, etcd, state)));
-            }
+        let state = Arc::<Mutex<State>>::default();
+        let shared = Arc::clone(&state);
+        let acceptor = Acceptor::start(move |apiserver| {
+            // If this fails, the connection closes and the server opens another.
+            drop(TcpStream::connect(&etcd).and_then(|etcd| connect(apiserver, etcd, Arc::clone(&shared))));
         });
-        proxy
+        LateEtcd { acceptor, state }
     }
 
     pub(crate) fn port(&self) -> u16 {
-        self.port
+        self.acceptor.address().port()
     }
 
     /// Also holds the watches of these key prefixes, such as `/registry/configmaps/`.
@@ -67,14 +65,6 @@ impl LateEtcd {
             // The server may have closed it.
             drop(connection.apiserver.write_all(&std::mem::take(&mut connection.held)));
         }
-    }
-}
-
-impl Drop for LateEtcd {
-    fn drop(&mut self) {
-        // This wakes the thread that accepts connections, so that it ends.
-        self.state = Arc::default();
-        drop(TcpStream::connect(("127.0.0.1", self.port)));
     }
 }
 

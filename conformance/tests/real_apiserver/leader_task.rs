@@ -1,13 +1,13 @@
 //! A leader task appends to a journal across a graceful handover and a lost Lease.
 
 use crate::harness::{Cluster, PATIENCE, cluster};
-use crate::late_watches::LateWatches;
-use crate::proxy::{Network, Proxy};
 use informer_blocking::prelude::*;
 use informer_blocking::{ManagerError, ManagerHandle, StopReason};
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 use std::thread::{JoinHandle, sleep, spawn};
+use test_support::LateWatches;
+use test_support::{Network, Proxy};
 
 const NAMESPACE: &str = "leader-task";
 
@@ -48,7 +48,7 @@ fn start(
     });
     let handle = manager.handle();
     let run = spawn(|| manager.run());
-    crate::failover::until("the replica has synced", || handle.is_ready());
+    crate::harness::eventually("the replica has synced", || handle.is_ready());
     (handle, run)
 }
 

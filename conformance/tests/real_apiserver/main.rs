@@ -10,7 +10,6 @@
 //! half a minute or more each. `INFORMER_FAULT_SEED=N` chooses another random schedule of network faults.
 #![cfg(unix)]
 
-mod balancer;
 mod certificate;
 mod children;
 mod client;
@@ -29,7 +28,6 @@ mod http;
 mod kinds;
 mod kubectl;
 mod late_etcd;
-mod late_watches;
 mod leader_task;
 mod namespaces;
 mod needs;
@@ -42,7 +40,6 @@ mod plan;
 mod process;
 mod programs;
 mod protobuf;
-mod proxy;
 mod recovery;
 mod refused;
 mod related_namespaces;

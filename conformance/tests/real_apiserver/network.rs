@@ -1,7 +1,6 @@
 //! Continuous changes over a network that refuses, resets, closes, stalls, slows, delays and cuts connections.
 
 use crate::harness::{cluster, eventually};
-use crate::proxy::{Network, Proxy};
 use crate::sync::{CONFIG_MAPS, map_template};
 use crate::watcher::{Collection, Watcher};
 use informer_core::reflector::{Tuning, reason};
@@ -12,6 +11,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use test_support::{Network, Proxy};
 
 const MS: fn(u64) -> Duration = Duration::from_millis;
 
@@ -75,7 +75,7 @@ impl Churn {
     }
 
     /// Makes changes for the minimum time, and then until `is_enough`.
-    fn until(&mut self, what: &str, is_enough: impl Fn() -> bool) {
+    fn step_until(&mut self, what: &str, is_enough: impl Fn() -> bool) {
         let began = Instant::now();
         eventually(what, || {
             self.step();
@@ -135,7 +135,7 @@ fn survives(namespace: &str, seed: u64, rounds: usize) {
                 // Refusing new connections does not affect established watches.
                 proxy.cut();
             }
-            churn.until(&format!("{network:?}"), || match network {
+            churn.step_until(&format!("{network:?}"), || match network {
                 Network::Good => true,
                 Network::Refusing => more(&refused, reason::REFUSED),
                 Network::ResetAfter(_) => struck_twice(0),

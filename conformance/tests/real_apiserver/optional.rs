@@ -1,7 +1,6 @@
 //! An optional kind of children whose CRD comes and goes under a running manager.
 
-use crate::failover::until;
-use crate::harness::{Cluster, PATIENCE, cluster};
+use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use crate::http::Endpoint;
 use crate::sync::DEFINITIONS;
 use informer_blocking::prelude::*;
@@ -123,7 +122,7 @@ impl Scene {
     fn replace_secret(&self, name: &str) {
         let patch = json!([{"op": "replace", "path": "/metadata/labels/secret", "value": name}]);
         self.admin.must("JSON-PATCH", &format!("{}/parent", PARENTS.path(Some(&self.namespace))), &patch.to_string());
-        until("only the new Secret exists", || {
+        eventually("only the new Secret exists", || {
             let list = self.admin.must("GET", &SECRETS.path(Some(&self.namespace)), "");
             list["items"].as_array().unwrap().iter().map(|item| &item["metadata"]["name"]).eq([name])
         });
@@ -136,7 +135,7 @@ impl Scene {
     /// Waits for these additions to the history. Two threads write it, so their order is not checked.
     #[track_caller]
     fn expect(&self, lines: &[&str]) {
-        until("the history grows", || self.history.lock().unwrap().len() >= lines.len());
+        eventually("the history grows", || self.history.lock().unwrap().len() >= lines.len());
         let mut found = std::mem::take(&mut *self.history.lock().unwrap());
         let mut expected = lines.to_vec();
         found.sort_unstable();
@@ -145,7 +144,7 @@ impl Scene {
     }
 
     fn expect_failure(&self, text: &str) {
-        until(text, || self.monitors.last_failure().is_some_and(|failure| failure.message.contains(text)));
+        eventually(text, || self.monitors.last_failure().is_some_and(|failure| failure.message.contains(text)));
     }
 
     fn stop(self) {
@@ -162,9 +161,9 @@ fn optional_kind_follows_its_crd_across_restarts_without_permission_on_crds() {
     let scene = Scene::start(&cluster, "optional-restarts", "reader");
     let restart = || {
         cluster.kill();
-        until("the outage is noticed", || scene.monitors.degraded_since().is_some());
+        eventually("the outage is noticed", || scene.monitors.degraded_since().is_some());
         cluster.start_server();
-        until("the informer recovers", || scene.monitors.degraded_since().is_none());
+        eventually("the informer recovers", || scene.monitors.degraded_since().is_none());
     };
     scene.replace_secret("absent");
     assert!(scene.handle.is_ready() && scene.handle.is_leader() && !scene.monitors.is_installed());
@@ -175,7 +174,7 @@ fn optional_kind_follows_its_crd_across_restarts_without_permission_on_crds() {
     scene.expect(&["installed", "added"]);
     restart();
     scene.replace_secret("installed");
-    until("the watch is open", || scene.is_watching());
+    eventually("the watch is open", || scene.is_watching());
     scene.expect(&[]);
 
     scene.delete_crd();
@@ -208,7 +207,7 @@ fn optional_kind_that_is_no_longer_served_keeps_its_objects() {
         assert_eq!(scene.monitors.lister().len(), 1);
 
         scene.serve(true, false);
-        until("the watch is open", || scene.is_watching());
+        eventually("the watch is open", || scene.is_watching());
         scene.expect(if user == "admin" { &[] } else { &["installed"] });
         scene.stop();
     }

@@ -1,7 +1,6 @@
 //! Restarts behind a proxy, and resources without a watch cache or without versions.
 
 use crate::harness::{PATIENCE, cluster, eventually};
-use crate::proxy::Proxy;
 use crate::sync::{Widget, define_widgets, widget_template};
 use crate::watcher::{Collection, Logged, Watcher};
 use informer_core::reflector::{ListStrategy, Phase, Tuning};
@@ -11,6 +10,7 @@ use serde_json::json;
 use socket2::{Domain, Socket, Type};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
+use test_support::Proxy;
 
 #[test]
 #[ignore = "needs a real API server"]

@@ -10,7 +10,6 @@ use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use serde_json::json;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
 
 const SITES: Resource = Resource::namespaced("roles.test", "v1", "sites", "Site");
 
@@ -78,11 +77,9 @@ fn role_in_each_of_two_namespaces_is_enough_for_children_and_fetches() {
     let account = cluster.as_service_account("operator").unwrap();
     let client = Client::connect(account.config()).unwrap();
     // The authorizer learns of the bindings in order, shortly after they are stored.
-    let since = Instant::now();
-    while let Err(error) = client.api::<Secret>().get(&Key::new("shared", "input")) {
-        assert!(since.elapsed() < Duration::from_secs(30), "{error}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    test_support::eventually("the bindings apply", || {
+        client.api::<Secret>().get(&Key::new("shared", "input")).map_err(|error| error.to_string())
+    });
 
     for (form, expected_fallbacks) in [("fixed", 0), ("editable", 2)] {
         let fallbacks = Arc::new(AtomicUsize::new(0));

@@ -1,8 +1,6 @@
 //! etcd is restored from a backup, so the server reuses resource versions for different contents.
 
-use crate::failover::until;
-use crate::harness::{Cluster, PATIENCE, cluster};
-use crate::late_watches::LateWatches;
+use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use crate::network::quick;
 use crate::sync::{CONFIG_MAPS, map_template};
 use crate::watcher::{Collection, Watcher, list};
@@ -15,6 +13,7 @@ use serde_json::Value;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use test_support::LateWatches;
 
 /// Objects in the backup that do not change before the restore.
 const KEPT: [&str; 3] = ["kept-0", "kept-1", "kept-2"];
@@ -219,7 +218,7 @@ fn restore_behind_throttled_probes_relists_every_informer_before_the_next_reconc
     });
     factory.start();
     factory.synced(PATIENCE).unwrap();
-    until("the first reconciles", || sizes.lock().unwrap().len() > LOST && controller.is_idle());
+    eventually("the first reconciles", || sizes.lock().unwrap().len() > LOST && controller.is_idle());
 
     is_cut_off.store(true, SeqCst);
     cluster.restore("throttled");
@@ -227,13 +226,13 @@ fn restore_behind_throttled_probes_relists_every_informer_before_the_next_reconc
     let before = proxy.requests().len();
     proxy.throttle_probes(2);
     is_cut_off.store(false, SeqCst);
-    until("the reconciles of the lost parents", || sizes.lock().unwrap().len() >= LOST && controller.is_idle());
+    eventually("the reconciles of the lost parents", || sizes.lock().unwrap().len() >= LOST && controller.is_idle());
     assert_eq!(sizes.lock().unwrap().iter().find(|sizes| **sizes != [1, 1, 2]), None);
 
     for maps in &collections {
         maps.create("new");
     }
-    until("later changes", || children.lister().len() == 2 && both.lister().len() == 4);
+    eventually("later changes", || children.lister().len() == 2 && both.lister().len() == 4);
     let requests = proxy.requests().split_off(before);
     let count = |query: &str| requests.iter().filter(|request| request.contains(query)).count();
     assert_eq!((count("?limit=1 "), count("?limit=500 ")), (3, 4), "{requests:#?}");

@@ -8,7 +8,7 @@ pub(crate) mod history;
 pub(crate) mod replica;
 mod usage;
 
-use crate::harness::{Cluster, OwnCluster};
+use crate::harness::Cluster;
 use editor::Editor;
 use etcd::{JSON_STORAGE, Watch};
 use fleet::{Fleet, SLOTS};
@@ -74,7 +74,7 @@ fn soak() {
         return replica::run(&identity);
     }
     let duration = Duration::from_secs(60 * setting("SOAK_MINUTES").parse::<u64>().unwrap());
-    let cluster = OwnCluster::start("soak", &[JSON_STORAGE]);
+    let cluster = Cluster::start("soak", &[JSON_STORAGE]);
     let mut soak = Soak::start(&cluster, setting("SOAK_SEED").parse().unwrap());
     soak.upgrade();
 

@@ -1,10 +1,9 @@
 //! A standby's readiness, and how soon a replica with `standby_on_lease_loss` works again after an outage.
 
-use crate::failover::until;
-use crate::harness::{Cluster, OwnCluster, cluster};
+use crate::harness::{Cluster, cluster, eventually};
 use crate::soak::replica::listed_path;
 use informer_blocking::prelude::*;
-use informer_blocking::{ElectionEvent, LossyObjectMeta, ManagerHandle, Observed};
+use informer_blocking::{ElectionEvent, LossyObjectMeta, Observed};
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde::Deserialize;
 use serde_json::json;
@@ -12,8 +11,9 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
-use std::thread::{JoinHandle, sleep, spawn};
+use std::thread::sleep;
 use std::time::Instant;
+use test_support::Replica;
 
 #[test]
 #[ignore = "needs a real API server"]
@@ -33,7 +33,7 @@ fn standby_is_not_ready_until_its_role_allows_updating_the_lease() {
         "subjects": [{"kind": "User", "name": "reader"}],
     });
     admin.must("POST", &format!("{rbac}/rolebindings"), &binding.to_string());
-    until("the Role applies", || cluster.endpoint("reader").ask("GET", &leases, "").status == 200);
+    eventually("the Role applies", || cluster.endpoint("reader").ask("GET", &leases, "").status == 200);
 
     let refusals = Arc::new(AtomicUsize::new(0));
     let count = Arc::clone(&refusals);
@@ -48,18 +48,17 @@ fn standby_is_not_ready_until_its_role_allows_updating_the_lease() {
         .factory(FactoryOptions::observed(Arc::new(observer)));
     let manager = Manager::new(Client::connect(cluster.config("reader")).unwrap(), options).unwrap();
     let handle = manager.handle();
-    let run = spawn(|| manager.run());
-    until("the server refuses an update", || refusals.load(SeqCst) > 0);
+    let replica = Replica::spawn(manager.handle(), || manager.run());
+    eventually("the server refuses an update", || refusals.load(SeqCst) > 0);
     assert_eq!(handle.leader().as_deref(), Some("leader"));
     assert!(!handle.is_ready() && handle.is_healthy());
 
     let grant = json!([{"op": "add", "path": "/rules/0/verbs/-", "value": "update"}]);
     admin.must("JSON-PATCH", &format!("{rbac}/roles/lock"), &grant.to_string());
-    until("the standby is ready", || handle.is_ready());
+    eventually("the standby is ready", || handle.is_ready());
     assert!(!handle.is_leader());
     assert_eq!(admin.must("GET", &format!("{leases}/lock"), ""), lease, "the check has changed the Lease");
-    handle.stop();
-    run.join().unwrap().unwrap();
+    replica.stop();
 }
 
 const PODS: usize = 20_000;
@@ -70,7 +69,7 @@ const PAUSES: [Duration; 3] = [Duration::from_secs(60), Duration::from_millis(60
 #[test]
 #[ignore = "needs a real API server and Go"]
 fn slow_paused_server_causes_no_list_of_20000_client_go_pods() {
-    let cluster = OwnCluster::start("pause", &[]);
+    let cluster = Cluster::start("pause", &[]);
     store_pods(&cluster);
     cluster.admin().must("POST", "/api/v1/namespaces/default/configmaps", r#"{"metadata": {"name": "work"}}"#);
     let leaders = ["tokio", "threads"].map(|runtime| Leader::start(&cluster, runtime));
@@ -83,7 +82,7 @@ fn slow_paused_server_causes_no_list_of_20000_client_go_pods() {
         cluster.freeze();
         sleep(pause);
         for leader in &leaders {
-            assert!(!leader.handle.is_leader() && leader.handle.is_ready(), "{}", leader.runtime);
+            assert!(!leader.replica.handle.is_leader() && leader.replica.handle.is_ready(), "{}", leader.runtime);
         }
         let returned = Instant::now();
         cluster.thaw();
@@ -101,8 +100,7 @@ fn slow_paused_server_causes_no_list_of_20000_client_go_pods() {
         }
     }
     for leader in leaders {
-        leader.handle.stop();
-        leader.run.join().unwrap();
+        leader.replica.stop();
     }
 }
 
@@ -128,9 +126,8 @@ struct Seen {
 /// A manager with its own Lease, which reconciles one ConfigMap and caches the Pods.
 struct Leader {
     runtime: &'static str,
-    handle: ManagerHandle,
+    replica: Replica,
     seen: Arc<Mutex<Seen>>,
-    run: JoinHandle<()>,
 }
 
 impl Leader {
@@ -154,31 +151,27 @@ impl Leader {
             .factory(FactoryOptions::observed(Arc::new(observer)));
         let maps = InformerSpec::<ConfigMap>::new().namespace("default");
         let pods;
-        let leader = if runtime == "tokio" {
+        let replica = if runtime == "tokio" {
             use informer_tokio::{Client, Controller, Manager};
             let manager = Manager::new(Client::connect(cluster.config("admin")).unwrap(), options).unwrap();
             pods = manager.factory().informer::<Pod>().lister();
             Controller::new(manager.factory().informer_with(maps)).start(|_, _| async { Ok(Outcome::done()) });
             let tokio = tokio::runtime::Runtime::new().unwrap();
-            Leader {
-                runtime,
-                handle: manager.handle(),
-                seen,
-                run: spawn(move || _ = tokio.block_on(manager.run()).unwrap()),
-            }
+            Replica::spawn(manager.handle(), move || tokio.block_on(manager.run()))
         } else {
             let manager = Manager::new(Client::connect(cluster.config("admin")).unwrap(), options).unwrap();
             pods = manager.factory().informer::<Pod>().lister();
             Controller::new(manager.factory().informer_with(maps)).start(|_, _| Ok(Outcome::done()));
-            Leader { runtime, handle: manager.handle(), seen, run: spawn(|| _ = manager.run().unwrap()) }
+            Replica::spawn(manager.handle(), || manager.run())
         };
+        let leader = Leader { runtime, replica, seen };
         leader.wait_for_reconcile();
         assert_eq!(pods.len(), PODS);
         leader
     }
 
     fn wait_for_reconcile(&self) {
-        until("a reconcile", || self.seen.lock().unwrap().first_reconcile.is_some());
+        eventually("a reconcile", || self.seen.lock().unwrap().first_reconcile.is_some());
     }
 }
 

@@ -3,10 +3,8 @@
 mod loops;
 mod versions;
 
-use crate::failover::until;
-use crate::harness::PATIENCE;
+use crate::harness::{PATIENCE, eventually};
 use crate::http::Endpoint;
-use crate::late_watches::LateWatches;
 use informer_blocking::prelude::*;
 use informer_blocking::{ErrorKind, RunningController};
 use informer_core::object::MetadataOnly;
@@ -15,6 +13,7 @@ use k8s_openapi::api::core::v1::{Pod, Secret};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex, mpsc};
+use test_support::LateWatches;
 
 const SITES: Resource = Resource::namespaced("status.test", "v1", "sites", "Site");
 
@@ -318,7 +317,7 @@ impl<T: Object + Serialize> Scene<T> {
     /// Like `run`, whose catching up lists again. The caches are only known to have the controller's own writes.
     fn run_without_catching_up(&self, job: impl FnOnce(&Context<T>, &Obj<T>) + Send + 'static) -> String {
         let (_, running) = self.controller.as_ref().unwrap();
-        until("an idle controller", || running.is_idle());
+        eventually("an idle controller", || running.is_idle());
         let before = self.proxy.requests().len();
         let (done, ended) = mpsc::channel();
         *self.job.lock().unwrap() = Some(Box::new(move |cx, parent| {

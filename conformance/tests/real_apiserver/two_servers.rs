@@ -2,23 +2,21 @@
 //!
 //! The replicas, the edits and the checks of the history are those of the soak test.
 
-use crate::balancer::Balancer;
-use crate::failover::until;
-use crate::harness::{OwnCluster, PATIENCE, eventually};
+use crate::harness::{Cluster, PATIENCE, eventually};
 use crate::late_etcd::LateEtcd;
 use crate::soak::editor::Editor;
 use crate::soak::etcd::{JSON_STORAGE, Watch};
 use crate::soak::history::{History, Kind};
 use crate::soak::replica::{on_threads, on_tokio};
 use informer_blocking::prelude::*;
-use informer_blocking::{ElectionEvent, ManagerHandle, Observed};
+use informer_blocking::{ElectionEvent, Observed};
 use informer_core::rng::Rng;
 use informer_runtime::config::Endpoint;
 use serde_json::json;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
-use std::thread::{JoinHandle, spawn};
 use std::time::Instant;
+use test_support::{Relay, Replica};
 
 const LEASE_DURATION: Duration = Duration::from_secs(3);
 const RENEW_DEADLINE: Duration = Duration::from_secs(2);
@@ -56,10 +54,12 @@ fn two_servers_with_a_lagging_watch_cache_cause_no_rollback_or_duplicate() {
     let before = losses();
     scene.take_lease();
     scene.edit_until("the leader notices the loss", |_| losses() > before);
-    scene.edit_until("a replica has the Lease", |_| second.handle.is_leader() || third.handle.is_leader());
+    scene.edit_until("a replica has the Lease", |_| {
+        second.replica.handle.is_leader() || third.replica.handle.is_leader()
+    });
     scene.edit_for(EXPOSURE);
-    second.stop();
-    scene.edit_until("the standby has the Lease", |_| third.handle.is_leader());
+    second.replica.stop();
+    scene.edit_until("the standby has the Lease", |_| third.replica.handle.is_leader());
     scene.edit_for(LONG_EXPOSURE);
     servers.etcd.release();
     scene.converge();
@@ -69,7 +69,7 @@ fn two_servers_with_a_lagging_watch_cache_cause_no_rollback_or_duplicate() {
     let fourth = scene.start_replica("tokio-fourth");
     servers.etcd.hold(&[&CHILDREN[..], &INPUTS].concat());
     scene.change_everything();
-    third.stop();
+    third.replica.stop();
     scene.converge();
     // The leader's caches are now ahead of the only server that is left.
     servers.balancer.send_to(&[servers.lagging.address()]);
@@ -81,36 +81,36 @@ fn two_servers_with_a_lagging_watch_cache_cause_no_rollback_or_duplicate() {
     servers.spread();
     servers.etcd.release();
     scene.converge();
-    fourth.stop();
+    fourth.replica.stop();
     scene.read_history();
     assert!(scene.violations.is_empty(), "{}", scene.violations.join("\n"));
     println!("{}", scene.history.summary());
 
     println!("the first failover again, without the wait for fresh caches");
     let mut scene = Scene::new(&servers, NOT_WAITING);
-    scene.fail_over_with_late_children().stop();
+    scene.fail_over_with_late_children().replica.stop();
     assert!(scene.has_duplicate());
 }
 
 /// The fields are dropped in this order, so that no server outlasts what it connects to.
 struct Servers {
-    balancer: Balancer,
-    lagging: OwnCluster,
+    balancer: Relay,
+    lagging: Cluster,
     etcd: LateEtcd,
-    current: OwnCluster,
+    current: Cluster,
 }
 
 impl Servers {
     fn start() -> Self {
-        let current = OwnCluster::start("current", &[JSON_STORAGE]);
+        let current = Cluster::start("current", &[JSON_STORAGE]);
         for namespace in [WAITING, NOT_WAITING] {
             let mut config = current.config("admin");
             config.namespace = namespace.into();
             example_operator::cluster::Cluster::connect(config).unwrap().install().unwrap();
         }
         let etcd = LateEtcd::to(current.etcd().0.server.authority().to_string());
-        let lagging = OwnCluster::join("lagging", &current, etcd.port());
-        Servers { balancer: Balancer::to(&[current.address()]), lagging, etcd, current }
+        let lagging = Cluster::join("lagging", &current, etcd.port());
+        Servers { balancer: Relay::to(current.address()), lagging, etcd, current }
     }
 
     fn spread(&self) {
@@ -118,19 +118,10 @@ impl Servers {
     }
 }
 
-struct Replica {
-    handle: ManagerHandle,
+struct Candidate {
+    replica: Replica,
     /// How often it has stopped leading.
     losses: Arc<AtomicUsize>,
-    run: JoinHandle<()>,
-}
-
-impl Replica {
-    fn stop(self) {
-        assert!(!self.run.is_finished(), "the replica has stopped by itself");
-        self.handle.stop();
-        self.run.join().unwrap();
-    }
 }
 
 /// One namespace. Its edits go to the lagging server, which is never down.
@@ -153,7 +144,7 @@ impl<'a> Scene<'a> {
     }
 
     /// Returns when its watches are open. `identity` starts with the runtime.
-    fn start_replica(&self, identity: &'static str) -> Replica {
+    fn start_replica(&self, identity: &'static str) -> Candidate {
         let mut config = self.servers.current.config("admin");
         config.server = Endpoint::parse(&format!("https://{}", self.servers.balancer.address())).unwrap();
         config.namespace = self.namespace.into();
@@ -178,21 +169,17 @@ impl<'a> Scene<'a> {
         let replica = if identity.starts_with("tokio") {
             let manager = on_tokio(config, options, None);
             let runtime = tokio::runtime::Runtime::new().unwrap();
-            Replica {
-                handle: manager.handle(),
-                losses,
-                run: spawn(move || _ = runtime.block_on(manager.run()).unwrap()),
-            }
+            Replica::spawn(manager.handle(), move || runtime.block_on(manager.run()))
         } else {
             let manager = on_threads(config, options, None);
-            Replica { handle: manager.handle(), losses, run: spawn(|| _ = manager.run().unwrap()) }
+            Replica::spawn(manager.handle(), || manager.run())
         };
-        until("the replica is ready", || replica.handle.is_ready());
-        replica
+        eventually("the replica is ready", || replica.handle.is_ready());
+        Candidate { replica, losses }
     }
 
     /// Stops a leader on the current server, whose last children the lagging server has not seen. Returns its successor.
-    fn fail_over_with_late_children(&mut self) -> Replica {
+    fn fail_over_with_late_children(&mut self) -> Candidate {
         let servers = self.servers;
         // On tokio, one HTTP/2 connection carries all requests. On threads, each watch has its own.
         servers.balancer.send_to(&[servers.current.address()]);
@@ -210,8 +197,8 @@ impl<'a> Scene<'a> {
         let cached = servers.lagging.admin().must("GET", &cached, "")["items"].as_array().unwrap().len();
         assert!(cached < self.history.all(Kind::Token).count(), "the server does not lag");
 
-        first.stop();
-        self.edit_until("the standby has the Lease", |_| second.handle.is_leader());
+        first.replica.stop();
+        self.edit_until("the standby has the Lease", |_| second.replica.handle.is_leader());
         if self.namespace == NOT_WAITING {
             self.edit_until("a child is duplicated", Scene::has_duplicate);
         } else {

@@ -1,7 +1,7 @@
 //! The items of `adapt_kube!`, on the simulator.
 
 use crate::support::cached::WatchesKube;
-use crate::support::{Simulator, cached, map, until};
+use crate::support::{Simulator, cached, map};
 use informer_kube::{FenceLayer, KubeControllerExt};
 use informer_tokio::caching::InformerDefaults;
 use informer_tokio::{Controller, Factory, Key, LeaderElection, Manager, ManagerOptions, Object};
@@ -15,6 +15,7 @@ use kube::{Api, ResourceExt};
 use serde_json::json;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use test_support::asynchronous::eventually;
 
 type Seen = Arc<Mutex<Vec<String>>>;
 
@@ -142,9 +143,9 @@ async fn watches_kube_infers_its_closure_and_applies_its_predicate() {
             Arc::clone(&seen),
         );
     start(&factory).await;
-    until("the first reconciles", || seen.lock().unwrap().len() == 2 && running.is_idle()).await;
+    eventually("the first reconciles", || seen.lock().unwrap().len() == 2 && running.is_idle()).await;
     seen.lock().unwrap().clear();
-    let reconciles = async |expected: &[&str]| until("the reconciles", || *seen.lock().unwrap() == expected).await;
+    let reconciles = async |expected: &[&str]| eventually("the reconciles", || *seen.lock().unwrap() == expected).await;
     let metadata =
         |name, target: &str| ObjectMeta { labels: Some([("map".into(), target.into())].into()), ..map(name).metadata };
 
@@ -190,10 +191,10 @@ async fn mapper_enqueues_the_references_that_it_finds_in_a_store() {
         Arc::clone(&seen),
     );
     start(&factory).await;
-    until("the first reconcile", || seen.lock().unwrap().len() == 1).await;
+    eventually("the first reconcile", || seen.lock().unwrap().len() == 1).await;
     let secret = Secret { metadata: map("s").metadata, ..Secret::default() };
     Api::namespaced(client(&server), "default").create(&PostParams::default(), &secret).await.unwrap();
-    until("the mapped reconcile", || *seen.lock().unwrap() == ["a", "a"]).await;
+    eventually("the mapped reconcile", || *seen.lock().unwrap() == ["a", "a"]).await;
 }
 
 #[tokio::test]
@@ -214,7 +215,7 @@ async fn predicate_drops_equal_hashes_but_not_a_deletion_request() {
             Arc::clone(&seen),
         );
     start(&factory).await;
-    let reconciles = async |expected: &[&str]| until("the reconciles", || *seen.lock().unwrap() == expected).await;
+    let reconciles = async |expected: &[&str]| eventually("the reconciles", || *seen.lock().unwrap() == expected).await;
     let patch = async |patch| api.patch("a", &PatchParams::default(), &Patch::Merge(patch)).await.unwrap();
 
     let metadata = ObjectMeta { finalizers: Some(vec!["example.com/a".into()]), ..map("a").metadata };
@@ -252,6 +253,6 @@ async fn deserialize_guard_shows_an_invalid_object_to_the_reconciler() {
         Arc::clone(&seen),
     );
     start(&factory).await;
-    until("the invalid object", || !seen.lock().unwrap().is_empty()).await;
+    eventually("the invalid object", || !seen.lock().unwrap().is_empty()).await;
     assert_eq!(*seen.lock().unwrap(), ["Missing field data"]);
 }

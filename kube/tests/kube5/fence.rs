@@ -1,6 +1,6 @@
 //! Which requests the layer refuses, retries and measures.
 
-use crate::support::{Simulator, map, until};
+use crate::support::{Simulator, map};
 use http::{Request, Response};
 use informer_kube::FenceLayer;
 use informer_runtime::api::{RequestReport, RequestScope, with_scope};
@@ -16,6 +16,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::task::{Context, Poll};
+use test_support::asynchronous::eventually;
 use tower::retry::RetryLayer;
 use tower::{BoxError, Layer, ServiceExt, service_fn};
 
@@ -42,7 +43,7 @@ async fn writes_are_sent_only_while_the_manager_leads() {
     assert!(refusal(maps.create(&post, &map("a")).await).is_not_sent());
 
     let run = tokio::spawn(manager.run());
-    until("the election", || handle.is_leader()).await;
+    eventually("the election", || handle.is_leader()).await;
     let created = maps.create(&post, &map("a")).await.unwrap();
     handle.stop();
     run.await.unwrap().unwrap();

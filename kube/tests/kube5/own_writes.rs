@@ -1,6 +1,6 @@
 //! `read_own_writes` for the writes of a `kube::Client`, while the watch of ConfigMaps is held.
 
-use crate::support::{Simulator, map, until};
+use crate::support::{Simulator, map};
 use informer_kube::KubeControllerExt;
 use informer_sim::Fault;
 use informer_tokio::{Controller, Factory, Key, Object, RunningController};
@@ -11,6 +11,7 @@ use kube::runtime::controller::Action;
 use serde_json::json;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use test_support::asynchronous::eventually;
 
 /// So long that only the write's event can release the key.
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -85,14 +86,14 @@ impl Trial {
 
     /// True if a key that is enqueued later overtakes the requeued one.
     async fn is_held(&self) -> bool {
-        until("the write", || self.running.counts().requeued > 0).await;
+        eventually("the write", || self.running.counts().requeued > 0).await;
         self.running.enqueue(Key::new("default", "absent"));
-        until("the next key", || self.running.counts().done > 0).await;
+        eventually("the next key", || self.running.counts().done > 0).await;
         self.seen.lock().unwrap().len() == 1
     }
 
     async fn second_reconcile(&self) -> (usize, usize) {
-        until("the second reconcile", || self.seen.lock().unwrap().len() > 1).await;
+        eventually("the second reconcile", || self.seen.lock().unwrap().len() > 1).await;
         self.seen.lock().unwrap()[1]
     }
 }

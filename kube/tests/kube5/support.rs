@@ -3,7 +3,6 @@ use informer_tokio::{Client, Config};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::ObjectMeta;
 use std::net::Ipv4Addr;
-use std::time::{Duration, Instant};
 
 pub(crate) mod cached {
     informer_kube::adapt_kube!();
@@ -39,12 +38,4 @@ impl Simulator {
 
 pub(crate) fn map(name: &str) -> ConfigMap {
     ConfigMap { metadata: ObjectMeta { name: Some(name.into()), ..ObjectMeta::default() }, ..ConfigMap::default() }
-}
-
-pub(crate) async fn until(what: &str, holds: impl Fn() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < Duration::from_secs(60), "timed out: {what}");
-        tokio::time::sleep(Duration::from_millis(2)).await;
-    }
 }

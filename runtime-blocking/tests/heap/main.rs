@@ -92,8 +92,8 @@ fn all_features_together_leak_no_memory_thread_or_socket() {
 fn stop_during_a_list_leaks_nothing() {
     alone(|_| {
         // This server accepts connections and never responds.
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
+        let (listener, address) = listen();
+        let url = format!("http://{address}");
         leaves_nothing(|| {
             let factory = Factory::new(client(&url));
             let all = factory.informer_with(widgets());

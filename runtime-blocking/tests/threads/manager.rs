@@ -4,12 +4,13 @@ use crate::support::*;
 use informer_blocking::core::leader::End;
 use informer_blocking::prelude::*;
 use informer_blocking::runtime::leader::LEASES;
-use informer_blocking::{InformerDefaults, ManagerError, ManagerHandle, StopReason};
+use informer_blocking::{InformerDefaults, ManagerError, StopReason};
 use informer_sim::Served;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::{self, JoinHandle};
+use std::thread;
+use test_support::{Exit, Replica};
 
 /// Nothing expires and nobody polls during a test, so a handover can only come from the watch.
 fn election(identity: &str) -> ManagerOptions {
@@ -21,15 +22,14 @@ fn election(identity: &str) -> ManagerOptions {
 }
 
 /// A manager whose reconciler waits until it is unblocked or cancelled, and then tries to write.
-struct Replica {
-    handle: ManagerHandle,
+struct Writer {
+    replica: Replica,
     client: Client,
     log: Log,
     unblocked: Arc<AtomicBool>,
-    thread: Option<JoinHandle<Result<StopReason, ManagerError>>>,
 }
 
-impl Replica {
+impl Writer {
     fn start(served: &Served, options: ManagerOptions) -> Self {
         let unfenced = client(served);
         let manager = Manager::new(unfenced.clone(), options.handle_signals(false)).unwrap();
@@ -43,25 +43,24 @@ impl Replica {
             lines.add(if can_write(&unfenced) { "wrote" } else { "refused" });
             Ok(Outcome::done())
         });
-        let handle = manager.handle();
         let client = manager.factory().client().clone();
-        Replica { handle, client, log, unblocked, thread: Some(thread::spawn(|| manager.run())) }
+        Writer { replica: Replica::spawn(manager.handle(), || manager.run()), client, log, unblocked }
     }
 
     fn reconciling(served: &Served, options: ManagerOptions) -> Self {
         put(served, "ns/a", "1");
-        let replica = Replica::start(served, options);
+        let replica = Writer::start(served, options);
         eventually("the reconcile starts", || replica.log.len() == 1);
         replica
     }
 
-    fn join(&mut self) -> Result<StopReason, ManagerError> {
-        eventually("run returns", || self.thread.as_ref().unwrap().is_finished() && self.log.len() != 1);
-        self.thread.take().unwrap().join().unwrap()
+    fn join(&mut self) -> Exit {
+        eventually("run returns", || self.replica.is_finished() && self.log.len() != 1);
+        self.replica.join()
     }
 
     fn finish(&mut self) {
-        self.handle.stop();
+        self.replica.handle.stop();
         self.unblocked.store(true, Ordering::SeqCst);
         assert_eq!(self.join().unwrap(), StopReason::Requested);
     }
@@ -79,15 +78,15 @@ fn holder(served: &Served) -> Option<String> {
 #[test]
 fn standby_takes_over_only_after_the_leaders_reconcile_has_ended() {
     let served = serve();
-    let mut first = Replica::reconciling(&served, election("first"));
-    let mut second = Replica::start(&served, election("second"));
-    eventually("the standby reads the Lease", || second.handle.leader().as_deref() == Some("first"));
-    eventually("the standby is ready", || second.handle.is_ready());
+    let mut first = Writer::reconciling(&served, election("first"));
+    let mut second = Writer::start(&served, election("second"));
+    eventually("the standby reads the Lease", || second.replica.handle.leader().as_deref() == Some("first"));
+    eventually("the standby is ready", || second.replica.handle.is_ready());
     assert!(!can_write(&second.client));
 
-    first.handle.stop();
+    first.replica.handle.stop();
     thread::sleep(Duration::from_millis(200));
-    assert!(first.handle.is_leader() && !first.handle.is_ready() && can_write(&first.client));
+    assert!(first.replica.handle.is_leader() && !first.replica.handle.is_ready() && can_write(&first.client));
     assert_eq!((holder(&served).as_deref(), second.log.len()), (Some("first"), 0));
 
     first.finish();
@@ -101,9 +100,9 @@ fn standby_takes_over_only_after_the_leaders_reconcile_has_ended() {
 #[test]
 fn stopped_standby_leaves_the_lease_alone() {
     let served = serve();
-    let mut first = Replica::reconciling(&served, election("first"));
-    let mut second = Replica::start(&served, election("second").shutdown_timeout(Duration::MAX));
-    eventually("the standby reads the Lease", || second.handle.leader().is_some());
+    let mut first = Writer::reconciling(&served, election("first"));
+    let mut second = Writer::start(&served, election("second").shutdown_timeout(Duration::MAX));
+    eventually("the standby reads the Lease", || second.replica.handle.leader().is_some());
     second.finish();
     assert_eq!((holder(&served).as_deref(), second.log.len()), (Some("first"), 0));
     first.finish();
@@ -112,19 +111,19 @@ fn stopped_standby_leaves_the_lease_alone() {
 #[test]
 fn lost_lease_cancels_the_reconcile_and_refuses_its_writes() {
     let served = serve();
-    let mut leader = Replica::reconciling(&served, election("first"));
+    let mut leader = Writer::reconciling(&served, election("first"));
     let leases = client(&served).api_of::<DynamicObject>(LEASES);
     leases.merge_patch(&Key::new("ns", "lock"), &json!({"spec": {"holderIdentity": "other"}})).unwrap();
     assert!(matches!(leader.join(), Err(ManagerError::LeaseLost { cause: End::Displaced, .. })));
     assert_eq!(leader.log.lines(), ["started", "refused"]);
-    assert!(!leader.handle.is_healthy());
+    assert!(!leader.replica.handle.is_healthy());
     assert_eq!(holder(&served).as_deref(), Some("other"));
 }
 
 #[test]
 fn deleted_lease_is_recreated_by_its_holder() {
     let served = serve();
-    let mut leader = Replica::reconciling(&served, election("first"));
+    let mut leader = Writer::reconciling(&served, election("first"));
     let leases = client(&served).api_of::<DynamicObject>(LEASES);
     let key = Key::new("ns", "lock");
     let lease = json!({"metadata": {"name": "lock"}, "spec": {"holderIdentity": "first"}});
@@ -141,8 +140,8 @@ fn deleted_lease_is_recreated_by_its_holder() {
 #[test]
 fn shutdown_timeout_cancels_the_reconcile_and_does_not_release_the_lease() {
     let served = serve();
-    let mut leader = Replica::reconciling(&served, election("first").shutdown_timeout(Duration::from_millis(20)));
-    leader.handle.stop();
+    let mut leader = Writer::reconciling(&served, election("first").shutdown_timeout(Duration::from_millis(20)));
+    leader.replica.handle.stop();
     assert!(matches!(leader.join(), Err(ManagerError::ShutdownTimeout(_))));
     assert_eq!(leader.log.lines(), ["started", "refused"]);
     assert_eq!(holder(&served).as_deref(), Some("first"));
@@ -151,7 +150,7 @@ fn shutdown_timeout_cancels_the_reconcile_and_does_not_release_the_lease() {
 #[test]
 fn manager_without_election_reconciles_and_drains() {
     let served = serve();
-    let mut replica = Replica::reconciling(&served, ManagerOptions::new());
+    let mut replica = Writer::reconciling(&served, ManagerOptions::new());
     replica.finish();
     assert_eq!(replica.log.lines(), ["started", "wrote"]);
 }

@@ -2,42 +2,30 @@
 
 use crate::endpoints::{get, options};
 use crate::support::*;
+use informer_blocking::ManagerError;
 use informer_blocking::prelude::*;
-use informer_blocking::{ManagerError, ManagerHandle, StopReason};
 use informer_sim::{Fault, Served};
 use std::sync::{Arc, RwLock};
-use std::thread::{self, JoinHandle};
+use test_support::Replica;
 
-struct Replica {
-    handle: ManagerHandle,
-    run: JoinHandle<Result<StopReason, ManagerError>>,
+/// Has two shards of one worker each. Reconciles block while `gate` is locked.
+fn start(served: &Served, identity: &str, gate: &Arc<RwLock<()>>) -> Replica {
+    let options = options().status_page(true).shutdown_timeout(Duration::from_millis(200));
+    let mut manager = Manager::new(client(served), options).unwrap();
+    let gate = Arc::clone(gate);
+    let [lease, renew, retry] = [4_000, 3_000, 50].map(Duration::from_millis);
+    let setup = move |maps, _| {
+        let gate = Arc::clone(&gate);
+        Controller::new(maps).workers(1).start(move |_, _| Ok(gate.read().map(|_| Outcome::done()).unwrap()));
+    };
+    manager
+        .sharded(Sharding::new("maps", 2).identity(identity).timing(lease, renew, retry), fast_retries, setup)
+        .unwrap();
+    Replica::spawn(manager.handle(), || manager.run())
 }
 
-impl Replica {
-    /// Has two shards of one worker each. Reconciles block while `gate` is locked.
-    fn start(served: &Served, identity: &str, gate: &Arc<RwLock<()>>) -> Self {
-        let options = options().status_page(true).shutdown_timeout(Duration::from_millis(200));
-        let mut manager = Manager::new(client(served), options).unwrap();
-        let gate = Arc::clone(gate);
-        let [lease, renew, retry] = [4_000, 3_000, 50].map(Duration::from_millis);
-        let setup = move |maps, _| {
-            let gate = Arc::clone(&gate);
-            Controller::new(maps).workers(1).start(move |_, _| Ok(gate.read().map(|_| Outcome::done()).unwrap()));
-        };
-        manager
-            .sharded(Sharding::new("maps", 2).identity(identity).timing(lease, renew, retry), fast_retries, setup)
-            .unwrap();
-        Replica { handle: manager.handle(), run: thread::spawn(|| manager.run()) }
-    }
-
-    fn shows(&self, path: &str, text: &str, times: usize) {
-        eventually(text, || get(&self.handle, path).1.matches(text).count() == times);
-    }
-
-    fn stop(self) {
-        self.handle.stop();
-        self.run.join().unwrap().unwrap();
-    }
+fn shows(replica: &Replica, path: &str, text: &str, times: usize) {
+    eventually(text, || get(&replica.handle, path).1.matches(text).count() == times);
 }
 
 fn filled() -> Served {
@@ -55,14 +43,14 @@ fn blocked_reconciles_are_shown_and_fail_the_manager_at_a_handover() {
     let served = filled();
     let gate = Arc::new(RwLock::new(()));
     let _blocked = gate.write().unwrap();
-    let first = Replica::start(&served, "first", &gate);
-    first.shows("/status", "every worker has been busy", 2);
-    first.shows("/status", "This replica cannot start a reconcile.", 1);
-    first.shows("/status", "<td>web/map-", 2);
-    let second = Replica::start(&served, "second", &Arc::default());
-    assert!(matches!(first.run.join().unwrap(), Err(ManagerError::ShutdownTimeout(_))));
+    let mut first = start(&served, "first", &gate);
+    shows(&first, "/status", "every worker has been busy", 2);
+    shows(&first, "/status", "This replica cannot start a reconcile.", 1);
+    shows(&first, "/status", "<td>web/map-", 2);
+    let second = start(&served, "second", &Arc::default());
+    assert!(matches!(first.join(), Err(ManagerError::ShutdownTimeout(_))));
     assert!(!first.handle.is_healthy());
-    second.shows("/status", "<td>second</td><td>running</td>", 2);
+    shows(&second, "/status", "<td>second</td><td>running</td>", 2);
     second.stop();
 }
 
@@ -71,28 +59,28 @@ fn blocked_reconcile_fails_the_manager_after_a_shard_lease_is_lost() {
     let served = filled();
     let gate = Arc::new(RwLock::new(()));
     let _blocked = gate.write().unwrap();
-    let replica = Replica::start(&served, "first", &gate);
-    replica.shows("/status", "<td>web/map-", 2);
+    let mut replica = start(&served, "first", &gate);
+    shows(&replica, "/status", "<td>web/map-", 2);
     refuse_leases(&served);
-    assert!(matches!(replica.run.join().unwrap(), Err(ManagerError::LeaseLost { .. })));
+    assert!(matches!(replica.join(), Err(ManagerError::LeaseLost { .. })));
 }
 
 #[test]
 fn shard_errors_and_holders_are_shown_and_departed_histograms_are_removed() {
     let served = filled();
     refuse_leases(&served);
-    let first = Replica::start(&served, "first", &Arc::default());
-    first.shows("/status", "This replica runs no shard and does not reconcile. A Lease request failed", 1);
+    let first = start(&served, "first", &Arc::default());
+    shows(&first, "/status", "This replica runs no shard and does not reconcile. A Lease request failed", 1);
     assert!(get(&first.handle, "/status").1.contains("403"));
-    first.shows("/metrics", "informer_shard_lease_error{group=\"maps\",shard=\"1\"} 1", 1);
+    shows(&first, "/metrics", "informer_shard_lease_error{group=\"maps\",shard=\"1\"} 1", 1);
 
     served.with(|server, _| server.clear_faults());
-    first.shows("/metrics", "informer_shard_running{group=\"maps\",shard=\"1\"} 1", 1);
-    first.shows("/metrics", "_seconds_count{controller=", 6);
-    first.shows("/status", "<p>This replica is reconciling.</p>", 1);
-    let second = Replica::start(&served, "second", &Arc::default());
-    first.shows("/status", "<td>second</td><td>not assigned</td>", 1);
-    first.shows("/metrics", "_seconds_count{controller=", 3);
+    shows(&first, "/metrics", "informer_shard_running{group=\"maps\",shard=\"1\"} 1", 1);
+    shows(&first, "/metrics", "_seconds_count{controller=", 6);
+    shows(&first, "/status", "<p>This replica is reconciling.</p>", 1);
+    let second = start(&served, "second", &Arc::default());
+    shows(&first, "/status", "<td>second</td><td>not assigned</td>", 1);
+    shows(&first, "/metrics", "_seconds_count{controller=", 3);
     [first, second].into_iter().for_each(Replica::stop);
 }
 
@@ -111,17 +99,17 @@ fn key_page_shows_runs_reads_and_a_child_that_keeps_being_rewritten() {
         cx.apply_child(&widget, &ConfigMap::new("shop", &"x".repeat(6.min(length + 1))))?;
         Ok(Outcome::done())
     });
-    let replica = Replica { handle: manager.handle(), run: thread::spawn(|| manager.run()) };
-    replica.shows("/status", "keeps rewriting ConfigMap web/shop: 6 writes in a row", 1);
+    let replica = Replica::spawn(manager.handle(), || manager.run());
+    shows(&replica, "/status", "keeps rewriting ConfigMap web/shop: 6 writes in a row", 1);
     let page = get(&replica.handle, "/status/web/shop").1;
     for text in
         ["ago</td><td>configmaps</td>", "<td>configmaps</td><td>web/shop</td>", "<td>ConfigMap</td><td>web/shop</td>"]
     {
         assert!(page.contains(text), "{page}");
     }
-    replica.shows("/status/web/%3Cb%3E", "&lt;b&gt;", 1);
+    shows(&replica, "/status/web/%3Cb%3E", "&lt;b&gt;", 1);
     _ = widgets.delete(&Key::new("web", "shop"), DeleteOptions::default()).unwrap();
-    replica.shows("/status/web/shop", "has not reconciled web/shop", 1);
+    shows(&replica, "/status/web/shop", "has not reconciled web/shop", 1);
     replica.stop();
 }
 
@@ -153,19 +141,20 @@ fn stuck_rollout_and_deleted_children_show_in_metrics_and_on_the_page() {
             }
             Ok(Outcome::done())
         });
-        Replica { handle: manager.handle(), run: thread::spawn(|| manager.run()) }
+        Replica::spawn(manager.handle(), || manager.run())
     };
     let first = start("v1");
-    first.shows("/status", "<td>v1, 1 at a time</td><td>3 Complete</td>", 1);
+    shows(&first, "/status", "<td>v1, 1 at a time</td><td>3 Complete</td>", 1);
     eventually("the children", || served.with(|server, _| server.list(&ConfigMap::resource()).len()) == 3);
     first.stop();
 
     let second = start("v2");
-    second.shows("/status", "<td>1 Progressing, 2 Waiting</td>", 1);
-    second.shows("/status", "<td>Progressing</td><td>v1 -&gt; v2</td>", 1);
-    second.shows("/metrics", "informer_rollout_parents{controller=\"w\",state=\"Waiting\"} 2", 1);
-    second.shows("/metrics", "informer_rollout_oldest_change_seconds{controller=\"w\"}", 1);
-    second.shows(
+    shows(&second, "/status", "<td>1 Progressing, 2 Waiting</td>", 1);
+    shows(&second, "/status", "<td>Progressing</td><td>v1 -&gt; v2</td>", 1);
+    shows(&second, "/metrics", "informer_rollout_parents{controller=\"w\",state=\"Waiting\"} 2", 1);
+    shows(&second, "/metrics", "informer_rollout_oldest_change_seconds{controller=\"w\"}", 1);
+    shows(
+        &second,
         "/metrics",
         "informer_child_changes_total{controller=\"w\",kind=\"ConfigMap\",action=\"deleted\"} 1",
         1,

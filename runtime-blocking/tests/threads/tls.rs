@@ -6,7 +6,7 @@ use informer_blocking::{Client, Config, Key};
 use informer_runtime::transport::http1::SMALL_BUFFER;
 use rustls::{ServerConnection, StreamOwned};
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread;
 
@@ -15,8 +15,7 @@ fn early_response_is_read_while_the_request_is_still_being_sent() {
     // Larger than the buffers of both sockets.
     const LARGE: usize = 24 * 1024 * 1024;
     let ca = authority("right");
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let addr = listener.local_addr().unwrap();
+    let (listener, addr) = listen();
     let tls = ServerConnection::new(ca.server(ALPN, None)).unwrap();
     let server = thread::spawn(move || {
         let mut stream = StreamOwned::new(tls, listener.accept().unwrap().0);
@@ -47,8 +46,7 @@ fn plain_http_server_at_an_https_url_is_named_in_the_error() {
 fn tls_server(authority: &Authority, respond: impl Fn(usize) -> Vec<u8> + Send + Sync + 'static) -> SocketAddr {
     let config = authority.server(ALPN, None);
     let respond = Arc::new(respond);
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let addr = listener.local_addr().unwrap();
+    let (listener, addr) = listen();
     thread::spawn(move || {
         for (number, stream) in listener.incoming().enumerate() {
             let tls = ServerConnection::new(Arc::clone(&config)).unwrap();

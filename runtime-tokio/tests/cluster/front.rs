@@ -16,7 +16,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tokio_rustls::TlsAcceptor;
 
@@ -118,8 +118,7 @@ pub(crate) async fn front(served: &Served, setup: Setup) -> (SocketAddr, Arc<Tra
 
 /// Like [`front`], for the server at an address.
 pub(crate) async fn front_of(upstream: SocketAddr, setup: Setup) -> (SocketAddr, Arc<Traffic>) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let addr = listener.local_addr().unwrap();
+    let (listener, addr) = listen().await;
     let seen = Arc::new(Traffic::default());
     let shared = Arc::clone(&seen);
     let setup = Arc::new(setup);

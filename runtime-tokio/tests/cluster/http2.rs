@@ -13,7 +13,7 @@ use informer_tokio::{Client, Config, Factory, Key, Observed};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 
 fn h2(addr: SocketAddr) -> Client {
@@ -243,8 +243,7 @@ async fn http1_can_be_chosen_where_http2_is_offered() {
     let served = serve();
     let ca = authority("cluster");
     let acceptor = TlsAcceptor::from(ca.server(&["h2", "http/1.1"], None));
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let addr = listener.local_addr().unwrap();
+    let (listener, addr) = listen().await;
     let upstream = served.addr();
     let chosen = Log::default();
     let log = chosen.clone();
@@ -275,8 +274,7 @@ async fn client_falls_back_when_the_server_stops_offering_http2() {
     let ca = authority("cluster");
     let new = TlsAcceptor::from(ca.server(&["h2", "http/1.1"], None));
     let old = TlsAcceptor::from(ca.server(&["http/1.1"], None));
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let addr = listener.local_addr().unwrap();
+    let (listener, addr) = listen().await;
     let upstream = served.addr();
     tokio::spawn(async move {
         // Serves one request over HTTP/2, and only HTTP/1.1 from then on.
@@ -318,8 +316,8 @@ async fn missing_http2_support_is_named_in_the_error() {
         (&[][..], "the server does not speak HTTP/2 (it chose no protocol); choose HttpVersion::Auto"),
     ] {
         let acceptor = TlsAcceptor::from(ca.server(alpn, None));
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let url = format!("https://{}", listener.local_addr().unwrap());
+        let (listener, addr) = listen().await;
+        let url = format!("https://{addr}");
         tokio::spawn(async move {
             let (socket, _) = listener.accept().await.unwrap();
             let _ = acceptor.accept(socket).await;

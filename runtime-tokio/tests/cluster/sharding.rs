@@ -4,9 +4,10 @@ use crate::support::*;
 use informer_sim::Served;
 use informer_tokio::prelude::*;
 use informer_tokio::runtime::leader::LEASES;
-use informer_tokio::{ManagerError, ManagerHandle, StopReason, itself};
+use informer_tokio::{ManagerError, itself};
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
+use test_support::asynchronous::Replica;
 use tokio::sync::RwLock;
 
 const OBJECTS: usize = 16;
@@ -45,18 +46,17 @@ async fn renewals(served: &Served) {
 
 type Started = (Informer<ConfigMap>, Client);
 
-struct Replica {
-    handle: ManagerHandle,
-    run: tokio::task::JoinHandle<Result<StopReason, ManagerError>>,
+struct Sharded {
+    replica: Replica,
     /// `key=value` or `key=gone` for each reconcile that has started.
     log: Log,
     shards: Arc<Mutex<Vec<Started>>>,
 }
 
-impl Replica {
+impl Sharded {
     /// Reconciles wait while `pause` is locked for writing. An unsharded source enqueues every key in every shard.
     fn start(served: &Served, sharding: Sharding, pause: &Arc<RwLock<()>>) -> Self {
-        Replica::with_shutdown_timeout(served, sharding, pause, LONG)
+        Sharded::with_shutdown_timeout(served, sharding, pause, LONG)
     }
 
     fn with_shutdown_timeout(served: &Served, sharding: Sharding, pause: &Arc<RwLock<()>>, timeout: Duration) -> Self {
@@ -81,7 +81,7 @@ impl Replica {
             });
         };
         manager.sharded(sharding, InformerSpec::new, setup).unwrap();
-        Replica { handle: manager.handle(), run: tokio::spawn(manager.run()), log, shards }
+        Sharded { replica: Replica::spawn(manager.handle(), manager.run()), log, shards }
     }
 
     /// The number of objects in each running shard.
@@ -96,8 +96,7 @@ impl Replica {
 
     /// Returns true if no object ever looked deleted.
     async fn stop(self) -> bool {
-        self.handle.stop();
-        self.run.await.unwrap().unwrap();
+        self.replica.stop().await;
         !self.log.lines().iter().any(|line| line.ends_with("gone"))
     }
 }
@@ -107,9 +106,9 @@ async fn shard_moves_after_its_reconciles_end_and_nothing_looks_deleted() {
     let served = filled();
     let pause = Arc::new(RwLock::new(()));
     let paused = pause.write().await;
-    let first = Replica::start(&served, sharding(2).identity("first"), &pause);
+    let first = Sharded::start(&served, sharding(2).identity("first"), &pause);
     first.log.until(OBJECTS).await;
-    let second = Replica::start(&served, sharding(2).identity("second"), &pause);
+    let second = Sharded::start(&served, sharding(2).identity("second"), &pause);
     renewals(&served).await;
     assert_eq!((held(&served, "first", "shard").await, second.log.len()), (2, 0));
 
@@ -128,15 +127,15 @@ async fn shard_that_does_not_drain_in_time_is_fenced_and_its_lease_is_left_to_ex
     let served = filled();
     let pause = Arc::new(RwLock::new(()));
     let _paused = pause.write().await;
-    let first = Replica::with_shutdown_timeout(&served, sharding(2).identity("first"), &pause, Duration::ZERO);
+    let first = Sharded::with_shutdown_timeout(&served, sharding(2).identity("first"), &pause, Duration::ZERO);
     first.log.until(OBJECTS).await;
-    let second = Replica::start(&served, sharding(2).identity("second"), &pause);
+    let second = Sharded::start(&served, sharding(2).identity("second"), &pause);
     eventually("one shard is cancelled", || first.cached().len() == 1).await;
     let (_, fenced) = first.shards.lock().unwrap().iter().find(|(maps, _)| maps.is_stopped()).unwrap().clone();
     assert!(fenced.api::<ConfigMap>().create("ns", &ConfigMap::new("late", "1")).await.unwrap_err().is_not_sent());
     renewals(&served).await;
     assert_eq!((held(&served, "first", "shard").await, second.log.len()), (2, 0));
-    assert!(!first.run.is_finished());
+    assert!(!first.replica.is_finished());
 }
 
 #[tokio::test]
@@ -144,9 +143,9 @@ async fn new_shard_count_waits_for_the_reconciles_of_the_old_one() {
     let served = filled();
     let pause = Arc::new(RwLock::new(()));
     let paused = pause.write().await;
-    let old = Replica::start(&served, sharding(2), &pause);
+    let old = Sharded::start(&served, sharding(2), &pause);
     old.log.until(OBJECTS).await;
-    let new = Replica::start(&served, sharding(3), &pause);
+    let new = Sharded::start(&served, sharding(3), &pause);
     eventually("both have all their Leases", || served.with(|server, _| server.count(&LEASES)) == 7).await;
     renewals(&served).await;
     assert_eq!(new.log.len(), 0);
@@ -161,7 +160,7 @@ async fn new_shard_count_waits_for_the_reconciles_of_the_old_one() {
 async fn deletion_is_reconciled_by_key_but_not_by_uid() {
     for by in [ShardBy::Key, ShardBy::Uid] {
         let served = filled();
-        let replica = Replica::start(&served, sharding(3).by(by), &Arc::default());
+        let replica = Sharded::start(&served, sharding(3).by(by), &Arc::default());
         let logged = |line: &str| replica.log.lines().contains(&line.to_string());
         replica.log.until(OBJECTS).await;
         delete(&served, "ns/app-0");
@@ -179,7 +178,7 @@ async fn lost_lease_cancels_and_fences_the_shard_and_is_acquired_again() {
     let served = filled();
     let pause = Arc::new(RwLock::new(()));
     let paused = pause.write().await;
-    let replica = Replica::start(&served, sharding(1), &pause);
+    let replica = Sharded::start(&served, sharding(1), &pause);
     replica.log.until(OBJECTS).await;
     let metadata = json!({"namespace": "default", "name": "op-key-1-shard-0"});
     let taken = json!({"metadata": metadata, "spec": {"holderIdentity": "other", "leaseDurationSeconds": 1}});

@@ -1,25 +1,16 @@
 //! The shared helpers, with async waits and an async scripted server.
 
 pub(crate) use crate::shared::support::*;
+pub(crate) use test_support::asynchronous::{eventually, listen};
 
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 
 impl Log {
     pub(crate) async fn until(&self, lines: usize) -> Vec<String> {
         eventually(&format!("{lines} lines, starting from {:?}", self), || self.len() >= lines).await;
         self.lines()
-    }
-}
-
-/// Waits until `ready` is true. Panics with `what` after [`LONG`].
-pub(crate) async fn eventually(what: &str, mut ready: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !ready() {
-        assert!(start.elapsed() < LONG, "timed out waiting for: {what}");
-        tokio::time::sleep(Duration::from_millis(2)).await;
     }
 }
 
@@ -29,8 +20,7 @@ where
     F: FnMut(usize, Peer) -> Fut + Send + 'static,
     Fut: Future<Output = ()> + Send + 'static,
 {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let addr = listener.local_addr().unwrap();
+    let (listener, addr) = listen().await;
     tokio::spawn(async move {
         for number in 0.. {
             let (stream, _) = listener.accept().await.unwrap();

@@ -7,6 +7,7 @@ mod heap;
 use heap::*;
 use informer_tokio::*;
 use std::time::Duration;
+use test_support::asynchronous;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{mpsc, watch};
 
@@ -26,15 +27,6 @@ fn runtime() -> Runtime {
         .enable_all()
         .build()
         .unwrap()
-}
-
-async fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    let polled = async {
-        while !holds() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, polled).await.unwrap_or_else(|_| panic!("timed out waiting for: {what}"));
 }
 
 /// Checks that `cycle` leaks nothing, both with a new runtime each time and in one long-lived runtime.
@@ -108,7 +100,7 @@ async fn use_everything(url: &str) {
     for n in 0..4 {
         _ = factory.client().api::<Widget>().delete(&key(&format!("w{n}")), DeleteOptions::default()).await.unwrap();
     }
-    wait_until("the objects are deleted", || all.lister().is_empty()).await;
+    asynchronous::eventually("the objects are deleted", || all.lister().is_empty()).await;
     own.settle();
     assert!(callback.synced().await && keys.recv().await.is_some());
     maps.stop(PATIENCE).await.unwrap();
@@ -128,8 +120,8 @@ fn all_features_together_leak_no_memory_thread_or_socket() {
 fn stop_during_a_list_leaks_nothing() {
     alone(|_| {
         // This server accepts connections and never responds.
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
+        let (listener, address) = listen();
+        let url = format!("http://{address}");
         cycles_leave_nothing(async || {
             let factory = Factory::new(client(&url));
             let all = factory.informer_with(widgets());
@@ -153,7 +145,7 @@ fn stop_during_a_backoff_leaks_nothing() {
             let nothings = factory.informer_with(nothings);
             nothings.handle(|_| {});
             factory.start();
-            wait_until("a request fails", || nothings.last_failure().is_some()).await;
+            asynchronous::eventually("a request fails", || nothings.last_failure().is_some()).await;
             factory.stop(PATIENCE).await.unwrap();
         });
     });
@@ -219,7 +211,7 @@ async fn add_and_remove_handlers(informer: &Informer<Widget>) {
     for handler in [informer.handle(|_| {}), informer.handle_async(|_| async {})] {
         assert!(handler.synced().await);
         handler.remove();
-        wait_until("the handler has ended", || handler.is_finished()).await;
+        asynchronous::eventually("the handler has ended", || handler.is_finished()).await;
     }
 }
 
@@ -254,14 +246,14 @@ fn informer_memory_does_not_grow_under_churn() {
             all.at_least(&version(&made), PATIENCE).await.unwrap();
             api.create("ns", &unreadable(&bad)).await.unwrap();
             let in_quarantine = || all.read(|store| store.quarantined_key(&format!("ns/{bad}")).is_some());
-            wait_until("the object is quarantined", in_quarantine).await;
+            asynchronous::eventually("the object is quarantined", in_quarantine).await;
             add_and_remove_handlers(&all).await;
             all.index("late", |widget| widget.size);
             all.remove_index("late").unwrap();
             for name in [&good, &bad] {
                 _ = api.delete(&key(name), DeleteOptions::default()).await.unwrap();
             }
-            wait_until("the objects are deleted", || {
+            asynchronous::eventually("the objects are deleted", || {
                 all.read(|store| store.is_empty() && store.quarantined().count() == 0)
             })
             .await;
@@ -270,8 +262,11 @@ fn informer_memory_does_not_grow_under_churn() {
             while api.get(&key(TEAR)).await.is_ok() {}
             all.refresh();
             all.at_least(&version(&torn), PATIENCE).await.unwrap();
-            wait_until("the watch is reopened", || all.phase() == Phase::Watching && all.lister().is_empty()).await;
-            wait_until("nothing is pending", || running.is_idle() && source.waiting() == 0).await;
+            asynchronous::eventually("the watch is reopened", || {
+                all.phase() == Phase::Watching && all.lister().is_empty()
+            })
+            .await;
+            asynchronous::eventually("nothing is pending", || running.is_idle() && source.waiting() == 0).await;
         };
         does_not_grow(|| {
             n += 1;

@@ -1,12 +1,12 @@
 //! Proxies, impersonation and exec plugins, for every adapter.
 
-use super::mock_proxy::MockProxy;
 use super::mock_server::MockServer;
 use super::writer;
 use informer_runtime::Config;
 use serde_json::{Value, json};
 use std::fs;
 use std::time::Duration;
+use test_support::MockProxy;
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 

@@ -20,7 +20,6 @@ pub(crate) mod controller;
 pub(crate) mod faults;
 pub(crate) mod fed;
 mod informer;
-mod mock_proxy;
 mod mock_server;
 pub(crate) mod reconciles;
 mod single_informer;

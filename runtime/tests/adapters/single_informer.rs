@@ -68,7 +68,7 @@ fn version_wait_ends_when_the_informer_or_the_factory_stops() {
 fn informer_stop_ends_only_its_own_handlers_and_watch() {
     on_single_thread(|| {
         let served = serve();
-        let relay = Relay::start(served.addr());
+        let relay = Relay::to(served.addr());
         let factory = factory_of(&relay.url());
         let maps = factory.informer_with(paged::<ConfigMap>());
         let widgets = factory.informer_with(paged::<Widget>());

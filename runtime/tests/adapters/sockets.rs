@@ -7,7 +7,7 @@ use std::io::Write;
 fn stop_closes_every_socket_while_the_client_lives() {
     on_single_thread(|| {
         let served = serve();
-        let relay = Relay::start(served.addr());
+        let relay = Relay::to(served.addr());
         let client = client_of(&relay.url());
         let factory = Factory::new(client.clone());
         factory.informer_with(paged::<ConfigMap>());
@@ -27,7 +27,7 @@ fn stop_closes_every_socket_while_the_client_lives() {
 fn successive_watches_use_one_socket_at_a_time() {
     on_single_thread(|| {
         let served = serve();
-        let relay = Relay::start(served.addr());
+        let relay = Relay::to(served.addr());
         let factory = factory_of(&relay.url());
         factory.informer_with(paged::<ConfigMap>());
         factory.start();

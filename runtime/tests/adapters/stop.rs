@@ -2,7 +2,6 @@
 
 use super::*;
 use std::io::Read;
-use std::net::TcpListener;
 
 #[track_caller]
 pub(crate) fn assert_stops(factory: &Factory) {
@@ -117,8 +116,8 @@ fn stop_does_not_wait_for_a_connection_attempt() {
 #[test]
 fn stop_interrupts_a_tls_handshake() {
     on_single_thread(|| {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("https://{}", listener.local_addr().unwrap());
+        let (listener, address) = listen();
+        let url = format!("https://{address}");
         let factory = Factory::new(Client::connect(Config::from_url(&url).unwrap().insecure(true)).unwrap());
         factory.informer::<ConfigMap>();
         factory.start();

@@ -4,7 +4,6 @@ use super::support::tls::*;
 use super::*;
 use rustls::{ServerConnection, StreamOwned};
 use std::io::{Read, Write};
-use std::net::TcpListener;
 
 #[test]
 fn informers_reads_and_writes_work_over_tls() {
@@ -66,8 +65,7 @@ fn body_without_a_length_is_complete_only_after_close_notify() {
     on_single_thread(|| {
         let ca = authority("right");
         let config = ca.server(ALPN, None);
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let addr = listener.local_addr().unwrap();
+        let (listener, addr) = listen();
         thread::spawn(move || {
             for (number, stream) in listener.incoming().enumerate() {
                 let mut stream = StreamOwned::new(ServerConnection::new(Arc::clone(&config)).unwrap(), stream.unwrap());

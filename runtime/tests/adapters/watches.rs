@@ -136,17 +136,13 @@ fn watch_head_timeout_reopens_the_watch_without_a_relist() {
 fn silent_server_is_retried_and_the_sync_error_names_the_phase() {
     on_single_thread(|| {
         for scheme in ["http", "https"] {
-            let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-            let url = format!("{scheme}://{}", listener.local_addr().unwrap());
             let connections = Arc::new(AtomicUsize::new(0));
             let count = Arc::clone(&connections);
-            // The threads end with the test process.
-            thread::spawn(move || {
-                for stream in listener.incoming() {
-                    count.fetch_add(1, Ordering::SeqCst);
-                    thread::spawn(move || drop(stream.unwrap().read_to_end(&mut Vec::new())));
-                }
+            let server = Acceptor::start(move |mut stream| {
+                count.fetch_add(1, Ordering::SeqCst);
+                thread::spawn(move || drop(stream.read_to_end(&mut Vec::new())));
             });
+            let url = format!("{scheme}://{}", server.address());
             let config = Config::from_url(&url).unwrap().insecure(scheme == "https");
             let factory = Factory::new(Client::connect(config).unwrap());
             factory.informer_with(short_timeouts());

@@ -12,13 +12,12 @@ use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 use std::alloc::System;
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+pub(crate) use test_support::{TIMEOUT as PATIENCE, eventually, listen};
 
 #[global_allocator]
 static COUNTED: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
-
-/// A timeout that only a failing test reaches.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
 /// How many cycles after the warm-up must leave the heap unchanged.
 const CYCLES: usize = 10;
@@ -153,16 +152,6 @@ pub(crate) fn does_not_grow(mut round: impl FnMut()) {
 fn main_thread() -> String {
     let status = std::fs::read_to_string(format!("/proc/self/task/{}/status", std::process::id())).unwrap();
     status.lines().filter(|line| line.starts_with("State") || line.contains("ctxt_switches")).collect()
-}
-
-/// Waits until `holds` returns true, or panics after [`PATIENCE`].
-#[track_caller]
-pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < deadline, "it never happened: {what}");
-        std::thread::sleep(Duration::from_millis(1));
-    }
 }
 
 /// A custom resource. The server accepts any `size`, but this type requires a number.

@@ -102,6 +102,11 @@ impl Gateway {
         self.upstream.crypto_provider()
     }
 
+    /// Closes the idle connections, which a restart of the server has broken.
+    pub(super) fn forget_connections(&self) {
+        self.upstream.forget_connections();
+    }
+
     pub(super) fn record(&self) -> MutexGuard<'_, Record> {
         lock(&self.record)
     }

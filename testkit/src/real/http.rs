@@ -3,6 +3,7 @@
 use super::{SERVER_TIMEOUT, lock};
 use informer_sim::HttpRequest;
 use rustls::crypto::CryptoProvider;
+use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -14,6 +15,9 @@ const MAX_HEAD: u64 = 1 << 20;
 /// kube-apiserver closes a connection that was idle for 90 s.
 const MAX_IDLE: Duration = Duration::from_secs(30);
 
+/// How long a readiness probe waits for a response.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+
 type Headers = Vec<(String, String)>;
 type Connection = BufReader<StreamOwned<ClientConnection, TcpStream>>;
 
@@ -21,6 +25,8 @@ type Connection = BufReader<StreamOwned<ClientConnection, TcpStream>>;
 pub(super) struct Upstream {
     address: SocketAddr,
     tls: Arc<ClientConfig>,
+    tls_name: ServerName<'static>,
+    timeout: Duration,
     idle: Mutex<Vec<(Instant, Connection)>>,
 }
 
@@ -42,7 +48,19 @@ enum Framing {
 
 impl Upstream {
     pub(super) fn new(address: SocketAddr, tls: Arc<ClientConfig>) -> Self {
-        Upstream { address, tls, idle: Mutex::default() }
+        Upstream { address, tls, tls_name: address.ip().into(), timeout: SERVER_TIMEOUT, idle: Mutex::default() }
+    }
+
+    /// Shortens the timeout, and expects `tls_name` in the certificate in place of the address. `None` if that name is invalid.
+    pub(super) fn for_probes(mut self, tls_name: Option<&str>) -> Option<Self> {
+        if let Some(name) = tls_name {
+            self.tls_name = name.to_owned().try_into().ok()?;
+        }
+        Some(Upstream { timeout: PROBE_TIMEOUT, ..self })
+    }
+
+    pub(super) fn forget_connections(&self) {
+        lock(&self.idle).clear();
     }
 
     pub(super) fn crypto_provider(&self) -> Arc<CryptoProvider> {
@@ -75,8 +93,8 @@ impl Upstream {
         drop(idle);
         let socket = TcpStream::connect(self.address)?;
         socket.set_nodelay(true)?;
-        socket.set_read_timeout(Some(SERVER_TIMEOUT))?;
-        let session = ClientConnection::new(Arc::clone(&self.tls), self.address.ip().into());
+        socket.set_read_timeout(Some(self.timeout))?;
+        let session = ClientConnection::new(Arc::clone(&self.tls), self.tls_name.clone());
         Ok(BufReader::new(StreamOwned::new(session.map_err(io::Error::other)?, socket)))
     }
 }

@@ -11,8 +11,10 @@ mod workloads;
 
 pub(crate) use snapshot::Versions;
 
+use super::credentials::KUBECONFIG;
 use super::http::Upstream;
-use super::process::Servers;
+use super::process::Program;
+use super::servers::{Servers, free_address, retry_if_port_is_taken, upstream};
 use super::{Real, lock, poll};
 use crate::error::Error;
 use crate::objects::{encode, items, text};
@@ -22,17 +24,18 @@ use queues::Queues;
 use serde_json::Value;
 use snapshot::Snapshot;
 use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-const NAME: &str = "kube-controller-manager";
+const NAME: Program = Program::ControllerManager;
 
 /// - The port serves the metrics, without authentication, and nothing that changes state.
 /// - There are no nodes, so the controllers that delete the Pods of missing or silent nodes are off.
 /// - The volume controllers are off because they act on this machine: they delete the folder of a released `hostPath`
 ///   volume, and create a folder for plugins.
 /// - No Pod reads `kube-root-ca.crt`, and tests would find it among their ConfigMaps.
-const FLAGS: &str = "--kubeconfig=kubeconfig --leader-elect=false --kube-api-qps=10000 --kube-api-burst=10000 \
+const FLAGS: &str = "--leader-elect=false --kube-api-qps=10000 --kube-api-burst=10000 \
     --bind-address=127.0.0.1 --tls-cert-file=apiserver.crt --tls-private-key-file=apiserver.key --profiling=false \
     --authorization-always-allow-paths=/metrics --service-account-private-key-file=accounts.key \
     --root-ca-file=apiserver.crt --controllers=*,-node-lifecycle-controller,-pod-garbage-collector-controller,\
@@ -43,13 +46,14 @@ const FLAGS: &str = "--kubeconfig=kubeconfig --leader-elect=false --kube-api-qps
 /// taken to be failing, as when admission rejects a Deployment's ReplicaSet. The Job controller delays its work by 1 s.
 const STALL: Duration = Duration::from_secs(5);
 
-const DEFINITIONS: Resource =
+pub(super) const DEFINITIONS: Resource =
     Resource::cluster("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition");
 
 /// The form of discovery that the garbage collector reads.
 const AGGREGATED_DISCOVERY: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
 pub(super) struct ControllerManager {
+    file: PathBuf,
     process: Mutex<Process>,
     /// Reused while the server's revision stays the same.
     snapshot: Mutex<Option<Arc<Snapshot>>>,
@@ -85,17 +89,21 @@ pub(crate) enum Activity {
 }
 
 impl ControllerManager {
-    /// Returns `None` if the assets folder does not have the program.
-    pub(super) fn start(servers: &mut Servers) -> Result<Option<Self>, Error> {
-        if !servers.has_controller_manager() {
-            return Ok(None);
-        }
-        let process = Process { metrics: launch(servers)?, definitions: BTreeSet::new() };
-        Ok(Some(ControllerManager {
+    pub(super) fn start(servers: &mut Servers, file: PathBuf) -> Result<Self, Error> {
+        let process = Process { metrics: launch(servers, &file, &[])?, definitions: BTreeSet::new() };
+        Ok(ControllerManager {
+            file,
             process: Mutex::new(process),
             snapshot: Mutex::default(),
             stall: Mutex::default(),
-        }))
+        })
+    }
+
+    /// Starts the program again after a restart of the server, which has these CRDs.
+    pub(super) fn restart(&self, real: &Real, listed: &[Value]) -> Result<(), Error> {
+        let mut process = lock(&self.process);
+        process.definitions.clear();
+        self.replace(real, &mut process, listed.iter().map(Definition::of).collect())
     }
 
     /// Restarts the program if a CRD is new or has changed, because its garbage collector looks for them only every 30 s.
@@ -110,11 +118,15 @@ impl ControllerManager {
         if definitions.is_subset(&process.definitions) {
             return Ok(());
         }
+        self.replace(real, &mut process, definitions)
+    }
+
+    fn replace(&self, real: &Real, process: &mut Process, definitions: BTreeSet<Definition>) -> Result<(), Error> {
         for definition in definitions.difference(&process.definitions) {
             let what = format!("discovery lists the CRD {}", definition.name);
             poll(&what, || Ok(definition.is_discovery_current(real)?.then_some(())))?;
         }
-        let metrics = launch(&mut lock(&real.servers))?;
+        let metrics = launch(&mut lock(&real.servers), &self.file, &[])?;
         *process = Process { metrics, definitions };
         Ok(())
     }
@@ -169,7 +181,7 @@ impl ControllerManager {
     fn queues(&self, real: &Real) -> Result<Queues, Error> {
         let queues = Queues::read(&lock(&self.process).metrics);
         queues.map_err(|error| {
-            let log = lock(&real.servers).log(NAME);
+            let log = lock(&real.servers).processes.log(NAME);
             Error::Setup(format!("cannot read the metrics of {NAME}: {error}; its log ends with: {log}"))
         })
     }
@@ -206,7 +218,20 @@ impl Definition {
     }
 }
 
+impl Servers {
+    /// Starts the kube-controller-manager in `file`, in place of one that runs. `flags` override the usual ones.
+    pub fn start_controller_manager(&mut self, file: &Path, flags: &[&str]) -> Result<(), Error> {
+        launch(self, file, flags).map(drop)
+    }
+}
+
 /// Starts or restarts the program, and returns the connection to its metrics once its controllers have started.
-fn launch(servers: &mut Servers) -> Result<Upstream, Error> {
-    servers.restart(NAME, FLAGS, |metrics| Queues::read(metrics).is_ok_and(|queues| queues.have_started()))
+fn launch(servers: &mut Servers, file: &Path, flags: &[&str]) -> Result<Upstream, Error> {
+    retry_if_port_is_taken(|| {
+        let address = free_address()?;
+        let own = format!("{FLAGS} --kubeconfig={KUBECONFIG} --secure-port={}", address.port());
+        servers.processes.start(NAME, file, own.split(' ').chain(flags.iter().copied()), |folder| {
+            upstream(folder, address).filter(|metrics| Queues::read(metrics).is_ok_and(|queues| queues.have_started()))
+        })
+    })
 }

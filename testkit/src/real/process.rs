@@ -1,258 +1,174 @@
-//! [`Servers`]: starts the programs of a real cluster, and makes sure that they end with this process.
+//! [`Processes`]: runs the programs of a real cluster in one folder, and makes sure that they end with this process.
 //!
-//! Destructors do not run when a process aborts or is killed. So the servers join the process group of a watchdog: a shell
+//! Destructors do not run when a process aborts or is killed. So the programs join the process group of a watchdog: a shell
 //! that reads a pipe, which the kernel closes when this process ends. Signals to the test's own group do not reach it.
 
-use super::gateway::Gateway;
-use super::http::Upstream;
 use super::poll;
 use crate::error::Error;
-use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
-use informer_runtime::Config;
-use ring::rand::SystemRandom;
-use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, KeyPair};
-use serde_json::json;
+use std::collections::BTreeMap;
+use std::fmt;
 use std::fs::{self, DirBuilder, File};
-use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::io::{self, Write};
 #[cfg(unix)]
 use std::os::unix::{fs::DirBuilderExt, process::CommandExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-const WATCHDOG: &str = r#"read -r line; command -p rm -rf -- "$1"; kill -s KILL 0"#;
+const WATCHDOG: &str = r#"read -r line; [ -z "$1" ] || command -p rm -rf -- "$1"; kill -s KILL 0"#;
 
-/// Another process can take the chosen port before a server binds it.
-const MAX_STARTS: usize = 5;
+/// Separates the runs of a program in its log.
+const LOG_SEPARATOR: &str = "---- start ----\n";
 
-/// etcd has no authentication, so it listens on Unix sockets in the private folder. It wants a port in their names.
-const ETCD_FLAGS: &str = "--data-dir=data --unsafe-no-fsync \
-    --listen-client-urls=unix://client:0 --advertise-client-urls=unix://client:0 --listen-peer-urls=unix://peer:0 \
-    --initial-advertise-peer-urls=unix://peer:0 --initial-cluster=default=unix://peer:0";
+/// How much of a log an error shows.
+const LOG_TAIL_BYTES: usize = 2_000;
 
-/// The server makes its own certificate in `--cert-dir`. With aggregator routing, it calls a webhook or an APIService at the
-/// endpoints of its Service, and so fails if there are none. Otherwise it would dial the cluster IP on this machine's network.
-const APISERVER_FLAGS: &str = "--etcd-servers=unix://client:0 --cert-dir=. --bind-address=127.0.0.1 \
-    --advertise-address=127.0.0.1 --endpoint-reconciler-type=none --token-auth-file=tokens.csv --authorization-mode=RBAC \
-    --service-account-issuer=https://kubernetes.default.svc --service-account-key-file=accounts.pub \
-    --service-account-signing-key-file=accounts.key --service-cluster-ip-range=10.96.0.0/16 --allow-privileged=true \
-    --enable-aggregator-routing=true --profiling=false --enable-admission-plugins=OwnerReferencesPermissionEnforcement";
-
-/// These plugins rely on a controller manager: one rejects Pods until their ServiceAccount exists, and the other adds a
-/// finalizer to volumes and claims.
-const WITHOUT_CONTROLLER_MANAGER: &str = "--disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection";
-
-/// The DER of a `SubjectPublicKeyInfo` for P-256, up to the point itself.
-const P256_PUBLIC_KEY_PREFIX: &[u8] =
-    b"\x30\x59\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07\x03\x42\x00";
-
-pub(super) struct Servers {
-    assets: PathBuf,
-    folder: PathBuf,
-    watchdog: Child,
-    running: Vec<(&'static str, Child)>,
+/// A program of a real cluster. Each depends on those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Program {
+    /// etcd.
+    Etcd,
+    /// kube-apiserver.
+    ApiServer,
+    /// kube-controller-manager.
+    ControllerManager,
 }
 
-impl Servers {
-    pub(super) fn start() -> Result<(Servers, Gateway), Error> {
-        let assets = assets()?;
-        let mut starts = 0;
-        loop {
-            starts += 1;
-            let mut servers =
-                Servers::new(&assets).map_err(|error| Error::setup("cannot prepare a temporary folder", error))?;
-            match servers.launch() {
-                Ok(gateway) => return Ok((servers, gateway)),
-                Err(_) if starts < MAX_STARTS && servers.has_lost_port("kube-apiserver") => {}
-                Err(error) => return Err(error),
-            }
+impl Program {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Program::Etcd => "etcd",
+            Program::ApiServer => "kube-apiserver",
+            Program::ControllerManager => "kube-controller-manager",
         }
     }
 
-    pub(super) fn has_controller_manager(&self) -> bool {
-        self.assets.join("kube-controller-manager").is_file()
-    }
-
-    pub(super) fn folder(&self) -> &Path {
-        &self.folder
-    }
-
-    /// The administrator's kubeconfig file.
-    pub(super) fn kubeconfig(&self) -> PathBuf {
-        self.folder.join("kubeconfig")
-    }
-
-    /// Starts a program that serves HTTPS with kube-apiserver's certificate, after ending it if it runs.
-    pub(super) fn restart(
-        &mut self,
-        name: &'static str,
-        flags: &str,
-        is_ready: impl Fn(&Upstream) -> bool,
-    ) -> Result<Upstream, Error> {
-        let mut starts = 0;
-        loop {
-            starts += 1;
-            self.stop(name);
-            let address = free_address()?;
-            self.spawn(name, &format!("{flags} --secure-port={}", address.port()))?;
-            match self.wait_for(name, |folder| upstream(folder, address).filter(&is_ready)) {
-                Err(_) if starts < MAX_STARTS && self.has_lost_port(name) => {}
-                result => return result,
-            }
+    fn log_file(self) -> &'static str {
+        match self {
+            Program::Etcd => "etcd.log",
+            Program::ApiServer => "apiserver.log",
+            Program::ControllerManager => "controllers.log",
         }
     }
+}
 
-    fn stop(&mut self, name: &str) {
-        for (_, mut child) in self.running.extract_if(.., |(running, _)| *running == name) {
+impl fmt::Display for Program {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+/// The running programs of one cluster. Dropping it kills them.
+pub struct Processes {
+    pub(super) folder: PathBuf,
+    watchdog: Child,
+    running: BTreeMap<Program, Child>,
+}
+
+impl Processes {
+    /// Creates `folder` with access only for this user, and removes it at the end.
+    pub(super) fn in_temporary(folder: PathBuf) -> io::Result<Self> {
+        let processes = Processes { watchdog: start_watchdog(&folder)?, folder, running: BTreeMap::new() };
+        let mut builder = DirBuilder::new();
+        #[cfg(unix)]
+        builder.mode(0o700);
+        builder.create(&processes.folder)?;
+        Ok(processes)
+    }
+
+    /// Uses a folder that exists, and leaves it.
+    pub(super) fn in_existing(folder: PathBuf) -> io::Result<Self> {
+        Ok(Processes { watchdog: start_watchdog(Path::new(""))?, folder, running: BTreeMap::new() })
+    }
+
+    /// The process id of a program, if it runs.
+    pub fn id(&mut self, program: Program) -> Option<u32> {
+        let child = self.running.get_mut(&program)?;
+        matches!(child.try_wait(), Ok(None)).then(|| child.id())
+    }
+
+    /// Sends a signal, such as `TERM` or `STOP`. Fails if the program does not run.
+    pub fn signal(&mut self, program: Program, signal: &str) -> Result<(), Error> {
+        let failed = |cause: &str| Error::setup(format_args!("cannot send SIG{signal} to {program}"), cause);
+        let id = self.id(program).ok_or_else(|| failed("it does not run"))?;
+        let output = Command::new("/bin/sh").args(["-c", r#"kill -s "$0" "$1""#, signal, &id.to_string()]).output();
+        let output = output.map_err(|error| failed(&error.to_string()))?;
+        if output.status.success() { Ok(()) } else { Err(failed(String::from_utf8_lossy(&output.stderr).trim())) }
+    }
+
+    /// Waits until a program has ended, after a [`signal`](Self::signal).
+    pub fn await_exit(&mut self, program: Program) -> Result<(), Error> {
+        poll(&format!("{program} has ended"), || Ok(self.id(program).is_none().then_some(())))?;
+        self.running.remove(&program);
+        Ok(())
+    }
+
+    /// Kills a program if it runs, even if it is paused. Its ports are free when this returns.
+    pub fn kill(&mut self, program: Program) {
+        if let Some(mut child) = self.running.remove(&program) {
             _ = child.kill();
             _ = child.wait();
         }
     }
 
-    fn new(assets: &Path) -> io::Result<Servers> {
-        let folder = std::path::absolute(std::env::temp_dir().join(format!("informer-testkit-{}", random()?)))?;
-        let (mut shell, mut builder) = (Command::new("/bin/sh"), DirBuilder::new());
-        shell.args(["-c", WATCHDOG, "informer-testkit-watchdog"]).arg(&folder);
-        #[cfg(unix)]
-        shell.process_group(0);
-        #[cfg(unix)]
-        builder.mode(0o700);
-        let watchdog = shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        let watchdog = watchdog.map_err(|error| io::Error::other(format!("cannot run /bin/sh: {error}")))?;
-        let servers = Servers { assets: assets.into(), folder, watchdog, running: Vec::new() };
-        builder.create(&servers.folder)?;
-        Ok(servers)
-    }
-
-    fn launch(&mut self) -> Result<Gateway, Error> {
-        let token = self.write_credentials().map_err(|error| Error::setup("cannot write the credentials", error))?;
-        self.spawn("etcd", ETCD_FLAGS)?;
-        self.wait_for("etcd", |folder| folder.join("client:0").exists().then_some(()))?;
-        let address = free_address()?;
-        let admission = if self.has_controller_manager() { "" } else { WITHOUT_CONTROLLER_MANAGER };
-        self.spawn("kube-apiserver", &format!("{APISERVER_FLAGS} {admission} --secure-port={}", address.port()))?;
-        let gateway = self.wait_for("kube-apiserver", |folder| connect(folder, address, &token))?;
-        self.write_kubeconfig(address, &token).map_err(|error| Error::setup("cannot write the kubeconfig", error))?;
-        Ok(gateway)
-    }
-
-    fn write_kubeconfig(&self, address: SocketAddr, token: &str) -> io::Result<()> {
-        let authority = BASE64_STANDARD.encode(fs::read(self.folder.join("apiserver.crt"))?);
-        let cluster = json!({"server": format!("https://{address}"), "certificate-authority-data": authority});
-        let kubeconfig = json!({
-            "apiVersion": "v1",
-            "kind": "Config",
-            "clusters": [{"name": "testkit", "cluster": cluster}],
-            "users": [{"name": "admin", "user": {"token": token}}],
-            "contexts": [{"name": "testkit", "context": {"cluster": "testkit", "user": "admin", "namespace": "default"}}],
-            "current-context": "testkit",
-        });
-        fs::write(self.kubeconfig(), kubeconfig.to_string())
-    }
-
-    /// Returns the administrator's token.
-    fn write_credentials(&self) -> io::Result<String> {
-        let (algorithm, source) = (&ECDSA_P256_SHA256_ASN1_SIGNING, SystemRandom::new());
-        let private = EcdsaKeyPair::generate_pkcs8(algorithm, &source).map_err(|_| no_randomness())?;
-        let pair = EcdsaKeyPair::from_pkcs8(algorithm, private.as_ref(), &source).map_err(|_| no_randomness())?;
-        let public = [P256_PUBLIC_KEY_PREFIX, pair.public_key().as_ref()].concat();
-        for (file, label, der) in [("accounts.key", "PRIVATE", private.as_ref()), ("accounts.pub", "PUBLIC", &public)] {
-            let pem =
-                format!("-----BEGIN {label} KEY-----\n{}\n-----END {label} KEY-----\n", BASE64_STANDARD.encode(der));
-            fs::write(self.folder.join(file), pem)?;
-        }
-        let token = random()?;
-        fs::write(self.folder.join("tokens.csv"), format!("{token},admin,admin,system:masters\n"))?;
-        Ok(token)
-    }
-
-    fn spawn(&mut self, name: &'static str, flags: &str) -> Result<(), Error> {
-        let program = self.assets.join(name);
-        let mut command = Command::new(&program);
-        command.args(flags.split_whitespace()).current_dir(&self.folder).stdin(Stdio::null());
-        #[cfg(unix)]
-        command.process_group(self.watchdog.id().cast_signed());
-        let log = File::create(self.folder.join(format!("{name}.log")));
-        let child = log.and_then(|log| command.stdout(log.try_clone()?).stderr(log).spawn());
-        self.running.push((name, child.map_err(|error| Error::setup(program.display(), error))?));
-        Ok(())
-    }
-
-    fn wait_for<T>(&mut self, name: &'static str, ready: impl Fn(&Path) -> Option<T>) -> Result<T, Error> {
-        let mut culprit = name;
-        let result = poll(&format!("{name} is ready"), || {
-            for (name, child) in &mut self.running {
+    /// Starts a program in place of one that runs, and polls `ready`. If that fails, the program is killed.
+    pub(super) fn start<'a, T>(
+        &mut self,
+        program: Program,
+        file: &Path,
+        flags: impl IntoIterator<Item = &'a str>,
+        ready: impl Fn(&Path) -> Option<T>,
+    ) -> Result<T, Error> {
+        self.kill(program);
+        let child = self.spawn(program, Command::new(file).args(flags));
+        self.running.insert(program, child.map_err(|error| Error::setup(file.display(), error))?);
+        let mut culprit = program;
+        let result = poll(&format!("{program} is ready"), || {
+            for (&needed, child) in self.running.range_mut(..=program) {
                 if let Ok(Some(status)) = child.try_wait() {
-                    culprit = name;
-                    return Err(Error::Setup(format!("{name} ended with {status}")));
+                    culprit = needed;
+                    return Err(Error::Setup(format!("{needed} ended with {status}")));
                 }
             }
             Ok(ready(&self.folder))
         });
-        result.map_err(|error| Error::Setup(format!("{error}; its log ends with: {}", self.log(culprit))))
+        result.map_err(|error| {
+            self.kill(program);
+            Error::Setup(format!("{error}; its log ends with: {}", self.log(culprit)))
+        })
     }
 
-    fn has_lost_port(&self, name: &str) -> bool {
-        self.log(name).contains("address already in use")
+    fn spawn(&self, program: Program, command: &mut Command) -> io::Result<Child> {
+        let mut log = File::options().create(true).append(true).open(self.folder.join(program.log_file()))?;
+        log.write_all(LOG_SEPARATOR.as_bytes())?;
+        #[cfg(unix)]
+        command.process_group(self.watchdog.id().cast_signed());
+        command.current_dir(&self.folder).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()
     }
 
-    /// The last lines of a server's log.
-    pub(super) fn log(&self, name: &str) -> String {
-        let log = fs::read(self.folder.join(format!("{name}.log"))).unwrap_or_default();
-        let log = String::from_utf8_lossy(&log[log.len().saturating_sub(2_000)..]);
-        log.lines().collect::<Vec<_>>().join(" | ")
+    /// The last lines that a program has logged since its last start.
+    pub(super) fn log(&self, program: Program) -> String {
+        let log = fs::read(self.folder.join(program.log_file())).unwrap_or_default();
+        let tail = String::from_utf8_lossy(&log[log.len().saturating_sub(LOG_TAIL_BYTES)..]);
+        tail.rsplit(LOG_SEPARATOR).next().unwrap_or_default().lines().collect::<Vec<_>>().join(" | ")
     }
 }
 
-impl Drop for Servers {
+impl Drop for Processes {
     fn drop(&mut self) {
-        for (_, child) in self.running.iter_mut().rev() {
-            _ = child.kill();
-            _ = child.wait();
+        while let Some((&program, _)) = self.running.last_key_value() {
+            self.kill(program);
         }
         // This closes the pipe first.
         _ = self.watchdog.wait();
     }
 }
 
-fn assets() -> Result<PathBuf, Error> {
-    if !cfg!(unix) {
-        return Err(Error::Setup("that needs a Unix system".into()));
-    }
-    let fix = "set it to a folder with etcd and kube-apiserver, as `setup-envtest use -p path` prints";
-    let folder = std::env::var_os("KUBEBUILDER_ASSETS").and_then(|folder| std::path::absolute(folder).ok());
-    let folder = folder.ok_or_else(|| Error::Setup(format!("KUBEBUILDER_ASSETS is not set; {fix}")))?;
-    match ["etcd", "kube-apiserver"].into_iter().find(|name| !folder.join(name).is_file()) {
-        Some(name) => Err(Error::Setup(format!("KUBEBUILDER_ASSETS ({}) has no {name}; {fix}", folder.display()))),
-        None => Ok(folder),
-    }
-}
-
-fn free_address() -> Result<SocketAddr, Error> {
-    let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr());
-    address.map_err(|error| Error::setup("no port is free", error))
-}
-
-/// Trusts only the certificate in our own folder. `None` until kube-apiserver has written it.
-fn upstream(folder: &Path, address: SocketAddr) -> Option<Upstream> {
-    let config = Config::from_url(&format!("https://{address}")).ok()?;
-    let tls = config.with_ca(fs::read(folder.join("apiserver.crt")).ok()?).tls_config().ok()??;
-    Some(Upstream::new(address, tls))
-}
-
-/// Returns a gateway once the server is ready.
-fn connect(folder: &Path, address: SocketAddr, token: &str) -> Option<Gateway> {
-    let gateway = Gateway::new(upstream(folder, address)?, token.into());
-    // The server reports ready before it has created these.
-    let paths = ["/readyz", "/api/v1/namespaces/default", "/api/v1/namespaces/default/services/kubernetes"];
-    paths.iter().all(|path| matches!(gateway.get(path), Ok(Some(_)))).then_some(gateway)
-}
-
-fn random() -> io::Result<String> {
-    let bytes = ring::rand::generate::<[u8; 16]>(&SystemRandom::new()).map_err(|_| no_randomness())?;
-    Ok(BASE64_URL_SAFE_NO_PAD.encode(bytes.expose()))
-}
-
-fn no_randomness() -> io::Error {
-    io::Error::other("the system's random number generator failed")
+/// The watchdog removes `folder` at the end, unless that path is empty.
+fn start_watchdog(folder: &Path) -> io::Result<Child> {
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", WATCHDOG, "informer-testkit-watchdog"]).arg(folder);
+    #[cfg(unix)]
+    shell.process_group(0);
+    let watchdog = shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+    watchdog.map_err(|error| io::Error::other(format!("cannot run /bin/sh: {error}")))
 }

@@ -6,15 +6,16 @@
 use super::gateway::{Gateway, Target, is_watch};
 use super::http::{is_last, respond};
 use super::lock;
+use super::servers::stable_listener;
 use informer_core::wire::query_pairs;
 use informer_sim::__private::{Effect, RequestReader, Rules, Subject, injected_status};
 use informer_sim::HttpRequest;
 use std::io;
-use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::thread;
+use std::thread::{self, JoinHandle};
 
 /// Well above the server's own limit, so that the client gets the server's error.
 const MAX_REQUEST_BODY: usize = 64 << 20;
@@ -22,6 +23,8 @@ const MAX_REQUEST_BODY: usize = 64 << 20;
 pub(super) struct Proxy {
     pub(super) address: SocketAddr,
     shared: Arc<Shared>,
+    /// `None` while the port is closed.
+    acceptor: Mutex<Option<JoinHandle<()>>>,
 }
 
 struct Shared {
@@ -45,16 +48,40 @@ struct Watch {
 
 impl Proxy {
     pub(super) fn start(gateway: Arc<Gateway>) -> io::Result<Proxy> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        let listener = stable_listener()?;
         let shared = Arc::new(Shared { gateway, rules: Mutex::default(), stopped: AtomicBool::new(false) });
-        let proxy = Proxy { address: listener.local_addr()?, shared: Arc::clone(&shared) };
-        thread::Builder::new().name("testkit-proxy".into()).spawn(move || {
+        let proxy = Proxy { address: listener.local_addr()?, shared, acceptor: Mutex::default() };
+        proxy.accept(listener).map(|()| proxy)
+    }
+
+    /// Listens again after [`close`](Self::close).
+    pub(super) fn open(&self) -> io::Result<()> {
+        self.accept(TcpListener::bind(self.address)?)
+    }
+
+    /// Refuses new connections, and closes each open one at its next request.
+    pub(super) fn close(&self) {
+        let Some(acceptor) = lock(&self.acceptor).take() else { return };
+        self.shared.stopped.store(true, Ordering::SeqCst);
+        // Wakes the thread that accepts.
+        let woken = TcpStream::connect(self.address);
+        // A refusal means that another connection has woken it. After any other error, it may still be blocked.
+        if woken.err().is_none_or(|error| error.kind() == io::ErrorKind::ConnectionRefused) {
+            _ = acceptor.join();
+        }
+    }
+
+    fn accept(&self, listener: TcpListener) -> io::Result<()> {
+        let shared = Arc::clone(&self.shared);
+        shared.stopped.store(false, Ordering::SeqCst);
+        let acceptor = thread::Builder::new().name("testkit-proxy".into()).spawn(move || {
             for client in listener.incoming().take_while(|_| !shared.is_stopped()).flatten() {
                 let shared = Arc::clone(&shared);
                 thread::spawn(move || shared.serve(&client));
             }
         })?;
-        Ok(proxy)
+        *lock(&self.acceptor) = Some(acceptor);
+        Ok(())
     }
 
     pub(super) fn rules(&self) -> MutexGuard<'_, Rules> {
@@ -64,9 +91,7 @@ impl Proxy {
 
 impl Drop for Proxy {
     fn drop(&mut self) {
-        self.shared.stopped.store(true, Ordering::SeqCst);
-        // Wakes the thread that accepts.
-        _ = TcpStream::connect(self.address);
+        self.close();
     }
 }
 

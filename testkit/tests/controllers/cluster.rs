@@ -22,6 +22,7 @@ macro_rules! on_both_servers {
 mod check;
 mod fixtures;
 mod manager;
+mod outage;
 mod plan;
 mod readiness;
 mod validation;

@@ -1,10 +1,8 @@
 //! [`Scene`]: one parent in its own namespace, and a controller that applies the children in its spec.
 
 use super::{KINDS, definition, object, resource};
-use crate::failover::until;
-use crate::harness::PATIENCE;
+use crate::harness::{PATIENCE, eventually};
 use crate::http::Endpoint;
-use crate::late_watches::LateWatches;
 use informer_blocking::prelude::*;
 use informer_blocking::{MetadataOnly, RunningController};
 use informer_testkit::Cluster;
@@ -12,6 +10,7 @@ use serde_json::{Value, json};
 use std::io::Write;
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, OnceLock};
+use test_support::LateWatches;
 
 /// The verbs that `docs/security.md` lists. In particular, `update` is only for `finalizers`.
 const RBAC: &str = "
@@ -263,7 +262,7 @@ impl Scene {
         self.state.lock().unwrap().is_requested = true;
         let namespace = if resource(self.kind).namespaced { self.namespace() } else { "" };
         self.controller.as_ref().unwrap().1.enqueue(Key::new(namespace, "parent"));
-        until("the reconcile", || !self.state.lock().unwrap().is_requested);
+        eventually("the reconcile", || !self.state.lock().unwrap().is_requested);
         self.result().unwrap()?;
         Ok(self.calls_since(before).join(" "))
     }
@@ -403,7 +402,7 @@ impl Scene {
             let metadata = object["metadata"].as_object_mut().unwrap();
             let name = metadata["name"].as_str().unwrap().to_string();
             metadata.retain(|member, _| !["uid", "resourceVersion", "ownerReferences"].contains(&member.as_str()));
-            until("the deletion", || self.get(object["kind"].as_str().unwrap(), &name).is_null());
+            eventually("the deletion", || self.get(object["kind"].as_str().unwrap(), &name).is_null());
         }
         self.kubectl_with(command, &objects);
         self.restart();

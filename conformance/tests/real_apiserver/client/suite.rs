@@ -11,10 +11,10 @@ use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret, ServiceAccount};
 use k8s_openapi::api::{events::v1::Event, policy::v1::PodDisruptionBudget, rbac::v1::ClusterRole};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
+use test_support::listen;
 
 /// A client, an empty namespace, and the key of "a" in it.
 fn setup(cluster: &Cluster, test: &str) -> (Client, String, Key) {
@@ -452,13 +452,13 @@ fn hooks_report_writes_and_fences_stop_them() {
 fn slow_default_timeout_outlasts_a_fail_open_webhook() {
     let cluster = cluster();
     let (client, namespace, _) = setup(&cluster, "webhook");
-    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (silent, address) = listen();
     silent.set_nonblocking(true).unwrap();
     // The server gives each TLS handshake 10 s, and calls mutating webhooks one after another.
     let webhooks = ["a", "b", "c"].map(|name| {
         json!({
             "name": format!("{name}.example.com"), "failurePolicy": "Ignore", "timeoutSeconds": 10, "sideEffects": "None",
-            "admissionReviewVersions": ["v1"], "clientConfig": {"url": format!("https://{}", silent.local_addr().unwrap())},
+            "admissionReviewVersions": ["v1"], "clientConfig": {"url": format!("https://{address}")},
             "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}},
             "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["configmaps"]}],
         })
@@ -474,9 +474,8 @@ fn slow_default_timeout_outlasts_a_fail_open_webhook() {
 /// Needs no cluster.
 #[test]
 fn retry_after_is_awaited_and_a_lost_response_is_not_retried() {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let client =
-        Client::connect(Config::from_url(&format!("http://{}", listener.local_addr().unwrap())).unwrap()).unwrap();
+    let (listener, address) = listen();
+    let client = Client::connect(Config::from_url(&format!("http://{address}")).unwrap()).unwrap();
     let server = std::thread::spawn(move || {
         ["HTTP/1.1 429 Too Many Requests\r\nRetry-After: 1\r\n\r\ntry later", ""].map(|response| {
             let mut socket = listener.accept().unwrap().0;
@@ -497,8 +496,8 @@ fn retry_after_is_awaited_and_a_lost_response_is_not_retried() {
 fn read_is_retried_after_a_reset_or_eof_at_any_point() {
     const RESPONSE: &str = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
     for linger in [None, Some(Duration::ZERO)] {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let config = Config::from_url(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
+        let (listener, address) = listen();
+        let config = Config::from_url(&format!("http://{address}")).unwrap();
         let server = std::thread::spawn(move || {
             [0, 10, RESPONSE.len() - 1, RESPONSE.len()].map(|length| {
                 let mut socket = listener.accept().unwrap().0;

@@ -58,7 +58,7 @@ pub(super) fn assert_dropped_field_repeats_nothing(cluster: &Cluster) {
     let install = |crd: String, keeps_record: bool| {
         cluster.apply(&crd).unwrap();
         cluster.apply(&sites.object("default", "probe")).unwrap();
-        until("the CRD to apply", || {
+        eventually("the CRD to apply", || {
             cluster.patch(&sites.plural(), "probe", &json!({"status": {"record": "probe"}})).unwrap();
             sites.get(cluster, "probe")["status"]["record"].is_string() == keeps_record
         });
@@ -67,7 +67,7 @@ pub(super) fn assert_dropped_field_repeats_nothing(cluster: &Cluster) {
     install(sites.crd_without("status", "record"), false);
     for name in ["a", "b"] {
         cluster.apply(&sites.object("dropped", name)).unwrap();
-        until("Ready to name the field", || ready(name)["reason"] == "StatusFieldDropped");
+        eventually("Ready to name the field", || ready(name)["reason"] == "StatusFieldDropped");
     }
     let problems = cluster.wait_idle(running.factory()).unwrap().problems;
     assert!(problems.len() == 2 && problems[0].contains("the server has dropped status.record"), "{problems:?}");
@@ -77,22 +77,22 @@ pub(super) fn assert_dropped_field_repeats_nothing(cluster: &Cluster) {
     for _ in 0..3 {
         let before = counts.reconciles.load(Ordering::SeqCst);
         cluster.delete("configmaps", "dropped/a").unwrap();
-        until("a child to trigger a reconcile", || counts.reconciles.load(Ordering::SeqCst) > before);
+        eventually("a child to trigger a reconcile", || counts.reconciles.load(Ordering::SeqCst) > before);
         cluster.wait_idle(running.factory()).unwrap();
     }
     assert_eq!(sites.get(cluster, "dropped/a")["metadata"]["resourceVersion"], version, "Ready has flapped");
     cluster.delete(&sites.plural(), "dropped/b").unwrap();
-    until("the cleanup", || sites.get(cluster, "dropped/b").is_null());
+    eventually("the cleanup", || sites.get(cluster, "dropped/b").is_null());
     assert_eq!(counts.cleaned.lock().unwrap()[0], "record-1");
 
     install(sites.edited_crd(|_| {}), true);
     cluster.patch(&sites.plural(), "dropped/a", &json!({"metadata": {"annotations": {"again": ""}}})).unwrap();
-    until("the site to be ready", || ready("a")["status"] == "True");
+    eventually("the site to be ready", || ready("a")["status"] == "True");
     // The operator's watch may still prune by the old schema.
     for _ in 0..2 {
         let before = counts.reconciles.load(Ordering::SeqCst);
         cluster.delete("configmaps", "dropped/a").unwrap();
-        until("the child to be repaired", || {
+        eventually("the child to be repaired", || {
             counts.reconciles.load(Ordering::SeqCst) > before
                 && cluster.get("configmaps", "dropped/a").unwrap().is_some()
         });

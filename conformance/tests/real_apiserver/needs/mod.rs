@@ -6,7 +6,6 @@ mod live;
 mod printed;
 mod startup;
 
-use crate::failover::until;
 use crate::harness::eventually;
 use informer_runtime::__private::{AnyOperator, ManifestOptions};
 use informer_testkit::{Cluster, Fault};
@@ -137,15 +136,15 @@ fn await_report(operator: &Operator, config: &Config, expected: &str) -> String 
 }
 
 /// A replica with all of its checks. Dropping it stops it.
-struct Replica(ManagerHandle);
+struct Checked(ManagerHandle);
 
-impl Replica {
+impl Checked {
     fn start(operator: &Operator, config: &Config) -> Self {
         let operator = operator.clone().options(|options| options.handle_signals(false).listen(([127, 0, 0, 1], 0)));
         let manager = operator.manager(Client::connect(config.clone()).unwrap()).unwrap();
         let handle = manager.handle();
         RUNTIME.spawn(manager.run());
-        Replica(handle)
+        Checked(handle)
     }
 
     fn get(&self, path: &str) -> String {
@@ -154,18 +153,18 @@ impl Replica {
     }
 
     fn await_unmet_need(&self) {
-        until("the replica to report an unmet need", || {
+        eventually("the replica to report an unmet need", || {
             self.get("/readyz").contains("a permission is missing, or a CRD")
         });
         assert!(!self.0.is_ready() && self.0.is_healthy());
     }
 
     fn await_ready_leader(&self) {
-        until("the replica to be ready and to lead", || self.0.is_ready() && self.0.is_leader());
+        eventually("the replica to be ready and to lead", || self.0.is_ready() && self.0.is_leader());
     }
 }
 
-impl Drop for Replica {
+impl Drop for Checked {
     fn drop(&mut self) {
         self.0.stop();
     }

@@ -98,8 +98,7 @@ fn released_forms_and_plain_informers_are_printed() {
 
 #[test]
 fn deployment_follows_the_options_and_printing_opens_no_port() {
-    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = taken.local_addr().unwrap();
+    let (_taken, address) = test_support::listen();
     let operator = Sites::new("printed").operator().own_namespace().without_leader_election();
     let operator = operator.options(move |options| options.listen(address).shutdown_timeout(Duration::from_secs(100)));
     let objects = parse(&manifests(&operator, &ManifestOptions { omits_definitions: true, ..with_image("no") }));

@@ -2,33 +2,22 @@
 
 use super::*;
 use std::io::{Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::sync::atomic::AtomicBool;
+use test_support::{Acceptor, splice};
 
 /// Forwards connections to the server while `is_up`, and otherwise responds with 503.
 fn behind_switch(server: &Config, is_up: Arc<AtomicBool>) -> Config {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let config = Config::from_url(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
     let address = server.server.authority().to_string();
-    let pipe = |mut from: TcpStream, mut to: TcpStream| {
-        std::thread::spawn(move || {
-            _ = std::io::copy(&mut from, &mut to);
-            _ = to.shutdown(Shutdown::Both);
-        })
-    };
-    std::thread::spawn(move || {
-        for mut client in listener.incoming().map_while(Result::ok) {
-            if !is_up.load(Ordering::SeqCst) {
-                _ = client.read(&mut [0; 4096]);
-                _ = client
-                    .write_all(b"HTTP/1.1 503 Service Unavailable\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
-            } else if let Ok(server) = TcpStream::connect(&address) {
-                pipe(client.try_clone().unwrap(), server.try_clone().unwrap());
-                pipe(server, client);
-            }
+    let acceptor = Acceptor::start(move |mut client| {
+        if !is_up.load(Ordering::SeqCst) {
+            _ = client.read(&mut [0; 4096]);
+            _ = client.write_all(b"HTTP/1.1 503 Service Unavailable\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
+        } else if let Ok(server) = TcpStream::connect(&address) {
+            splice(&client, &server);
         }
     });
-    config
+    Config::from_url(&format!("http://{}", acceptor.detach())).unwrap()
 }
 
 #[test]
@@ -42,7 +31,7 @@ fn check_that_cannot_be_made_is_reported_and_the_replica_goes_on() {
         "{report}"
     );
     assert_eq!(report.exit_code(), 3);
-    Replica::start(&sites.operator(), &cluster.config()).await_ready_leader();
+    Checked::start(&sites.operator(), &cluster.config()).await_ready_leader();
 }
 
 #[test]
@@ -51,8 +40,8 @@ fn outage_at_the_start_does_not_skip_the_check() {
     let cluster = Cluster::simulated().unwrap();
     cluster.apply(&sites.crd_without("spec", "tier")).unwrap();
     let is_up = Arc::new(AtomicBool::new(false));
-    let replica = Replica::start(&sites.operator(), &behind_switch(&cluster.config(), Arc::clone(&is_up)));
-    until("the check to fail", || replica.get("/metrics").contains("method=\"POST\""));
+    let replica = Checked::start(&sites.operator(), &behind_switch(&cluster.config(), Arc::clone(&is_up)));
+    eventually("the check to fail", || replica.get("/metrics").contains("method=\"POST\""));
     is_up.store(true, Ordering::SeqCst);
     replica.await_unmet_need();
     assert!(cluster.list("leases").unwrap().is_empty());
@@ -78,7 +67,7 @@ fn outdated_crd_stops_a_manager_on_threads_and_makes_its_plan_incomplete() {
     std::thread::sleep(Duration::from_millis(300));
     assert!(!handle.is_leader() && !handle.is_ready());
     cluster.apply(&sites.edited_crd(|_| {})).unwrap();
-    until("the manager to start", || handle.is_ready());
+    eventually("the manager to start", || handle.is_ready());
     handle.stop();
     run.join().unwrap().unwrap();
 }
@@ -96,10 +85,10 @@ fn controller_that_waits_on_a_403_makes_the_replica_not_ready_unless_that_is_wai
         operator.clone().options(|it| it.check_needs(false)),
         operator.clone().waive(Need::of::<Deployment>(&["list"])),
     ] {
-        Replica::start(&lenient, &cluster.config()).await_ready_leader();
+        Checked::start(&lenient, &cluster.config()).await_ready_leader();
     }
-    let replica = Replica::start(&operator, &cluster.config());
-    until("the other controller to run", || replica.0.is_leader());
+    let replica = Checked::start(&operator, &cluster.config());
+    eventually("the other controller to run", || replica.0.is_leader());
     replica.await_unmet_need();
     cluster.clear_faults();
     replica.await_ready_leader();

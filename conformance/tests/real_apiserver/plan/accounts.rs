@@ -56,7 +56,7 @@ fn policy_of_the_manual_allows_a_plan_and_rejects_real_writes() {
     let planner = Endpoint(config.clone());
     let is_denied = |method, target: &str, body| planner.ask(method, target, body).body.contains("only dry runs");
     let maps = scene.path(&CONFIG_MAPS);
-    until("the policy", || is_denied("POST", &maps, r#"{"metadata": {"generateName": "probe-"}}"#));
+    eventually("the policy", || is_denied("POST", &maps, r#"{"metadata": {"generateName": "probe-"}}"#));
     assert!(is_denied("DELETE", &format!("{maps}/old?dryRun=All"), "{}"));
     assert!(is_denied("PATCH", &format!("{}/web/status", scene.path(&SITES)), r#"{"status": {"a": 1}}"#));
 
@@ -85,7 +85,7 @@ subjects: [{kind: ServiceAccount, name: tenant, namespace: default}]
 ";
     cluster().apply(rbac).unwrap();
     let config = cluster().as_service_account("tenant").unwrap().config();
-    until("the binding", || Endpoint(config.clone()).ask("GET", &scene.path(&SITES), "").status == 200);
+    eventually("the binding", || Endpoint(config.clone()).ask("GET", &scene.path(&SITES), "").status == 200);
     let manager = Manager::new(Client::connect(config).unwrap(), ManagerOptions::new().handle_signals(false)).unwrap();
     let spec = InformerSpec::<DynamicObject>::of(SITES);
     let (sites, _) = manager.factory().multi_namespace(spec, ["allowed", "forbidden"]).unwrap();
@@ -118,7 +118,7 @@ subjects: [{kind: ServiceAccount, name: old-release, namespace: default}]
 ";
     cluster().apply(rbac).unwrap();
     let config = cluster().as_service_account("old-release").unwrap().config();
-    until("the binding", || Endpoint(config.clone()).ask("GET", &scene.path(&SITES), "").status == 200);
+    eventually("the binding", || Endpoint(config.clone()).ask("GET", &scene.path(&SITES), "").status == 200);
 
     let manager = new_manager(config);
     let sites = || Controller::new(scene.informer(&manager, &SITES)).supports_plan();

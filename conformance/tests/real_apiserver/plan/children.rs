@@ -128,7 +128,7 @@ Site pod-security/a, pod-security/b
     warning: would violate PodSecurity \"baseline:latest\": hostPort, privileged
 Plan for 2 parents: 2 to change; 2 workloads restart.";
     // Admission reads the namespace from a cache.
-    until("the warning", || scene.plan(&release_of(&unsafe_workload)).to_string().contains("warning"));
+    eventually("the warning", || scene.plan(&release_of(&unsafe_workload)).to_string().contains("warning"));
     assert_eq!(scene.plan(&release_of(&unsafe_workload)).to_string(), changed);
 
     let recreated = scene.plan(&release_of(&|name| {
@@ -155,7 +155,7 @@ fn rejections_and_warnings_show_no_values() {
         json!({"spec": {"containers": [container]}})
     };
     scene.create(&SITES, "web", json!({}));
-    until("the Pod", || {
+    eventually("the Pod", || {
         let body = object(&PODS, "web", pod("hunter1")).to_string();
         scene.admin.ask("POST", &scene.path(&PODS), &body).status == 201
     });

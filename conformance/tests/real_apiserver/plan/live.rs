@@ -80,7 +80,7 @@ fn edit(scene: &Scene, name: &str, workload: &Resource, choice: u64) {
 /// Waits until no workload is rolling. Returns the uids of each one's Pods.
 fn settled_pods(scene: &Scene) -> BTreeMap<String, BTreeSet<String>> {
     let mut uids = BTreeMap::new();
-    until("the rollouts", || {
+    eventually("the rollouts", || {
         let workloads = scene.snapshot(&[DEPLOYMENTS, STATEFUL_SETS]);
         let pods = scene.snapshot(&[PODS]);
         workloads.iter().all(|(kind_and_name, workload)| {

@@ -7,7 +7,7 @@ mod live;
 mod restarts;
 mod verbs;
 
-use crate::failover::until;
+use crate::harness::eventually;
 use crate::http::Endpoint;
 use informer_blocking::Plan;
 use informer_blocking::prelude::*;
@@ -194,7 +194,7 @@ impl Scene {
         let (manager, succeeded) = self.operator(self.admin.0.clone(), release);
         let handle = manager.handle();
         let run = std::thread::spawn(move || manager.run());
-        until("all reconciles", || succeeded.lock().unwrap().len() == release.len());
+        eventually("all reconciles", || succeeded.lock().unwrap().len() == release.len());
         handle.stop();
         run.join().unwrap().unwrap();
     }

@@ -37,7 +37,7 @@ fn run_versioned(scene: &Scene, write: Write) {
     let (manager, has_run) = versioned_operator(scene, write);
     let handle = manager.handle();
     let run = std::thread::spawn(move || manager.run());
-    until("the reconcile", || has_run.get().is_some());
+    eventually("the reconcile", || has_run.get().is_some());
     handle.stop();
     run.join().unwrap().unwrap();
 }

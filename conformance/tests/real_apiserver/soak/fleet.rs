@@ -4,7 +4,6 @@ use super::history::History;
 use super::replica::LIST;
 use super::usage::Usage;
 use crate::harness::Cluster;
-use crate::late_watches::LateWatches;
 use crate::process::Process;
 use informer_core::rng::Rng;
 use serde_json::json;
@@ -13,6 +12,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
+use test_support::LateWatches;
 
 /// The first replica connects directly, with HTTP/2 and the Role's permissions. The others use a proxy.
 pub(super) const SLOTS: usize = 3;
@@ -27,7 +27,7 @@ pub(super) struct Fleet {
     is_sharded: bool,
     kubeconfig: PathBuf,
     proxies: [Option<LateWatches>; SLOTS],
-    replicas: Vec<Replica>,
+    replicas: Vec<Member>,
     plan: Vec<(Instant, usize, Action)>,
     started: usize,
     is_measuring: bool,
@@ -39,7 +39,7 @@ pub(super) struct Fleet {
     lists: BTreeMap<String, usize>,
 }
 
-struct Replica {
+struct Member {
     process: Process,
     was_told_to_exit: bool,
     /// The lists in its log that were already counted or skipped.
@@ -48,7 +48,7 @@ struct Replica {
     usage: Option<Usage>,
 }
 
-impl Replica {
+impl Member {
     fn new_lists(&mut self) -> usize {
         let all = self.process.log().lines().filter(|line| line.starts_with(LIST)).count();
         all - std::mem::replace(&mut self.lists_read, all)
@@ -87,14 +87,14 @@ impl Fleet {
         fleet
     }
 
-    fn spawn(&mut self, slot: usize, program: &str, mut command: Command) -> Replica {
+    fn spawn(&mut self, slot: usize, program: &str, mut command: Command) -> Member {
         self.started += 1;
         let identity = format!("{program}-{}", self.started);
         command.env("REPLICA_IDENTITY", &identity).env("REPLICA_KUBECONFIG", &self.kubeconfig);
         command.envs(self.is_sharded.then_some(("REPLICA_SHARDS", SHARDS.to_string())));
         command.envs(self.proxies[slot].as_ref().map(|proxy| ("REPLICA_SERVER", proxy.config.server.to_string())));
         let log = self.kubeconfig.with_extension(format!("{identity}.log"));
-        Replica { process: Process::spawn(identity, command, log), was_told_to_exit: false, lists_read: 0, usage: None }
+        Member { process: Process::spawn(identity, command, log), was_told_to_exit: false, lists_read: 0, usage: None }
     }
 
     pub(super) fn upgrade(&mut self, slot: usize) {
@@ -165,7 +165,7 @@ impl Fleet {
             }
         }
         for slot in 0..SLOTS {
-            let Replica { process, was_told_to_exit, usage, .. } = &mut self.replicas[slot];
+            let Member { process, was_told_to_exit, usage, .. } = &mut self.replicas[slot];
             let Some(status) = process.child.try_wait().unwrap() else {
                 if let Some(usage) = usage.as_mut().filter(|_| !self.is_in_outage) {
                     usage.sample(process.child.id());
@@ -237,7 +237,7 @@ impl Fleet {
     /// Prints the usage of the replicas that ran through the whole measurement, and returns those whose usage grew.
     pub(super) fn grown(&self, leader: Option<&str>) -> Vec<String> {
         let mut grown = Vec::new();
-        for (slot, Replica { process, usage, .. }) in self.replicas.iter().enumerate() {
+        for (slot, Member { process, usage, .. }) in self.replicas.iter().enumerate() {
             assert!(!process.log().contains("panicked"), "{} of {} panicked", process.identity, self.namespace);
             let is_needed = if self.is_sharded { slot < 2 } else { Some(&*process.identity) == leader };
             let Some(usage) = usage else {

@@ -44,7 +44,7 @@ fn error_with_a_varying_text_sends_under_20_requests_in_10_s() {
     factory.start();
     let mut in_time = 0;
     let mut messages = std::collections::BTreeSet::new();
-    until("10 s and two errors", || {
+    eventually("10 s and two errors", || {
         let count = requests.load(SeqCst);
         let is_over = start.elapsed() >= Duration::from_secs(10);
         if !is_over {
@@ -92,7 +92,7 @@ fn controllers_that_fight_over_a_status_back_off_and_name_each_other() {
             let report = format!("keeps rewriting its status; the field manager \"{rival}-status\" changes {field}");
             log.lock().unwrap().iter().any(|line| line.ends_with(&report))
         };
-        until("both reports", || is_named("one") && is_named("two") && start.elapsed() >= Duration::from_secs(8));
+        eventually("both reports", || is_named("one") && is_named("two") && start.elapsed() >= Duration::from_secs(8));
         // About 20: each controller has its first write, five repairs, and one after each of 0.5, 1, 2 and 4 s.
         println!("{field}: {changes:?} changes");
         assert!(changes.load(SeqCst) < 30, "{field}: {changes:?}");

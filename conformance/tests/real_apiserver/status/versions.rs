@@ -97,7 +97,7 @@ fn entries_of_an_old_api_version_move_once_and_block_no_apply() {
     early.assert_rests(&ready);
 
     with_versions(&cluster, &["v0", "v2"]);
-    until("the server's failure", || late.label_as("bystander", "v2").status == 500);
+    eventually("the server's failure", || late.label_as("bystander", "v2").status == 500);
     assert_eq!(early.label_as("user", "v2").status, 200);
 
     assert_eq!(late.state(&ready), "GET PATCH PATCH PATCH", "two are dry runs");

@@ -1,34 +1,28 @@
 //! [`Cluster`]: an etcd and a kube-apiserver on loopback, and replicas of the operator on them.
 
-use crate::late_watches::LateWatches;
 use example_kube_operator::demo::{Process, wait_until, write_kubeconfig};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use std::path::PathBuf;
 use std::process::{Command, ExitStatus};
 use tempfile::TempDir;
+use test_support::{LateWatches, cluster};
 
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_kube-operator");
 
 pub(crate) struct Cluster {
+    /// Dropped before its directory.
+    servers: cluster::Cluster,
     pub(crate) directory: TempDir,
 }
 
 impl Cluster {
     pub(crate) fn start() -> Self {
-        let cluster = Cluster { directory: TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap() };
-        let output = cluster.script("start").args(["--owner", &std::process::id().to_string()]).output().unwrap();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        cluster
-    }
-
-    fn script(&self, command: &str) -> Command {
-        let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../peers/apiserver/run"));
-        script.arg(command).arg(self.directory.path());
-        script
+        let directory = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        Cluster { servers: cluster::Cluster::start(directory.path(), &[""; 0], None).unwrap(), directory }
     }
 
     pub(crate) fn kubeconfig(&self) -> PathBuf {
-        self.directory.path().join("kubeconfig/admin")
+        self.servers.kubeconfig("admin")
     }
 
     /// A kube client without our layer.
@@ -51,12 +45,6 @@ impl Cluster {
     }
 }
 
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        _ = self.script("stop").output();
-    }
-}
-
 pub(crate) fn kube_config(proxy: &LateWatches) -> kube::Config {
     kube::Config::new(proxy.config.server.to_string().parse().unwrap())
 }
@@ -72,8 +60,4 @@ pub(crate) fn signal(process: &Process, name: &str) {
 
 pub(crate) async fn exit(process: &mut Process) -> ExitStatus {
     wait_until(async || Ok(process.0.try_wait()?.ok_or("the process still runs")?)).await.unwrap()
-}
-
-pub(crate) async fn until(what: &str, holds: impl Fn() -> bool) {
-    wait_until(async || holds().then_some(()).ok_or(what.into())).await.unwrap();
 }

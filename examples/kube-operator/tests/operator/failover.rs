@@ -1,13 +1,11 @@
 //! The example's reconciler on replicas whose watches are late.
 
-use crate::cluster::{Cluster, kube_config, until, writes};
-use crate::late_watches::LateWatches;
+use crate::cluster::{Cluster, kube_config, writes};
 use example_kube_operator::demo::{Site, wait_until};
 use example_kube_operator::page::Page;
 use example_kube_operator::reconciler::{Context, error_policy, reconcile};
 use futures_util::TryStreamExt;
 use informer_kube::KubeControllerExt;
-use informer_tokio::ManagerHandle;
 use informer_tokio::caching::ListStrategy;
 use informer_tokio::monitoring::Observed;
 use informer_tokio::prelude::*;
@@ -16,7 +14,8 @@ use kube::api::{ListParams, WatchEvent, WatchParams};
 use kube::runtime::controller::Action;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
-use tokio::task::JoinHandle;
+use test_support::LateWatches;
+use test_support::asynchronous::{Replica, eventually};
 
 #[derive(Clone, Copy)]
 enum Mode {
@@ -24,15 +23,14 @@ enum Mode {
     Shards(u16),
 }
 
-struct Replica {
+struct Lagging {
     proxy: LateWatches,
-    handle: ManagerHandle,
-    run: JoinHandle<()>,
+    replica: Replica,
     /// The name of each Page that was reconciled.
     reconciled: Arc<Mutex<BTreeSet<String>>>,
 }
 
-impl Replica {
+impl Lagging {
     fn start(cluster: &Cluster, identity: &str, mode: Mode, options: ManagerOptions) -> Self {
         let (proxy, reconciled) = (cluster.proxy(), Arc::new(Mutex::new(BTreeSet::new())));
         let log = Arc::clone(&reconciled);
@@ -61,17 +59,11 @@ impl Replica {
                 manager.sharded(sharding, spec, move |pages, _| start(pages)).unwrap();
             }
         }
-        Replica {
-            proxy,
-            handle: manager.handle(),
-            run: tokio::spawn(async { _ = manager.run().await.unwrap() }),
-            reconciled,
-        }
+        Lagging { replica: Replica::spawn(manager.handle(), manager.run()), proxy, reconciled }
     }
 
     async fn stop(self) {
-        self.handle.stop();
-        self.run.await.unwrap();
+        self.replica.stop().await;
     }
 }
 
@@ -100,12 +92,12 @@ async fn history(site: &Site, version: &str) -> Vec<String> {
 async fn takeover(options: ManagerOptions) -> Vec<String> {
     let cluster = Cluster::start();
     let mut site = Site::install(cluster.admin().await).await.unwrap();
-    let leader = Replica::start(&cluster, "a", Mode::Leader, ManagerOptions::new());
+    let leader = Lagging::start(&cluster, "a", Mode::Leader, ManagerOptions::new());
     site.set("changed", "old content").await.unwrap();
     site.set("deleted", "deleted content").await.unwrap();
     site.converge().await.unwrap();
-    let standby = Replica::start(&cluster, "b", Mode::Leader, options);
-    until("the standby has synced", || standby.handle.is_ready()).await;
+    let standby = Lagging::start(&cluster, "b", Mode::Leader, options);
+    eventually("the standby has synced", || standby.replica.handle.is_ready()).await;
     standby.proxy.hold();
 
     site.set("changed", "new content").await.unwrap();
@@ -116,7 +108,7 @@ async fn takeover(options: ManagerOptions) -> Vec<String> {
     let version = version(&site).await;
     leader.stop().await;
     // It has two Pages, whether its cache is old or new.
-    until("the takeover", || standby.reconciled.lock().unwrap().len() >= 2).await;
+    eventually("the takeover", || standby.reconciled.lock().unwrap().len() >= 2).await;
     standby.proxy.release();
     site.set("changed", "last content").await.unwrap();
     let is_published = |map: &ConfigMap| map.data.as_ref().unwrap()["content"] == "last content";
@@ -148,12 +140,12 @@ async fn shards_move_between_replicas_without_a_step_back() {
             site.set(name, &format!("{name} {round}")).await.unwrap();
         }
     };
-    let first = Replica::start(&cluster, "a", Mode::Shards(4), ManagerOptions::new());
+    let first = Lagging::start(&cluster, "a", Mode::Shards(4), ManagerOptions::new());
     set_all(&mut site, 1).await;
     site.converge().await.unwrap();
-    let second = Replica::start(&cluster, "b", Mode::Shards(4), ManagerOptions::new());
+    let second = Lagging::start(&cluster, "b", Mode::Shards(4), ManagerOptions::new());
     set_all(&mut site, 2).await;
-    until("the second replica writes", || !writes(&second.proxy).is_empty()).await;
+    eventually("the second replica writes", || !writes(&second.proxy).is_empty()).await;
     site.converge().await.unwrap();
     set_all(&mut site, 3).await;
     first.stop().await;
@@ -186,10 +178,10 @@ async fn read_own_writes_holds_a_key_until_the_finalizer_is_cached() {
         let controller = Controller::new(pages).when_fn(move |event| event.key().name() == name);
         let controller = controller.workers(1).read_own_writes(Duration::from_secs(timeout));
         let running = controller.start_kube(reconcile, |_, _, _| Action::await_change(), Arc::new(Context { client }));
-        until("the finalizer is added", || running.counts().done == 1).await;
+        eventually("the finalizer is added", || running.counts().done == 1).await;
         running.enqueue(Key::new("default", name));
         running.enqueue(Key::new("default", "absent"));
-        until("the later key has run", || running.counts().done == 2).await;
+        eventually("the later key has run", || running.counts().done == 2).await;
         assert_eq!((writes(&proxy).len(), running.counts().given_up), expected, "{name}");
         proxy.release();
         site.converge().await.unwrap();

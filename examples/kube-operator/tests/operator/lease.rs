@@ -1,6 +1,6 @@
 //! No write is sent after the Lease is lost. A proxy records the requests.
 
-use crate::cluster::{Cluster, exit, kube_config, signal, until, writes};
+use crate::cluster::{Cluster, exit, kube_config, signal, writes};
 use example_kube_operator::demo::Site;
 use example_kube_operator::page::Page;
 use informer_kube::KubeControllerExt;
@@ -11,6 +11,7 @@ use kube::api::{Patch, PatchParams};
 use kube::runtime::controller::Action;
 use serde_json::json;
 use std::sync::Arc;
+use test_support::asynchronous::eventually;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 
@@ -34,7 +35,7 @@ async fn paused_leader_resumes_as_a_standby_and_writes_only_after_it_leads_again
         || old_proxy.requests().iter().filter(|line| line.starts_with("GET") && line.contains("/leases")).count();
     let reads_as_leader = lease_reads();
     signal(&old, "CONT");
-    until("the old leader is a standby", || lease_reads() >= reads_as_leader + 2).await;
+    eventually("the old leader is a standby", || lease_reads() >= reads_as_leader + 2).await;
     site.set("b", "third").await.unwrap();
     site.converge().await.unwrap();
     assert_eq!(writes(&old_proxy), before);
@@ -104,7 +105,7 @@ async fn spawned_task_cannot_write_after_the_lease_of_the_leader_or_shard_is_los
         let theft = Patch::Merge(json!({"spec": {"holderIdentity": "another"}}));
         let leases = kube::Api::<Lease>::namespaced(admin.clone(), "default");
         leases.patch(lease_name, &PatchParams::default(), &theft).await.unwrap();
-        until("the loss is noticed", || controller.get().is_some_and(|running| running.is_stopped())).await;
+        eventually("the loss is noticed", || controller.get().is_some_and(|running| running.is_stopped())).await;
         let error = write().await.unwrap_err();
         assert!(error.to_string().contains("does not hold the Lease"), "{error}");
         assert_eq!(writes(&proxy).len(), 1);

@@ -8,9 +8,6 @@
 
 mod cluster;
 mod failover;
-#[allow(dead_code)]
-#[path = "../../../../conformance/tests/real_apiserver/late_watches.rs"]
-mod late_watches;
 mod lease;
 mod migration;
 mod webhooks;

@@ -1,6 +1,6 @@
 //! kube-apiserver calls the operator's webhooks on loopback.
 
-use crate::cluster::{Cluster, PROGRAM, exit, signal, until};
+use crate::cluster::{Cluster, PROGRAM, exit, signal};
 use example_kube_operator::demo::{Process, Site, wait_until};
 use example_kube_operator::manifests::WithWebhooks;
 use example_kube_operator::page::{Page, v1alpha1};
@@ -10,7 +10,8 @@ use kube::{Api, Client, CustomResourceExt};
 use rcgen::{CertifiedKey, KeyPair};
 use serde_json::{Value, from_value, json};
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
+use test_support::asynchronous::eventually;
 
 fn certificate() -> CertifiedKey<KeyPair> {
     rcgen::generate_simple_self_signed(["127.0.0.1".to_string()]).unwrap()
@@ -18,8 +19,8 @@ fn certificate() -> CertifiedKey<KeyPair> {
 
 /// Serves the webhooks with the certificate in the cluster's directory, and logs to `operator.log` there.
 fn start_operator(cluster: &Cluster, certificate: &CertifiedKey<KeyPair>) -> (Process, SocketAddr) {
-    let (directory, address) =
-        (cluster.directory.path(), TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap());
+    let directory = cluster.directory.path();
+    let address = test_support::free_address();
     fs::write(directory.join("tls.crt"), certificate.cert.pem()).unwrap();
     fs::write(directory.join("tls.key"), certificate.signing_key.serialize_pem()).unwrap();
     let mut command = Process::command(PROGRAM, "informer", &cluster.kubeconfig());
@@ -128,7 +129,7 @@ async fn rotated_certificate_is_picked_up_once_its_key_matches() {
 
     fs::write(directory.join("tls.crt"), new.cert.pem()).unwrap();
     let log = || fs::read_to_string(directory.join("operator.log")).unwrap();
-    until("the mismatch is logged", || log().contains("keeping the old webhook certificate")).await;
+    eventually("the mismatch is logged", || log().contains("keeping the old webhook certificate")).await;
     // Another bundle makes the server open new connections, on which it still gets the old certificate.
     register(&client, address, &new).await;
     wait_until(async || match create(&client, &Page::api_resource(), "probe", json!({"content": ""}), true).await {

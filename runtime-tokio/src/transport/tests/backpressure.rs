@@ -7,8 +7,8 @@ use informer_runtime::informer::driver::{Drive, IoAction, IoEvent};
 use informer_runtime::sync::{Arc, Mutex};
 use std::collections::VecDeque;
 use std::time::Duration;
+use test_support::asynchronous::{eventually, listen};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpListener;
 
 /// A fake informer that emits the test's actions and counts the body bytes.
 #[derive(Default)]
@@ -39,20 +39,10 @@ impl Drive for FakeDriver {
     }
 }
 
-async fn until(what: &str, ready: impl Fn() -> bool) {
-    for _ in 0..10_000 {
-        if ready() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(2)).await;
-    }
-    panic!("never happened: {what}");
-}
-
 #[tokio::test]
 async fn paused_body_blocks_the_server_and_cancel_closes_the_connection() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
+    let (listener, address) = listen().await;
+    let url = format!("http://{address}");
     let factory = Factory::new(Client::connect(Config::from_url(&url).unwrap()).unwrap());
     let id = RequestId(1);
     let request = Request {
@@ -89,7 +79,7 @@ async fn paused_body_blocks_the_server_and_cancel_closes_the_connection() {
 
     informer.lock().actions.push_back(IoAction::Resume(id));
     inner.core.hold(false); // wakes the driver
-    until("all of the body", || informer.lock().bytes == 64 * 1024 * 1024).await;
+    eventually("all of the body", || informer.lock().bytes == 64 * 1024 * 1024).await;
 
     let mut socket = writer.await.unwrap();
     informer.lock().actions.push_back(IoAction::Cancel(id));

@@ -136,12 +136,8 @@ impl Cluster {
 }
 
 #[track_caller]
-fn until(mut holds: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < Duration::from_secs(60), "timed out");
-        std::thread::sleep(Duration::from_millis(5));
-    }
+fn until(holds: impl FnMut() -> bool) {
+    test_support::eventually("the condition on this line", holds);
 }
 
 fn distinct(log: &Log) -> Vec<String> {

@@ -107,8 +107,8 @@ fn outage_ends_the_term_and_the_next_one_runs_every_key_on_fresh_caches() {
 #[test]
 fn lease_loss_interrupts_a_hanging_call_and_retries_its_key() {
     with_cluster(|cluster| {
-        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let config = Config::from_url(&format!("http://{}", silent.local_addr().unwrap())).unwrap();
+        let (silent, address) = test_support::listen();
+        let config = Config::from_url(&format!("http://{address}")).unwrap();
         let api = Client::connect(config).unwrap().timeout(HOUR).api::<ConfigMap>();
         let manager = cluster.observed_manager(elected().standby_on_lease_loss().shutdown_timeout(HOUR));
         let running = Controller::new(manager.factory().informer::<Site>()).start(move |key, cx| {

@@ -9,13 +9,11 @@ pub(crate) mod tls;
 pub(crate) use fixtures::*;
 pub(crate) use network::*;
 pub(crate) use script::*;
+pub(crate) use test_support::{Acceptor, Relay, TIMEOUT as LONG, eventually, listen};
 
 use super::adapter::{Client, Config, Factory, InformerSpec, Key, ListStrategy, Notification, Object, Tuning};
 use informer_sim::{Config as SimConfig, Fill, Options, Served, Server};
-use std::time::{Duration, Instant};
-
-/// The timeout for waits that should succeed. Only a test that hangs reaches it.
-pub(crate) const LONG: Duration = Duration::from_secs(60);
+use std::time::Duration;
 
 /// How long a stop may take if no user code runs.
 pub(crate) const STOP: Duration = Duration::from_secs(2);
@@ -117,15 +115,5 @@ pub(crate) fn line(event: &Notification<ConfigMap>) -> String {
         Notification::Deleted { object, final_state_known: true, .. } => format!("-{key}={}", object.text()),
         Notification::Deleted { object, .. } => format!("?{key}={}", object.text()),
         _ => unreachable!("unknown kind of notification"),
-    }
-}
-
-/// Blocks until `condition` is true. Panics with `what` after [`LONG`].
-#[track_caller]
-pub(crate) fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + LONG;
-    while !condition() {
-        assert!(Instant::now() < deadline, "timed out waiting for: {what}");
-        std::thread::sleep(Duration::from_millis(2));
     }
 }

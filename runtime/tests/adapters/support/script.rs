@@ -1,10 +1,9 @@
 //! An HTTP server whose responses a test scripts, down to the bytes.
 
-use super::Log;
+use super::{Acceptor, Log};
 use std::io::{Read, Write};
-use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 /// What a [`Script`] does with a request.
@@ -39,45 +38,33 @@ type Responder = dyn Fn(&str) -> Reply + Send + Sync;
 
 /// An HTTP server with keep-alive that calls a function with each request to choose its [`Reply`].
 pub(crate) struct Script {
-    addr: SocketAddr,
+    acceptor: Acceptor,
     requests: Log,
     connections: Log,
-    stopped: Arc<AtomicBool>,
 }
 
 impl Script {
     pub(crate) fn start(respond: impl Fn(&str) -> Reply + Send + Sync + 'static) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let script = Script {
-            addr: listener.local_addr().unwrap(),
-            requests: Log::default(),
-            connections: Log::default(),
-            stopped: Arc::default(),
-        };
-        let requests = script.requests.clone();
-        let connections = script.connections.clone();
-        let stopped = Arc::clone(&script.stopped);
+        let requests = Log::default();
+        let connections = Log::default();
+        let received = requests.clone();
+        let accepted = connections.clone();
         let respond: Arc<Responder> = Arc::new(respond);
-        thread::spawn(move || {
-            for stream in listener.incoming() {
-                if stopped.load(Ordering::SeqCst) {
-                    return;
-                }
-                connections.add("");
-                let respond = Arc::clone(&respond);
-                let requests = requests.clone();
-                thread::spawn(move || talk(stream.unwrap(), &*respond, &requests));
-            }
+        let acceptor = Acceptor::start(move |stream| {
+            accepted.add("");
+            let respond = Arc::clone(&respond);
+            let received = received.clone();
+            thread::spawn(move || talk(stream, &*respond, &received));
         });
-        script
+        Script { acceptor, requests, connections }
     }
 
     pub(crate) fn addr(&self) -> SocketAddr {
-        self.addr
+        self.acceptor.address()
     }
 
     pub(crate) fn url(&self) -> String {
-        format!("http://{}", self.addr)
+        self.acceptor.url()
     }
 
     /// The heads of all requests so far.
@@ -88,13 +75,6 @@ impl Script {
     /// How many connections were accepted.
     pub(crate) fn connections(&self) -> usize {
         self.connections.len()
-    }
-}
-
-impl Drop for Script {
-    fn drop(&mut self) {
-        self.stopped.store(true, Ordering::SeqCst);
-        drop(TcpStream::connect(self.addr));
     }
 }
 

@@ -6,11 +6,9 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig, ServerConnection, StreamOwned};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-use std::io::{ErrorKind, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::sync::{Arc, Mutex};
-use std::thread;
-use std::time::Duration;
+use test_support::{Acceptor, splice_in_turns};
 
 /// The protocols that the HTTP/1.1 test servers offer. The blocking adapter is also offered HTTP/2, which it must decline.
 pub(crate) const ALPN: &[&str] = if IS_BLOCKING { &["h2", "http/1.1"] } else { &["http/1.1"] };
@@ -68,39 +66,9 @@ pub(crate) fn tls_proxy(authority: &Authority, upstream: SocketAddr) -> SocketAd
 
 /// Like [`tls_proxy`], but reads `config` again for each connection.
 pub(crate) fn changing_tls_proxy(config: Arc<Mutex<Arc<ServerConfig>>>, upstream: SocketAddr) -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let addr = listener.local_addr().unwrap();
-    thread::spawn(move || {
-        for stream in listener.incoming() {
-            let tls = ServerConnection::new(Arc::clone(&config.lock().unwrap())).unwrap();
-            let Ok(upstream) = TcpStream::connect(upstream) else { continue };
-            thread::spawn(move || relay(StreamOwned::new(tls, stream.unwrap()), upstream));
-        }
+    let acceptor = Acceptor::threaded(move |socket| {
+        let tls = ServerConnection::new(Arc::clone(&config.lock().unwrap())).unwrap();
+        splice_in_turns(StreamOwned::new(tls, &socket), &socket, TcpStream::connect(upstream)?)
     });
-    addr
-}
-
-/// Copies bytes both ways until one side ends.
-fn relay(mut client: StreamOwned<ServerConnection, TcpStream>, mut upstream: TcpStream) {
-    let turn = Some(Duration::from_millis(2));
-    client.sock.set_read_timeout(turn).unwrap();
-    upstream.set_read_timeout(turn).unwrap();
-    let mut buffer = vec![0; 16 * 1024];
-    let waits = |error: &std::io::Error| matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut);
-    loop {
-        match client.read(&mut buffer) {
-            Ok(read) if read > 0 => upstream.write_all(&buffer[..read]).unwrap(),
-            Err(error) if waits(&error) => {}
-            _ => return,
-        }
-        match upstream.read(&mut buffer) {
-            Ok(read) if read > 0 => {
-                if client.write_all(&buffer[..read]).is_err() {
-                    return;
-                }
-            }
-            Err(error) if waits(&error) => {}
-            _ => return,
-        }
-    }
+    acceptor.detach()
 }

@@ -9,16 +9,16 @@ use std::thread::{self, JoinHandle};
 
 on_both_servers!(wait_idle_waits_for_run_and_for_the_lease, wait_idle_waits_for_shards);
 
-struct Replica {
+struct Running {
     factory: Factory,
     handle: ManagerHandle,
     thread: JoinHandle<()>,
 }
 
-impl Replica {
+impl Running {
     fn run(manager: Manager) -> Self {
         let (factory, handle) = (manager.factory().clone(), manager.handle());
-        Replica { factory, handle, thread: thread::spawn(|| _ = manager.run().unwrap()) }
+        Running { factory, handle, thread: thread::spawn(|| _ = manager.run().unwrap()) }
     }
 
     fn stop(self) {
@@ -64,13 +64,13 @@ fn wait_idle_waits_for_run_and_for_the_lease(cluster: Cluster) {
     reset(&cluster);
     let first = thread::scope(|scope| {
         let factory = first.factory().clone();
-        let run = scope.spawn(|| Replica::run(first));
+        let run = scope.spawn(|| Running::run(first));
         cluster.wait_idle(&factory).unwrap();
         assert_marked(&cluster);
         run.join().unwrap()
     });
 
-    let second = Replica::run(second);
+    let second = Running::run(second);
     let names_holder = |_| cause(&second.factory).to_string().contains("Lease default/marks: first holds it");
     assert!((0..1_000).any(names_holder));
     first.stop();
@@ -86,7 +86,7 @@ fn wait_idle_waits_for_shards(cluster: Cluster) {
         let [lease, renew, retry] = [120_000, 100_000, 200].map(Duration::from_millis);
         let sharding = Sharding::new("marks", 4).identity(identity).timing(lease, renew, retry);
         manager.sharded(sharding, in_default, mark).unwrap();
-        Replica::run(manager)
+        Running::run(manager)
     };
     reset(&cluster);
     let first = replica("first");

@@ -13,7 +13,7 @@ fn install_policy(scene: &Scene, kind: &str, rule: Value, mut spec: Value, is_in
     }
     let policy = |kind: String, spec: Value| json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "metadata": metadata, "spec": spec});
     scene.kubectl_with("create", &[policy(kind.into(), spec), policy(format!("{kind}Binding"), binding)]);
-    until("the policy", is_in_effect);
+    eventually("the policy", is_in_effect);
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn stateful_set_is_recreated_around_its_pods_and_claims() {
     assert_refused(scene.want(std::slice::from_ref(&larger)), ErrorKind::TryAgain, "it is being deleted");
     scene.kubectl_with("replace", &[object("Map", "parent", json!({"spec": {"children": [larger]}}))]);
     assert_refused(scene.run(), ErrorKind::TryAgain, "it is being deleted");
-    until("the orphaning", || scene.stored(&set)["metadata"]["finalizers"] == json!(["example.com/hold"]));
+    eventually("the orphaning", || scene.stored(&set)["metadata"]["finalizers"] == json!(["example.com/hold"]));
     scene.edit(&set, &[("/metadata/finalizers", Value::Null)]);
     scene.restart();
     scene.converge();

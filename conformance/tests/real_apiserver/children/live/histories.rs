@@ -214,7 +214,7 @@ impl History {
         // The server does not accept a Job with the selector of an earlier one, so that is collected with its parent.
         let restored = Vec::from_iter(self.children.iter().filter(|child| kind(child) != "Job").cloned());
         self.scene.restore(&restored, command);
-        until("the collection of the Job", || self.scene.stored(&running_job()).is_null());
+        eventually("the collection of the Job", || self.scene.stored(&running_job()).is_null());
         self.expected.remove("Job");
         for child in &restored {
             self.expected.entry(kind(child).into()).or_default().uid =

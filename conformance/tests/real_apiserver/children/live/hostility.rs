@@ -62,7 +62,7 @@ impl Hostility {
         let has_quota = rng.below(4) == 0;
         if has_quota {
             scene.kubectl("create quota full --hard=count/jobs.batch=1,count/statefulsets.apps=1");
-            until("the quota", || !may_create_job(scene));
+            eventually("the quota", || !may_create_job(scene));
         }
         *self.rules.lock().unwrap() = rules.clone();
         format!("{rules:?}, quota: {has_quota}")
@@ -73,7 +73,7 @@ impl Hostility {
         let digest = self.rules.lock().unwrap().digest;
         *self.rules.lock().unwrap() = Rules { digest, ..Rules::default() };
         scene.kubectl("delete quota full --ignore-not-found");
-        until("the end of the quota", || may_create_job(scene));
+        eventually("the end of the quota", || may_create_job(scene));
     }
 }
 

@@ -25,7 +25,7 @@ fn child_outlives_its_parent_and_returns_to_the_next_one() {
     scene.set_automatic(true);
     scene.run().unwrap();
     scene.kubectl("delete configmap/settings");
-    until("the repair", || scene.get("ConfigMap", "settings")["data"]["v"] == "1");
+    eventually("the repair", || scene.get("ConfigMap", "settings")["data"]["v"] == "1");
     scene.set_automatic(false);
 
     scene.reach(&[map("plain", "", "")]);
@@ -118,7 +118,7 @@ fn job_runs_once_although_its_ttl_removes_it() {
     await_condition(&scene, "Complete");
     scene.restart();
     scene.converge();
-    until("the TTL", || scene.get("Job", "migrate").is_null());
+    eventually("the TTL", || scene.get("Job", "migrate").is_null());
     assert_has_run(&scene);
     scene.assert_rests();
 
@@ -133,7 +133,7 @@ fn job_runs_once_although_its_ttl_removes_it() {
     scene.want(&[job("v2", "run_once recreate")]).unwrap();
     await_condition(&scene, "Complete");
     scene.converge();
-    until("the TTL", || scene.get("Job", "migrate").is_null());
+    eventually("the TTL", || scene.get("Job", "migrate").is_null());
     assert_has_run(&scene);
 
     // It runs again after another template has failed, and then not for a change that keeps the template.
@@ -180,6 +180,6 @@ fn cleanup_deletes_each_child_once() {
     for name in &names {
         scene.send("PATCH", "ConfigMap", name, json!({"metadata": {"finalizers": null}}));
     }
-    until("the cleanup", || scene.result() == Some(Ok(())));
+    eventually("the cleanup", || scene.result() == Some(Ok(())));
     assert_eq!(scene.calls_since(start), ["DELETE"; 20]);
 }

@@ -10,7 +10,7 @@ mod repair;
 mod versions;
 
 use super::*;
-use crate::failover::until;
+use crate::harness::eventually;
 use informer_testkit::{Denial, PodState, Webhook};
 
 /// A scene whose Pods become ready. Those of Jobs succeed, unless their image is `fails` or `runs`.
@@ -26,7 +26,7 @@ fn live(namespace: &str) -> Scene {
         };
     scene::cluster().run_pods(state).unwrap();
     let scene = Scene::new(namespace, "Map");
-    until("the default account", || scene.try_kubectl("get serviceaccount default", "").is_ok());
+    eventually("the default account", || scene.try_kubectl("get serviceaccount default", "").is_ok());
     scene
 }
 

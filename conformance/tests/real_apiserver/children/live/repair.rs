@@ -162,7 +162,7 @@ fn freed_name_wakes_the_parent() {
         scene.set_automatic(true);
         assert_refused(scene.want(&[child]), ErrorKind::NameTaken, "Child::adopt");
         scene.kubectl(&format!("delete configmap {name}"));
-        until("the child", || scene.get("ConfigMap", &name)["data"]["v"] == "ours");
+        eventually("the child", || scene.get("ConfigMap", &name)["data"]["v"] == "ours");
     }
 }
 
@@ -203,7 +203,7 @@ fn outdated_owner_reference_is_corrected_so_that_the_child_is_collected() {
     }
     scene.reach(&[children[0].clone(), children[2].clone()]);
     scene.kubectl("delete map parent");
-    until("the collection", || children.iter().all(|child| scene.stored(child).is_null()));
+    eventually("the collection", || children.iter().all(|child| scene.stored(child).is_null()));
 }
 
 #[test]
@@ -237,7 +237,7 @@ fn aggregated_cluster_role_keeps_the_rules_of_the_control_plane() {
     let aggregation = json!({"clusterRoleSelectors": [{"matchLabels": labels}]});
     let role = object("ClusterRole", "whole", json!({"aggregationRule": aggregation, "rules": []}));
     scene.reach(std::slice::from_ref(&role));
-    until("the aggregation", || scene.stored(&role)["rules"] == rules);
+    eventually("the aggregation", || scene.stored(&role)["rules"] == rules);
     scene.assert_rests();
     scene.want(&[with(role, &[("/metadata/labels", json!({"a": "b"}))])]).unwrap();
     assert_eq!(scene.applied()[0]["rules"], rules);
@@ -256,7 +256,7 @@ fn fight_slows_down_names_the_rival_and_still_repairs() {
     let started = std::time::Instant::now();
     for _ in 0..8 {
         overwrite("contested");
-        until("the repair", || value("contested") == "ours");
+        eventually("the repair", || value("contested") == "ours");
     }
     assert!(started.elapsed() >= Duration::from_millis(500 + 1_000 + 2_000));
     let rival = r#"the field manager "rival" changes data.v"#;

@@ -45,7 +45,7 @@ fn crd_that_drops_a_stored_version_keeps_its_objects_and_their_entries_are_rewri
             &object("Widget", "w", json!({"spec": {"user": 1}})).to_string(),
         )
     };
-    until("the dropped version", || apply().status == 500);
+    eventually("the dropped version", || apply().status == 500);
     scene.reach(&[widget(2)]);
     assert_eq!(
         (scene.get("Widget", "w")["spec"].take(), scene.uid("Widget", "w")),

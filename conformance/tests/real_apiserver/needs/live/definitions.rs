@@ -46,7 +46,7 @@ fn replica_with_an_outdated_crd_does_not_lead_until_that_is_applied() {
     let config = install_in("outdated", &operator);
     install(&sites.crd_without("status", "record"));
     await_report(&operator, &config, "outdated CRD");
-    let replica = Replica::start(&operator, &config);
+    let replica = Checked::start(&operator, &config);
     replica.await_unmet_need();
     std::thread::sleep(Duration::from_secs(1));
     assert!(CLUSTER.get("leases", "outdated/site-operator").unwrap().is_none());

@@ -16,7 +16,7 @@ fn namespaces(own: &str, is_cluster_wide: bool) -> ([String; 2], String) {
 }
 
 fn await_pods(namespace: &str) {
-    until("two Pods to pass the restricted profile", || {
+    eventually("two Pods to pass the restricted profile", || {
         CLUSTER.list("pods").unwrap().iter().filter(|pod| pod["metadata"]["namespace"] == namespace).count() == 2
     });
 }
@@ -42,7 +42,7 @@ fn readme_operator_runs_under_its_manifests() {
             await_report(&operator, &config, PASSES),
             format!("Checked as system:serviceaccount:{own}:site-operator{PASSES}")
         );
-        let replica = Replica::start(&operator, &config);
+        let replica = Checked::start(&operator, &config);
         replica.await_ready_leader();
 
         // An administrator of the namespace may use the custom resource.

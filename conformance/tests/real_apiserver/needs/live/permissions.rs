@@ -87,19 +87,19 @@ fn replica_that_lacks_a_verb_is_not_ready_and_recovers() {
     };
 
     withhold("deployments", "delete");
-    let replica = Replica::start(&operator, &config);
-    until("the replica to lead", || replica.0.is_leader());
+    let replica = Checked::start(&operator, &config);
+    eventually("the replica to lead", || replica.0.is_leader());
     replica.await_unmet_need();
     assert!(replica.get("/metrics").contains("informer_unmet_needs{severity=\"error\"} 1"));
     let start_waived = || {
-        let waived = Replica::start(&operator.clone().waive(Need::of::<Deployment>(&["delete"])), &config);
-        until("a replica with a waiver to be ready", || waived.0.is_ready());
+        let waived = Checked::start(&operator.clone().waive(Need::of::<Deployment>(&["delete"])), &config);
+        eventually("a replica with a waiver to be ready", || waived.0.is_ready());
         waived
     };
-    let (leader, waived, replica) = (replica, start_waived(), Replica::start(&operator, &config));
+    let (leader, waived, replica) = (replica, start_waived(), Checked::start(&operator, &config));
     replica.await_unmet_need();
     drop(leader);
-    until("a standby to lead", || waived.0.is_leader() || replica.0.is_leader());
+    eventually("a standby to lead", || waived.0.is_leader() || replica.0.is_leader());
     assert!(waived.0.is_leader(), "the standby that lacks a verb has taken the Lease");
     drop(waived);
     apply(&role);
@@ -108,7 +108,7 @@ fn replica_that_lacks_a_verb_is_not_ready_and_recovers() {
     // The server's own message names no rule.
     withhold("sites/finalizers", "update");
     CLUSTER.apply(&sites.object("lacking", "shop")).unwrap();
-    until("Ready to name the rule", || {
+    eventually("Ready to name the rule", || {
         sites.get(&CLUSTER, "lacking/shop")["status"].to_string().contains("grant `update` on the owner's")
     });
     drop(replica);
@@ -117,15 +117,15 @@ fn replica_that_lacks_a_verb_is_not_ready_and_recovers() {
     apply(&without(&without(&role, "sites", "list"), "sites", "watch"));
     await_report(&operator, &config, "verbs: [list, watch]");
     let impatient =
-        Replica::start(&operator.clone().options(|options| options.sync_timeout(Duration::from_secs(3))), &config);
+        Checked::start(&operator.clone().options(|options| options.sync_timeout(Duration::from_secs(3))), &config);
     std::thread::sleep(Duration::from_millis(3500));
     impatient.await_unmet_need();
     drop(impatient);
     // A new one, whose informer has not backed off yet.
-    let replica = Replica::start(&operator, &config);
+    let replica = Checked::start(&operator, &config);
     replica.await_unmet_need();
     apply(&role);
-    until("the replica to be ready", || replica.0.is_ready());
+    eventually("the replica to be ready", || replica.0.is_ready());
 }
 
 #[test]
@@ -139,11 +139,13 @@ fn sharded_operator_is_checked_before_its_first_shard() {
     let role = roles(&operator, "sharded").remove(0);
     apply(&without(&role, "deployments", "delete"));
     await_report(&operator, &config, "because the controller sites.sharded.example.com manages deployments.apps");
-    let replica = Replica::start(&operator, &config);
+    let replica = Checked::start(&operator, &config);
     replica.await_unmet_need();
     apply(&role);
     CLUSTER.apply(&sites.object("sharded", "shop")).unwrap();
-    until("a shard to work", || replica.0.is_ready() && CLUSTER.get("deployments", "sharded/shop").unwrap().is_some());
+    eventually("a shard to work", || {
+        replica.0.is_ready() && CLUSTER.get("deployments", "sharded/shop").unwrap().is_some()
+    });
     assert!(!replica.get("/metrics").contains("code=\"403\""));
 }
 

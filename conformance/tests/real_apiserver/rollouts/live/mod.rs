@@ -1,7 +1,7 @@
 mod readiness;
 mod staging;
 
-use crate::failover::until;
+use crate::harness::eventually;
 use crate::http::Endpoint;
 use informer_blocking::prelude::*;
 use informer_core::rng::Rng;

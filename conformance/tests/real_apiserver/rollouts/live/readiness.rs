@@ -60,7 +60,7 @@ fn check_workload(resource: &Resource, image: &str, replicas: u64) {
     };
     if image.contains("bad") {
         let is_stuck = |pod: &Value| has_image(pod) && pod["status"]["phase"] == "Running";
-        until("a broken Pod", || {
+        eventually("a broken Pod", || {
             assert_ne!(verdict(&name)["status"], "True", "{name} {image}");
             pods(&name).iter().any(is_stuck) && !verdict(&name).is_null()
         });
@@ -96,7 +96,9 @@ fn check_job(image: &str) {
         "job",
         json!({"child": {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "job"}, "spec": spec}}),
     );
-    until("the end of the Job", || ["Ready", "JobFailed"].iter().any(|reason| verdict("job")["reason"] == *reason));
+    eventually("the end of the Job", || {
+        ["Ready", "JobFailed"].iter().any(|reason| verdict("job")["reason"] == *reason)
+    });
     let is_ready = verdict("job")["status"] == "True";
     assert_eq!(is_ready, !image.contains("bad"));
     let condition = if is_ready { "Complete" } else { "Failed" };
@@ -173,9 +175,9 @@ impl Family {
     }
 
     /// Waits until the parent's `Ready` has this reason for the current spec, and returns its message.
-    fn until(&self, reason: &str) -> String {
+    fn await_reason(&self, reason: &str) -> String {
         let parent = || cluster().get("databases", &format!("{}/a", self.namespace)).unwrap().unwrap();
-        until(&format!("{reason} in {}", self.namespace), || {
+        eventually(&format!("{reason} in {}", self.namespace), || {
             let parent = parent();
             let ready = condition(&parent, "Ready");
             ready["reason"] == reason && ready["observedGeneration"] == parent["metadata"]["generation"]
@@ -220,17 +222,17 @@ pub(super) fn definitions() -> [String; 3] {
 fn check_settling() {
     let family = Family::new("settling", CACHES, json!({"size": 1}));
     let operator = family.start_operator();
-    assert!(family.until("NoReadyCondition").contains("ready_when"));
+    assert!(family.await_reason("NoReadyCondition").contains("ready_when"));
     let ready = json!({"type": "Ready", "status": "True", "lastTransitionTime": "2020-01-01T00:00:00Z"});
     family.set_status(json!({"conditions": [ready]}));
-    family.until("Ready");
+    family.await_reason("Ready");
 
     let start = Instant::now();
     family.set_spec(json!({"size": 2}));
-    family.until("Settling");
+    family.await_reason("Settling");
     operator.stop(crate::harness::PATIENCE).unwrap();
     let operator = family.start_operator();
-    family.until("Ready");
+    family.await_reason("Ready");
     assert!(start.elapsed() >= Duration::from_secs(10), "{:?}", start.elapsed());
     operator.stop(crate::harness::PATIENCE).unwrap();
 }
@@ -240,13 +242,13 @@ fn check_pod() {
     let spec = |image: &str| json!({"containers": [{"name": "db", "image": image}]});
     let family = Family::new("pod-images", PODS, spec("db:1"));
     let operator = family.start_operator();
-    family.until("Ready");
+    family.await_reason("Ready");
     family.set_spec(spec("db:bad"));
-    family.until("NotReady");
+    family.await_reason("NotReady");
     assert!(!family.was_ready_in(2));
     assert!(family.reasons.lock().unwrap().contains(&(2, "Updating".into())));
     family.set_spec(spec("db:2"));
-    family.until("Ready");
+    family.await_reason("Ready");
     operator.stop(crate::harness::PATIENCE).unwrap();
 }
 
@@ -261,16 +263,16 @@ fn check_claim() {
     };
     let family = Family::new("expansion", CLAIMS, spec("1Gi"));
     let operator = family.start_operator();
-    family.until("NotBound");
+    family.await_reason("NotBound");
     family.set_status(json!({"phase": "Bound", "capacity": {"storage": "1Gi"}}));
-    family.until("Ready");
+    family.await_reason("Ready");
     family.set_spec(spec("2Gi"));
-    family.until("Resizing");
+    family.await_reason("Resizing");
     family.set_status(json!({"allocatedResourceStatuses": {"storage": "ControllerResizeInfeasible"}}));
-    family.until("ResizeFailed");
+    family.await_reason("ResizeFailed");
     assert!(!family.was_ready_in(2));
     family.set_status(json!({"allocatedResourceStatuses": null, "capacity": {"storage": "2Gi"}}));
-    family.until("Ready");
+    family.await_reason("Ready");
     operator.stop(crate::harness::PATIENCE).unwrap();
 }
 
@@ -278,7 +280,7 @@ fn check_schemas() {
     for (namespace, kind, reason) in [("no-status", ALERTS, "Ready"), ("no-conditions", BUCKETS, "NoReadinessRule")] {
         let family = Family::new(namespace, kind, json!({"size": 1}));
         let operator = family.start_operator();
-        assert_eq!(family.until(reason).contains("ready_when"), reason != "Ready");
+        assert_eq!(family.await_reason(reason).contains("ready_when"), reason != "Ready");
         operator.stop(crate::harness::PATIENCE).unwrap();
     }
 }

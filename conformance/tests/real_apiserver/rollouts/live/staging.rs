@@ -2,26 +2,25 @@
 
 use super::*;
 use crate::harness::PATIENCE;
-use crate::late_watches::LateWatches;
-use informer_blocking::{ManagerHandle, RunningController};
+use informer_blocking::RunningController;
 use informer_testkit::Fault;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
-use std::thread::JoinHandle;
+use test_support::LateWatches;
+use test_support::Replica;
 
 const NAMESPACE: &str = "staging";
 const PARENTS: usize = 8;
 const LIMIT: usize = 2;
 
-struct Replica {
+struct Release {
+    replica: Replica,
     proxy: LateWatches,
-    handle: ManagerHandle,
     controller: RunningController,
-    run: JoinHandle<()>,
 }
 
 /// The revision is the image. Without `is_staged`, this is the operator from before it had rollouts.
-fn start(revision: &'static str, is_staged: bool) -> Replica {
+fn start(revision: &'static str, is_staged: bool) -> Release {
     let proxy = LateWatches::to(cluster().config(), NAMESPACE);
     let timing = [4_000, 3_000, 100].map(Duration::from_millis);
     let election = LeaderElection::new("operator").timing(timing[0], timing[1], timing[2]);
@@ -43,17 +42,17 @@ fn start(revision: &'static str, is_staged: bool) -> Replica {
         cx.set_status(&parent, json!({}), [cx.readiness()?.into()])?;
         Ok(Outcome::done())
     });
-    // An injected fault may cost the Lease, which is one more way to crash.
-    Replica { proxy, controller, handle: manager.handle(), run: std::thread::spawn(|| drop(manager.run())) }
+    Release { replica: Replica::spawn(manager.handle(), || manager.run()), proxy, controller }
 }
 
-impl Replica {
+impl Release {
     /// Every further write of a running reconcile fails, as if the process had died.
-    fn crash(self) {
+    fn crash(mut self) {
         self.controller.abort();
         self.proxy.release();
-        self.handle.stop();
-        self.run.join().unwrap();
+        self.replica.handle.stop();
+        // An injected fault may cost the Lease, which is one more way to crash.
+        drop(self.replica.join());
     }
 }
 
@@ -98,26 +97,26 @@ fn states() -> BTreeMap<String, usize> {
 
 /// Replaces the replica several times under faults, and then lets one reach `expected`.
 fn deploy(rng: &mut Rng, revision: &'static str, expected: &[(&str, usize)]) {
-    let mut replica = start(revision, true);
+    let mut leader = start(revision, true);
     for _ in 0..4 {
-        until("the leader", || replica.handle.is_leader());
+        eventually("the leader", || leader.replica.handle.is_leader());
         let standby = start(revision, true);
         let resource = ["databases", "deployments"][rng.below(2) as usize];
         let fault = if rng.below(2) == 0 { Fault::lose_response() } else { Fault::fail(500) };
         cluster().inject(fault.method("PATCH").resource(resource).times(1 + rng.below(2)));
-        for lagging in [&replica, &standby].into_iter().filter(|_| rng.below(2) == 0) {
+        for lagging in [&leader, &standby].into_iter().filter(|_| rng.below(2) == 0) {
             lagging.proxy.hold_open();
         }
         std::thread::sleep(rng.span(Duration::from_millis(400)));
-        std::mem::replace(&mut replica, standby).crash();
+        std::mem::replace(&mut leader, standby).crash();
     }
     cluster().clear_faults();
-    replica.proxy.release();
+    leader.proxy.release();
     let expected: BTreeMap<_, _> = expected.iter().map(|(state, count)| (state.to_string(), *count)).collect();
-    crate::harness::eventually(revision, || {
+    eventually(revision, || {
         Some(states()).filter(|states| *states != expected).map_or(Ok(()), |states| Err(format!("{states:?}")))
     });
-    replica.crash();
+    leader.crash();
 }
 
 #[test]
@@ -135,12 +134,12 @@ fn limit_holds_through_crashes_and_a_rollback_touches_only_the_broken() {
     let take_touched = || {
         let stored = list(&DEPLOYMENTS, NAMESPACE);
         let images = stored.iter().map(|one| &one["spec"]["template"]["spec"]["containers"][0]["image"]);
-        until("the history", || history.lock().unwrap().images.values().eq(images.clone()));
+        eventually("the history", || history.lock().unwrap().images.values().eq(images.clone()));
         std::mem::take(&mut history.lock().unwrap().touched)
     };
 
     let unstaged = start("v1", false);
-    until("the fleet", || states().get("-, -, True") == Some(&PARENTS));
+    eventually("the fleet", || states().get("-, -, True") == Some(&PARENTS));
     unstaged.crash();
     let mut rng = seeded();
     deploy(&mut rng, "v1", &[("Complete, v1, True", PARENTS)]);
@@ -154,7 +153,9 @@ fn limit_holds_through_crashes_and_a_rollback_touches_only_the_broken() {
     assert_eq!((take_touched().len(), history.lock().unwrap().most_changing), (PARENTS, LIMIT));
 
     let restarted = start("v2", true);
-    until("the reconciles", || restarted.controller.counts().done >= PARENTS as u64 && restarted.controller.is_idle());
+    eventually("the reconciles", || {
+        restarted.controller.counts().done >= PARENTS as u64 && restarted.controller.is_idle()
+    });
     let is_call = |line: &&String| !line.contains("/leases") && !line.contains("watch=") && !line.contains("limit=");
     assert_eq!(restarted.proxy.requests().iter().find(is_call), None);
     restarted.crash();

@@ -1,16 +1,20 @@
 //! [`LateWatches`]: an HTTP proxy that can hold back watch responses, and passes all other requests at once.
 
+use crate::Acceptor;
 use informer_runtime::Config;
 use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
-use std::thread::{sleep, spawn};
+use std::thread::sleep;
 use std::time::Duration;
 
-pub(crate) struct LateWatches {
-    pub(crate) config: Config,
+/// A proxy that serves plain HTTP. Dropping it releases the watches.
+pub struct LateWatches {
+    /// For its clients.
+    pub config: Config,
     state: Arc<State>,
+    _acceptor: Acceptor,
 }
 
 struct State {
@@ -25,45 +29,41 @@ struct State {
 
 impl LateWatches {
     /// Adds the credentials of `upstream` to every request.
-    pub(crate) fn to(upstream: Config, namespace: &str) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let mut config = Config::from_url(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
-        config.namespace = namespace.into();
+    pub fn to(upstream: Config, namespace: &str) -> Self {
         let state = Arc::new(State {
             upstream,
             requests: Mutex::default(),
             held_below: AtomicUsize::new(0),
             throttled_probes: AtomicUsize::new(0),
         });
-        let weak = Arc::downgrade(&state);
-        spawn(move || {
-            while let (Ok((client, _)), Some(state)) = (listener.accept(), weak.upgrade()) {
-                spawn(move || forward(&client, &state));
-            }
-        });
-        LateWatches { config, state }
+        let shared = Arc::clone(&state);
+        let acceptor = Acceptor::threaded(move |client| forward(&client, &shared));
+        let config = Config::from_url(&acceptor.url()).unwrap().with_namespace(namespace);
+        LateWatches { config, state, _acceptor: acceptor }
     }
 
     /// Holds all watches except those of Leases.
-    pub(crate) fn hold(&self) {
+    pub fn hold(&self) {
         self.state.held_below.store(usize::MAX, SeqCst);
     }
 
     /// Holds only the watches that are already open.
-    pub(crate) fn hold_open(&self) {
+    pub fn hold_open(&self) {
         self.state.held_below.store(self.requests().len(), SeqCst);
     }
 
-    pub(crate) fn release(&self) {
+    /// Delivers what was held, and holds nothing more.
+    pub fn release(&self) {
         self.state.held_below.store(0, SeqCst);
     }
 
     /// Responds to the next `count` version probes with 429.
-    pub(crate) fn throttle_probes(&self, count: usize) {
+    pub fn throttle_probes(&self, count: usize) {
         self.state.throttled_probes.store(count, SeqCst);
     }
 
-    pub(crate) fn requests(&self) -> Vec<String> {
+    /// The request lines so far.
+    pub fn requests(&self) -> Vec<String> {
         self.state.requests.lock().unwrap().clone()
     }
 }

@@ -4,10 +4,11 @@
 //! thread starts two threads per connection, one for each direction. Only bytes from the server are tampered with.
 //! Faults that count bytes count them per connection, from the moment the fault is set.
 
-use crate::harness::eventually;
+use crate::eventually;
+use informer_testkit::__private::stable_listener;
 use socket2::SockRef;
 use std::io::{ErrorKind, Read, Write};
-use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
@@ -27,7 +28,7 @@ const MAX_CONNECTIONS: usize = 16;
 
 /// The fault that the proxy injects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Network {
+pub enum Network {
     /// No fault.
     Good,
     /// New connections are refused. Established ones continue.
@@ -48,13 +49,14 @@ pub(crate) enum Network {
 
 /// How often each fault was triggered.
 #[derive(Debug, Default)]
-pub(crate) struct Struck {
-    pub(crate) resets: AtomicUsize,
-    pub(crate) closes: AtomicUsize,
-    pub(crate) stalls: AtomicUsize,
-    pub(crate) cuts: AtomicUsize,
-    pub(crate) bursts: AtomicUsize,
-    pub(crate) drips: AtomicUsize,
+#[allow(missing_docs)] // Each field counts one variant of `Network`.
+pub struct Struck {
+    pub resets: AtomicUsize,
+    pub closes: AtomicUsize,
+    pub stalls: AtomicUsize,
+    pub cuts: AtomicUsize,
+    pub bursts: AtomicUsize,
+    pub drips: AtomicUsize,
 }
 
 struct Shared {
@@ -81,7 +83,7 @@ impl Shared {
 }
 
 /// A TCP proxy in front of the server.
-pub(crate) struct Proxy {
+pub struct Proxy {
     address: SocketAddr,
     shared: Arc<Shared>,
     acceptor: Option<JoinHandle<()>>,
@@ -89,12 +91,8 @@ pub(crate) struct Proxy {
 
 impl Proxy {
     /// Starts a proxy with no fault.
-    pub(crate) fn to(upstream: SocketAddr) -> Self {
-        // Like the server's port, this one is below the ephemeral range, so no outgoing connection takes it while the
-        // listener is closed.
-        let candidates = 10_000 + (std::process::id() % 5_000) as u16..20_000;
-        let listener = candidates.into_iter().find_map(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok());
-        let listener = listener.expect("a free port below the ephemeral range");
+    pub fn to(upstream: SocketAddr) -> Self {
+        let listener = stable_listener().unwrap();
         let address = listener.local_addr().expect("the listener is bound");
         let shared = Arc::new(Shared {
             upstream,
@@ -112,38 +110,36 @@ impl Proxy {
     }
 
     /// The address that informers connect to.
-    pub(crate) fn address(&self) -> SocketAddr {
+    pub fn address(&self) -> SocketAddr {
         self.address
     }
 
     /// Sets the fault. Returns once the listener has been opened or closed to match.
-    pub(crate) fn set(&self, network: Network) {
+    pub fn set(&self, network: Network) {
         let mut now = self.shared.network.lock().unwrap_or_else(PoisonError::into_inner);
         *now = (network, now.1 + 1);
         drop(now);
         let wanted = network != Network::Refusing;
-        eventually("the listener matches the fault", || {
-            if self.shared.listens.load(Ordering::Relaxed) == wanted { Ok(()) } else { Err(format!("{network:?}")) }
-        });
+        eventually("the listener matches the fault", || self.shared.listens.load(Ordering::Relaxed) == wanted);
     }
 
     /// Ends all established connections.
-    pub(crate) fn cut(&self) {
+    pub fn cut(&self) {
         self.shared.epoch.fetch_add(1, Ordering::Relaxed);
     }
 
     /// How often each fault was triggered.
-    pub(crate) fn struck(&self) -> &Struck {
+    pub fn struck(&self) -> &Struck {
         &self.shared.struck
     }
 
     /// The number of connections accepted so far.
-    pub(crate) fn accepted(&self) -> usize {
+    pub fn accepted(&self) -> usize {
         self.shared.accepted.load(Ordering::Relaxed)
     }
 
     /// The number of open connections.
-    pub(crate) fn open(&self) -> usize {
+    pub fn open(&self) -> usize {
         self.shared.open.load(Ordering::Relaxed)
     }
 }
@@ -348,6 +344,6 @@ impl Connection {
 }
 
 /// True if a read timed out.
-fn is_idle(error: &std::io::Error) -> bool {
+pub(crate) fn is_idle(error: &std::io::Error) -> bool {
     matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted)
 }

@@ -1,0 +1,24 @@
+//! What the tests of several crates share. It is not published; users have `informer-testkit`.
+//!
+//! Every socket is on 127.0.0.1.
+
+#[cfg(unix)]
+pub mod cluster;
+mod late_watches;
+mod listener;
+mod mock_proxy;
+mod proxy;
+mod relay;
+mod replica;
+mod wait;
+
+#[cfg(feature = "tokio")]
+pub mod asynchronous;
+
+pub use late_watches::LateWatches;
+pub use listener::{Acceptor, free_address, listen};
+pub use mock_proxy::MockProxy;
+pub use proxy::{Network, Proxy, Struck};
+pub use relay::{Relay, splice, splice_in_turns};
+pub use replica::{Exit, Replica};
+pub use wait::{Check, TIMEOUT, eventually};

@@ -1,5 +1,5 @@
 //! [`RunningInformer`]: one informer without a factory.
 //!
-//! The macro is in `runtime/src/wrappers/standalone.rs`, and is shared by all adapters.
+//! The macro is in `runtime/src/adapters/wrappers/standalone.rs`, and is shared by all adapters.
 
 informer_runtime::running_informer!(AsyncListerWatcher, async await);

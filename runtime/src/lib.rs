@@ -5,42 +5,80 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
-#[doc(hidden)]
-pub mod __private;
-pub mod api;
-pub mod cache;
+// The folders group the modules, but are not modules themselves. The paths of the modules are released, and users' log filters
+// name them as `tracing` targets.
+
+// Base: errors, locks, clocks and observers.
+#[path = "base/clock.rs"]
 pub mod clock;
-mod compat;
-pub mod config;
-pub mod controller;
+#[path = "base/error/mod.rs"]
 pub mod error;
-pub mod events;
-#[cfg(feature = "async")]
 #[doc(hidden)]
-pub mod executor;
-pub mod exports;
-pub mod factory;
-#[doc(hidden)]
+#[path = "base/guard/mod.rs"]
 pub mod guard;
-pub mod handler;
-pub mod informer;
-pub mod leader;
-pub mod manager;
+#[path = "base/observe/mod.rs"]
 pub mod observe;
+#[doc(hidden)]
+#[path = "base/sync/mod.rs"]
+pub mod sync;
+
+// The client: configuration, HTTP and the API verbs.
+#[path = "client/api/mod.rs"]
+pub mod api;
+#[path = "client/config/mod.rs"]
+pub mod config;
+#[doc(hidden)]
+#[path = "client/transport/mod.rs"]
+pub mod transport;
+
+// Informers: caches, handlers and their factory.
+#[path = "informers/cache/mod.rs"]
+pub mod cache;
+#[path = "informers/events/mod.rs"]
+pub mod events;
+#[path = "informers/factory/mod.rs"]
+pub mod factory;
+#[path = "informers/handler/mod.rs"]
+pub mod handler;
+#[path = "informers/informer/mod.rs"]
+pub mod informer;
+
+// Operators: controllers, children and status, and the manager that runs them.
+#[path = "operators/controller/mod.rs"]
+pub mod controller;
+#[path = "operators/leader/mod.rs"]
+pub mod leader;
+#[path = "operators/manager/mod.rs"]
+pub mod manager;
+#[path = "operators/operator/mod.rs"]
 mod operator;
-pub mod prelude;
+#[path = "operators/program/mod.rs"]
 mod program;
-#[cfg(all(test, shuttle))]
-mod schedules;
+#[path = "operators/sharding/mod.rs"]
 pub mod sharding;
 #[doc(hidden)]
-pub mod sync;
-#[doc(hidden)]
+#[path = "operators/testing.rs"]
 pub mod testing;
-#[doc(hidden)]
-pub mod transport;
+#[path = "operators/workqueue/mod.rs"]
 pub mod workqueue;
+
+// What the adapters are built from.
+#[cfg(feature = "async")]
+#[doc(hidden)]
+#[path = "adapters/executor/mod.rs"]
+pub mod executor;
+#[path = "adapters/exports.rs"]
+pub mod exports;
+#[path = "adapters/prelude.rs"]
+pub mod prelude;
+#[path = "adapters/wrappers/mod.rs"]
 mod wrappers;
+
+#[doc(hidden)]
+pub mod __private;
+mod compat;
+#[cfg(all(test, shuttle))]
+mod schedules;
 
 pub use compat::*;
 pub use config::Config;

@@ -7,6 +7,8 @@ const CORE: &str = "time rng escape redact object guard event selector queue wir
     operator controller credentials leader sharding __private compat";
 const RUNTIME: &str = "error sync clock guard observe config transport api cache handler informer events factory workqueue \
     operator controller testing leader sharding manager program executor __private wrappers exports prelude compat";
+/// Folders of the runtime that hold top-level modules.
+const RUNTIME_GROUPS: [&str; 5] = ["base", "client", "informers", "operators", "adapters"];
 const ADAPTER: &str =
     "time socket transport client shared request driver items informer factory controller standalone manager operator";
 
@@ -52,13 +54,16 @@ fn modules_import_only_lower_layers() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name).join("src");
         let compat = fs::read_to_string(root.join("compat.rs")).unwrap_or_default();
         let layer = |module: &str| order.split(' ').position(|layer| layer == module);
-        for module in entries(&root).into_iter().filter(|path| stem(path) != "lib") {
+        let is_group = |path: &Path| name == "runtime" && RUNTIME_GROUPS.contains(&stem(path).as_str());
+        let modules =
+            entries(&root).into_iter().flat_map(|path| if is_group(&path) { entries(&path) } else { vec![path] });
+        for module in modules.filter(|path| stem(path) != "lib") {
             let Some(own) = layer(&stem(&module)) else {
                 faults.push(format!("{name}: {} is in no layer", stem(&module)));
                 continue;
             };
-            for file in files(module) {
-                let path = file.strip_prefix(&root).unwrap();
+            for file in files(module.clone()) {
+                let path = file.strip_prefix(module.parent().unwrap()).unwrap();
                 let depth = path.components().count() - usize::from(stem(path) == "mod");
                 for import in imports(&fs::read_to_string(&file).unwrap(), depth) {
                     if layer(&import) > Some(own) || compat.contains(&format!("pub mod {import} {{")) {

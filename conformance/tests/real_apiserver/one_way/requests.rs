@@ -297,7 +297,9 @@ mod live {
         let _running = site.run(&operator(&site));
         let deny_note = |_: &_, db: &Value| match db["metadata"]["annotations"][NOTE] {
             Value::Null => Ok(()),
-            _ => Err(Denial::forbidden("unknown annotation")),
+            Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) | Value::Object(_) => {
+                Err(Denial::forbidden("unknown annotation"))
+            }
         };
         let _webhook = site.cluster.validating_webhook("dbs", deny_note).unwrap();
         site.create("a", json!({"replicas": 0}));

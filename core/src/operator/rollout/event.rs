@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug)]
 pub enum RolloutEvent {
     /// The reconciler calls `may_roll_out`.
-    Gate,
+    MayRollOut,
     /// A child is about to be written.
     Write(ChildWrite),
     /// A child is about to be pruned.
@@ -40,7 +40,7 @@ pub enum RolloutEnding {
         readiness: Readiness,
         /// It has skipped a child.
         has_skipped: bool,
-        /// It has taken a slot through the gate, and then changed nothing.
+        /// It has taken a slot through `may_roll_out`, and then changed nothing.
         is_untouched: bool,
     },
     /// It waits for something.

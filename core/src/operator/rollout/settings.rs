@@ -85,8 +85,8 @@ impl Rollout {
 #[derive(Clone, Debug)]
 pub struct RolloutRules {
     settings: Rollout,
-    /// The library ends the controller's reconciles, so it sees each change and each failure. Otherwise the reconciler calls the
-    /// gate, and an edit does not wait.
+    /// The library ends the controller's reconciles, so it sees each change and each failure. Otherwise the reconciler calls
+    /// `may_roll_out`, and an edit does not wait.
     pub(super) is_automatic: bool,
 }
 

@@ -194,7 +194,7 @@ INCOMPLETE plan for 4 parents: no changes found.";
 }
 
 #[test]
-fn plan_passes_the_rollout_gate_and_counts_changed_children_as_ready() {
+fn plan_ignores_the_rollout_and_counts_changed_children_as_ready() {
     with_cluster(|cluster| {
         cluster.install("1", &["a", "b", "held"]);
         let widgets = cluster.factory.client().api::<Widget>();

@@ -12,7 +12,7 @@ fn start(widgets: Informer<DynamicObject>, maps: &Informer<DynamicObject>, revis
     controller.ready_when(ConfigMap::resource(), rule).rollout(rollout).start(move |key, cx| {
         reconcile!({
             let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
-            // Pruning is reached although the gate may be closed.
+            // Pruning is reached although `may_roll_out` may be false.
             let mut result = Ok(());
             if wait!(cx.may_roll_out(&widget))? {
                 let suffix = widget.parse::<Value>()?["spec"]["suffix"].as_str().unwrap_or_default().to_string();
@@ -273,7 +273,7 @@ fn each_shard_has_its_own_slots() {
 }
 
 #[test]
-fn gate_fails_clearly_if_the_state_could_not_be_kept() {
+fn may_roll_out_fails_clearly_if_the_state_could_not_be_kept() {
     with_cluster(|cluster| {
         cluster.put::<Widget>("w", json!({"spec": {}}));
         let spec = InformerSpec::<informer_core::object::MetadataOnly<DynamicObject>>::of(Widget::resource());

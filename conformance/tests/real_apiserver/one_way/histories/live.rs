@@ -204,7 +204,7 @@ fn restore_without_workloads(fleet: &mut Fleet) {
 }
 
 fn parents_are_paused_while_they_hold_slots(fleet: &mut Fleet) {
-    // A reconciler that calls the gate sets `Ready` itself, and this one has applied no child.
+    // A reconciler that calls `may_roll_out` sets `Ready` itself, and this one has applied no child.
     let ready = match fleet.form {
         Form::Reconciler => "Unknown",
         Form::GateCall => "False",

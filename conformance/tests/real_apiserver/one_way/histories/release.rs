@@ -75,7 +75,7 @@ impl Release {
                 let dbs = manager.factory().informer_with(InformerSpec::new().namespace(&namespace));
                 let controller = process.declare(Controller::new(dbs).field_manager("db-operator"));
                 let process = Arc::clone(&process);
-                controller.start(move |key, cx| Arc::clone(&process).reconcile_with_gate(key, cx));
+                controller.start(move |key, cx| Arc::clone(&process).reconcile_with_may_roll_out(key, cx));
                 Ok(())
             }),
         }
@@ -119,7 +119,11 @@ impl Process {
         Ok(End::complete())
     }
 
-    async fn reconcile_with_gate(self: Arc<Self>, key: Key, cx: Context<Db>) -> Result<Outcome, ReconcileError> {
+    async fn reconcile_with_may_roll_out(
+        self: Arc<Self>,
+        key: Key,
+        cx: Context<Db>,
+    ) -> Result<Outcome, ReconcileError> {
         let Some(db) = cx.get(&key) else { return Ok(Outcome::done()) };
         let result = async {
             let settings = self.prepare(&db, &cx).await?;

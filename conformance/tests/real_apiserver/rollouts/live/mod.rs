@@ -1,5 +1,5 @@
 mod readiness;
-mod staging;
+mod releases;
 
 use crate::harness::eventually;
 use crate::http::Endpoint;

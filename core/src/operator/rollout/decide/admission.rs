@@ -1,4 +1,4 @@
-//! Decides whether a write, a deletion or a call of the gate may go ahead.
+//! Decides whether a write, a deletion or a call of `may_roll_out` may go ahead.
 
 use super::Case;
 use crate::operator::children::Alteration;
@@ -10,7 +10,7 @@ use crate::operator::rollout::state::RolloutPhase;
 impl Case<'_> {
     pub(super) fn request(&mut self, event: &RolloutEvent) -> Decision {
         let allowed = Decision { is_allowed: true, ..Decision::default() };
-        if matches!(event, RolloutEvent::Gate) && self.has_passed_gate() {
+        if matches!(event, RolloutEvent::MayRollOut) && self.only_skips_a_child() {
             return allowed;
         }
         if let Some(phase) = self.phase_without_new_slot() {
@@ -61,7 +61,7 @@ impl Case<'_> {
     }
 
     /// True if it has had its turn, and only skips a child. That child is decided about when it is applied.
-    fn has_passed_gate(&self) -> bool {
+    fn only_skips_a_child(&self) -> bool {
         self.notes().has_skipped && !self.parent.has_pending_edit() && !self.parent.is_held()
     }
 

@@ -42,7 +42,7 @@ impl RolloutRules {
         let mut case = Case { rules: self, key, parent, slots, cache, now };
         let decision = match event {
             RolloutEvent::End(ending) => case.end(ending),
-            RolloutEvent::Gate | RolloutEvent::Write(_) | RolloutEvent::Prune => case.request(event),
+            RolloutEvent::MayRollOut | RolloutEvent::Write(_) | RolloutEvent::Prune => case.request(event),
         };
         let may_write_later =
             self.is_automatic && decision.write.as_ref().is_some_and(|state| case.stays_complete(state));
@@ -81,7 +81,7 @@ impl Case<'_> {
 
     /// Whether the children were ready before this revision. An error of the reconciler says nothing about that.
     fn is_ready(&self, notes: &Notes) -> bool {
-        // A certificate that is being renewed before the gate does not make the parent a broken one.
+        // A certificate that is being renewed before `may_roll_out` does not make the parent a broken one.
         let mut counted = self
             .parent
             .children

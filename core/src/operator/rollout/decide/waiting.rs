@@ -71,7 +71,7 @@ impl Case<'_> {
         let mut notes = if waiting.is_some() { self.notes() } else { Notes::default() };
         let blocked = match event {
             RolloutEvent::Write(write) if can_store(&write.id) => Some((write.id.clone(), write.hash)),
-            RolloutEvent::Write(_) | RolloutEvent::Gate | RolloutEvent::Prune | RolloutEvent::End(_) => None,
+            RolloutEvent::Write(_) | RolloutEvent::MayRollOut | RolloutEvent::Prune | RolloutEvent::End(_) => None,
         };
         let is_first_refusal = notes.blocked.is_none() && blocked.is_some();
         if notes != Notes::default() && !is_first_refusal {

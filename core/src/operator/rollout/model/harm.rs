@@ -5,15 +5,15 @@
 //! | The release's Pods | Victims at most |
 //! |---|---|
 //! | Never become ready, or it forgets them | `max_parents`, by default 1 |
-//! | Crash after they were ready, without a gate call | Twice the widest limit, and that limit again for each failover |
-//! | The same, with a gate call | No bound: a completed parent never holds a slot again |
+//! | Crash after they were ready, without `may_roll_out` | Twice the widest limit, and that limit again for each failover |
+//! | The same, with `may_roll_out` | No bound: a completed parent never holds a slot again |
 //!
 //! A victim does not count if it
 //!
 //! - was released, deleted or restored, all of which free its slot;
-//! - was admitted with an edit while it was not ready, or with any edit if the reconciler calls the gate;
-//! - held a slot for the previous release, and was not ready, or the reconciler calls the gate;
-//! - was scaled to zero, unless it was ready when it was admitted and there is no gate call;
+//! - was admitted with an edit while it was not ready, or with any edit if the reconciler calls `may_roll_out`;
+//! - held a slot for the previous release, and was not ready, or the reconciler calls `may_roll_out`;
+//! - was scaled to zero, unless it was ready when it was admitted and `may_roll_out` is not called;
 //! - was not ready when it was admitted, more than the repair timeout ago, and neither is the next victim;
 //! - was paused, if its Pods are ready at times or were only forgotten;
 //! - crashes late, and was edited, or no other parent waited.

@@ -61,14 +61,14 @@ fn run_history(seed: u64, is_automatic: bool) {
 }
 
 #[test]
-fn harm_is_bounded_and_rollouts_finish_without_a_gate_call() {
+fn harm_is_bounded_and_rollouts_finish_without_may_roll_out() {
     for seed in seeds() {
         run_history(seed, true);
     }
 }
 
 #[test]
-fn harm_is_bounded_and_rollouts_finish_with_a_gate_call() {
+fn harm_is_bounded_and_rollouts_finish_with_may_roll_out() {
     for seed in seeds() {
         run_history(seed, false);
     }

@@ -1,6 +1,6 @@
 //! [`Reconcile`]: one run of a reconciler and the runtime around it, one request at a time.
 //!
-//! The reconciler applies a ConfigMap, a StatefulSet and a Service. If it calls the gate, it does so first.
+//! The reconciler applies a ConfigMap, a StatefulSet and a Service. If it calls `may_roll_out`, it does so first.
 
 use super::cluster::{CONFIG, Child, Flaw, KINDS, Parent, SERVICE, WORKLOAD};
 use super::world::{Operator, START_SECONDS, World, key};
@@ -44,7 +44,7 @@ pub(super) struct Reconcile {
 #[derive(Clone, Copy)]
 enum Step {
     Begin,
-    Gate,
+    MayRollOut,
     Compare(usize),
     Write(usize),
     Prune,
@@ -91,7 +91,7 @@ impl Reconcile {
             (Exchange::Read(event), _) => self.decide_on_server(world, event),
             (Exchange::Write(event, decision, patch), _) => self.write_state(world, event, *decision, patch),
             (Exchange::None, Step::Begin) => self.begin(world),
-            (Exchange::None, Step::Gate) => self.ask(world, RolloutEvent::Gate, Step::Compare(CONFIG)),
+            (Exchange::None, Step::MayRollOut) => self.ask(world, RolloutEvent::MayRollOut, Step::Compare(CONFIG)),
             (Exchange::None, Step::Compare(kind)) => self.compare(world, kind),
             (Exchange::None, Step::Write(kind)) => self.write_child(world, kind),
             (Exchange::None, Step::Prune) => self.prune(world),
@@ -132,7 +132,7 @@ impl Reconcile {
             self.failure = Some(Failure::Lasting);
             self.next = Step::End;
         } else {
-            self.next = if world.setup.is_automatic { Step::Compare(CONFIG) } else { Step::Gate };
+            self.next = if world.setup.is_automatic { Step::Compare(CONFIG) } else { Step::MayRollOut };
         }
     }
 
@@ -397,7 +397,7 @@ impl Reconcile {
             world.operator.timers.extend(decision.recheck.map(|delay| (world.now + delay.as_secs(), self.index)));
         } else if decision.is_admitted {
             self.is_admitted = true;
-            self.is_untouched = decision.takes_slot && matches!(event, RolloutEvent::Gate);
+            self.is_untouched = decision.takes_slot && matches!(event, RolloutEvent::MayRollOut);
         } else if !decision.is_allowed {
             self.refusal = Some(decision);
             self.next = Step::End;

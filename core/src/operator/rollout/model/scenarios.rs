@@ -91,7 +91,7 @@ fn errors_of_the_new_process_make_no_parent_a_repair() {
 }
 
 #[test]
-fn edit_of_every_parent_needs_slots_unless_the_reconciler_calls_the_gate() {
+fn edit_of_every_parent_needs_slots_unless_the_reconciler_calls_may_roll_out() {
     for (mut world, victims) in both_forms().into_iter().zip([2, 6]) {
         world.happen_to_all(Incident::Edit);
         world.deploy(broken(Flaw::NeverReady));

@@ -4,7 +4,7 @@ use super::*;
 use RolloutPhase::{Complete, Held, Progressing, Released, Repairing, Waiting};
 
 #[test]
-fn gate_decides_by_state_and_annotation() {
+fn may_roll_out_decides_by_state_and_annotation() {
     let annotations = ["", "hold", "Hold!", "release:v2", "release:v1"];
     for (stored, expected) in [
         (state(Complete, "v1"), [Waiting, Held, Held, Released, Waiting]),
@@ -18,7 +18,7 @@ fn gate_decides_by_state_and_annotation() {
                 let mut case = Fixture::new("v2", is_automatic).without_free_slot();
                 case.store(&stored);
                 case.annotate(annotation);
-                case.phase_after(RolloutEvent::Gate)
+                case.phase_after(RolloutEvent::MayRollOut)
             });
             assert_eq!(phases, expected, "{stored:?}");
         }
@@ -57,7 +57,7 @@ fn edited_parent_waits_and_gives_the_command_that_releases_it() {
 }
 
 #[test]
-fn edit_does_not_wait_if_the_parent_is_broken_or_calls_the_gate() {
+fn edit_does_not_wait_if_the_parent_is_broken_or_calls_may_roll_out() {
     for (is_automatic, is_ready, expected) in [(true, false, Repairing), (false, true, Progressing)] {
         let mut case = Fixture::new("v2", is_automatic).without_free_slot();
         case.edit();
@@ -70,9 +70,9 @@ fn edit_does_not_wait_if_the_parent_is_broken_or_calls_the_gate() {
 fn edit_that_was_applied_does_not_admit_the_parent_to_the_next_revision() {
     let mut case = Fixture::new("v1", false).without_free_slot();
     case.edit();
-    case.decide(RolloutEvent::Gate);
+    case.decide(RolloutEvent::MayRollOut);
     case.rules = RolloutRules::new(Rollout::new("v2"), false);
-    assert_eq!(case.phase_after(RolloutEvent::Gate), Waiting);
+    assert_eq!(case.phase_after(RolloutEvent::MayRollOut), Waiting);
 }
 
 #[test]
@@ -160,14 +160,14 @@ fn changed_input_of_a_blocked_child_is_reported() {
 }
 
 #[test]
-fn parent_that_skips_passes_the_gate_unless_held_but_its_writes_wait() {
+fn parent_that_skips_may_roll_out_unless_held_but_its_writes_wait() {
     let mut case = admitted().without_free_slot();
     case.children[0].is_applied = false;
     case.decide(skipped());
-    assert!(case.decide(RolloutEvent::Gate).is_allowed);
+    assert!(case.decide(RolloutEvent::MayRollOut).is_allowed);
     assert!(!case.decide(change()).is_allowed);
     case.annotate("hold");
-    assert!(!case.decide(RolloutEvent::Gate).is_allowed);
+    assert!(!case.decide(RolloutEvent::MayRollOut).is_allowed);
 }
 
 #[test]

@@ -124,7 +124,7 @@ fn lost_write_of_a_relapse_is_repeated_so_that_its_reservation_ends() {
     assert!(case.decide_only(&complete(false)).takes_slot);
     case.slots.reserve(&case.key, "uid", Version::new("1"));
     case.slots.begin_term(Duration::ZERO, Vec::new());
-    case.decide(RolloutEvent::Gate);
+    case.decide(RolloutEvent::MayRollOut);
     assert_eq!(case.phase_after(complete(true)), Progressing);
 }
 

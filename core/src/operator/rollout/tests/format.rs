@@ -113,7 +113,7 @@ fn conditions_of_release_9c0085d_keep_their_meaning() {
             assert_eq!(case.state(), stored);
             assert_eq!(case.rules.counted_phase(&case.candidate()), phase);
 
-            let decision = case.decide(RolloutEvent::Gate);
+            let decision = case.decide(RolloutEvent::MayRollOut);
             assert_eq!(decision.is_allowed, is_allowed, "{phase:?}");
             assert!(!decision.takes_slot && decision.obstacle.is_none(), "{phase:?}");
             // Only a parent that waits gets notes.
@@ -123,8 +123,8 @@ fn conditions_of_release_9c0085d_keep_their_meaning() {
     }
 }
 
-/// What the gate of commit 9c0085d does with a parent that has children, and no edit or annotation. It is frozen.
-fn gate_of_9c0085d(parent: &Value, revision: &str) -> &'static str {
+/// What `may_roll_out` of commit 9c0085d does with a parent that has children, and no edit or annotation. It is frozen.
+fn decision_of_9c0085d(parent: &Value, revision: &str) -> &'static str {
     let condition = items(&parent["status"]["conditions"]).iter().find(|one| one["type"] == "RolledOut").unwrap();
     let message = text(&condition["message"]);
     let (completed, target) = message.split_once(" -> ").unwrap_or((message, message));
@@ -141,7 +141,7 @@ fn gate_of_9c0085d(parent: &Value, revision: &str) -> &'static str {
 
 #[test]
 fn release_9c0085d_understands_what_is_written() {
-    let meanings = |case: &Fixture| ["v1", "v2"].map(|revision| gate_of_9c0085d(&case.parent, revision));
+    let meanings = |case: &Fixture| ["v1", "v2"].map(|revision| decision_of_9c0085d(&case.parent, revision));
 
     let mut waiting = automatic().without_free_slot();
     waiting.decide(change());

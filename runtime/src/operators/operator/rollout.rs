@@ -21,33 +21,33 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// Implements `cx.may_roll_out`. Not generic, so that the future is not compiled in the user's crate.
-pub(crate) fn start_gate(session: Result<Session, Error>) -> Pending<'static, bool> {
+pub(crate) fn start_may_roll_out(session: Result<Session, Error>) -> Pending<'static, bool> {
     Box::pin(async move {
         let session = session?;
-        let result = pass_gate(&session).await;
+        let result = may_roll_out(&session).await;
         result.inspect_err(|error| session.scope.progress().lock().fail(error))
     })
 }
 
-async fn pass_gate(session: &Session) -> Result<bool, Error> {
+async fn may_roll_out(session: &Session) -> Result<bool, Error> {
     let rollout = ParentRollout::new(session)?;
     session.prepare_readiness().await;
-    let is_allowed = rollout.request(RolloutEvent::Gate).await?;
+    let is_allowed = rollout.request(RolloutEvent::MayRollOut).await?;
     let mut progress = session.scope.progress().lock();
     progress.unapplied -= 1;
-    progress.has_reached_gate = true;
+    progress.has_called_may_roll_out = true;
     Ok(is_allowed)
 }
 
 /// Gets a slot for a write or a deletion that needs one. Fails if the parent has to wait.
 pub(super) async fn require_slot(session: &Session, event: RolloutEvent) -> Result<(), Error> {
-    let is_staged = {
+    let has_rollout = {
         let progress = session.scope.progress().lock();
-        // A reconciler that calls the gate itself decides what comes before it, and what it does if that is closed.
+        // A reconciler that calls `may_roll_out` itself decides what comes before it, and what it does if that is false.
         let is_closed = progress.awaits_rollout() && !progress.was_refused_a_slot;
-        session.state.policy.is_some() || (progress.has_reached_gate && !is_closed)
+        session.state.policy.is_some() || (progress.has_called_may_roll_out && !is_closed)
     };
-    if !is_staged || session.state.fleet.is_none() || ParentRollout::new(session)?.request(event).await? {
+    if !has_rollout || session.state.fleet.is_none() || ParentRollout::new(session)?.request(event).await? {
         return Ok(());
     }
     session.scope.progress().lock().was_refused_a_slot = true;
@@ -139,7 +139,7 @@ impl<'a> ParentRollout<'a> {
         let mut progress = scope.progress().lock();
         if decision.is_admitted {
             progress.admission = Admission::Admitted;
-            progress.is_untouched = decision.takes_slot && matches!(event, RolloutEvent::Gate);
+            progress.is_untouched = decision.takes_slot && matches!(event, RolloutEvent::MayRollOut);
         } else if !decision.is_allowed && !progress.awaits_rollout() {
             progress.admission = Admission::Refused { obstacle: decision.obstacle, missing: decision.missing };
         }

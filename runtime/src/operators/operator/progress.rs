@@ -27,7 +27,7 @@ pub(crate) struct Progress {
     pub(super) applied: Vec<Arc<ChildState>>,
     pub(super) admission: Admission,
     /// `may_roll_out` has returned.
-    pub(crate) has_reached_gate: bool,
+    pub(crate) has_called_may_roll_out: bool,
     /// A call has failed because the parent has to wait for a rollout.
     pub(crate) was_refused_a_slot: bool,
     /// What the rollout reads of the parent, after its last write in this reconcile.

@@ -60,7 +60,7 @@ pub(crate) fn skip_child(scope: Option<&dyn Reconcile>, resource: &Resource, chi
 }
 
 pub(super) async fn prune(session: &Session) -> Result<(), Error> {
-    // A parent that waits has not applied the children after the gate.
+    // A parent that waits has not applied the children after `may_roll_out`.
     let is_waiting = session.scope.progress().lock().awaits_rollout();
     if session.parent.is_terminating || is_waiting {
         return Ok(());
@@ -73,8 +73,8 @@ pub(super) async fn prune(session: &Session) -> Result<(), Error> {
         pruning.forget_deleted();
     }
     session.scope.progress().lock().has_finished_pruning = true;
-    let is_staged = session.state.policy.is_some() || session.scope.progress().lock().has_reached_gate;
-    if is_staged { end_complete(session).await } else { Ok(()) }
+    let has_rollout = session.state.policy.is_some() || session.scope.progress().lock().has_called_may_roll_out;
+    if has_rollout { end_complete(session).await } else { Ok(()) }
 }
 
 async fn delete_all(session: &Session) -> Result<(), Error> {

@@ -61,8 +61,8 @@ impl Run {
         verdict
     }
 
-    /// Ends the run of a reconciler that calls the gate itself, and has returned before it although its parent is changing.
-    pub(crate) async fn conclude_before_gate(self, verdict: Verdict) -> Verdict {
+    /// Ends the run of a reconciler that calls `may_roll_out` itself, and has returned before it although its parent is changing.
+    pub(crate) async fn conclude_before_may_roll_out(self, verdict: Verdict) -> Verdict {
         let result = async { rollout::end(&self.session()?, RolloutEnding::Paused).await };
         result.await.map_or_else(|error| Verdict::Retry(error.to_string()), |()| verdict)
     }

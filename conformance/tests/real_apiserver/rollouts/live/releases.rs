@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use test_support::LateWatches;
 use test_support::Replica;
 
-const NAMESPACE: &str = "staging";
+const NAMESPACE: &str = "releases";
 const PARENTS: usize = 8;
 const LIMIT: usize = 2;
 
@@ -19,8 +19,8 @@ struct Release {
     controller: RunningController,
 }
 
-/// The revision is the image. Without `is_staged`, this is the operator from before it had rollouts.
-fn start(revision: &'static str, is_staged: bool) -> Release {
+/// The revision is the image. Without `has_rollout`, this is the operator from before it had rollouts.
+fn start(revision: &'static str, has_rollout: bool) -> Release {
     let proxy = LateWatches::to(cluster().config(), NAMESPACE);
     let timing = [4_000, 3_000, 100].map(Duration::from_millis);
     let election = LeaderElection::new("operator").timing(timing[0], timing[1], timing[2]);
@@ -30,12 +30,12 @@ fn start(revision: &'static str, is_staged: bool) -> Release {
         |resource| manager.factory().informer_with(InformerSpec::<DynamicObject>::of(resource).namespace(NAMESPACE));
     let mut controller =
         Controller::new(informer(DATABASES)).field_manager("test").manages(&informer(DEPLOYMENTS)).workers(8);
-    if is_staged {
+    if has_rollout {
         controller = controller.rollout(Rollout::new(revision).max_parents(LIMIT));
     }
     let controller = controller.start(move |key, cx| {
         let Some(parent) = cx.get(&key) else { return Ok(Outcome::done()) };
-        if !is_staged || cx.may_roll_out(&parent)? {
+        if !has_rollout || cx.may_roll_out(&parent)? {
             cx.apply_child(&parent, workload(&DEPLOYMENTS, key.name(), revision, 1))?;
             cx.prune_children(&parent)?;
         }

@@ -19,7 +19,7 @@ use informer_core::queue::Priority;
 use informer_core::{DynamicObject, Object};
 #[cfg(feature = "metrics")]
 use {
-    informer_core::__private::{ParentCache, Phase, RolloutState},
+    informer_core::__private::{ParentCache, RolloutPhase, RolloutState},
     informer_core::Key,
     informer_core::time::Duration,
 };
@@ -32,7 +32,7 @@ pub(crate) type Connect = fn(&Context<DynamicObject>) -> Arc<dyn SendRequest>;
 pub(crate) struct RolloutStatus {
     #[cfg_attr(not(feature = "http-server"), allow(dead_code))]
     pub(crate) summary: String,
-    pub(crate) counts: [(Phase, usize); 6],
+    pub(crate) counts: [(RolloutPhase, usize); 6],
     /// The parents that are changing, with the time since they were admitted.
     pub(crate) changing: Vec<(Key, RolloutState, Duration)>,
 }
@@ -78,7 +78,7 @@ impl ControllerCore {
         fleet.slots.lock().reconciled(system_wall_clock(), &scope.key, is_waiting);
     }
 
-    /// Ends the reconcile of a reconciler that calls the gate itself.
+    /// Ends the reconcile of a reconciler that calls `may_roll_out` itself.
     pub(super) fn conclude_rollout(
         &self,
         scope: &Arc<ReconcileScope>,
@@ -89,14 +89,14 @@ impl ControllerCore {
         if progress.was_refused_a_slot && matches!(verdict, Verdict::Retry(_)) {
             return Some(Box::pin(std::future::ready(Verdict::Done)));
         }
-        let has_returned_early = !progress.has_reached_gate && describe_failure(verdict).is_none();
+        let has_returned_early = !progress.has_called_may_roll_out && describe_failure(verdict).is_none();
         drop(progress);
         if !has_returned_early || !fleet.state_of(&scope.key)?.phase.is_changing() {
             return None;
         }
         let cx = Context { scope: Some(Arc::clone(scope)), ..Context::new(Lister::of([])) };
         let run = Run::new(scope.clone(), self.connect?(&cx), fleet.parent(&scope.key)?);
-        let conclusion = crate::guard::guarded(run.conclude_before_gate(verdict.clone()));
+        let conclusion = crate::guard::guarded(run.conclude_before_may_roll_out(verdict.clone()));
         Some(Box::pin(async move { conclusion.await.unwrap_or_else(Verdict::Panicked) }))
     }
 
@@ -106,7 +106,7 @@ impl ControllerCore {
         let state = self.scope.operator.upgrade()?;
         let fleet = state.fleet.as_ref()?;
         let now = system_wall_clock();
-        let phases = Phase::ALL.into_iter().filter(|phase| phase.is_changing());
+        let phases = RolloutPhase::ALL.into_iter().filter(|phase| phase.is_changing());
         let with_age = |(key, state): (Key, RolloutState)| {
             let age = now.saturating_sub(Duration::from_secs(state.since));
             (key, state, age)
@@ -114,7 +114,7 @@ impl ControllerCore {
         let limit = fleet.slots.lock().limit(&fleet.rules, fleet);
         Some(RolloutStatus {
             summary: format!("{}, {limit} at a time", fleet.rules.revision()),
-            counts: Phase::ALL.map(|phase| (phase, fleet.count(phase))),
+            counts: RolloutPhase::ALL.map(|phase| (phase, fleet.count(phase))),
             changing: phases.flat_map(|phase| fleet.states(phase.name())).map(with_age).collect(),
         })
     }

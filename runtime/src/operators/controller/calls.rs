@@ -37,7 +37,7 @@ pub fn may_roll_out<T: Object + Serialize>(
     client: Arc<dyn SendRequest>,
 ) -> Pending<'static, bool> {
     cx.block_pruning();
-    rollout::start_gate(session(cx, parent, client))
+    rollout::start_may_roll_out(session(cx, parent, client))
 }
 
 /// Implements `ContextExt::prune_children`.

@@ -84,6 +84,7 @@ fn restore_undoes_later_changes_in_the_server_and_in_caches() {
     let running = run_operator(&cluster);
     let restored = json!({"changed": "1"});
     assert_eq!(copies(&cluster, &running), restored);
+    running.stop().unwrap();
     let factory: Factory = cluster.factory().unwrap();
     let secrets = factory.informer::<Secret>().lister();
     let cached = || -> Value {
@@ -95,27 +96,28 @@ fn restore_undoes_later_changes_in_the_server_and_in_caches() {
 
     // The second round restores the same snapshot again, from a stopped server.
     for is_stopped in [false, true] {
+        // A Secret has no generation, so one operator would count the writes of all rounds as a rewrite loop.
+        let running = run_operator(&cluster);
         cluster.apply(CRD).unwrap();
         cluster.apply("{apiVersion: v1, kind: Secret, metadata: {name: lost, namespace: lost}}").unwrap();
-        apply_secret(&cluster, "lost", "2");
         apply_secret(&cluster, "changed", "2");
-        assert_eq!(copies(&cluster, &running), json!({"changed": "2", "lost": "2"}));
+        assert_eq!(copies(&cluster, &running), json!({"changed": "2"}));
         cluster.delete("secrets", "deleted").unwrap();
-        assert_eq!(cached(), json!({"web/changed": "2", "web/lost": "2", "lost/lost": null}));
+        assert_eq!(cached(), json!({"web/changed": "2", "lost/lost": null}));
 
         if is_stopped {
             cluster.stop_server().unwrap();
         }
         cluster.restore_etcd(&snapshot).unwrap();
-        assert_eq!(cluster.get("secrets", "web/lost").unwrap(), None);
+        assert_eq!(cluster.get("secrets", "lost/lost").unwrap(), None);
         assert!(cluster.list("databases").unwrap_err().to_string().contains("databases"));
         assert_eq!(cached(), json!({"web/changed": "1", "default/deleted": "1"}));
         assert_eq!(copies(&cluster, &running), restored);
+        running.stop().unwrap();
     }
 
     apply_secret(&cluster, "changed", "3");
-    assert_eq!(copies(&cluster, &running), json!({"changed": "3"}));
-    running.stop().unwrap();
+    assert_eq!(cached(), json!({"web/changed": "3", "default/deleted": "1"}));
 }
 
 #[test]

@@ -280,6 +280,23 @@ mod live {
 
     #[test]
     #[ignore = "needs a live cluster"]
+    fn edited_rollout_condition_is_repaired() {
+        let site = Site::live("edited-condition");
+        let _running = site.run(&operator(&site));
+        site.create("a", json!({"replicas": 0}));
+        site.await_ready("a", "True Ready");
+        for (field, wrong) in [("status", json!("False")), ("observedGeneration", json!(99))] {
+            let mut conditions = site.get("dbs", "a")["status"]["conditions"].clone();
+            let rolled_out = conditions.as_array_mut().unwrap().iter_mut().find(|one| one["type"] == "RolledOut");
+            let right = std::mem::replace(&mut rolled_out.unwrap()[field], wrong);
+            site.cluster.patch("dbs", &site.key("a"), &json!({"status": {"conditions": conditions}})).unwrap();
+            until(field, || condition(&site.get("dbs", "a"), "RolledOut")[field] == right);
+            assert_complete(&site, "a");
+        }
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
     fn edit_needs_no_read() {
         edit_is_reported_while_the_parent_cannot_be_read(&Site::live("edit-without-read"));
     }

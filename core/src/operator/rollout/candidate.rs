@@ -49,6 +49,8 @@ pub struct Candidate {
     pub(super) generation: Option<i64>,
     /// The revision in its [creation note](super::creation), as long as it has no state.
     pub(super) created_at: Option<String>,
+    /// The status of its rollout condition is not `True`. With the reason `Complete`, another client has changed it.
+    pub(super) is_condition_false: bool,
     annotation: String,
     pub(super) is_canary: bool,
     ready: Value,
@@ -93,11 +95,14 @@ impl Candidate {
     /// Describes a parent that has the [`ROLLOUT_FIELDS`], without its children. `ready_type` is the type of its condition `Ready`.
     pub fn new(parent: &Value, condition_type: &str, ready_type: &str) -> Self {
         let metadata = &parent["metadata"];
-        let ready = items(&parent["status"]["conditions"]).iter().find(|condition| condition["type"] == ready_type);
+        let conditions = items(&parent["status"]["conditions"]);
+        let ready = conditions.iter().find(|condition| condition["type"] == ready_type);
+        let rolled_out = conditions.iter().find(|condition| condition["type"] == condition_type);
         let state = RolloutState::read(parent, condition_type);
         Candidate {
             created_at: created_at(parent, condition_type).filter(|_| state.is_none()).map(String::from),
             state,
+            is_condition_false: rolled_out.is_some_and(|condition| condition["status"] != "True"),
             generation: metadata["generation"].as_i64(),
             annotation: text(&metadata["annotations"][ROLLOUT_ANNOTATION]).into(),
             is_canary: metadata["labels"][ROLLOUT_ANNOTATION] == "canary",

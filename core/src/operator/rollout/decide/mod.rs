@@ -60,9 +60,12 @@ impl Case<'_> {
     fn stays_complete(&self, state: &RolloutState) -> bool {
         let is_implied = match &self.parent.state {
             None => self.parent.completed() == Some(self.rules.revision()),
-            // A CRD that drops the generation is reported by a write of the state alone.
+            // A CRD that drops the generation is reported by a write of the state alone. Only such a write lowers a generation
+            // that comes from a backup.
             Some(stored) => {
                 stored.generation.is_some()
+                    && stored.generation <= self.parent.generation
+                    && !self.parent.is_condition_false
                     && *stored == RolloutState { generation: stored.generation, ..state.clone() }
             }
         };
@@ -104,7 +107,9 @@ impl Case<'_> {
 
     fn enter(&self, phase: RolloutPhase, notes: Notes) -> Decision {
         let state = self.state_in(phase, notes);
-        Decision { write: Some(state).filter(|state| Some(state) != self.parent.state.as_ref()), ..Decision::default() }
+        let was_edited = phase == RolloutPhase::Complete && self.parent.is_condition_false;
+        let is_stored = self.parent.state.as_ref() == Some(&state) && !was_edited;
+        Decision { write: (!is_stored).then_some(state), ..Decision::default() }
     }
 
     fn state_in(&self, phase: RolloutPhase, notes: Notes) -> RolloutState {
@@ -112,7 +117,7 @@ impl Case<'_> {
         let is_waiting = matches!(phase, RolloutPhase::Waiting | RolloutPhase::Held);
         let completed = match earlier {
             _ if phase == RolloutPhase::Complete => self.rules.revision(),
-            None => UNKNOWN_REVISION,
+            None => self.parent.completed().filter(|_| !self.parent.is_new()).unwrap_or(UNKNOWN_REVISION),
             // Its children are no longer those of the revision that it last completed.
             Some(state) if is_waiting && state.phase.is_changing() => &state.target,
             Some(state) => &state.completed,

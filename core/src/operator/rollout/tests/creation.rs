@@ -65,3 +65,28 @@ fn only_the_generation_of_a_complete_parent_may_be_written_later() {
     let decision = case.decide(creation());
     assert!(decision.write.is_some() && !decision.may_write_later, "it is new, and has no note");
 }
+
+#[test]
+fn parent_that_waits_keeps_the_revision_of_its_note() {
+    let state = interrupted("1 u1 RolledOut v1").decide(change()).write.unwrap();
+    assert_eq!((state.phase, state.message().as_str()), (RolloutPhase::Waiting, "v1 -> v2"));
+}
+
+#[test]
+fn generation_from_a_backup_is_corrected_by_a_write_of_its_own() {
+    let mut case = completed();
+    case.parent["status"]["conditions"][0]["observedGeneration"] = 99.into();
+    let decision = case.decide(change());
+    assert!(!decision.may_write_later);
+    assert_eq!(decision.write.unwrap().generation, case.parent["metadata"]["generation"].as_i64());
+}
+
+#[test]
+fn edited_status_of_a_complete_condition_is_written_again() {
+    let mut case = completed();
+    assert_eq!(case.decide(change()).write, None);
+    case.parent["status"]["conditions"][0]["status"] = "False".into();
+    let decision = case.decide(change());
+    assert!(!decision.may_write_later);
+    assert_eq!(decision.write.unwrap().phase, RolloutPhase::Complete);
+}

@@ -125,6 +125,8 @@ fn unresponsive_server_blocks_neither_cache_reads_nor_a_stop() {
     maps.create("a");
     maps.create("b");
     let old = Watcher::synced_pair(&cluster.config("admin"), Some(&namespace), InformerSpec::<ConfigMap>::new);
+    // Without streaming lists, an informer is synced before its watch is open.
+    eventually("the watches are open", || old.iter().all(|watcher| watcher.informer().phase() == Phase::Watching));
     cluster.freeze();
     let config = cluster.config("admin");
     let young = Watcher::pair(&config, Some(&namespace), InformerSpec::<ConfigMap>::new).unwrap();

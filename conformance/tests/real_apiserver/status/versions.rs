@@ -122,7 +122,8 @@ fn forbidden_migration_warns_once_and_fails_no_reconcile() {
     let warnings = Arc::new(Mutex::new(Vec::new()));
     let log = Arc::clone(&warnings);
     let observer = move |event: &informer_blocking::Observed<'_>| {
-        if event.is_failure() {
+        // Kubernetes 1.30 refuses the streaming list.
+        if event.is_failure() && !event.to_string().contains("sendInitialEvents") {
             log.lock().unwrap().push(event.to_string());
         }
     };

@@ -188,7 +188,10 @@ impl Gateway {
                 request = request.header(name, value);
             }
         }
-        let failed = |error| Refusal { code: 0, message: format!("no response from kube-apiserver: {error}") };
+        let failed = |error: io::Error| {
+            let state = if error.kind() == io::ErrorKind::ConnectionRefused { ", which is not running" } else { "" };
+            Refusal { code: 0, message: format!("no response from kube-apiserver{state}: {error}") }
+        };
         let mut response = self.forward(&request).map_err(failed)?;
         if response.status == 200 && is_watch(&request) {
             return Ok(Value::Null);

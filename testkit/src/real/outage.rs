@@ -76,6 +76,7 @@ impl Real {
         self.proxy.close();
         servers.processes.kill(Program::ApiServer);
         servers.processes.kill(Program::ControllerManager);
+        self.gateway.forget_connections();
         *state = ServerState::Stopped { revision };
         Ok(revision)
     }

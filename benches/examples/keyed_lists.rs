@@ -35,7 +35,14 @@ fn stored(desired: &Desired, items: usize) -> Value {
 fn measure(parent: &Parent, items: usize) -> Result<f64, Box<dyn Error>> {
     let ports: Value = (0..items).map(|port| json!({"port": port})).collect();
     let child = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "c"}, "spec": {"ports": ports}});
-    let setting = Setting { parent, parent_resource: &SERVICES, resource: &SERVICES, mode: ApplyMode::Write, lists: 1 };
+    let setting = Setting {
+        parent,
+        parent_resource: &SERVICES,
+        resource: &SERVICES,
+        mode: ApplyMode::Write,
+        lists: 1,
+        protects_data: false,
+    };
     let uid = Uid::new("c");
     let version = Version::new("1");
     let mut times = Vec::new();

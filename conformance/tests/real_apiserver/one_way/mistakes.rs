@@ -23,7 +23,7 @@ fn start(site: &Site) -> RunningOperator<Factory> {
 }
 
 #[test]
-fn generated_password_is_not_pruned_and_its_loss_is_reported() {
+fn generated_password_is_not_pruned() {
     let site = Site::simulated();
     let _running = start(&site);
     site.create("db", json!({}));
@@ -34,10 +34,6 @@ fn generated_password_is_not_pruned_and_its_loss_is_reported() {
     site.edit("db", json!({"forgets": null}));
     site.await_ready("db", "True Ready");
     assert_eq!(site.get("secrets", "password")["data"], password);
-    assert!(site.list("events.events.k8s.io").is_empty());
-
-    site.cluster.delete("secrets", &site.key("password")).unwrap();
-    until("the warning", || site.list("events.events.k8s.io").iter().any(|event| event["reason"] == "DataLost"));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 mod endings;
 mod finalizers;
 mod histories;
+mod losses;
 mod mistakes;
 mod pruning;
 mod requests;

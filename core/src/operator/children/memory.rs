@@ -28,6 +28,8 @@ pub struct ChildMemory {
     pub(super) success: Option<Box<Success>>,
     /// The values of its released fields when it was last seen.
     pub(super) carried: Option<Carried>,
+    /// The version of the parent that the reconciler saw when the note of the child's creation was written.
+    pub(super) noted_for: Option<Version>,
 }
 
 /// A state of the child that matched the desired object.

@@ -1,4 +1,4 @@
-//! [`Note`]: an annotation of the parent that records something about a child while that does not exist.
+//! [`Note`]: an annotation of the parent that records what must be known about a child when that does not exist.
 //!
 //! It is a stored format; see `docs/stored-formats.md`.
 
@@ -28,6 +28,8 @@ pub enum Note {
     },
     /// The child is being recreated, and had these values.
     Released(Carried),
+    /// The child has existed, and its data cannot be created again.
+    Created,
 }
 
 impl Note {
@@ -46,6 +48,7 @@ impl Note {
                 format!("succeeded {template:016x} {}", if *keep { "keep" } else { "prune" })
             }
             Note::Released(Carried(json)) => format!("released {} prune", json.replace(' ', ESCAPED_SPACE)),
+            Note::Created => "created - prune".into(),
         };
         let text = format!("1 {fact} {}/{} {}", resource.kind, child.name(), parent.manager);
         annotations_patch(parent, json!({Note::name(parent, resource, child): text}))
@@ -66,6 +69,7 @@ impl Note {
             _ if parts.next()? != manager => None,
             "succeeded" => Some(Note::Succeeded { template: u64::from_str_radix(value, 16).ok()?, keep }),
             "released" => Some(Note::Released(Carried(value.replace(ESCAPED_SPACE, " ")))),
+            "created" => Some(Note::Created),
             _ => None,
         }
     }

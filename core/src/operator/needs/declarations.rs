@@ -150,7 +150,7 @@ impl Needs {
         }
         if !controller.children.is_empty() {
             self.add_on(parents, "", &["get"], &because(NotReady, "has children"));
-            self.add_on(parents, "", &["patch"], &because(Warning, "keeps notes for run_once and recreated children"));
+            self.add_on(parents, "", &["patch"], &because(Warning, "keeps notes about its children"));
             let owner_references = because(Warning, "sets owner references, which some clusters restrict");
             self.add_on(parents, "finalizers", &["update"], &owner_references);
         }

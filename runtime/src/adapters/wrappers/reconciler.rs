@@ -56,7 +56,9 @@ macro_rules! __reconciler {
             ///   `NamespaceTerminating`.
             /// - A thread cannot be cancelled, so there a timeout changes only the status. If blocking calls in async reconcilers
             ///   leave no thread free for 15 s, `/healthz` fails.
-            /// - If someone deletes a claim or a create-only Secret, it is created again, with the warning Event `DataLost`.
+            /// - A claim, or a create-only Secret or ConfigMap, is created only once, unless it has `.recreate()`. An annotation of
+            ///   the parent records that. If the child is then missing, `apply_child` fails until someone puts it back or
+            ///   removes the annotation. The error gives the command.
             ///
             /// # Status
             ///

@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::observe::{ChildAction, Observed};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{Alteration, ChildMemory, ChildWrite, Retention, RolloutEvent, child_id, is_workload};
+use informer_core::__private::{Alteration, ChildWrite, RolloutEvent, child_id};
 use informer_core::__private::{
     Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyResponse, ApplyStep,
 };
@@ -126,19 +126,6 @@ impl<'a> Call<'a> {
         Err(self.error(Error::TryAgain, why))
     }
 
-    /// A new claim or password does not bring back what the deleted one held.
-    async fn warn_of_lost_data(&self, earlier: &ChildMemory, child: &ChildState) {
-        let resource = self.kind.resource();
-        let is_lost = child.object().is_ok_and(|object| {
-            let is_new = object["metadata"]["uid"].as_str().is_some_and(|uid| !earlier.was_applied(uid));
-            is_new && Retention::of_child(resource, &object) == Retention::HoldsData
-        });
-        if is_lost {
-            let warning = format!("{} {} was deleted, and is created again without its data", resource.kind, self.key);
-            self.session.warn("DataLost", "Apply", &warning).await;
-        }
-    }
-
     async fn run(&mut self, desired: Desired, mode: ApplyMode) -> Result<AppliedChild, Error> {
         if !self.has_owner {
             self.wait_for_changes();
@@ -150,15 +137,11 @@ impl<'a> Call<'a> {
             resource: self.kind.resource(),
             mode,
             lists: self.kind.cache().status().lists.load(Ordering::Relaxed),
+            protects_data: session.state.policy.is_some(),
         };
         let (memory, deleted) = self.record(|record| (record.memory.clone(), record.deleted.take()));
         let cached = self.kind.get(&self.key);
         let hash = desired.hash();
-        let may_lose_data = mode == ApplyMode::Write
-            && session.state.policy.is_some()
-            && Retention::of(setting.resource) != Retention::None
-            && !is_workload(setting.resource);
-        let earlier = (may_lose_data && memory.is_up_to_date()).then(|| memory.clone());
         let mut machine = Apply::new(setting, desired, memory);
         let entry = self.cache_entry(cached.as_deref(), deleted.as_deref())?;
         let mut step = machine.start(session.controller()?.now(), entry);
@@ -178,13 +161,7 @@ impl<'a> Call<'a> {
                 self.handle(event)?;
             }
             let response = match step {
-                ApplyStep::Done(applied) => {
-                    let applied = self.finish(applied, cached)?;
-                    if let Some(earlier) = earlier.filter(|_| applied.was_changed) {
-                        self.warn_of_lost_data(&earlier, &applied.child).await;
-                    }
-                    return Ok(applied);
-                }
+                ApplyStep::Done(applied) => return self.finish(applied, cached),
                 ApplyStep::Fail(failure) => return Err(self.fail(failure)),
                 ApplyStep::Send(ApplyRequest::ReadCache) => {
                     ApplyResponse::Cached(cached.as_ref().map_or(Ok(Value::Null), |cached| cached.to_json())?)
@@ -344,10 +321,23 @@ impl<'a> Call<'a> {
             ApplyFailure::Terminating => {
                 self.error(Error::TryAgain, "it is being deleted, and is created again afterwards")
             }
+            ApplyFailure::Lost { note } => self.lost(&note),
             ApplyFailure::ParentChanged => self.session.parent_changed(),
             ApplyFailure::TryAgain(why) => self.error(Error::TryAgain, &why),
             ApplyFailure::BadResponse => self.error(Error::Context, "the response is not an object"),
         }
+    }
+
+    fn lost(&self, note: &str) -> Error {
+        let parents = &self.session.primary.scope().resource;
+        let parent = &self.session.parent.key;
+        let group = if parents.group.is_empty() { String::new() } else { format!(".{}", parents.group) };
+        let namespace = if parents.namespaced { format!(" -n {}", parent.namespace()) } else { String::new() };
+        let command = format!("kubectl annotate {}{group} {}{namespace} {note}-", parents.plural, parent.name());
+        let why = format!(
+            "it is missing, and a new one would not have its data; restore it, or allow a new one with `{command}`"
+        );
+        self.error(Error::Context, &why)
     }
 
     fn not_recreated(&mut self, why: &str) -> Error {

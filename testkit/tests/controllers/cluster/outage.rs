@@ -11,17 +11,15 @@ on_both_servers!(operator_converges_after_a_restart, stopped_server_refuses_conn
 
 const CRD: &str = include_str!("../../../../examples/src/bugs/crd.yaml");
 
-/// Starts an operator that copies the labels of each Secret in `web` to the data of a ConfigMap.
+/// Starts an operator that copies the labels of each Secret in `web` to the data of a ConfigMap that outlives it.
 fn run_operator(cluster: &Cluster) -> RunningOperator<Factory> {
     let operator = Operator::new("copies", "1").namespaces(["web"]).without_leader_election();
     let operator = operator.controller(|secrets: Controller<Secret>| {
         let reconciler = secrets.manages_kind::<ConfigMap>().reconcile(|secret, cx| {
             let metadata = json!({"name": secret.key().name()});
             let data = &secret.metadata.labels;
-            cx.apply_child(
-                &secret,
-                json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}),
-            )?;
+            let copy = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data});
+            cx.apply_child(&secret, Child::new(copy).outlive_parent())?;
             Ok(End::complete())
         });
         reconciler.without_status()
@@ -79,7 +77,7 @@ fn stopped_server_refuses_connections_until_it_is_started(cluster: Cluster) {
 fn restore_undoes_later_changes_in_the_server_and_in_caches() {
     let cluster = Cluster::real().unwrap();
     apply_secret(&cluster, "changed", "1");
-    // The operator gives this one no child, so it can be deleted without a garbage collector.
+    // The operator gives this one no child.
     cluster.apply("{apiVersion: v1, kind: Secret, metadata: {name: deleted, labels: {value: '1'}}}").unwrap();
     let running = run_operator(&cluster);
     let restored = json!({"changed": "1"});
@@ -100,13 +98,16 @@ fn restore_undoes_later_changes_in_the_server_and_in_caches() {
         let running = run_operator(&cluster);
         cluster.apply(CRD).unwrap();
         cluster.apply("{apiVersion: v1, kind: Secret, metadata: {name: lost, namespace: lost}}").unwrap();
+        apply_secret(&cluster, "lost", "2");
         apply_secret(&cluster, "changed", "2");
-        assert_eq!(copies(&cluster, &running), json!({"changed": "2"}));
+        assert_eq!(copies(&cluster, &running), json!({"changed": "2", "lost": "2"}));
         cluster.delete("secrets", "deleted").unwrap();
-        assert_eq!(cached(), json!({"web/changed": "2", "lost/lost": null}));
+        assert_eq!(cached(), json!({"web/changed": "2", "web/lost": "2", "lost/lost": null}));
 
         if is_stopped {
             cluster.stop_server().unwrap();
+            let error = cluster.list("secrets").unwrap_err().to_string();
+            assert!(error.contains("kube-apiserver, which is not running"), "{error}");
         }
         cluster.restore_etcd(&snapshot).unwrap();
         assert_eq!(cluster.get("secrets", "lost/lost").unwrap(), None);

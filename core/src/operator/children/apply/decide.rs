@@ -40,7 +40,8 @@ impl Apply<'_> {
         }
         let last = self.memory.last.as_ref().filter(|last| last.uid == *self.stored_uid());
         self.known.verified = last.filter(|_| !self.memory.is_unsettled).map(|last| last.verified);
-        self.known.was_applied = last.is_some();
+        // An administrator may have put a lost password back by hand.
+        self.known.was_applied = last.is_some() || self.has_existed(&self.setting.parent.notes);
         self.known.carried = if self.stored.object().is_null() { self.carried().cloned() } else { None };
 
         match self.desired.next_step(self.setting.parent, &self.stored, &self.known) {
@@ -58,7 +59,9 @@ impl Apply<'_> {
             ChildStep::ConfirmParent => self.send(State::ConfirmingParent, ApplyRequest::GetParent),
             ChildStep::CheckFormerParent(uid) => self.check_former_parent(uid),
             ChildStep::Apply(_) if self.needs_schema() => self.read_schema_for_record(),
-            ChildStep::Apply(body) => self.write(PatchFormat::Apply, body),
+            ChildStep::Apply(body) => {
+                self.decide_about_creation().unwrap_or_else(|| self.write(PatchFormat::Apply, body))
+            }
             ChildStep::Patch(body) => self.write(PatchFormat::Merge, body),
             ChildStep::JsonPatch(body) => self.write(PatchFormat::Json, body),
         }

@@ -5,6 +5,7 @@
 //! ```text
 //!           ┌─► Reading, ReadingSchema, ConfirmingParent, CheckingFormerParent, Patching ─┐
 //!           ├─► ReadingNotes, NotingSuccess                      (a Job that runs once) ─┤
+//!           ├─► CheckingCreation                         (a child with data or no owner) ─┤
 //! decide ◄──┴────────────────────────────────────────────────────────────────────────────┘
 //!    ├─ up to date ─► CheckingRecord ─► Recording ─► done
 //!    └─► Applying ─► done
@@ -15,6 +16,7 @@
 //!
 //! A plan sends one dry run, in the state `Rehearsing`, in place of `Patching`, `Applying` and `Repairing`.
 
+mod creation;
 mod decide;
 mod io;
 mod job;
@@ -44,6 +46,7 @@ use crate::time::Time;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
+use creation::Creation;
 use job::JobHistory;
 use serde_json::Value;
 
@@ -60,6 +63,8 @@ pub struct Setting<'a> {
     pub mode: ApplyMode,
     /// How often the child's informer has listed.
     pub lists: u64,
+    /// A claim, or a create-only Secret or ConfigMap, is not created a second time.
+    pub protects_data: bool,
 }
 
 /// What a call may do to a child that is not up to date.
@@ -84,6 +89,7 @@ pub struct Apply<'a> {
     known: Known,
     schema: Schema,
     job: JobHistory,
+    creation: Creation,
     /// The values in the parent's note about the child.
     noted: Option<Carried>,
     effort: Effort,
@@ -104,6 +110,8 @@ enum State {
     ConfirmingParent,
     /// Asks for the parent with this uid, for which the child was applied.
     CheckingFormerParent(String),
+    /// Reads the parent, because the child is about to be created.
+    CheckingCreation,
 
     ReadingNotes,
     NotingSuccess(Note),
@@ -137,6 +145,8 @@ enum State {
 
     /// The child is up to date, so the note of its released values is no longer needed.
     RemovingNote(Applied),
+    /// The child is up to date, and the parent does not show yet that it has existed.
+    NotingCreation(Applied),
 }
 
 /// An apply that the server has refused.
@@ -181,7 +191,7 @@ impl<'a> Apply<'a> {
         let parent = setting.parent;
         let noted = match parent.notes.get(parent, setting.resource, &desired.key) {
             Some(Note::Released(carried)) => Some(carried),
-            Some(Note::Succeeded { .. }) | None => None,
+            Some(Note::Succeeded { .. } | Note::Created) | None => None,
         };
         Apply {
             schema: if desired.is_built_in() { Schema::Fields(Vec::new()) } else { Schema::Unread },
@@ -192,6 +202,7 @@ impl<'a> Apply<'a> {
             stored: Stored::Missing,
             known: Known::default(),
             job: JobHistory::Unknown,
+            creation: Creation::Unchecked,
             noted,
             effort: Effort::default(),
             rehearsal: None,
@@ -269,14 +280,16 @@ impl<'a> Apply<'a> {
             (State::Reading | State::RebasingRepair(_), Err(Refusal::NotFound)) => self.decide_on(Stored::Missing),
             (State::Deleting(_), Err(Refusal::NotFound)) => self.read(),
             (State::SettingTtl, Ok(_) | Err(Refusal::NotFound)) => self.return_stored(),
-            (State::ConfirmingParent | State::ConfirmingDeletion(_), Err(Refusal::NotFound)) => {
-                ApplyStep::Fail(ApplyFailure::ParentChanged)
-            }
+            (
+                State::ConfirmingParent | State::ConfirmingDeletion(_) | State::CheckingCreation,
+                Err(Refusal::NotFound),
+            ) => ApplyStep::Fail(ApplyFailure::ParentChanged),
             (State::ReadingNotes, Err(Refusal::NotFound)) => self.notes_read(&Value::Null),
             (_, Err(_)) => ApplyStep::Fail(ApplyFailure::Request),
 
             (State::Reading, Ok(object)) => self.decide_on(Stored::Read(object)),
             (State::ConfirmingParent, Ok(parent)) => self.parent_read(&parent),
+            (State::CheckingCreation, Ok(parent)) => self.creation_checked(&parent),
             (State::ReadingNotes, Ok(parent)) => self.notes_read(&parent),
             (State::NotingSuccess(note), Ok(_)) => self.success_noted(note),
             (State::Patching, Ok(object)) => self.patched(object),
@@ -289,6 +302,7 @@ impl<'a> Apply<'a> {
             (State::RehearsingReplacement(dependents), Ok(object)) => self.replacement_rehearsed(dependents, object),
             (State::NotingValues, Ok(_)) => ApplyStep::Fail(ApplyFailure::Terminating),
             (State::RemovingNote(applied), Ok(_)) => ApplyStep::Done(applied),
+            (State::NotingCreation(applied), Ok(_)) => self.creation_noted(applied),
             (State::Idle | State::ReadingSchema(_) | State::Applying(_), Ok(_)) => {
                 ApplyStep::Fail(ApplyFailure::BadResponse)
             }
@@ -325,6 +339,10 @@ impl<'a> Apply<'a> {
             was_changed: self.effort.writes == Writes::Effective,
             is_contested: self.effort.rival.is_some() && self.effort.writes == Writes::None,
         };
+        if self.needs_creation_note() {
+            let patch = self.note_patch(&Note::Created);
+            return self.send(State::NotingCreation(applied), ApplyRequest::PatchParent(patch));
+        }
         if self.noted.is_none() || self.setting.mode == ApplyMode::ReadOnly {
             return ApplyStep::Done(applied);
         }

@@ -309,6 +309,7 @@ fn notes_have_a_stable_format_and_are_not_copied_to_children() {
             Note::Released(Carried(r#"[{"a":"b c"}]"#.into())),
             r#"1 released [{"a":"b\u0020c"}] prune Thing/c my operator"#,
         ),
+        (Note::Created, "1 created - prune Thing/c my operator"),
     ] {
         let annotations = json!({name: text});
         assert_eq!(
@@ -317,7 +318,7 @@ fn notes_have_a_stable_format_and_are_not_copied_to_children() {
         );
         let noted = parent_with(json!({"annotations": annotations, "namespace": "restored"}));
         assert_eq!(noted.notes.get(&noted, &KINDS[1], &crate::object::Key::new("restored", "c")), Some(note.clone()));
-        assert_eq!(noted.notes.prunable().count(), usize::from(matches!(note, Note::Released(_))));
+        assert_eq!(noted.notes.prunable().count(), usize::from(!text.contains(" keep ")));
         assert_eq!(Notes::of(&metadata(&json!({"annotations": annotations})), "other").prunable().count(), 0);
 
         let copying = |annotations: Value| {

@@ -41,7 +41,14 @@ fn desired_for(parent: &Parent, body: &Value) -> (Desired, Resource) {
 /// The first step of a call for a child that does not exist.
 fn step_if_missing(parent: &Parent, body: &Value) -> ApplyStep {
     let (desired, resource) = desired_for(parent, body);
-    let setting = Setting { parent, parent_resource: &MAPS, resource: &resource, mode: ApplyMode::Write, lists: 1 };
+    let setting = Setting {
+        parent,
+        parent_resource: &MAPS,
+        resource: &resource,
+        mode: ApplyMode::Write,
+        lists: 1,
+        protects_data: false,
+    };
     Apply::new(setting, desired, ChildMemory::default()).start(crate::time::Time::ZERO, CacheEntry::Missing)
 }
 

@@ -102,8 +102,14 @@ impl Server {
         let parent = Parent::new(&Obj::of(parent).unwrap(), "my operator".into()).unwrap();
         let resource = self.resource.clone();
         let desired = Desired::new(child, &parent, [&resource].into_iter()).unwrap().0;
-        let setting =
-            Setting { parent: &parent, parent_resource: &KINDS[1], resource: &resource, mode: self.mode, lists: 1 };
+        let setting = Setting {
+            parent: &parent,
+            parent_resource: &KINDS[1],
+            resource: &resource,
+            mode: self.mode,
+            lists: 1,
+            protects_data: false,
+        };
         let mut apply = Apply::new(setting, desired, self.memory.clone());
         let cached = DynamicObject::decode(self.child.to_string().as_bytes(), &resource).ok().and_then(Obj::of);
         let missing = self.deleted.take().map_or(CacheEntry::Missing, CacheEntry::Deleted);

@@ -1,0 +1,176 @@
+//! A lost password or claim is not replaced by a new one until an administrator allows that.
+
+use super::*;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+const CLAIMS: &str = "persistentvolumeclaims";
+
+fn generated_password() -> Child {
+    static COUNT: AtomicU32 = AtomicU32::new(0);
+    let data = json!({"password": COUNT.fetch_add(1, Ordering::Relaxed).to_string()});
+    Child::new(json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "password"}, "stringData": data}))
+        .create_only()
+}
+
+fn claim() -> Value {
+    let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
+    json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": spec})
+}
+
+async fn reconcile(db: Obj<Db>, cx: Context<Db>) -> Result<End, ReconcileError> {
+    let child = match db.spec["child"].as_str() {
+        Some("password") => generated_password().outlive_parent(),
+        Some("disposable password") => generated_password().recreate(),
+        Some("claim") => Child::new(claim()),
+        _ => return Ok(End::complete()),
+    };
+    cx.apply_child(&db, child).await?;
+    Ok(End::complete())
+}
+
+fn operator(site: &Site) -> Operator {
+    site.operator().controller(|dbs: Controller<Db>| {
+        let dbs = dbs.manages_kind::<Secret>().manages_kind::<PersistentVolumeClaim>().supports_plan();
+        dbs.reconcile(reconcile).may_prune::<PersistentVolumeClaim>()
+    })
+}
+
+fn notes(site: &Site) -> Vec<String> {
+    let db = site.get("dbs", "db");
+    db["metadata"]["annotations"].as_object().into_iter().flatten().map(|(name, _)| name.clone()).collect()
+}
+
+fn remove_note(site: &Site) {
+    let patch = json!({"metadata": {"annotations": {&notes(site)[0]: null}}});
+    site.cluster.patch("dbs", &site.key("db"), &patch).unwrap();
+}
+
+#[track_caller]
+fn await_loss(site: &Site, resource: &str, name: &str) {
+    site.await_ready("db", &format!("{}: it is missing, and a new one would not have its data", site.key(name)));
+    assert_eq!(site.get(resource, name), Value::Null);
+}
+
+fn password_is_replaced_only_when_allowed(site: Site) {
+    let running = site.run(&operator(&site));
+    site.create("db", json!({"child": "password"}));
+    site.await_ready("db", "True Ready");
+    let password = site.get("secrets", "password")["data"].clone();
+    let metadata = json!({"name": "password", "namespace": site.namespace});
+    let by_hand = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": password});
+
+    site.cluster.delete("secrets", &site.key("password")).unwrap();
+    await_loss(&site, "secrets", "password");
+    site.cluster.apply(&by_hand.to_string()).unwrap();
+    site.await_ready("db", "True Ready");
+    assert_eq!(site.get("secrets", "password")["data"], password);
+
+    running.stop().unwrap();
+    site.cluster.delete("secrets", &site.key("password")).unwrap();
+    let plan = site.plan(&operator(&site)).to_string();
+    assert!(plan.contains("it is missing"), "{plan}");
+    let _running = site.run(&operator(&site));
+    await_loss(&site, "secrets", "password");
+    let command = format!("`kubectl annotate dbs.example.com db -n {} {}-`", site.namespace, notes(&site)[0]);
+    assert!(site.ready("db").ends_with(&command), "{}", site.ready("db"));
+
+    remove_note(&site);
+    site.await_ready("db", "True Ready");
+    assert_ne!(site.get("secrets", "password")["data"], password);
+    site.cluster.delete("secrets", &site.key("password")).unwrap();
+    await_loss(&site, "secrets", "password");
+}
+
+#[test]
+fn deleted_password_is_replaced_only_when_allowed() {
+    password_is_replaced_only_when_allowed(Site::simulated());
+}
+
+/// The parent without the fields that the server has set.
+fn backup(site: &Site) -> Value {
+    let db = site.get("dbs", "db");
+    let metadata = json!({"name": "db", "namespace": site.namespace, "annotations": db["metadata"]["annotations"]});
+    json!({"apiVersion": db["apiVersion"], "kind": db["kind"], "metadata": metadata, "spec": db["spec"]})
+}
+
+mod live {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn deleted_password_is_replaced_only_when_allowed() {
+        password_is_replaced_only_when_allowed(Site::live("lost-password"));
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn parent_that_is_restored_first_waits_for_its_claim() {
+        let site = Site::live("restored-claim");
+        let _running = site.run(&operator(&site));
+        site.create("db", json!({"child": "claim"}));
+        until("the note", || notes(&site).len() == 1);
+        let parent = backup(&site);
+        let mut restored = claim();
+        restored["metadata"]["namespace"] = site.namespace.clone().into();
+        restored["metadata"]["annotations"] = site.get(CLAIMS, "data")["metadata"]["annotations"].clone();
+        site.cluster.delete("dbs", &site.key("db")).unwrap();
+        until("garbage collection", || site.get(CLAIMS, "data").is_null());
+
+        site.cluster.apply(&parent.to_string()).unwrap();
+        await_loss(&site, CLAIMS, "data");
+        site.cluster.apply(&restored.to_string()).unwrap();
+        let uid = site.get("dbs", "db")["metadata"]["uid"].clone();
+        until("the adoption", || site.get(CLAIMS, "data")["metadata"]["ownerReferences"][0]["uid"] == uid);
+    }
+}
+
+#[test]
+fn claim_that_was_pruned_is_created_again() {
+    let site = Site::simulated();
+    let running = site.run(&operator(&site));
+    site.create("db", json!({}));
+    for (child, count) in [("claim", 1), ("none", 0), ("claim", 1)] {
+        site.edit("db", json!({"child": child}));
+        assert_eq!(site.cluster.wait_idle(running.factory()).unwrap().problems, [""; 0]);
+        assert_eq!((site.list(CLAIMS).len(), notes(&site).len()), (count, count));
+    }
+}
+
+#[test]
+fn password_with_recreate_is_generated_again() {
+    let site = Site::simulated();
+    let _running = site.run(&operator(&site));
+    site.create("db", json!({"child": "disposable password"}));
+    site.await_ready("db", "True Ready");
+    site.cluster.delete("secrets", &site.key("password")).unwrap();
+    until("a new password", || !site.get("secrets", "password").is_null());
+    assert_eq!(notes(&site), [""; 0]);
+}
+
+#[test]
+fn existing_password_gets_its_note_back() {
+    let site = Site::simulated();
+    let _running = site.run(&operator(&site));
+    site.create("db", json!({"child": "password"}));
+    site.await_ready("db", "True Ready");
+    remove_note(&site);
+    site.edit("db", json!({"other": true}));
+    site.await_ready("db", "True Ready");
+    assert_eq!(notes(&site).len(), 1);
+}
+
+#[test]
+fn parent_that_only_the_cache_has_gets_no_child_that_would_outlive_it() {
+    let site = Site::simulated();
+    let running = site.run(&site.operator().controller(|dbs: Controller<Db>| {
+        dbs.manages_kind::<ConfigMap>().needs::<Db>(&["delete"]).reconcile(|db, cx| async move {
+            _ = cx.client().api::<Db>().delete(&db.key(), DeleteOptions::default()).await?;
+            cx.apply_child(&db, Child::new(config_map("kept", "1")).outlive_parent()).await?;
+            Ok(End::complete())
+        })
+    }));
+    site.create("db", json!({}));
+    site.cluster.wait_idle(running.factory()).unwrap();
+    assert_eq!([site.get("dbs", "db"), site.get("configmaps", "kept")], [Value::Null, Value::Null]);
+}

@@ -41,14 +41,16 @@ fn notes(site: &Site) -> Vec<String> {
     db["metadata"]["annotations"].as_object().into_iter().flatten().map(|(name, _)| name.clone()).collect()
 }
 
-fn remove_note(site: &Site) {
-    let patch = json!({"metadata": {"annotations": {&notes(site)[0]: null}}});
+fn set_note(site: &Site, value: Option<&str>) {
+    let patch = json!({"metadata": {"annotations": {&notes(site)[0]: value}}});
     site.cluster.patch("dbs", &site.key("db"), &patch).unwrap();
 }
 
 #[track_caller]
 fn await_loss(site: &Site, resource: &str, name: &str) {
-    site.await_ready("db", &format!("{}: it is missing, and a new one would not have its data", site.key(name)));
+    site.await_ready("db", "False ReconcileFailed");
+    let expected = format!("{}: it is missing, and a new one would not have its data", site.key(name));
+    assert!(site.ready("db").contains(&expected), "{}", site.ready("db"));
     assert_eq!(site.get(resource, name), Value::Null);
 }
 
@@ -72,10 +74,17 @@ fn password_is_replaced_only_when_allowed(site: Site) {
     assert!(plan.contains("it is missing"), "{plan}");
     let _running = site.run(&operator(&site));
     await_loss(&site, "secrets", "password");
-    let command = format!("`kubectl annotate dbs.example.com db -n {} {}-`", site.namespace, notes(&site)[0]);
+    let command =
+        format!("`kubectl annotate --overwrite dbs.example.com db -n {} {}=renew`", site.namespace, notes(&site)[0]);
     assert!(site.ready("db").ends_with(&command), "{}", site.ready("db"));
 
-    remove_note(&site);
+    // As `kubectl replace` does.
+    set_note(&site, None);
+    site.edit("db", json!({"other": true}));
+    await_loss(&site, "secrets", "password");
+    assert_eq!(notes(&site).len(), 1);
+
+    set_note(&site, Some("renew"));
     site.await_ready("db", "True Ready");
     assert_ne!(site.get("secrets", "password")["data"], password);
     site.cluster.delete("secrets", &site.key("password")).unwrap();
@@ -154,7 +163,7 @@ fn existing_password_gets_its_note_back() {
     let _running = site.run(&operator(&site));
     site.create("db", json!({"child": "password"}));
     site.await_ready("db", "True Ready");
-    remove_note(&site);
+    set_note(&site, None);
     site.edit("db", json!({"other": true}));
     site.await_ready("db", "True Ready");
     assert_eq!(notes(&site).len(), 1);

@@ -58,7 +58,8 @@ macro_rules! __reconciler {
             ///   leave no thread free for 15 s, `/healthz` fails.
             /// - A claim, or a create-only Secret or ConfigMap, is created only once, unless it has `.recreate()`. An annotation of
             ///   the parent records that. If the child is then missing, `apply_child` fails until someone puts it back or
-            ///   removes the annotation. The error gives the command.
+            ///   allows a new one. The error gives the command. If an edit such as `kubectl replace` removes the annotation, it
+            ///   is written again, unless the operator is down at that time and the child is already missing.
             ///
             /// # Status
             ///

@@ -321,19 +321,20 @@ impl<'a> Call<'a> {
             ApplyFailure::Terminating => {
                 self.error(Error::TryAgain, "it is being deleted, and is created again afterwards")
             }
-            ApplyFailure::Lost { note } => self.lost(&note),
+            ApplyFailure::Lost { permission } => self.lost(&permission),
             ApplyFailure::ParentChanged => self.session.parent_changed(),
             ApplyFailure::TryAgain(why) => self.error(Error::TryAgain, &why),
             ApplyFailure::BadResponse => self.error(Error::Context, "the response is not an object"),
         }
     }
 
-    fn lost(&self, note: &str) -> Error {
+    fn lost(&self, permission: &str) -> Error {
         let parents = &self.session.primary.scope().resource;
         let parent = &self.session.parent.key;
         let group = if parents.group.is_empty() { String::new() } else { format!(".{}", parents.group) };
         let namespace = if parents.namespaced { format!(" -n {}", parent.namespace()) } else { String::new() };
-        let command = format!("kubectl annotate {}{group} {}{namespace} {note}-", parents.plural, parent.name());
+        let command =
+            format!("kubectl annotate --overwrite {}{group} {}{namespace} {permission}", parents.plural, parent.name());
         let why = format!(
             "it is missing, and a new one would not have its data; restore it, or allow a new one with `{command}`"
         );

@@ -160,8 +160,9 @@ impl KeyRecord {
 
     /// Call it after pruning: the reconciler does not want the deleted children that it has not applied or skipped.
     pub(super) fn retain_deleted(&mut self, is_wanted: impl Fn(usize, &Key) -> bool) {
-        for child in &mut self.children {
-            child.deleted.take_if(|_| !is_wanted(child.kind, &child.key));
+        for child in self.children.iter_mut().filter(|child| !is_wanted(child.kind, &child.key)) {
+            child.deleted = None;
+            child.memory.forget_existence();
         }
     }
 

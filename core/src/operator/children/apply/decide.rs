@@ -41,7 +41,7 @@ impl Apply<'_> {
         let last = self.memory.last.as_ref().filter(|last| last.uid == *self.stored_uid());
         self.known.verified = last.filter(|_| !self.memory.is_unsettled).map(|last| last.verified);
         // An administrator may have put a lost password back by hand.
-        self.known.was_applied = last.is_some() || self.has_existed(&self.setting.parent.notes);
+        self.known.was_applied = last.is_some() || self.has_existed();
         self.known.carried = if self.stored.object().is_null() { self.carried().cloned() } else { None };
 
         match self.desired.next_step(self.setting.parent, &self.stored, &self.known) {

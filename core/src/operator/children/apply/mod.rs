@@ -5,7 +5,7 @@
 //! ```text
 //!           ┌─► Reading, ReadingSchema, ConfirmingParent, CheckingFormerParent, Patching ─┐
 //!           ├─► ReadingNotes, NotingSuccess                      (a Job that runs once) ─┤
-//!           ├─► CheckingCreation                         (a child with data or no owner) ─┤
+//!           ├─► CheckingCreation, RestoringNote          (a child with data or no owner) ─┤
 //! decide ◄──┴────────────────────────────────────────────────────────────────────────────┘
 //!    ├─ up to date ─► CheckingRecord ─► Recording ─► done
 //!    └─► Applying ─► done
@@ -112,6 +112,8 @@ enum State {
     CheckingFormerParent(String),
     /// Reads the parent, because the child is about to be created.
     CheckingCreation,
+    /// The child is missing, and an edit of the parent has removed the note that it has existed.
+    RestoringNote,
 
     ReadingNotes,
     NotingSuccess(Note),
@@ -290,6 +292,7 @@ impl<'a> Apply<'a> {
             (State::Reading, Ok(object)) => self.decide_on(Stored::Read(object)),
             (State::ConfirmingParent, Ok(parent)) => self.parent_read(&parent),
             (State::CheckingCreation, Ok(parent)) => self.creation_checked(&parent),
+            (State::RestoringNote, Ok(_)) => self.read(),
             (State::ReadingNotes, Ok(parent)) => self.notes_read(&parent),
             (State::NotingSuccess(note), Ok(_)) => self.success_noted(note),
             (State::Patching, Ok(object)) => self.patched(object),
@@ -339,8 +342,7 @@ impl<'a> Apply<'a> {
             was_changed: self.effort.writes == Writes::Effective,
             is_contested: self.effort.rival.is_some() && self.effort.writes == Writes::None,
         };
-        if self.needs_creation_note() {
-            let patch = self.note_patch(&Note::Created);
+        if let Some(patch) = self.record_existence() {
             return self.send(State::NotingCreation(applied), ApplyRequest::PatchParent(patch));
         }
         if self.noted.is_none() || self.setting.mode == ApplyMode::ReadOnly {

@@ -92,6 +92,12 @@ fn skipped_child_is_judged_by_its_schema_after_a_restart(cluster: Cluster) {
     create_site(&cluster, without_status());
     let (factory, _) = start(&cluster);
     cluster.wait_idle(&factory).unwrap();
+    // A real server publishes the schema of a new CRD a moment late.
+    let started = std::time::Instant::now();
+    while reason(&cluster) != "Ready" {
+        assert!(started.elapsed() < Duration::from_secs(60), "the Site is still {}", reason(&cluster));
+        std::thread::sleep(Duration::from_millis(50));
+    }
     factory.stop(Duration::from_secs(60)).unwrap();
 
     cluster.patch("sites", "a", &json!({"spec": {"frozen": true}})).unwrap();

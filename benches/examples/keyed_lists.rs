@@ -41,7 +41,7 @@ fn measure(parent: &Parent, items: usize) -> Result<f64, Box<dyn Error>> {
         resource: &SERVICES,
         mode: ApplyMode::Write,
         lists: 1,
-        protects_data: false,
+        created: None,
     };
     let uid = Uid::new("c");
     let version = Version::new("1");

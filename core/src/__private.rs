@@ -17,7 +17,7 @@ pub use crate::operator::children::{
 pub use crate::operator::children::{Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyResponse};
 pub use crate::operator::children::{ApplyStep, CacheEntry, ChildObject, PatchFormat, PlannedWrite, Purpose, Setting};
 pub use crate::operator::children::{
-    ChildMemory, ConfirmedParent, Deletion, Dependents, Desired, Leftover, Note, Notes,
+    ChildMemory, ConfirmedParent, CreatedChildren, Deletion, Dependents, Desired, Leftover, Note, Notes,
 };
 pub use crate::operator::children::{ImmutableField, built_in_immutable_fields, immutable_fields_in_schema};
 pub use crate::operator::children::{

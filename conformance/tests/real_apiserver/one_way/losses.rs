@@ -23,6 +23,11 @@ async fn reconcile(db: Obj<Db>, cx: Context<Db>) -> Result<End, ReconcileError> 
         Some("password") => generated_password().outlive_parent(),
         Some("disposable password") => generated_password().recreate(),
         Some("claim") => Child::new(claim()),
+        Some("both") => {
+            cx.apply_child(&db, generated_password()).await?;
+            Child::new(claim())
+        }
+        Some("paused") => return Ok(End::paused()),
         _ => return Ok(End::complete()),
     };
     cx.apply_child(&db, child).await?;
@@ -43,6 +48,12 @@ fn notes(site: &Site) -> Vec<String> {
 
 fn set_note(site: &Site, value: Option<&str>) {
     let patch = json!({"metadata": {"annotations": {&notes(site)[0]: value}}});
+    site.cluster.patch("dbs", &site.key("db"), &patch).unwrap();
+}
+
+/// Changes the spec and removes the notes in one write, as `kubectl replace` does.
+fn replace(site: &Site, child: &str) {
+    let patch = json!({"metadata": {"annotations": null}, "spec": {"child": child}});
     site.cluster.patch("dbs", &site.key("db"), &patch).unwrap();
 }
 
@@ -96,6 +107,25 @@ fn deleted_password_is_replaced_only_when_allowed() {
     password_is_replaced_only_when_allowed(Site::simulated());
 }
 
+fn paused_parent_keeps_its_note(site: Site) {
+    let running = site.run(&operator(&site));
+    site.create("db", json!({"child": "password"}));
+    site.await_ready("db", "True Ready");
+    replace(&site, "paused");
+    until("the note", || notes(&site).len() == 1);
+    running.stop().unwrap();
+
+    site.cluster.delete("secrets", &site.key("password")).unwrap();
+    site.edit("db", json!({"child": "password"}));
+    let _running = site.run(&operator(&site));
+    await_loss(&site, "secrets", "password");
+}
+
+#[test]
+fn parent_that_is_replaced_while_paused_keeps_its_note() {
+    paused_parent_keeps_its_note(Site::simulated());
+}
+
 /// The parent without the fields that the server has set.
 fn backup(site: &Site) -> Value {
     let db = site.get("dbs", "db");
@@ -132,6 +162,54 @@ mod live {
         let uid = site.get("dbs", "db")["metadata"]["uid"].clone();
         until("the adoption", || site.get(CLAIMS, "data")["metadata"]["ownerReferences"][0]["uid"] == uid);
     }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn parent_that_is_replaced_while_paused_keeps_its_note() {
+        paused_parent_keeps_its_note(Site::live("paused-note"));
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn restored_parent_keeps_the_note_of_a_child_that_no_reconcile_reaches() {
+        let site = Site::live("unreached-claim");
+        let running = site.run(&operator(&site));
+        site.create("db", json!({"child": "both"}));
+        until("the notes", || notes(&site).len() == 2);
+        let parent = backup(&site);
+        site.cluster.delete("dbs", &site.key("db")).unwrap();
+        until("garbage collection", || site.get(CLAIMS, "data").is_null() && site.get("secrets", "password").is_null());
+
+        site.cluster.apply(&parent.to_string()).unwrap();
+        await_loss(&site, "secrets", "password");
+        replace(&site, "both");
+        until("the notes", || notes(&site).len() == 2);
+        running.stop().unwrap();
+
+        site.create_secret("password");
+        let _running = site.run(&operator(&site));
+        until("the claim to be missed", || site.ready("db").contains("PersistentVolumeClaim"));
+        await_loss(&site, CLAIMS, "data");
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn claim_that_is_being_deleted_is_reported_while_its_data_can_be_saved() {
+        let site = Site::live("terminating-claim");
+        let _running = site.run(&operator(&site));
+        site.create("db", json!({"child": "claim"}));
+        until("the note", || notes(&site).len() == 1);
+        let set_finalizers = |names: Value| {
+            site.cluster.patch(CLAIMS, &site.key("data"), &json!({"metadata": {"finalizers": names}})).unwrap();
+        };
+        set_finalizers(json!(["example.com/in-use"]));
+        site.cluster.delete(CLAIMS, &site.key("data")).unwrap();
+        site.await_ready("db", "it is being deleted, and a new one would not have its data");
+
+        set_finalizers(Value::Null);
+        site.await_ready("db", "it is missing");
+        await_loss(&site, CLAIMS, "data");
+    }
 }
 
 #[test]
@@ -144,6 +222,20 @@ fn claim_that_was_pruned_is_created_again() {
         assert_eq!(site.cluster.wait_idle(running.factory()).unwrap().problems, [""; 0]);
         assert_eq!((site.list(CLAIMS).len(), notes(&site).len()), (count, count));
     }
+}
+
+#[test]
+fn claim_that_a_replacement_of_its_parent_drops_is_created_again() {
+    let site = Site::simulated();
+    let running = site.run(&operator(&site));
+    site.create("db", json!({"child": "claim"}));
+    until("the note", || notes(&site).len() == 1);
+    replace(&site, "none");
+    assert_eq!(site.cluster.wait_idle(running.factory()).unwrap().problems, [""; 0]);
+    assert_eq!((site.list(CLAIMS).len(), notes(&site).len()), (0, 0));
+
+    site.edit("db", json!({"child": "claim"}));
+    until("a new claim", || site.list(CLAIMS).len() == 1);
 }
 
 #[test]

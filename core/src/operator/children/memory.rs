@@ -28,7 +28,6 @@ pub struct ChildMemory {
     pub(super) success: Option<Box<Success>>,
     /// The values of its released fields when it was last seen.
     pub(super) carried: Option<Carried>,
-    pub(super) existence: Option<Box<Existence>>,
 }
 
 /// A state of the child that matched the desired object.
@@ -68,14 +67,6 @@ pub(super) struct Success {
     pub(super) parent_version: Version,
 }
 
-/// A parent has had a child whose data cannot be created again.
-#[derive(Clone)]
-pub(super) struct Existence {
-    pub(super) parent_uid: String,
-    /// The version of the parent that the reconciler saw when the note of that was last written.
-    pub(super) noted_for: Option<Version>,
-}
-
 impl ChildMemory {
     /// True if this process has applied the object with this uid.
     pub fn was_applied(&self, uid: &str) -> bool {
@@ -94,19 +85,13 @@ impl ChildMemory {
 
     /// True if it has something that is needed once the object is gone.
     pub fn outlasts_object(&self) -> bool {
-        self.success.is_some() || self.carried.is_some() || self.existence.is_some()
+        self.success.is_some() || self.carried.is_some()
     }
 
     /// Call it once the child is pruned.
     pub fn forget_object(&mut self) {
         self.last = None;
         self.carried = None;
-        self.forget_existence();
-    }
-
-    /// Call it once the child is no longer wanted, so that it may be created again later.
-    pub fn forget_existence(&mut self) {
-        self.existence = None;
     }
 
     /// Call it once the note of the Job's success is pruned.

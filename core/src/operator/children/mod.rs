@@ -17,6 +17,7 @@ mod carry;
 mod child;
 mod churn;
 mod coverage;
+mod created;
 mod deletion;
 mod desired;
 mod fieldset;
@@ -46,6 +47,7 @@ pub use apply::{Applied, ApplyEvent, ApplyFailure, ApplyRequest, ApplyResponse, 
 pub use child::{Child, Dependents, IntoChild};
 pub use churn::Churn;
 pub(super) use coverage::is_built_in_group;
+pub use created::CreatedChildren;
 pub use deletion::{Deletion, Proof};
 pub use desired::Desired;
 pub use fight::{Rewrites, Rival};

@@ -6,12 +6,15 @@ use super::carry::Carried;
 use super::parent::Parent;
 use crate::object::{Key, Meta, Resource};
 use crate::operator::json::{hash, members, text};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use serde_json::{Value, json};
 
 pub(crate) const NOTE_PREFIX: &str = "informer-note-";
+
+/// An administrator allows a new child by setting its note to this. A removal does not, because `kubectl replace` removes notes.
+pub(super) const PERMISSION: &str = "renew";
 
 /// Spaces separate the fields of a note. Compact JSON has them only in strings, where this means the same.
 const ESCAPED_SPACE: &str = r"\u0020";
@@ -43,6 +46,11 @@ impl Note {
 
     /// The merge patch of the parent that records this note.
     pub fn patch(&self, parent: &Parent, resource: &Resource, child: &Key) -> Value {
+        annotations_patch(parent, json!({Note::name(parent, resource, child): self.text(parent, resource, child)}))
+    }
+
+    /// The value of the annotation.
+    pub(super) fn text(&self, parent: &Parent, resource: &Resource, child: &Key) -> String {
         let fact = match self {
             Note::Succeeded { template, keep } => {
                 format!("succeeded {template:016x} {}", if *keep { "keep" } else { "prune" })
@@ -50,8 +58,7 @@ impl Note {
             Note::Released(Carried(json)) => format!("released {} prune", json.replace(' ', ESCAPED_SPACE)),
             Note::Created => "created - prune".into(),
         };
-        let text = format!("1 {fact} {}/{} {}", resource.kind, child.name(), parent.manager);
-        annotations_patch(parent, json!({Note::name(parent, resource, child): text}))
+        format!("1 {fact} {}/{} {}", resource.kind, child.name(), parent.manager)
     }
 
     /// The merge patch of the parent that removes the notes with these names.
@@ -75,13 +82,18 @@ impl Note {
     }
 }
 
-fn annotations_patch(parent: &Parent, annotations: Value) -> Value {
+pub(super) fn annotations_patch(parent: &Parent, annotations: Value) -> Value {
     json!({"metadata": {"uid": parent.reference.uid, "annotations": annotations}})
 }
 
 /// The notes of one field manager on a parent, by the names of their annotations.
 #[derive(Debug, Default)]
-pub struct Notes(BTreeMap<String, Note>);
+pub struct Notes {
+    /// Each note and its text.
+    notes: BTreeMap<String, (Note, String)>,
+    /// The annotations that are set to [`PERMISSION`].
+    permissions: BTreeSet<String>,
+}
 
 impl Notes {
     /// Ignores notes of an unknown format.
@@ -96,23 +108,49 @@ impl Notes {
     }
 
     fn parse(annotations: &mut dyn Iterator<Item = (&str, &str)>, manager: &str) -> Self {
-        let annotations = annotations.filter(|(name, _)| name.starts_with(NOTE_PREFIX));
-        Notes(annotations.filter_map(|(name, text)| Some((name.into(), Note::parse(text, manager)?))).collect())
+        let mut parsed = Notes::default();
+        for (name, text) in annotations.filter(|(name, _)| name.starts_with(NOTE_PREFIX)) {
+            if let Some(note) = Note::parse(text, manager) {
+                parsed.notes.insert(name.into(), (note, text.into()));
+            } else if text == PERMISSION {
+                parsed.permissions.insert(name.into());
+            }
+        }
+        parsed
     }
 
     /// The note about a child of `parent`.
     pub fn get(&self, parent: &Parent, resource: &Resource, child: &Key) -> Option<Note> {
-        if self.0.is_empty() { None } else { self.0.get(&Note::name(parent, resource, child)).cloned() }
+        if self.notes.is_empty() {
+            return None;
+        }
+        self.notes.get(&Note::name(parent, resource, child)).map(|(note, _)| note.clone())
+    }
+
+    /// True if the annotation of this name is a note or a permission.
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.notes.contains_key(name) || self.permits_creation(name)
+    }
+
+    /// True if the annotation of this name allows a new child in place of a lost one.
+    pub(super) fn permits_creation(&self, name: &str) -> bool {
+        self.permissions.contains(name)
+    }
+
+    /// The name and text of each [`Note::Created`].
+    pub(super) fn creations(&self) -> impl Iterator<Item = (&str, &str)> {
+        let creations = self.notes.iter().filter(|(_, (note, _))| *note == Note::Created);
+        creations.map(|(name, (_, text))| (name.as_str(), text.as_str()))
     }
 
     /// True if a child is being recreated.
     pub fn has_recreation(&self) -> bool {
-        self.0.values().any(|note| matches!(note, Note::Released(_)))
+        self.notes.values().any(|(note, _)| matches!(note, Note::Released(_)))
     }
 
     /// The names of the notes that are removed when their child is no longer applied.
     pub fn prunable(&self) -> impl Iterator<Item = &str> {
         let is_kept = |note: &Note| matches!(note, Note::Succeeded { keep: true, .. });
-        self.0.iter().filter(move |(_, note)| !is_kept(note)).map(|(name, _)| name.as_str())
+        self.notes.iter().filter(move |(_, (note, _))| !is_kept(note)).map(|(name, _)| name.as_str())
     }
 }

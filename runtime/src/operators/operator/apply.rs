@@ -131,13 +131,15 @@ impl<'a> Call<'a> {
             self.wait_for_changes();
         }
         let session = self.session;
+        let protects_data = session.state.policy.is_some();
+        let created = protects_data.then(|| session.state.record(&session.parent.key, |record| record.created.clone()));
         let setting = Setting {
             parent: &session.parent,
             parent_resource: &session.primary.scope().resource,
             resource: self.kind.resource(),
             mode,
             lists: self.kind.cache().status().lists.load(Ordering::Relaxed),
-            protects_data: session.state.policy.is_some(),
+            created: created.as_ref(),
         };
         let (memory, deleted) = self.record(|record| (record.memory.clone(), record.deleted.take()));
         let cached = self.kind.get(&self.key);
@@ -228,6 +230,9 @@ impl<'a> Call<'a> {
                     child: &self.key,
                     rival: rival.as_deref(),
                 });
+            }
+            ApplyEvent::NotingCreation { name, text } => {
+                session.state.record(&session.parent.key, |record| record.created.insert(&session.parent, name, text));
             }
             ApplyEvent::RunAfter(delay) => self.run_parent_after(delay),
             ApplyEvent::NameNotWatched => self.run_parent_after(NAME_POLL_INTERVAL),

@@ -304,20 +304,26 @@ impl Pruning<'_> {
     }
 
     async fn remove_unwanted_notes(&mut self) -> Result<(), Error> {
-        let Session { scope, parent, .. } = self.session;
-        if parent.notes.prunable().next().is_none() {
+        let Session { scope, state, parent, .. } = self.session;
+        // The cache does not show a note that this run has restored.
+        let created = state.record(&parent.key, |record| record.created.clone());
+        let prunable: BTreeSet<_> = parent.notes.prunable().chain(created.names()).collect();
+        if prunable.is_empty() {
             return Ok(());
         }
         let name = |(kind, key): &(usize, Key)| Note::name(parent, self.resource(*kind), key);
         let wanted: BTreeSet<_> = scope.progress().lock().wanted().map(name).collect();
-        let unwanted: Vec<_> = parent.notes.prunable().filter(|name| !wanted.contains(*name)).collect();
+        let unwanted: Vec<_> = prunable.into_iter().filter(|name| !wanted.contains(*name)).collect();
         if unwanted.is_empty() {
             return Ok(());
         }
         self.confirm().await?;
         let children: BTreeSet<_> = scope.progress().lock().wanted().cloned().collect();
         let is_wanted = |kind, key: &Key| children.contains(&(kind, key.clone()));
-        self.session.state.record(&parent.key, |record| record.retain_successes(is_wanted));
+        state.record(&parent.key, |record| {
+            record.retain_successes(is_wanted);
+            record.created.retain(|name| wanted.contains(name));
+        });
         self.session.patch_parent(&Note::removal(parent, unwanted)).await
     }
 

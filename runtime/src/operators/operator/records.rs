@@ -7,8 +7,8 @@ use crate::error::Error;
 use crate::informer::AnyCache;
 use crate::sync::atomic::Ordering;
 use informer_core::__private::{
-    ChildMemory, Churn, DroppedFields, ProgressDelay, Rewrites, StatedFields, StatusDigest, StatusFight, StatusReport,
-    stored_version,
+    ChildMemory, Churn, CreatedChildren, DroppedFields, ProgressDelay, Rewrites, StatedFields, StatusDigest,
+    StatusFight, StatusReport, stored_version,
 };
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
@@ -26,6 +26,7 @@ const MAX_DELETED: usize = 32;
 pub(crate) struct KeyRecord {
     /// Sorted by kind and key.
     pub(super) children: Vec<ChildRecord>,
+    pub(super) created: CreatedChildren,
     pub(super) status: Option<StatusRecord>,
     pub(super) status_fight: StatusFight,
     pub(super) progress_delay: ProgressDelay,
@@ -162,7 +163,6 @@ impl KeyRecord {
     pub(super) fn retain_deleted(&mut self, is_wanted: impl Fn(usize, &Key) -> bool) {
         for child in self.children.iter_mut().filter(|child| !is_wanted(child.kind, &child.key)) {
             child.deleted = None;
-            child.memory.forget_existence();
         }
     }
 

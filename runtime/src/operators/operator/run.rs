@@ -106,6 +106,7 @@ impl Run {
                 session.prepare_readiness().await;
                 Some(Begun { function: Function::Reconciler, newer: self.store_finalizer(&session, saved).await? })
             };
+            restore_notes(&session).await?;
             begun.map(|begun| self.restore_unsaved_fields(&session, begun)).transpose()
         })
     }
@@ -172,6 +173,20 @@ impl Run {
         let parent = if hidden.is_empty() { None } else { Some(read_parent(session).await?) };
         session.state.record(key, |record| record.once_dropped = hidden);
         Ok(parent)
+    }
+}
+
+/// Writes again the notes of created children that an edit has removed, since the reconciler may end before it applies those.
+async fn restore_notes(session: &Session) -> Result<(), Error> {
+    let Session { scope, state, parent, .. } = session;
+    let lacks_a_note = state.record(&parent.key, |record| record.created.observe(parent));
+    if !lacks_a_note || parent.is_terminating || scope.plan_entry().is_some() {
+        return Ok(());
+    }
+    let stored = session.read_parent().await?.ok_or_else(|| session.parent_changed())?;
+    match state.record(&parent.key, |record| record.created.restoration(parent, &stored)) {
+        Some(patch) => session.patch_parent(&patch).await,
+        None => Ok(()),
     }
 }
 

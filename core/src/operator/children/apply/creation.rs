@@ -4,15 +4,11 @@
 //!   the child has existed.
 //! - A child without an owner reference, for a parent that only the cache still has.
 
-use super::{Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, State};
-use crate::operator::children::memory::Existence;
-use crate::operator::children::note::{Note, Notes};
-use alloc::boxed::Box;
+use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, Setting, State};
+use crate::operator::children::note::{Note, Notes, PERMISSION};
 use alloc::format;
+use alloc::string::String;
 use serde_json::Value;
-
-/// An administrator allows a new child by setting its note to this. A removal does not, because `kubectl replace` removes notes.
-const PERMISSION: &str = "renew";
 
 /// What the parent on the server says about creating the child.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,10 +30,9 @@ impl Apply<'_> {
             Creation::Unchecked => Some(self.send(State::CheckingCreation, ApplyRequest::GetParent)),
             Creation::Allowed => None,
             Creation::Forbidden => {
-                // The change of a note runs no reconcile.
+                // The controller's predicates may ignore the change of a note.
                 self.events.push(ApplyEvent::NameNotWatched);
-                let note = Note::name(self.setting.parent, self.setting.resource, &self.desired.key);
-                Some(ApplyStep::Fail(ApplyFailure::Lost { permission: format!("{note}={PERMISSION}") }))
+                Some(ApplyStep::Fail(ApplyFailure::Lost { permission: format!("{}={PERMISSION}", self.note_name()) }))
             }
         }
     }
@@ -47,65 +42,46 @@ impl Apply<'_> {
         if parent["metadata"]["uid"] != self.setting.parent.reference.uid {
             return ApplyStep::Fail(ApplyFailure::ParentChanged);
         }
-        let note = Note::name(self.setting.parent, self.setting.resource, &self.desired.key);
-        let is_noted = self.is_noted_in(&Notes::of_json(parent, &self.setting.parent.manager));
-        let is_permitted = parent["metadata"]["annotations"][note] == PERMISSION;
-        if is_permitted || !(is_noted || self.existence().is_some()) {
+        let notes = Notes::of_json(parent, &self.setting.parent.manager);
+        if notes.permits_creation(&self.note_name()) || !(self.is_noted_in(&notes) || self.has_existed()) {
             self.creation = Creation::Allowed;
             return self.decide();
         }
         self.creation = Creation::Forbidden;
-        self.remember_existence();
-        if !is_noted && self.setting.mode == ApplyMode::Write {
-            return self.send(State::RestoringNote, ApplyRequest::PatchParent(self.note_patch(&Note::Created)));
-        }
         // The child may only be missing from the cache.
         self.read()
     }
 
     /// True if the child cannot be replaced, and the parent is known to have had it.
     pub(super) fn has_existed(&self) -> bool {
-        self.is_noted_in(&self.setting.parent.notes) || self.existence().is_some()
+        let Setting { parent, created, .. } = self.setting;
+        let is_remembered = || created.is_some_and(|created| created.contains(parent, &self.note_name()));
+        self.is_irreplaceable() && (self.creation == Creation::Forbidden || is_remembered())
     }
 
     /// Call it when the child is up to date. Returns the patch of the parent if that lacks the note of its creation.
     pub(super) fn record_existence(&mut self) -> Option<Value> {
-        if self.setting.mode != ApplyMode::Write || !self.is_irreplaceable() {
+        let Setting { parent, resource, mode, .. } = self.setting;
+        if mode != ApplyMode::Write || !self.is_irreplaceable() {
             return None;
         }
-        self.remember_existence();
-        let parent = self.setting.parent;
-        let was_just_noted = self.existence().is_some_and(|known| known.noted_for.as_ref() == Some(&parent.version));
+        let name = self.note_name();
         let is_noted = match self.creation {
-            Creation::Unchecked => was_just_noted || self.is_noted_in(&parent.notes),
+            Creation::Unchecked => self.has_existed() && !parent.notes.permits_creation(&name),
             Creation::Allowed => false,
             Creation::Forbidden => true,
         };
-        (!is_noted).then(|| self.note_patch(&Note::Created))
-    }
-
-    pub(super) fn creation_noted(&mut self, applied: Applied) -> ApplyStep {
-        if let Some(existence) = &mut self.memory.existence {
-            existence.noted_for = Some(self.setting.parent.version.clone());
+        if is_noted {
+            return None;
         }
-        ApplyStep::Done(applied)
+        let text = Note::Created.text(parent, resource, &self.desired.key);
+        self.events.push(ApplyEvent::NotingCreation { name, text });
+        Some(self.note_patch(&Note::Created))
     }
 
     fn is_noted_in(&self, notes: &Notes) -> bool {
         self.is_irreplaceable()
             && notes.get(self.setting.parent, self.setting.resource, &self.desired.key) == Some(Note::Created)
-    }
-
-    fn existence(&self) -> Option<&Existence> {
-        let existence = self.memory.existence.as_deref().filter(|_| self.is_irreplaceable())?;
-        (existence.parent_uid == self.setting.parent.reference.uid).then_some(existence)
-    }
-
-    fn remember_existence(&mut self) {
-        if self.existence().is_none() {
-            let parent_uid = self.setting.parent.reference.uid.clone();
-            self.memory.existence = Some(Box::new(Existence { parent_uid, noted_for: None }));
-        }
     }
 
     /// True if the child has data that the reconciler cannot state again, and `Child::recreate` does not allow its loss.
@@ -116,6 +92,10 @@ impl Apply<'_> {
             ("", "secrets" | "configmaps") => self.desired.options.create_only,
             _ => false,
         };
-        self.setting.protects_data && has_data && self.desired.options.recreate.is_none()
+        self.setting.created.is_some() && has_data && self.desired.options.recreate.is_none()
+    }
+
+    pub(super) fn note_name(&self) -> String {
+        Note::name(self.setting.parent, self.setting.resource, &self.desired.key)
     }
 }

@@ -52,6 +52,9 @@ impl Apply<'_> {
             _ if self.setting.mode == ApplyMode::ReadOnly => {
                 ApplyStep::Fail(ApplyFailure::TryAgain("its parent is being deleted".into()))
             }
+            ChildStep::AwaitDeletion if self.has_existed() => ApplyStep::Fail(ApplyFailure::TryAgain(
+                "it is being deleted, and a new one would not have its data; save that now".into(),
+            )),
             ChildStep::AwaitDeletion => match self.values_note() {
                 Some(note) => self.send(State::NotingValues, ApplyRequest::PatchParent(self.note_patch(&note))),
                 None => ApplyStep::Fail(ApplyFailure::Terminating),

@@ -5,7 +5,7 @@
 //! ```text
 //!           ┌─► Reading, ReadingSchema, ConfirmingParent, CheckingFormerParent, Patching ─┐
 //!           ├─► ReadingNotes, NotingSuccess                      (a Job that runs once) ─┤
-//!           ├─► CheckingCreation, RestoringNote          (a child with data or no owner) ─┤
+//!           ├─► CheckingCreation                         (a child with data or no owner) ─┤
 //! decide ◄──┴────────────────────────────────────────────────────────────────────────────┘
 //!    ├─ up to date ─► CheckingRecord ─► Recording ─► done
 //!    └─► Applying ─► done
@@ -30,6 +30,7 @@ pub use io::{Applied, ApplyEvent, ApplyFailure, ApplyRequest, ApplyResponse, App
 
 use super::carry::Carried;
 use super::child::Dependents;
+use super::created::CreatedChildren;
 use super::deletion::{Deletion, Proof};
 use super::desired::Desired;
 use super::fight::Rival;
@@ -63,8 +64,8 @@ pub struct Setting<'a> {
     pub mode: ApplyMode,
     /// How often the child's informer has listed.
     pub lists: u64,
-    /// A claim, or a create-only Secret or ConfigMap, is not created a second time.
-    pub protects_data: bool,
+    /// If this is set, a claim, or a create-only Secret or ConfigMap, is not created a second time.
+    pub created: Option<&'a CreatedChildren>,
 }
 
 /// What a call may do to a child that is not up to date.
@@ -112,8 +113,6 @@ enum State {
     CheckingFormerParent(String),
     /// Reads the parent, because the child is about to be created.
     CheckingCreation,
-    /// The child is missing, and an edit of the parent has removed the note that it has existed.
-    RestoringNote,
 
     ReadingNotes,
     NotingSuccess(Note),
@@ -292,7 +291,6 @@ impl<'a> Apply<'a> {
             (State::Reading, Ok(object)) => self.decide_on(Stored::Read(object)),
             (State::ConfirmingParent, Ok(parent)) => self.parent_read(&parent),
             (State::CheckingCreation, Ok(parent)) => self.creation_checked(&parent),
-            (State::RestoringNote, Ok(_)) => self.read(),
             (State::ReadingNotes, Ok(parent)) => self.notes_read(&parent),
             (State::NotingSuccess(note), Ok(_)) => self.success_noted(note),
             (State::Patching, Ok(object)) => self.patched(object),
@@ -304,8 +302,7 @@ impl<'a> Apply<'a> {
             (State::RehearsingDeletion(dependents), Ok(_)) => self.rehearse_replacement(dependents),
             (State::RehearsingReplacement(dependents), Ok(object)) => self.replacement_rehearsed(dependents, object),
             (State::NotingValues, Ok(_)) => ApplyStep::Fail(ApplyFailure::Terminating),
-            (State::RemovingNote(applied), Ok(_)) => ApplyStep::Done(applied),
-            (State::NotingCreation(applied), Ok(_)) => self.creation_noted(applied),
+            (State::RemovingNote(applied) | State::NotingCreation(applied), Ok(_)) => ApplyStep::Done(applied),
             (State::Idle | State::ReadingSchema(_) | State::Applying(_), Ok(_)) => {
                 ApplyStep::Fail(ApplyFailure::BadResponse)
             }
@@ -356,7 +353,6 @@ impl<'a> Apply<'a> {
     }
 
     fn note_removal(&self) -> Value {
-        let Setting { parent, resource, .. } = self.setting;
-        Note::removal(parent, [Note::name(parent, resource, &self.desired.key).as_str()])
+        Note::removal(self.setting.parent, [self.note_name().as_str()])
     }
 }

@@ -47,7 +47,7 @@ fn step_if_missing(parent: &Parent, body: &Value) -> ApplyStep {
         resource: &resource,
         mode: ApplyMode::Write,
         lists: 1,
-        protects_data: false,
+        created: None,
     };
     Apply::new(setting, desired, ChildMemory::default()).start(crate::time::Time::ZERO, CacheEntry::Missing)
 }

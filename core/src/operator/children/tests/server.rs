@@ -108,7 +108,7 @@ impl Server {
             resource: &resource,
             mode: self.mode,
             lists: 1,
-            protects_data: false,
+            created: None,
         };
         let mut apply = Apply::new(setting, desired, self.memory.clone());
         let cached = DynamicObject::decode(self.child.to_string().as_bytes(), &resource).ok().and_then(Obj::of);

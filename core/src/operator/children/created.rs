@@ -1,0 +1,58 @@
+//! [`CreatedChildren`]: remembers the [`Note::Created`](super::Note::Created) of a parent, which an edit such as `kubectl replace` removes.
+
+use super::note::{Notes, annotations_patch};
+use super::parent::Parent;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use serde_json::{Map, Value};
+
+/// The children of one parent that have existed, and whose data cannot be created again. It is lost in a restart.
+#[derive(Clone, Default)]
+pub struct CreatedChildren {
+    parent_uid: String,
+    /// The text of each child's note, by its name.
+    notes: BTreeMap<String, String>,
+}
+
+impl CreatedChildren {
+    /// Adds the notes that `parent` has. Returns true if it lacks one that was added earlier.
+    pub fn observe(&mut self, parent: &Parent) -> bool {
+        if self.parent_uid != parent.reference.uid {
+            self.notes.clear();
+        }
+        for (name, text) in parent.notes.creations() {
+            self.insert(parent, name.into(), text.into());
+        }
+        self.notes.keys().any(|name| !parent.notes.has(name))
+    }
+
+    /// Adds a note of `parent`, and forgets those of an earlier parent of its name.
+    pub fn insert(&mut self, parent: &Parent, name: String, text: String) {
+        if self.parent_uid != parent.reference.uid {
+            *self = CreatedChildren { parent_uid: parent.reference.uid.clone(), notes: BTreeMap::new() };
+        }
+        self.notes.insert(name, text);
+    }
+
+    /// The merge patch that writes the notes which `stored`, the parent on the server, lacks.
+    pub fn restoration(&self, parent: &Parent, stored: &Value) -> Option<Value> {
+        let present = Notes::of_json(stored, &parent.manager);
+        let missing = self.notes.iter().filter(|(name, _)| !present.has(name));
+        let annotations: Map<_, _> = missing.map(|(name, text)| (name.clone(), text.as_str().into())).collect();
+        (!annotations.is_empty()).then(|| annotations_patch(parent, annotations.into()))
+    }
+
+    /// The names of the notes.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.notes.keys().map(String::as_str)
+    }
+
+    /// Forgets the children that are no longer wanted, so that they may be created again later.
+    pub fn retain(&mut self, is_wanted: impl Fn(&str) -> bool) {
+        self.notes.retain(|name, _| is_wanted(name));
+    }
+
+    pub(super) fn contains(&self, parent: &Parent, name: &str) -> bool {
+        self.parent_uid == parent.reference.uid && self.notes.contains_key(name)
+    }
+}

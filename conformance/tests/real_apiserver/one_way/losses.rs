@@ -126,6 +126,23 @@ fn parent_that_is_replaced_while_paused_keeps_its_note() {
     paused_parent_keeps_its_note(Site::simulated());
 }
 
+#[test]
+fn parent_that_does_not_decode_gets_its_note_back() {
+    let site = Site::simulated();
+    let _running = site.run(&site.operator().controller(|dbs: Controller<StrictDb>| {
+        dbs.manages_kind::<Secret>().reconcile(|db, cx| async move {
+            cx.apply_child(&db, generated_password()).await?;
+            Ok(End::complete())
+        })
+    }));
+    site.create("db", json!({"size": 1}));
+    site.await_ready("db", "True Ready");
+    let patch = json!({"metadata": {"annotations": null}, "spec": {"size": 1_000}});
+    site.cluster.patch("dbs", &site.key("db"), &patch).unwrap();
+    site.await_ready("db", "cannot decode");
+    assert_eq!(notes(&site).len(), 1);
+}
+
 /// The parent without the fields that the server has set.
 fn backup(site: &Site) -> Value {
     let db = site.get("dbs", "db");
@@ -167,6 +184,25 @@ mod live {
     #[ignore = "needs a live cluster"]
     fn parent_that_is_replaced_while_paused_keeps_its_note() {
         paused_parent_keeps_its_note(Site::live("paused-note"));
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn reported_loss_outlasts_a_replacement_while_the_operator_is_down() {
+        let site = Site::live("reported-loss");
+        let running = site.run(&operator(&site));
+        site.create("db", json!({"child": "password"}));
+        site.await_ready("db", "True Ready");
+        site.cluster.delete("secrets", &site.key("password")).unwrap();
+        await_loss(&site, "secrets", "password");
+        running.stop().unwrap();
+
+        replace(&site, "both");
+        let _running = site.run(&operator(&site));
+        await_loss(&site, "secrets", "password");
+        until("the note", || notes(&site).len() == 1);
+        set_note(&site, Some("renew"));
+        until("a new password", || !site.get("secrets", "password").is_null());
     }
 
     #[test]

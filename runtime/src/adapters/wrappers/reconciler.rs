@@ -59,7 +59,8 @@ macro_rules! __reconciler {
             /// - A claim, or a create-only Secret or ConfigMap, is created only once, unless it has `.recreate()`. An annotation of
             ///   the parent records that. If the child is then missing, `apply_child` fails until someone puts it back or
             ///   allows a new one. The error gives the command. If an edit such as `kubectl replace` removes the annotation, it
-            ///   is written again. If the operator is down at that time, that happens only when the existing child is next applied.
+            ///   is written again. If no replica runs at that time, that needs an `apply_child` that finds the child, or finds it
+            ///   reported as missing in the status.
             ///
             /// # Status
             ///

@@ -231,7 +231,7 @@ impl<'a> Call<'a> {
                     rival: rival.as_deref(),
                 });
             }
-            ApplyEvent::NotingCreation { name, text } => {
+            ApplyEvent::HasExisted { name, text } => {
                 session.state.record(&session.parent.key, |record| record.created.insert(&session.parent, name, text));
             }
             ApplyEvent::RunAfter(delay) => self.run_parent_after(delay),

@@ -87,7 +87,7 @@ impl Run {
             if session.parent.is_terminating {
                 run.begin_cleanup(&session).await?;
             }
-            Ok(())
+            restore_notes(&session).await
         })
     }
 

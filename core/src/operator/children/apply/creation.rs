@@ -6,6 +6,7 @@
 
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, Setting, State};
 use crate::operator::children::note::{Note, Notes, PERMISSION};
+use crate::operator::json::{items, text};
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;
@@ -32,7 +33,7 @@ impl Apply<'_> {
             Creation::Forbidden => {
                 // The controller's predicates may ignore the change of a note.
                 self.events.push(ApplyEvent::NameNotWatched);
-                Some(ApplyStep::Fail(ApplyFailure::Lost { permission: format!("{}={PERMISSION}", self.note_name()) }))
+                Some(ApplyStep::Fail(ApplyFailure::Lost { permission: self.permission() }))
             }
         }
     }
@@ -43,11 +44,13 @@ impl Apply<'_> {
             return ApplyStep::Fail(ApplyFailure::ParentChanged);
         }
         let notes = Notes::of_json(parent, &self.setting.parent.manager);
-        if notes.permits_creation(&self.note_name()) || !(self.is_noted_in(&notes) || self.has_existed()) {
+        let is_lost = self.has_existed() || self.is_noted_in(&notes) || self.is_reported_lost(parent);
+        if !is_lost || notes.permits_creation(&self.note_name()) {
             self.creation = Creation::Allowed;
             return self.decide();
         }
         self.creation = Creation::Forbidden;
+        self.remember_existence();
         // The child may only be missing from the cache.
         self.read()
     }
@@ -61,22 +64,37 @@ impl Apply<'_> {
 
     /// Call it when the child is up to date. Returns the patch of the parent if that lacks the note of its creation.
     pub(super) fn record_existence(&mut self) -> Option<Value> {
-        let Setting { parent, resource, mode, .. } = self.setting;
+        let Setting { parent, mode, .. } = self.setting;
         if mode != ApplyMode::Write || !self.is_irreplaceable() {
             return None;
         }
-        let name = self.note_name();
         let is_noted = match self.creation {
-            Creation::Unchecked => self.has_existed() && !parent.notes.permits_creation(&name),
+            Creation::Unchecked => self.has_existed() && !parent.notes.permits_creation(&self.note_name()),
             Creation::Allowed => false,
             Creation::Forbidden => true,
         };
         if is_noted {
             return None;
         }
-        let text = Note::Created.text(parent, resource, &self.desired.key);
-        self.events.push(ApplyEvent::NotingCreation { name, text });
+        self.remember_existence();
         Some(self.note_patch(&Note::Created))
+    }
+
+    fn remember_existence(&mut self) {
+        let text = Note::Created.text(self.setting.parent, self.setting.resource, &self.desired.key);
+        self.events.push(ApplyEvent::HasExisted { name: self.note_name(), text });
+    }
+
+    /// True if a condition asks for the permission. Unlike the note, it outlasts a replacement of the parent that no operator sees.
+    fn is_reported_lost(&self, parent: &Value) -> bool {
+        let permission = self.permission();
+        let conditions = items(&parent["status"]["conditions"]);
+        self.is_irreplaceable() && conditions.iter().any(|condition| text(&condition["message"]).contains(&permission))
+    }
+
+    /// The annotation that allows a new child, as `NAME=VALUE`.
+    fn permission(&self) -> String {
+        format!("{}={PERMISSION}", self.note_name())
     }
 
     fn is_noted_in(&self, notes: &Notes) -> bool {

@@ -160,9 +160,9 @@ pub enum ApplyEvent {
     RunAfter(Duration),
     /// No event will show that the name has become free.
     NameNotWatched,
-    /// This annotation is about to be written to the parent. Add it to the parent's `CreatedChildren`.
+    /// The parent has had the child, which this annotation records. Add it to the parent's `CreatedChildren`.
     #[allow(missing_docs)]
-    NotingCreation { name: String, text: String },
+    HasExisted { name: String, text: String },
     /// A plan has this write.
     Planned(PlannedWrite),
     /// A plan is incomplete, because the last request was refused.

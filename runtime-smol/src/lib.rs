@@ -26,11 +26,12 @@
 //! | To | Use |
 //! |---|---|
 //! | run an operator | [`Operator`] |
+//! | keep your own `main` | [`Factory`]; see [Embedding](manual::embedding) |
 //! | apply and prune children, and write status | [`Controller::manages_kind`] and [`reconcile`](Controller::reconcile), then [`ContextExt`] |
 //! | upgrade an operator safely | [`Controller::rollout`], [`Readiness`], [`Manager::plan`] |
 //! | read from a cache | [`Factory::informer`], then [`lister`](InformerHandle::lister) and [`index`](InformerHandle::index) |
 //! | receive changes | [`Informer::handle`], [`handle_async`](Informer::handle_async), [`events`](Informer::events), [`items`](Informer::items) |
-//! | reconcile objects | [`Controller`] |
+//! | reconcile objects | [`Controller`], or your own workers on a [`WorkQueue`](queues::WorkQueue) |
 //! | cancel and retry a reconcile that hangs | [`Controller::reconcile_deadline`] |
 //! | write objects | [`Client::api`] |
 //! | read your own writes | [`Controller::read_own_writes`]; outside a controller, [`Informer::wait_for`] |
@@ -38,7 +39,7 @@
 //! | work without a factory | [`RunningInformer`], [`Indexer`] |
 //! | list and watch another source | [`Factory::informer_from`] |
 //! | fill a cache yourself, or test without a server | [`Factory::fed`], [`Factory::offline`] |
-//! | test only a reconciler | [`Context::new`] with [`Lister::of`] |
+//! | test a reconciler | `informer-testkit`; see [Testing](manual::testing) |
 //! | start from an earlier run's state | [`saved`](InformerHandle::saved), then [`InformerSpec::read_saved`] and [`preloaded`](InformerSpec::preloaded) |
 //! | find out why a cache is stale | [`degraded_since`](InformerHandle::degraded_since), [`last_failure`](InformerHandle::last_failure), [`held_up_by`](InformerHandle::held_up_by), [`Observed::HeldUp`] |
 //! | receive a recreated object as one change | [`HandlerOptions::with_recreated`] |

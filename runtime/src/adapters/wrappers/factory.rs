@@ -57,9 +57,13 @@ macro_rules! factory_methods {
 
                 /// Stops everything, and waits until all tasks or threads, handler calls and reconciles have ended. Caches stay readable.
                 ///
+                /// Notifications that a handler has not received yet are discarded. To deliver them first, call `drain` or
+                /// `drain_async` on its [`Registration`](crate::handlers::Registration).
+                ///
                 /// # Errors
                 ///
-                /// - [`Error::StillRunning`] if user code is still running after `within`. You can call `stop` again.
+                /// - [`Error::StillRunning`] if user code is still running after `within`. A warning names each handler that has not
+                ///   returned. You can call `stop` again.
                 /// - [`Error::WouldDeadlock`] inside a handler or reconciler, and nothing is stopped. Use
                 ///   [`request_stop`](Self::request_stop) there.
                 #[doc(alias = "Shutdown")]

@@ -176,9 +176,11 @@ macro_rules! informer_methods {
 
                 /// Stops only this informer, and waits until its driver, request and handler calls have ended.
                 ///
+                /// Like [`Factory::stop`](crate::Factory::stop), it discards the notifications that a handler has not received yet.
+                ///
                 /// # Errors
                 ///
-                /// - [`Error::StillRunning`] if a handler is still running after `within`. You can call `stop` again.
+                /// - [`Error::StillRunning`] if a handler is still running after `within`. A warning names it. You can call `stop` again.
                 /// - [`Error::WouldDeadlock`] inside a handler or reconciler. Use
                 ///   [`request_stop`](InformerHandle::request_stop) there.
                 pub $($async)? fn stop(&self, within: Duration) -> Result<(), Error> {

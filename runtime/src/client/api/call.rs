@@ -14,9 +14,8 @@ pub const MAX_ANSWER: usize = 64 * 1024 * 1024;
 /// A request in progress. It is sent once, and once more with refreshed credentials after a 401.
 ///
 /// ```
-/// use informer_core::{Key, Resource};
-/// use informer_runtime::api::{ApiRequest, Call};
-///
+/// # use informer_core::{Key, Resource};
+/// # use informer_runtime::api::{ApiRequest, Call};
 /// let mut call = Call::new(ApiRequest::get(&Resource::cluster("", "v1", "nodes", "Node"), &Key::new("", "n"))?);
 /// assert!(call.answered(401).is_none(), "send it again");
 /// call.part(b"{}").unwrap();

@@ -11,9 +11,8 @@ use informer_core::wire::rfc3339;
 /// [`Condition::absent`] removes the entry.
 ///
 /// ```
-/// use informer_core::object::Condition;
-/// use informer_runtime::api::set_condition;
-///
+/// # use informer_core::object::Condition;
+/// # use informer_runtime::api::set_condition;
 /// let mut conditions: Vec<Condition> = Vec::new(); // or k8s-openapi's Condition
 /// let ready = Condition::new("Ready", true, "Available", "3 of 3 replicas").observed_generation(7);
 /// assert!(set_condition(&mut conditions, ready.clone()));

@@ -15,9 +15,8 @@ const UNDECODED: Decoder<Vec<u8>> = |request, code, body| request.read(code, bod
 /// A request together with the decoder of its response. `Client::execute` sends it and returns an `R`.
 ///
 /// ```
-/// use informer_core::wire::Verb;
-/// use informer_runtime::api::Operation;
-///
+/// # use informer_core::wire::Verb;
+/// # use informer_runtime::api::Operation;
 /// let version = Operation::raw(Verb::Get, "/version")?.json::<serde_json::Value>();
 /// assert_eq!(version.request().describe(), "GET /version");
 /// # Ok::<(), informer_runtime::Error>(())

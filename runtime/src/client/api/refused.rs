@@ -1,9 +1,8 @@
 //! Builds an [`ApiError`] from a response, with a hint for a 404 or a refused owner reference.
 //!
 //! ```
-//! use informer_core::{Key, Resource};
-//! use informer_runtime::api::{ApiError, ApiRequest, DeleteOptions};
-//!
+//! # use informer_core::{Key, Resource};
+//! # use informer_runtime::api::{ApiError, ApiRequest, DeleteOptions};
 //! let widgets = Resource::namespaced("example.com", "v1", "widgets", "Widget");
 //! let delete = ApiRequest::delete(&widgets, &Key::new("web", "a"), DeleteOptions::default())?;
 //! let error = ApiError::from_response(&delete, 404, b"404 page not found\n");

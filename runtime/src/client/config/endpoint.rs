@@ -4,8 +4,7 @@
 //! `http+unix://%2Frun%2Fapi.sock/base`.
 //!
 //! ```
-//! use informer_runtime::config::{Endpoint, Scheme};
-//!
+//! # use informer_runtime::config::{Endpoint, Scheme};
 //! let server = Endpoint::parse("https://rancher.example/k8s/clusters/c-1/")?;
 //! assert_eq!((server.scheme(), server.host(), server.port()), (Scheme::Https, "rancher.example", 443));
 //! assert_eq!(server.target("/api/v1/pods"), "/k8s/clusters/c-1/api/v1/pods");

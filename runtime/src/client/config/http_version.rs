@@ -15,8 +15,7 @@ use std::time::Duration;
 /// over http is for tests, and for service meshes whose sidecar encrypts.
 ///
 /// ```
-/// use informer_runtime::config::{Config, HttpVersion};
-///
+/// # use informer_runtime::config::{Config, HttpVersion};
 /// let config = Config::from_url("https://10.0.0.1:6443")?.with_http_version(HttpVersion::Http1);
 /// assert_eq!(config.http_version.to_string(), "HTTP/1.1");
 /// # Ok::<(), informer_runtime::config::ConfigError>(())
@@ -49,7 +48,7 @@ impl HttpVersion {
 /// [`Tuning::watch_silence`](informer_core::reflector::Tuning::watch_silence).
 ///
 /// ```
-/// use informer_runtime::config::{Config, Pings};
+/// # use informer_runtime::config::{Config, Pings};
 /// use std::time::Duration;
 ///
 /// let pings = Pings { after: Duration::from_secs(10), ..Pings::default() };

@@ -4,8 +4,7 @@
 //! credentials are renewed while it runs. Errors, `Debug` and `Display` do not show secrets.
 //!
 //! ```
-//! use informer_runtime::config::Config;
-//!
+//! # use informer_runtime::config::Config;
 //! // `kubectl proxy`, or a test server
 //! let config = Config::from_url("http://127.0.0.1:8001")?.with_namespace("web");
 //! assert_eq!(config.server.authority(), "127.0.0.1:8001");

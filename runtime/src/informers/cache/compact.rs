@@ -18,9 +18,8 @@ use std::marker::PhantomData;
 /// [`unpack`](Self::unpack) decodes the whole object. It works for any [`Object`], including custom resources.
 ///
 /// ```
-/// use informer_core::{DynamicObject, Object};
-/// use informer_runtime::cache::compact::Compact;
-///
+/// # use informer_core::{DynamicObject, Object};
+/// # use informer_runtime::cache::compact::Compact;
 /// let json = r#"{"metadata":{"name":"a"},"spec":{"nodeName":"node-1"}}"#;
 /// let pod = Compact::<DynamicObject>::decode(json.as_bytes(), &"pods".parse()?)?;
 /// assert_eq!(pod.metadata().name, "a");

@@ -16,8 +16,7 @@ use std::fmt;
 /// A key can be any [`IndexValue`], such as a `String` or an integer.
 ///
 /// ```
-/// use informer_runtime::exports::Indexer;
-///
+/// # use informer_runtime::exports::Indexer;
 /// struct User {
 ///     id: u32,
 ///     team: String,

@@ -10,9 +10,9 @@
 //! hashed. The detector is off by default and then costs nothing.
 //!
 //! ```
-//! use informer_core::{DynamicObject, Resource};
-//! use informer_runtime::informer::InformerSpec;
-//! use informer_runtime::cache::mutation_detector::MutationCheck;
+//! # use informer_core::{DynamicObject, Resource};
+//! # use informer_runtime::informer::InformerSpec;
+//! # use informer_runtime::cache::mutation_detector::MutationCheck;
 //! use std::sync::atomic::{AtomicU64, Ordering};
 //! use std::time::Duration;
 //!

@@ -20,14 +20,13 @@ use std::fmt;
 /// Reads a cache, substituting the responses to your own writes for older cached objects. Cheap to clone.
 ///
 /// ```
-/// use informer_core::{DynamicObject, Obj, Object, Resource};
-/// use informer_runtime::Config;
-/// use informer_runtime::factory::{FactoryCore, FactoryOptions};
-/// use informer_runtime::informer::InformerSpec;
-///
-/// let factory = FactoryCore::new(Config::from_url("http://127.0.0.1:8001")?, FactoryOptions::default());
+/// # use informer_core::{DynamicObject, Obj, Object, Resource};
+/// # use informer_runtime::Config;
+/// # use informer_runtime::factory::{FactoryCore, FactoryOptions};
+/// # use informer_runtime::informer::InformerSpec;
 /// let pods = Resource::namespaced("", "v1", "pods", "Pod");
-/// let informer = factory.informer(InformerSpec::<DynamicObject>::of(pods.clone()))?;
+/// # let factory = FactoryCore::new(Config::from_url("http://127.0.0.1:8001")?, FactoryOptions::default());
+/// # let informer = factory.informer(InformerSpec::<DynamicObject>::of(pods.clone()))?;
 /// let own = informer.own_writes();
 ///
 /// // The server's response to a create.

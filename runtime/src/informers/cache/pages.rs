@@ -4,12 +4,12 @@
 //! memory. After that they continue in the current state, and the page reports it.
 //!
 //! ```
-//! use informer_core::{DynamicObject, Obj};
-//! use informer_runtime::cache::lister::Lister;
-//! use informer_runtime::cache::pages::Page;
-//!
+//! # use informer_core::{DynamicObject, Obj};
+//! # use informer_runtime::Error;
+//! # use informer_runtime::cache::lister::Lister;
+//! # use informer_runtime::cache::pages::Page;
 //! /// Renders the response to `?after=TOKEN`.
-//! fn respond(pods: &Lister<DynamicObject>, after: Option<&str>) -> Result<String, informer_runtime::Error> {
+//! fn respond(pods: &Lister<DynamicObject>, after: Option<&str>) -> Result<String, Error> {
 //!     let page: Page<DynamicObject> = match after {
 //!         None => pods.pages(100).first(),
 //!         Some(token) => pods.page_after(token, 100)?,

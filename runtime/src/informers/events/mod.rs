@@ -6,11 +6,10 @@
 //! The registration reports the end of the initial state. [`Events::with_synced`] also makes that an event.
 //!
 //! ```
-//! use informer_core::Obj;
-//! use informer_core::listener::{Delivery, Notification};
-//! use informer_runtime::events::Events;
-//! use informer_runtime::informer::InformerHandle;
-//!
+//! # use informer_core::Obj;
+//! # use informer_core::listener::{Delivery, Notification};
+//! # use informer_runtime::events::Events;
+//! # use informer_runtime::informer::InformerHandle;
 //! fn print(pods: &InformerHandle<String>) {
 //!     for event in Events::new(pods, Default::default()) {
 //!         println!("{event}");

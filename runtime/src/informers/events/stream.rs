@@ -21,9 +21,8 @@ const BURST: u32 = 64;
 /// The registration becomes synced when you request the first event after the initial state.
 ///
 /// ```
-/// use informer_runtime::events::EventStream;
-/// use informer_runtime::informer::InformerHandle;
-///
+/// # use informer_runtime::events::EventStream;
+/// # use informer_runtime::informer::InformerHandle;
 /// async fn print(pods: &InformerHandle<String>) {
 ///     let mut events = EventStream::new(pods, Default::default());
 ///     while let Some(event) = events.next().await {

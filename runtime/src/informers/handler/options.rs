@@ -50,9 +50,8 @@ impl HandlerOptions {
     /// Sets what happens when the handler falls behind.
     ///
     /// ```
-    /// use informer_core::listener::Overflow;
-    /// use informer_runtime::handler::HandlerOptions;
-    ///
+    /// # use informer_core::listener::Overflow;
+    /// # use informer_runtime::handler::HandlerOptions;
     /// let options = HandlerOptions::named("audit").with_overflow(Overflow::Pause { limit: 100 });
     /// assert_eq!(options.overflow, Overflow::Pause { limit: 100 });
     /// ```
@@ -65,9 +64,8 @@ impl HandlerOptions {
     /// Sets how an object that was deleted and recreated unseen is delivered.
     ///
     /// ```
-    /// use informer_core::listener::Recreated;
-    /// use informer_runtime::handler::HandlerOptions;
-    ///
+    /// # use informer_core::listener::Recreated;
+    /// # use informer_runtime::handler::HandlerOptions;
     /// let options = HandlerOptions::named("dns").with_recreated(Recreated::Flagged);
     /// assert_eq!((options.recreated, HandlerOptions::default().recreated), (Recreated::Flagged, Recreated::Split));
     /// ```

@@ -20,8 +20,8 @@ type TypedTransform<T> = Arc<dyn Fn(&mut T) + Send + Sync>;
 /// [`InformerSpec::without_defaults`] opts out. A manually populated informer or custom source takes only the resync period.
 ///
 /// ```
-/// use informer_runtime::factory::FactoryOptions;
-/// use informer_runtime::informer::InformerDefaults;
+/// # use informer_runtime::factory::FactoryOptions;
+/// # use informer_runtime::informer::InformerDefaults;
 /// use std::time::Duration;
 ///
 /// let defaults = InformerDefaults::new()

@@ -25,13 +25,12 @@
 //! ```
 //!
 //! ```
-//! use informer_core::informer::manual::Change;
-//! use informer_core::{Key, Obj, Resource, Uid, Version};
-//! use informer_runtime::Config;
-//! use informer_runtime::factory::{FactoryCore, FactoryOptions};
-//! use informer_runtime::informer::manual::FedSpec;
-//!
-//! let factory = FactoryCore::new(Config::from_url("http://127.0.0.1:1")?, FactoryOptions::default());
+//! # use informer_core::informer::manual::Change;
+//! # use informer_core::{Key, Obj, Resource, Uid, Version};
+//! # use informer_runtime::Config;
+//! # use informer_runtime::factory::{FactoryCore, FactoryOptions};
+//! # use informer_runtime::informer::manual::FedSpec;
+//! # let factory = FactoryCore::new(Config::from_url("http://127.0.0.1:1")?, FactoryOptions::default());
 //! let lights = Resource::namespaced("example.com", "v1", "lights", "Light");
 //! let (informer, feeder) = factory.fed(FedSpec::<bool>::of(lights))?;
 //! let by_state = informer.index("on", |on| **on);

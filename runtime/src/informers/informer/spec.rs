@@ -293,9 +293,8 @@ impl<T: 'static> InformerSpec<T> {
     /// transform. The key, uid and version are stored separately and cannot be changed.
     ///
     /// ```
-    /// use informer_core::{DynamicObject, Resource};
-    /// use informer_runtime::informer::InformerSpec;
-    ///
+    /// # use informer_core::{DynamicObject, Resource};
+    /// # use informer_runtime::informer::InformerSpec;
     /// let pods = InformerSpec::<DynamicObject>::of("pods".parse::<Resource>()?);
     /// let lean = pods.transform(|pod: DynamicObject| Ok(pod.without(&["metadata", "managedFields"])));
     /// # drop(lean);
@@ -377,9 +376,8 @@ impl<T: 'static> InformerSpec<T> {
     /// Call this after setting the namespace, selectors, transforms, schema and [defaults](Self::with_defaults).
     ///
     /// ```
-    /// use informer_core::{DynamicObject, Object, Resource};
-    /// use informer_runtime::informer::InformerSpec;
-    ///
+    /// # use informer_core::{DynamicObject, Object, Resource};
+    /// # use informer_runtime::informer::InformerSpec;
     /// let pods = Resource::namespaced("", "v1", "pods", "Pod");
     /// let spec = InformerSpec::<DynamicObject>::of(pods.clone()).namespace("web");
     /// let text = r#"{"informerState":1,"of":"pods in namespace \"web\"","resourceVersion":"9","objects":0}"#;

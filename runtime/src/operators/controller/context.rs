@@ -18,15 +18,15 @@ use std::time::Instant;
 ///
 /// Methods that call the API server, such as `cx.client` and `cx.apply_child`, are in each adapter's `ContextExt` trait.
 ///
-/// A unit test can [create one](Self::new) and call the reconciler directly:
+/// If a reconciler only reads its cache, a unit test can [create one](Self::new) and call it directly. `apply_child` and `fetch`
+/// need a running controller, so test those with `informer-testkit`.
 ///
 /// ```
-/// use informer_core::controller::{Outcome, ReconcileError};
-/// use informer_core::time::Duration;
-/// use informer_core::{Key, Obj, Uid, Version};
-/// use informer_runtime::controller::Context;
-/// use informer_runtime::cache::lister::Lister;
-///
+/// # use informer_core::controller::{Outcome, ReconcileError};
+/// # use informer_core::time::Duration;
+/// # use informer_core::{Key, Obj, Uid, Version};
+/// # use informer_runtime::controller::Context;
+/// # use informer_runtime::cache::lister::Lister;
 /// struct Widget {
 ///     size: u32,
 /// }
@@ -74,6 +74,8 @@ impl<T> Clone for Context<T> {
 
 impl<T: Send + Sync + 'static> Context<T> {
     /// A context for a test: the first attempt, with no deadline. `lister` comes from [`Lister::of`] or an informer.
+    ///
+    /// It belongs to no controller, so calls such as `apply_child` fail with it.
     pub fn new(lister: Lister<T>) -> Self {
         Context { lister, attempt: 1, deadline: None, scope: None, client: AssertUnwindSafe(None) }
     }

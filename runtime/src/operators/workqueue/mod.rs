@@ -25,9 +25,10 @@ use std::time::{Duration, Instant};
 /// A key waits in the queue at most once, and only one worker has it at a time. A key that is added while a worker has it is
 /// handed out again after [`done`](WorkItem::done). Delays follow the system clock.
 ///
-/// ```
-/// use informer_runtime::workqueue::WorkQueue;
+/// [`get`](Self::get) and [`drain`](Self::drain) block the thread. Async code calls `get_async` and `drain_async`.
 ///
+/// ```
+/// # use informer_runtime::workqueue::WorkQueue;
 /// let queue = WorkQueue::new();
 /// queue.add("a");
 /// queue.add("a");
@@ -143,6 +144,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     }
 
     /// Ignores further adds and drops delayed keys. Workers still get the ready keys, and then `None`.
+    #[doc(alias = "ShutDown")]
     pub fn shut_down(&self) {
         self.update(|queue, now| {
             queue.advance(now);
@@ -155,7 +157,9 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         self.0.state.lock().queue.is_shutting_down()
     }
 
-    /// Shuts down, and blocks until the workers are done with all ready keys. Returns false if `timeout` expires first.
+    /// Shuts down, and blocks the thread until the workers are done with all ready keys; tasks use `drain_async`.
+    ///
+    /// Returns false if `timeout` expires first. On an async runtime, this call can block the workers that it waits for.
     #[doc(alias = "ShutDownWithDrain")]
     #[must_use]
     pub fn drain(&self, timeout: Duration) -> bool {

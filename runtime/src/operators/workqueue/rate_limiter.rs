@@ -9,8 +9,10 @@ type Backoff<K> = Arc<dyn Fn(&K, u32) -> Duration + Send + Sync>;
 
 /// The retry delays of a [`WorkQueue`](super::WorkQueue) or a controller. The default is exponential, from 5 ms to 1,000 s.
 ///
+/// Unlike client-go's, the default has no token bucket:
+///
 /// ```
-/// use informer_runtime::workqueue::{RateLimiter, WorkQueue};
+/// # use informer_runtime::workqueue::{RateLimiter, WorkQueue};
 /// use std::time::Duration;
 ///
 /// // client-go's DefaultControllerRateLimiter.

@@ -30,6 +30,9 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     }
 
     /// Shuts down, and waits until the workers are done with all ready keys.
+    ///
+    /// It has no timeout of its own, so wrap it in that of your runtime, such as `tokio::time::timeout`.
+    #[doc(alias = "ShutDownWithDrain")]
     pub async fn drain_async(&self) {
         self.shut_down();
         while let Some(seen) = self.poll_drained() {

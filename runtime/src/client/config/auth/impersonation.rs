@@ -10,8 +10,7 @@ use std::collections::BTreeMap;
 /// The user to act as, like `kubectl --as`. The authenticated user needs the `impersonate` permission.
 ///
 /// ```
-/// use informer_runtime::config::{Config, Impersonation};
-///
+/// # use informer_runtime::config::{Config, Impersonation};
 /// let mut auditor = Impersonation::new("auditor");
 /// auditor.groups.push("readers".into());
 /// let config = Config::from_url("https://10.0.0.1")?.with_impersonation(auditor);

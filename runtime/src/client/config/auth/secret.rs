@@ -8,8 +8,7 @@ use std::fmt;
 /// Clones share one allocation, which is not zeroed on drop.
 ///
 /// ```
-/// use informer_runtime::config::Secret;
-///
+/// # use informer_runtime::config::Secret;
 /// let secret = Secret::new("swordfish");
 /// assert_eq!(format!("{secret} {secret:?}"), "*** ***");
 /// assert_eq!(secret.expose(), "swordfish");

@@ -67,8 +67,7 @@ impl TokenSource {
 /// A token that can be replaced while informers run; clones share it.
 ///
 /// ```
-/// use informer_runtime::config::{Config, TokenCell};
-///
+/// # use informer_runtime::config::{Config, TokenCell};
 /// let cell = TokenCell::new("first");
 /// let config = Config::from_url("https://10.0.0.1")?.with_token_source(cell.clone());
 /// cell.set("second");

@@ -47,4 +47,5 @@ pub use crate::redact::{MessageOrigin, redact};
 pub use crate::reflector::awaiting_install::DiscoveryCache;
 pub use crate::reflector::rollback::{Relist, Rollbacks};
 pub use crate::sharding::outage::list_failed;
+pub use crate::store::index::build::has_label_index;
 pub use crate::wire::status::may_be_applied;

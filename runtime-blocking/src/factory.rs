@@ -8,7 +8,7 @@
 use crate::client::Client;
 use crate::driver::Driver;
 use crate::shared::{Inner, Message, spawn_failed};
-use informer_runtime::__private::{FactoryCatchUp, with_factory_client};
+use informer_runtime::__private::{FactoryCatchUp, wait_stopped, with_factory_client};
 use informer_runtime::factory::{FactoryCore, FactoryOptions};
 use informer_runtime::sync::Arc;
 use informer_runtime::sync::mailbox::Inbox;
@@ -123,7 +123,7 @@ impl Inner {
     fn stop(&self, timeout: Duration) -> Result<(), Error> {
         guard::refuse_inside("stop()")?;
         self.request_stop();
-        self.core.lives().wait_none(timeout)
+        wait_stopped(&self.core, self.core.lives(), timeout)
     }
 }
 

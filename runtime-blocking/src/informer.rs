@@ -3,7 +3,7 @@
 use crate::shared::Inner;
 use informer_core::Obj;
 use informer_core::listener::Notification;
-use informer_runtime::__private::{ConditionWait, items_from_source};
+use informer_runtime::__private::{ConditionWait, items_from_source, wait_stopped};
 use informer_runtime::Error;
 use informer_runtime::events::Events;
 use informer_runtime::events::acked::{ItemSource, Items};
@@ -86,7 +86,7 @@ impl Inner {
     ) -> Result<(), Error> {
         guard::refuse_inside("stop()")?;
         informer.request_stop();
-        informer.lives().wait_none(timeout)
+        wait_stopped(&self.core, informer.lives(), timeout)
     }
 }
 

@@ -34,10 +34,13 @@ pub use {
 use crate::api::adapter::ClientSettings;
 use crate::config::Config;
 use crate::controller::ControllerBuilder;
+use crate::error::Error;
 use crate::events::acked::{ItemSource, Items};
 use crate::factory::{FactoryCore, FactoryOptions};
+use crate::sync::Lives;
 use std::any::Any;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The default settings of a client for this server.
 pub fn client_settings(config: &Config) -> ClientSettings {
@@ -88,6 +91,11 @@ pub fn in_namespaces<T: informer_core::Object>(
     namespaces: Option<std::collections::BTreeSet<String>>,
 ) -> ControllerBuilder<T> {
     builder.in_namespaces(namespaces)
+}
+
+/// Blocks until the wait group of a factory, or of one of its informers, is empty. A timeout names the stuck handlers in the log.
+pub fn wait_stopped(factory: &FactoryCore, wait_group: &Lives, timeout: Duration) -> Result<(), Error> {
+    wait_group.wait_none(timeout).inspect_err(|_| factory.report_stuck_handlers())
 }
 
 /// The panics of reconcilers, predicates, mappers and handlers since the last call, with their texts.

@@ -578,6 +578,7 @@ impl<T> Deltas<T> {
     ///
     /// As in [`Store::commit`], a listed object that the store has at the same version is skipped, and a missed
     /// recreation becomes a delete and an add. The store's own version does not change.
+    #[doc(alias = "HandleDeltas", alias = "processDeltas")]
     pub fn apply(&self, store: &mut Store<T>) -> Vec<Notification<T>> {
         let mut notifications = Vec::with_capacity(self.list.len());
         for Delta { kind, object } in self.list.iter().cloned() {

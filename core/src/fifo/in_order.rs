@@ -49,6 +49,7 @@ enum Delta<T> {
 }
 
 /// Changes between the decoder and the store.
+#[doc(alias = "RealFIFO")]
 pub struct InOrderQueue<T> {
     deltas: VecDeque<Delta<T>>,
     /// Buffers to reuse for the next commit.

@@ -181,6 +181,7 @@ struct FinishedList {
 /// | Error text per quarantined object | 1 KiB | fixed |
 ///
 /// To receive protobuf, set `config.accept = codec.accept()`, and pass each response's `Content-Type` in its `Head`.
+#[doc(alias = "Reflector", alias = "ListAndWatch")]
 pub struct Informer<T> {
     reflector: Reflector,
     strict: bool,

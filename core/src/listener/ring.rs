@@ -46,6 +46,7 @@ pub enum Turn<T> {
 }
 
 /// One handler's buffer of undelivered notifications.
+#[doc(alias = "processorListener", alias = "RingGrowing")]
 pub struct Ring<T> {
     entries: VecDeque<RingEntry<T>>,
     /// The sequence number of the first entry. An entry keeps its number while earlier ones are popped.

@@ -204,6 +204,7 @@ impl<T> Store<T> {
 
     /// Applies a change from the informer. Runs no user code if [`Commit::settle`] and [`Commit::reindex`] were called
     /// first.
+    #[doc(alias = "HandleDeltas")]
     pub fn commit(&mut self, mut commit: Commit<T>) -> Committed<T> {
         if let Some(scope) = commit.scope.take() {
             return self.commit_in(scope, commit);

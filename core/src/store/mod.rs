@@ -33,7 +33,7 @@ mod bitset;
 pub mod checkpoint;
 mod commit;
 mod freshness;
-mod index;
+pub(crate) mod index;
 mod item;
 mod namespaces;
 mod quarantine;

@@ -80,6 +80,11 @@ pub(crate) fn handler_syncs(registration: &Registration) -> bool {
     registration.wait_synced(LONG).unwrap()
 }
 
+/// Waits for the handler to process its backlog. Returns false if it is closed first.
+pub(crate) fn drain(registration: &Registration) -> bool {
+    registration.drain(LONG).unwrap()
+}
+
 pub(crate) fn wait_finished(registration: &Registration) {
     registration.wait_finished().unwrap();
 }

@@ -104,6 +104,11 @@ pub(crate) fn handler_syncs(registration: &Registration) -> bool {
     block_on(registration.synced())
 }
 
+/// Waits for the handler to process its backlog. Returns false if it is closed first.
+pub(crate) fn drain(registration: &Registration) -> bool {
+    block_on(registration.drain_async())
+}
+
 #[track_caller]
 pub(crate) fn wait_finished(registration: &Registration) {
     eventually("the handler is finished", || registration.is_finished());

@@ -13,6 +13,7 @@
 //!
 //! Tests of behaviour that only one adapter has are in that adapter's crate.
 
+mod backlog;
 pub(crate) mod captured;
 mod client;
 mod connect;

@@ -155,6 +155,31 @@ fn dropping_the_last_factory_stops_informers_that_are_still_referenced() {
 }
 
 #[test]
+fn dropping_the_factory_degrades_its_informers_at_once_and_warns_once() {
+    on_runtime(|| {
+        let served = serve();
+        put(&served, "web/a", "1");
+        let warnings = Log::default();
+        let factory = Factory::with_options(client(&served), warnings.of_failures());
+        let maps = factory.informer::<ConfigMap>();
+        let widgets = factory.informer::<Widget>();
+        factory.start();
+        block_on(factory.synced(LONG)).unwrap();
+        widgets.request_stop();
+        assert!(widgets.degraded_since().is_some() && maps.degraded_since().is_none());
+
+        let lives = factory.lives();
+        drop(factory);
+        let since = maps.degraded_since();
+        assert!(since.is_some() && maps.has_synced());
+        eventually("every task has ended", || lives.count() == 0);
+        assert_eq!((maps.degraded_since(), maps.lister().len()), (since, 1));
+        let warning = "the factory was dropped, which stops 1 informer(s) and 0 controller(s); keep it alive, or call stop() first";
+        assert_eq!(warnings.lines(), [warning]);
+    });
+}
+
+#[test]
 fn dropping_the_factory_after_a_sync_timeout_cancels_the_list() {
     on_runtime(|| {
         let (script, closed) = silent_server();

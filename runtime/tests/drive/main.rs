@@ -653,7 +653,6 @@ fn index_is_queried_with_its_value_type() {
     assert_eq!(informer.by_index_of::<usize>("length").unwrap().count(&1), 2);
     let error = informer.by_index_of::<u8>("length").unwrap_err().to_string();
     assert!(error.contains("index \"length\" holds values of type usize, not u8"), "{error}");
-    assert!(informer.try_label_index("l").unwrap_err().to_string().contains("\"label:l\" already"));
 
     // An old handle does not read a new index of the same name and another type.
     informer.remove_index("length").unwrap();

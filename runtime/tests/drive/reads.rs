@@ -310,3 +310,52 @@ fn indexes_equal_a_full_scan_beyond_one_read_batch() {
     assert!(numbers.values().into_iter().eq(0..OBJECTS as u32));
     assert_eq!(index.values().len(), OBJECTS);
 }
+
+#[test]
+fn label_index_is_shared_unless_a_function_has_its_name() {
+    let factory = factory();
+    let informer = factory.informer(spec()).unwrap();
+    let first = informer.label_index("l");
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&[]);
+    driver.watch("ADDED", "a", 6, "x");
+    let indexes = [first, informer.label_index("l"), informer.try_label_index("l").unwrap()];
+    driver.watch("ADDED", "b", 7, "x");
+    for index in indexes {
+        assert_eq!((index.name(), index.keys("x")), ("label:l", vec![key("a"), key("b")]));
+    }
+
+    informer.index("label:other", |_| "not the label");
+    assert!(informer.try_label_index("other").unwrap_err().to_string().contains("\"label:other\" already"));
+}
+
+#[test]
+fn reading_an_unknown_index_warns_once_for_each_name() {
+    let warnings = Arc::new(Mutex::new(Vec::new()));
+    let lines = Arc::clone(&warnings);
+    let factory = factory_with(FactoryOptions::observed(Arc::new(move |observed| {
+        if observed.is_failure() {
+            lines.lock().push(observed.to_string());
+        }
+    })));
+    let informer = factory.informer(spec()).unwrap();
+    informer.label_index("l");
+    TestDriver::take(&factory).list(&["a"]);
+
+    let misnamed = informer.by_index("l");
+    assert!(misnamed.try_get("").is_err());
+    assert_eq!(informer.by_index("label:l").count(""), 1);
+    assert!(warnings.lock().is_empty(), "only a read that hides the error warns");
+    assert!(misnamed.get("").is_empty() && informer.by_index("l").get("").is_empty());
+    let expected = "pods: a read found nothing, because there is no index \"l\": add it to the informer first; \
+        its indexes are [namespace, label:l]";
+    assert_eq!(*warnings.lock(), [expected]);
+
+    assert!(informer.by_index("keys").keys("").is_empty() && informer.by_index("values").values().is_empty());
+    assert_eq!(informer.by_index("count").count(""), 0);
+    assert_eq!(warnings.lock().len(), 4);
+    for number in 0..100 {
+        informer.by_index(&format!("computed-{number}")).get("");
+    }
+    assert_eq!(warnings.lock().len(), 64);
+}

@@ -1,7 +1,7 @@
 //! Adds and removes indexes. An index is built from a snapshot, so that most of the work needs no lock on the store.
 
 use super::Index;
-use super::def::{IndexDef, IndexError};
+use super::def::{IndexDef, IndexError, IndexedBy};
 use super::indexers::Indexers;
 use super::value::Values;
 use crate::guard::{Guard, NoGuard};
@@ -75,6 +75,11 @@ impl<T> Store<T> {
         let before = core::mem::replace(&mut self.indexers, Indexers { generation, list });
         Ok(RemovedIndex { _index: index, _functions: before })
     }
+}
+
+/// True if `store` has the index that [`IndexDef::label`] defines, and not only a function index of that name.
+pub fn has_label_index<T>(store: &Store<T>, label: &str) -> bool {
+    store.index_from(|source| matches!(source, IndexedBy::Label(indexed) if **indexed == *label)).is_some()
 }
 
 /// A new index and the snapshot from which to fill it; see [`Store::begin_index`].

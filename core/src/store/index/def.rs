@@ -90,6 +90,7 @@ impl<T> IndexDef<T> {
 
     /// The index of namespaces, called [`NAMESPACE`]; a cluster-scoped object has the value `""`. Listers of one
     /// namespace use it.
+    #[doc(alias = "MetaNamespaceIndexFunc")]
     pub fn namespace() -> Self {
         IndexDef {
             name: NAMESPACE.into(),

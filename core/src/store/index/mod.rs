@@ -15,7 +15,7 @@
 //! Invariants, asserted by `check`: `buckets` and `numbers` mirror each other, no bucket in the table is empty, and
 //! `integers` has exactly the label values that parse as integers.
 
-mod build;
+pub(crate) mod build;
 mod cursor;
 mod def;
 mod indexers;

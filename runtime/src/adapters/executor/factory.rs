@@ -8,7 +8,7 @@ use crate::factory::catch_up::FactoryCatchUp;
 use crate::guard;
 use crate::informer::driver::Drive;
 use crate::informer::{ForAdapters, InformerHandle};
-use crate::sync::Arc;
+use crate::sync::{Arc, Lives};
 use std::time::Duration;
 
 impl AsyncFactory {
@@ -41,7 +41,7 @@ impl AsyncFactory {
         guard::refuse_inside("stop()")?;
         self.request_stop();
         let deadline = self.executor.deadline(timeout);
-        self.executor.wait_none(self.core.lives(), timeout).await?;
+        self.wait_stopped(self.core.lives(), timeout).await?;
         // The tasks of HTTP/2 connections belong to the client, and end with their last stream.
         self.executor.timeout_at(deadline, self.transport.wait_closed()).await.ok_or(Error::StillRunning(1))
     }
@@ -55,7 +55,11 @@ impl AsyncFactory {
         guard::refuse_inside("stop()")?;
         informer.request_stop();
         self.discard_obsolete();
-        self.executor.wait_none(informer.lives(), timeout).await
+        self.wait_stopped(informer.lives(), timeout).await
+    }
+
+    async fn wait_stopped(&self, wait_group: &Lives, timeout: Duration) -> Result<(), Error> {
+        self.executor.wait_none(wait_group, timeout).await.inspect_err(|_| self.core.report_stuck_handlers())
     }
 
     /// Implements `Factory::catch_up`.

@@ -52,7 +52,7 @@ impl AsyncFactory {
         let on_synced = options.on_synced.clone().map(Quiet::new);
         let (registration, deliveries) = informer.channel(options);
         let factory = Arc::clone(self);
-        let wait_guard = informer.lives().enter();
+        let wait_guard = informer.track_handler(&registration);
         let handler = registration.clone();
         self.spawn(Some(wait_guard), move || handler.is_closed(), async move {
             // A task that never runs drops its captures in this order.

@@ -58,6 +58,8 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::SlowReconcile { .. }
         | Observed::ChildRewritten { .. }
         | Observed::StatusRewritten { .. }
+        | Observed::IndexUnreadable { .. }
+        | Observed::HandlerStuck { .. }
         | Observed::OwnerScope(_)
         | Observed::HandlerPanic { .. }
         | Observed::HandlerDisconnected { .. }

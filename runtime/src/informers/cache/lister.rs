@@ -6,6 +6,7 @@
 use crate::cache::page_views::ListScope;
 use crate::cache::pages::{Page, Pages};
 use crate::cache::store::SharedStore;
+use crate::observe::Observed;
 use crate::observe::trace::note_lookup;
 use crate::sync::Arc;
 use informer_core::lister::{Detached, HANDLES_AT_ONCE, Lister as CoreLister, Objects, TokenError, View};
@@ -40,9 +41,8 @@ impl<T> Lister<T> {
     /// indexes, see [`crate::informer::manual`].
     ///
     /// ```
-    /// use informer_core::{Key, Obj, Uid, Version};
-    /// use informer_runtime::cache::lister::Lister;
-    ///
+    /// # use informer_core::{Key, Obj, Uid, Version};
+    /// # use informer_runtime::cache::lister::Lister;
     /// let light = |name: &str, on: bool| Obj::new(Key::new("hall", name), Uid::new(name), Version::new("1"), on);
     /// let lights = Lister::of([light("a", true), light("b", false)]);
     /// assert!(*lights.get(&Key::new("hall", "a")).unwrap());
@@ -257,10 +257,10 @@ impl<T, V: IndexValue> Index<T, V> {
         &self.name
     }
 
-    /// The objects indexed under `value`. The result is also empty if the index does not exist;
-    /// [`try_get`](Self::try_get) reports that as an error.
+    /// The objects indexed under `value`. If the index does not exist, the result is empty and a warning is logged once.
+    /// [`try_get`](Self::try_get) returns an error instead.
     pub fn get(&self, value: &V::Query) -> Objects<T> {
-        self.try_get(value).unwrap_or_default()
+        self.try_get(value).inspect_err(|error| self.report_unreadable(error)).unwrap_or_default()
     }
 
     /// The objects that have `value`.
@@ -290,7 +290,7 @@ impl<T, V: IndexValue> Index<T, V> {
             store.check_value_type::<V>(&self.name)?;
             Ok::<_, IndexError>(store.by_index(&self.name, &text)?.len())
         };
-        self.store.read(count).unwrap_or(0)
+        self.store.read(count).inspect_err(|error| self.report_unreadable(error)).unwrap_or(0)
     }
 
     /// A sorted snapshot of the values in use, or nothing if the index was removed. Values are copied a few thousand at
@@ -310,12 +310,19 @@ impl<T, V: IndexValue> Index<T, V> {
             })
         };
         loop {
-            match step() {
+            match step().inspect_err(|error| self.report_unreadable(error)) {
                 Ok(true) => {}
                 Ok(false) => return walk.into_values(),
                 Err(_) => return Vec::new(),
             }
         }
+    }
+
+    #[cold]
+    fn report_unreadable(&self, error: &IndexError) {
+        let indexes: Vec<String> = self.store.inspect(|store| store.index_names().map(String::from).collect());
+        let warning = Observed::IndexUnreadable { subject: self.store.name(), error, indexes: &indexes };
+        self.store.index_warnings.report_once(&self.name, &warning);
     }
 }
 

@@ -10,6 +10,7 @@
 #[cfg(all(test, shuttle))]
 mod schedules;
 
+use super::index_warnings::IndexWarnings;
 use super::key_watch::{KeyWatch, KeyWatches};
 use crate::cache::page_views::Views;
 use crate::clock::random_seed;
@@ -45,6 +46,7 @@ pub struct SharedStore<T> {
     unread: AtomicBool,
     on_first_read: Mutex<Option<Box<dyn FnOnce() + Send>>>,
     on_every_read: OnceLock<AssertUnwindSafe<Box<dyn Fn() + Send + Sync>>>,
+    pub(crate) index_warnings: IndexWarnings,
 }
 
 /// Exclusive permission to change one store.
@@ -85,6 +87,7 @@ impl<T> SharedStore<T> {
             unread: AtomicBool::new(false),
             on_first_read: Mutex::new(None),
             on_every_read: OnceLock::new(),
+            index_warnings: IndexWarnings::default(),
         }
     }
 

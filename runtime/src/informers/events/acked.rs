@@ -10,9 +10,8 @@
 //! Threads use [`Items`]. Async adapters wait with their own timer, as [`NextItem`] directs.
 //!
 //! ```
-//! use informer_runtime::events::acked::{ItemOptions, Items};
-//! use informer_runtime::informer::InformerHandle;
-//!
+//! # use informer_runtime::events::acked::{ItemOptions, Items};
+//! # use informer_runtime::informer::InformerHandle;
 //! fn copy(pods: &InformerHandle<String>, write: impl Fn(&str) -> Result<(), String>) {
 //!     for item in Items::new(pods, ItemOptions::default()) {
 //!         match item.object().map_or(Ok(()), |pod| write(pod)) {
@@ -150,7 +149,8 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
     fn with_filter(informer: &InformerHandle<T>, options: ItemOptions, filter: Option<Mutex<Filtering<T>>>) -> Self {
         let ItemOptions { handler, limiter } = options;
         let on_synced = handler.on_synced.clone().map(Quiet::new);
-        let (registration, deliveries) = informer.channel(handler);
+        let (registration, mut deliveries) = informer.channel(handler);
+        deliveries.marks_end = false;
         deliveries.channel().mark_as_pulled();
         ItemSource(Arc::new(Owner(Arc::new(Shared {
             machine: Mutex::new(Acknowledged::new(QueueConfig::new(random_seed()).limiter(limiter))),
@@ -177,6 +177,8 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
         // The loop terminates because each iteration moves one delivery to the machine.
         loop {
             let seen = shared.channel.signal().generation();
+            // Read before the ring, so that nothing can follow if the ring is then empty.
+            let was_sealed = shared.channel.is_sealed();
             // Declared before the guards, so that they are dropped after the locks are released.
             let mut delivered = DeferredDrop::default();
             let mut owned = DeferredDrop::default();
@@ -226,11 +228,15 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             });
             let synced = machine.poll_synced();
             let until = machine.next_deadline();
+            let is_at_end = was_sealed && was_empty && machine.waiting() == 0;
             drop(machine);
             drop(filter);
             drop((delivered, owned));
             if synced {
                 shared.report_synced();
+            }
+            if is_at_end {
+                shared.channel.mark_end();
             }
             // After `on_synced`, so that `wait_finished` also waits for that callback.
             if taken.is_none() {
@@ -324,6 +330,10 @@ impl<T> Shared<T> {
             self.report_synced();
         }
         self.channel.end_item();
+        if self.channel.is_sealed() {
+            // A waiting consumer checks whether the drain is complete.
+            self.channel.signal().notify();
+        }
     }
 
     fn report_synced(&self) {

@@ -93,6 +93,7 @@ impl FactoryCore {
                 changed: Arc::new(Signal::new()),
                 observer: options.observer,
                 panics: Arc::default(),
+                handlers: Default::default(),
                 trace: Trace::default(),
                 on_response: options.on_response,
                 seed: options.seed.unwrap_or_else(random_seed),
@@ -363,6 +364,9 @@ impl FactoryCore {
     /// Asks all informers and controllers to stop, without waiting.
     pub fn request_stop(&self) {
         self.registry.close();
+        for status in self.registry.statuses() {
+            status.health.mark_stopped(self.clock().now());
+        }
         self.shared.decode_pool.close();
         self.shared.wake.notify();
         self.shared.changed.notify();
@@ -382,6 +386,11 @@ impl FactoryCore {
         if !self.is_stopping() && controllers + informers > 0 {
             self.observe(&Observed::FactoryDropped { informers, controllers });
         }
+    }
+
+    /// Warns about each handler that has not returned. Call it when a stop has timed out.
+    pub(crate) fn report_stuck_handlers(&self) {
+        self.shared.handlers.report_stuck(|stuck| self.observe(stuck));
     }
 
     /// While `may_run` returns false, no reconcile starts and running ones count as cancelled. Sources keep enqueuing. Notify

@@ -39,6 +39,8 @@ pub struct Channel<T> {
 pub(crate) enum Report {
     /// The ring was full and has room again.
     HasRoom,
+    /// The user has asked to drain the handler.
+    Drain,
     /// The receiver was dropped.
     Closed,
 }
@@ -79,7 +81,7 @@ pub(super) const NOTHING_BORROWED: usize = usize::MAX;
 /// The result of pushing a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pushed {
-    /// The batch was buffered, or discarded because the handler is closed.
+    /// The batch was buffered, or discarded because the handler is closed or sealed.
     Kept,
     /// The batch was buffered, and the buffer exceeds the limit of [`Overflow::Pause`].
     Full,
@@ -93,6 +95,10 @@ pub(super) struct HandlerShared {
     pub(super) name: String,
     /// The handler has processed the initial state.
     pub(super) synced: AtomicBool,
+    /// The ring accepts no further change or resync, because the handler is being drained.
+    pub(super) sealed: AtomicBool,
+    /// The ring is sealed, and the handler has processed the initial state and everything in it.
+    pub(super) reached_end: AtomicBool,
     /// Nothing more is delivered, but a call may still be running.
     pub(super) closed: AtomicBool,
     /// The handler was removed by the user or for falling behind, as opposed to closed by a stop.
@@ -100,7 +106,7 @@ pub(super) struct HandlerShared {
     /// The handler is closed, no call is running and no item is unacknowledged.
     pub(super) finished: AtomicBool,
     pub(super) panics: AtomicU64,
-    /// Notified when the handler syncs, closes or finishes.
+    /// Notified when the handler syncs, reaches the end, closes or finishes.
     pub(super) changed: Signal,
     /// Notified when the handler syncs or finishes: the factory's signal, and those of controllers that wait for it.
     pub(super) listeners: Mutex<Vec<Arc<Signal>>>,
@@ -128,6 +134,8 @@ impl<T> Channel<T> {
                 id,
                 name: options.name.clone(),
                 synced: AtomicBool::new(false),
+                sealed: AtomicBool::new(false),
+                reached_end: AtomicBool::new(false),
                 closed: AtomicBool::new(false),
                 removed: AtomicBool::new(false),
                 finished: AtomicBool::new(false),
@@ -169,15 +177,39 @@ impl<T> Channel<T> {
     }
 
     pub(crate) fn resync(&self, snapshot: Snapshot<T>) {
-        self.with_open_buffer(|buffer| buffer.ring.resync(snapshot));
-        self.wake();
+        if !self.is_sealed() {
+            self.with_open_buffer(|buffer| buffer.ring.resync(snapshot));
+            self.wake();
+        }
+    }
+
+    /// Discards all later changes and resyncs. The driver calls it between commits, so the handler still receives everything
+    /// that the cache has.
+    pub(crate) fn seal(&self) {
+        let mut buffer = self.buffer.lock();
+        self.shared.sealed.store(true, Ordering::Release);
+        buffer.parked = false;
+        drop(buffer);
+        self.signal.notify();
+    }
+
+    pub(crate) fn is_sealed(&self) -> bool {
+        self.shared.sealed.load(Ordering::Acquire)
+    }
+
+    /// Completes a drain, unless the initial state is still to come. The receiver calls it when a sealed ring is empty.
+    pub(crate) fn mark_end(&self) {
+        if self.shared.synced.load(Ordering::Acquire) {
+            self.shared.reached_end.store(true, Ordering::Release);
+            self.shared.changed.notify();
+        }
     }
 
     /// Buffers a batch. Wakes a parked handler only if many notifications have accumulated; otherwise the driver calls
     /// [`wake`](Self::wake) later.
     pub(crate) fn push(&self, batch: &Batch<T>) -> Pushed {
         let mut buffer = self.buffer.lock();
-        if self.shared.closed.load(Ordering::Acquire) {
+        if self.shared.closed.load(Ordering::Acquire) || self.is_sealed() {
             return Pushed::Kept;
         }
         let ring = &mut buffer.ring;

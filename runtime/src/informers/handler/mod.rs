@@ -15,6 +15,7 @@ mod options;
 mod receiver;
 mod registration;
 mod run;
+mod running;
 #[cfg(all(test, shuttle))]
 mod schedules;
 
@@ -32,3 +33,4 @@ pub use registration::Registration;
 pub(crate) use run::FunctionLoop;
 #[doc(hidden)]
 pub use run::{HandlerLoop, Step};
+pub(crate) use running::RunningHandlers;

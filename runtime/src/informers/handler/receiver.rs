@@ -18,6 +18,8 @@ pub struct Deliveries<T> {
     pub(super) cursor: Option<Walk<T>>,
     /// The end of the claimed range of `cursor`. That range is delivered unless the handler is closed.
     claim_end: usize,
+    /// False if the consumer has a queue of its own, so that an empty ring does not complete a drain.
+    pub(crate) marks_end: bool,
 }
 
 /// A borrowed delivery. [`Delivery`](listener::Delivery) is the owned form.
@@ -60,7 +62,7 @@ enum Found {
 
 impl<T> Deliveries<T> {
     pub(crate) fn new(channel: Arc<Channel<T>>) -> Self {
-        Deliveries { channel, cursor: None, claim_end: 0 }
+        Deliveries { channel, cursor: None, claim_end: 0, marks_end: true }
     }
 
     /// Finishes the previous delivery and returns the next, without waiting. Takes no lock within a batch.
@@ -144,6 +146,7 @@ impl<T> Deliveries<T> {
         let was_full = buffer.ring.is_full();
         let turn = buffer.ring.turn();
         let has_room = was_full && !buffer.ring.is_full();
+        let is_at_end = turn.is_none() && self.marks_end && self.channel.is_sealed();
         let found = match turn {
             Some(Turn::Walk(cursor)) => {
                 if buffer.ring.is_lent() {
@@ -163,6 +166,9 @@ impl<T> Deliveries<T> {
         drop(buffer);
         if has_room {
             (self.channel.report_to_driver)(Report::HasRoom);
+        }
+        if is_at_end {
+            self.channel.mark_end();
         }
         found
     }

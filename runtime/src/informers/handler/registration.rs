@@ -1,6 +1,6 @@
 //! [`Registration`]: the user's handle to a handler.
 
-use super::channel::{Channel, HandlerShared};
+use super::channel::{Channel, HandlerShared, Report};
 use crate::error::Error;
 use crate::guard;
 use crate::sync::atomic::Ordering;
@@ -12,15 +12,39 @@ use std::fmt;
 use std::time::Instant;
 
 type Remove = dyn Fn(HandlerId) + Send + Sync;
-type Count = dyn Fn() -> (usize, RingStats) + Send + Sync;
+
+/// A handler's channel, without its object type.
+trait AnyChannel: Send + Sync {
+    fn pending(&self) -> usize;
+    fn stats(&self) -> RingStats;
+    fn request_drain(&self);
+}
+
+impl<T: Send + Sync> AnyChannel for Channel<T> {
+    fn pending(&self) -> usize {
+        let mut buffer = self.buffer.lock();
+        self.sync_position(&mut buffer.ring);
+        buffer.ring.len()
+    }
+
+    fn stats(&self) -> RingStats {
+        let mut buffer = self.buffer.lock();
+        self.sync_position(&mut buffer.ring);
+        buffer.ring.stats()
+    }
+
+    fn request_drain(&self) {
+        (self.report_to_driver)(Report::Drain);
+    }
+}
 
 /// Inspects or removes a handler. Dropping it leaves the handler running.
 #[doc(alias = "ResourceEventHandlerRegistration")]
 #[derive(Clone)]
 pub struct Registration {
-    shared: Arc<HandlerShared>,
+    pub(super) shared: Arc<HandlerShared>,
     remove: Arc<Remove>,
-    count: Arc<Count>,
+    channel: Arc<dyn AnyChannel>,
     in_async_runtime: Option<fn() -> bool>,
 }
 
@@ -30,13 +54,7 @@ impl Registration {
         remove: Arc<Remove>,
         in_async_runtime: Option<fn() -> bool>,
     ) -> Self {
-        let shared = Arc::clone(&channel.shared);
-        let count = move || {
-            let mut buffer = channel.buffer.lock();
-            channel.sync_position(&mut buffer.ring);
-            (buffer.ring.len(), buffer.ring.stats())
-        };
-        Registration { shared, remove, count: Arc::new(count), in_async_runtime }
+        Registration { shared: Arc::clone(&channel.shared), remove, channel, in_async_runtime }
     }
 
     /// The name from the handler's options, or a generated one such as `pods-1`. Never empty.
@@ -56,23 +74,76 @@ impl Registration {
     }
 
     /// The number of buffered notifications. It excludes the few that the handler has claimed, and the initial state
-    /// and resyncs, which are read from the cache. See also [`has_synced`](Self::has_synced).
+    /// and resyncs, which are read from the cache. So zero does not mean that the handler is done; [`drain`](Self::drain)
+    /// waits for that.
     pub fn pending(&self) -> usize {
-        (self.count)().0
+        self.channel.pending()
     }
 
     /// The buffer's peak length, and how often it coalesced notifications or paused the informer.
     pub fn stats(&self) -> RingStats {
-        (self.count)().1
+        self.channel.stats()
     }
 
     /// Removes the handler. Can be called more than once, and from the handler itself. No further notification is taken
-    /// for it, but a call that has begun completes; [`is_finished`](Self::is_finished) says when.
+    /// for it, so its backlog is discarded. A call that has begun completes; [`is_finished`](Self::is_finished) says when.
     #[doc(alias = "RemoveEventHandler")]
     pub fn remove(&self) {
         if !self.shared.removed.swap(true, Ordering::AcqRel) {
             (self.remove)(self.shared.id);
         }
+    }
+
+    /// Blocks the thread until the handler has processed its backlog, and then removes it; tasks use `drain_async`.
+    ///
+    /// The handler receives its initial state, and every change that the cache has now. Later changes are not queued for it,
+    /// so the call also ends on a busy informer. Call it before `stop`, which discards the backlog. An `events` or `items`
+    /// loop must keep running meanwhile, and the backlog of `items` includes the keys that wait for a retry.
+    ///
+    /// Returns false after `timeout`, or if the handler was closed first. After a timeout it continues with its backlog, and
+    /// still receives no later change.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::WouldDeadlock`] inside a handler or reconciler, or on an async runtime.
+    pub fn drain(&self, timeout: Duration) -> Result<bool, Error> {
+        self.refuse_wait("drain()", "drain_async()")?;
+        let deadline = deadline(Instant::now(), timeout);
+        self.channel.request_drain();
+        loop {
+            let seen = self.shared.changed.generation();
+            if let Some(is_drained) = self.poll_drain() {
+                return Ok(is_drained);
+            }
+            if !self.shared.changed.wait_past(seen, Some(deadline)) {
+                return Ok(false);
+            }
+        }
+    }
+
+    /// Waits until the handler has processed its backlog, and then removes it. Returns false if it was closed first.
+    ///
+    /// [`drain`](Self::drain) has the details. This has no timeout of its own, so wrap it in that of your runtime.
+    #[cfg(feature = "async")]
+    pub async fn drain_async(&self) -> bool {
+        self.channel.request_drain();
+        loop {
+            let seen = self.shared.changed.generation();
+            if let Some(is_drained) = self.poll_drain() {
+                return is_drained;
+            }
+            self.shared.changed.past(seen).await;
+        }
+    }
+
+    /// The result of a drain, or `None` while the handler is working. Removes a handler that is done.
+    fn poll_drain(&self) -> Option<bool> {
+        let is_closed = self.is_closed();
+        if self.shared.reached_end.load(Ordering::Acquire) {
+            self.remove();
+            return Some(true);
+        }
+        is_closed.then_some(false)
     }
 
     /// True once the handler [is closed](Self::is_closed), no call is running and no item is unacknowledged. Work that
@@ -81,7 +152,7 @@ impl Registration {
         self.shared.finished.load(Ordering::Acquire)
     }
 
-    /// True if the handler was removed, by [`remove`](Self::remove) or because it fell behind, and not by a stop.
+    /// True if the handler was removed, by [`remove`](Self::remove), by a drain or because it fell behind, and not by a stop.
     pub fn was_removed(&self) -> bool {
         self.shared.removed.load(Ordering::Acquire)
     }
@@ -93,7 +164,7 @@ impl Registration {
     ///
     /// [`Error::WouldDeadlock`] inside a handler or reconciler, or on an async runtime.
     pub fn wait_finished(&self) -> Result<(), Error> {
-        self.refuse_wait("wait_finished()")?;
+        self.refuse_wait("wait_finished()", "synced()")?;
         loop {
             let seen = self.shared.changed.generation();
             if self.is_finished() {
@@ -110,7 +181,7 @@ impl Registration {
     ///
     /// [`Error::WouldDeadlock`] inside a handler or reconciler, or on an async runtime.
     pub fn wait_synced(&self, within: Duration) -> Result<bool, Error> {
-        self.refuse_wait("wait_synced()")?;
+        self.refuse_wait("wait_synced()", "synced()")?;
         let deadline = deadline(Instant::now(), within);
         loop {
             let seen = self.shared.changed.generation();
@@ -141,12 +212,12 @@ impl Registration {
     }
 
     /// Fails inside a handler, which would wait for itself, and on an async runtime, whose tasks would be blocked.
-    fn refuse_wait(&self, what: &'static str) -> Result<(), Error> {
+    fn refuse_wait(&self, what: &'static str, async_form: &str) -> Result<(), Error> {
         guard::refuse_inside(what)?;
         match self.in_async_runtime {
             Some(in_async_runtime) if in_async_runtime() => Err(Error::WouldDeadlock {
                 what,
-                place: "an asynchronous runtime, where synced() can be awaited".into(),
+                place: format!("an asynchronous runtime, where {async_form} can be awaited").into(),
             }),
             Some(_) | None => Ok(()),
         }

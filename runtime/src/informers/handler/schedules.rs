@@ -155,6 +155,28 @@ fn flagged_recreation_stays_one_update_when_recalled_and_coalesced() {
 }
 
 #[test]
+fn drain_returns_after_everything_before_the_seal_is_processed() {
+    check_sampled(|| {
+        let drain_requested = Arc::new(Signal::new());
+        let (channel, mut deliveries) = channel_with(Overflow::Unbounded, Arc::clone(&drain_requested));
+        channel.mark_synced(None, |_| {});
+        let closed = Arc::clone(&channel);
+        let registration = Registration::new(Arc::clone(&channel), Arc::new(move |_| closed.close()), None);
+        let driver = spawn(move || {
+            feed(&channel, &added([1, 2]));
+            channel.push(&added([3]));
+            drain_requested.wait_past(0, None);
+            channel.seal();
+            feed(&channel, &added([4]));
+        });
+        let handler = spawn(move || all(&mut deliveries));
+        assert!(registration.drain(std::time::Duration::MAX).unwrap());
+        assert_eq!(handler.join().unwrap(), [1, 2, 3]);
+        driver.join().unwrap();
+    });
+}
+
+#[test]
 fn reading_pending_does_not_disturb_delivery() {
     check_sampled(|| {
         let (channel, mut deliveries) = channel();

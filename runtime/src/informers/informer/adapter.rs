@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::guard::Quiet;
 use crate::handler::{Channel, Deliveries, FunctionLoop, HandlerLoop, HandlerOptions, Registration, Report};
 use crate::sync::atomic::Ordering;
-use crate::sync::{Arc, Lives, Weak};
+use crate::sync::{Arc, Life, Lives, Weak};
 use informer_core::informer::HandlerId;
 use informer_core::listener::Notification;
 use informer_core::store::Seen;
@@ -68,6 +68,7 @@ impl<T: Send + Sync + 'static> ForAdapters<T> for InformerHandle<T> {
             if let Some(inner) = driven.upgrade() {
                 _ = inner.post(match report {
                     Report::HasRoom => Command::Room(id),
+                    Report::Drain => Command::Seal(id),
                     Report::Closed => Command::Remove(id),
                 });
             }
@@ -100,7 +101,7 @@ impl<T: Send + Sync + 'static> ForAdapters<T> for InformerHandle<T> {
         let function = Quiet::new(function);
         let on_synced = options.on_synced.clone().map(Quiet::new);
         let (registration, deliveries) = self.channel(options);
-        let wait_guard = self.lives().enter();
+        let wait_guard = self.track_handler(&registration);
         (registration, Box::new(FunctionLoop::new(deliveries, function, on_synced, self.observer(), wait_guard)))
     }
 
@@ -119,5 +120,13 @@ impl<T: Send + Sync + 'static> ForAdapters<T> for InformerHandle<T> {
 
     fn wait_for(&self, key: &Key, version: &Version, within: Duration) -> Result<Seen<T>, Error> {
         self.catch_up_with(key, version).wait(within)
+    }
+}
+
+impl<T> InformerHandle<T> {
+    /// Makes a stop wait for this handler until the guard is dropped, and name it after a timeout.
+    pub(crate) fn track_handler(&self, registration: &Registration) -> Life {
+        self.0.shared.handlers.add(&self.0.status.subject, registration);
+        self.0.status.wait_group.enter()
     }
 }

@@ -4,6 +4,7 @@ use super::defaults::InformerDefaults;
 use super::discovery_cache::SharedDiscovery;
 use super::rollbacks::SharedRollbacks;
 use crate::clock::{Clock, WallClock};
+use crate::handler::RunningHandlers;
 use crate::informer::decode_pool::DecodePool;
 use crate::observe::panics::PanicLog;
 use crate::observe::trace::Trace;
@@ -18,6 +19,7 @@ pub(crate) struct FactoryShared {
     pub(crate) changed: Arc<Signal>,
     pub(crate) observer: Option<Observer>,
     pub(crate) panics: Arc<PanicLog>,
+    pub(crate) handlers: RunningHandlers,
     pub(crate) trace: Trace,
     pub(crate) on_response: Option<ResponseHook>,
     pub(crate) defaults: InformerDefaults,

@@ -275,6 +275,12 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                     }
                     self.machine.handle(now, Input::Backlog { id, full });
                 }
+                Command::Seal(id) => {
+                    if let Some(channel) = self.waiting.iter().chain(&self.attached).find(|channel| channel.id() == id)
+                    {
+                        channel.seal();
+                    }
+                }
                 Command::Refresh => self.machine.handle(now, Input::Refresh),
             }
         }

@@ -9,9 +9,10 @@ use crate::guard::lock_order::{self, Held};
 use crate::observe::Observer;
 use crate::sync::Arc;
 use crate::sync::atomic::{AtomicU64, Ordering};
+use informer_core::__private::has_label_index;
 use informer_core::reflector::{Failure, Phase};
 use informer_core::store::checkpoint::Saved;
-use informer_core::store::{IndexDef, IndexValue, IndexValues, Store};
+use informer_core::store::{IndexDef, IndexError, IndexValue, IndexValues, Store};
 use informer_core::{Obj, Object, Resource};
 use std::fmt;
 use std::time::Instant;
@@ -100,7 +101,11 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     }
 
     /// Returns a handle that queries the index `name` with strings. The index need not exist yet: until it does,
-    /// [`Index::get`] finds nothing and [`Index::try_get`] fails. [`by_index_of`](Self::by_index_of) checks at once.
+    /// [`Index::get`] finds nothing and warns once, and [`Index::try_get`] fails. [`by_index_of`](Self::by_index_of)
+    /// checks at once.
+    ///
+    /// A namespaced informer has the index `namespace`. That of [`label_index`](Self::label_index) is `label:<label>`.
+    #[doc(alias = "NamespaceIndex", alias = "MetaNamespaceIndexFunc")]
     pub fn by_index(&self, name: &str) -> Index<T> {
         Index::new(Arc::clone(&self.0.store), name.to_string())
     }
@@ -149,10 +154,10 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         self.instant(&self.0.status.health.last_event)
     }
 
-    /// The time of the first failure since a watch was last open. The cache stays readable but may be stale;
-    /// [`last_failure`](Self::last_failure) says why.
+    /// Since when the cache may be stale: the first [failure](Self::last_failure) since a watch was last open, or the stop
+    /// of the informer. Dropping its factory is a stop too. The cache stays readable.
     pub fn degraded_since(&self) -> Option<Instant> {
-        self.instant(&self.0.status.health.degraded_since)
+        self.clock().at(self.0.status.health.degraded_since()?)
     }
 
     /// The names of the handlers whose [`Overflow::Pause`](informer_core::listener::Overflow::Pause) buffer is full.
@@ -219,6 +224,8 @@ impl<T: Object> InformerHandle<T> {
     /// Indexes a label, before or after the start. [`Lister::matching`] then uses the index, so a selector that
     /// requires the label takes time proportional to its result. The index is complete when this returns.
     ///
+    /// Its name is `label:<label>`. All callers share one index for a label, so [removing](Self::remove_index) it affects them all.
+    ///
     /// # Panics
     ///
     /// Where [`try_label_index`](Self::try_label_index) returns an error.
@@ -234,9 +241,17 @@ impl<T: Object> InformerHandle<T> {
     ///
     /// # Errors
     ///
-    /// If the index `label:<label>` exists, and [`Error::WouldDeadlock`] as for [`try_index`](Self::try_index).
+    /// If [`index`](Self::index) has taken the name `label:<label>`, and [`Error::WouldDeadlock`] as for
+    /// [`try_index`](Self::try_index).
     pub fn try_label_index(&self, label: &str) -> Result<Index<T>, Error> {
-        self.add_index(IndexDef::label(label))
+        match self.add_index(IndexDef::label(label)) {
+            Err(Error::Index(IndexError::Exists(name)))
+                if self.0.store.inspect(|store| has_label_index(store, label)) =>
+            {
+                Ok(self.by_index(&name))
+            }
+            result => result,
+        }
     }
 }
 

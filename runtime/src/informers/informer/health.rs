@@ -42,7 +42,7 @@ pub struct InformerHealth {
     pub synced: bool,
     /// True while an [optional](super::InformerSpec::optional) resource is not installed. That is healthy.
     pub not_installed: bool,
-    /// The time of the first failure since a watch was last open. The cache may be out of date from then on.
+    /// The time of the first failure since a watch was last open, or of the stop. The cache may be stale from then on.
     pub degraded_since: Option<Instant>,
     /// When the server last sent anything.
     pub last_contact: Option<Instant>,
@@ -90,7 +90,7 @@ impl Status {
             phase,
             synced: self.synced.load(Ordering::Acquire),
             not_installed: self.is_absent(),
-            degraded_since: instant(&self.health.degraded_since, clock),
+            degraded_since: self.health.degraded_since().and_then(|since| clock.at(since)),
             last_contact: instant(&self.health.last_contact, clock),
             failure,
             blocked_by: self.blockers(),

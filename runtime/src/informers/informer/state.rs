@@ -24,6 +24,8 @@ pub(crate) enum Command<T> {
     Remove(HandlerId),
     /// The handler's ring was full and now has room.
     Room(HandlerId),
+    /// Stop adding to the handler's ring.
+    Seal(HandlerId),
     /// List and decode every object again, and deliver each as an update.
     Refresh,
 }
@@ -82,6 +84,12 @@ impl<T: Send + Sync + 'static> Inner<T> {
         let store = Arc::new(store);
         let weak_store = Arc::downgrade(&store);
         _ = status.sizes.set(Box::new(move || weak_store.upgrade().map_or((0, 0), |store| store.sizes())));
+        let weak_shared = Arc::downgrade(shared);
+        store.index_warnings.send_to(Box::new(move |warning| {
+            if let Some(shared) = weak_shared.upgrade() {
+                shared.observe(warning);
+            }
+        }));
         // A read before the start finds an empty cache, which is usually a mistake, so report it. Manually populated and
         // preloaded informers can have objects by then.
         if !status.is_manual && spec.saved.is_none() {
@@ -116,7 +124,7 @@ impl<T: Send + Sync + 'static> Inner<T> {
 
 impl<T> Inner<T> {
     /// Queues a command for the driver. Returns false if the informer has stopped. Redundant commands are merged, so the
-    /// mailbox holds at most three commands per registered handler and one refresh, even if the informer never starts.
+    /// mailbox holds at most four commands per registered handler and one refresh, even if the informer never starts.
     ///
     /// [`end`](Self::end) sets `stopped` before it drains the mailbox under the lock, so either it finds this command or this
     /// call sees the flag.
@@ -134,8 +142,10 @@ impl<T> Inner<T> {
         }
         let is_duplicate = |known: &Command<T>| match (known, &command) {
             (Command::Refresh, Command::Refresh) => true,
-            (Command::Room(known), Command::Room(id)) => known == id,
-            (Command::Add { .. } | Command::Remove(_) | Command::Room(_) | Command::Refresh, _) => false,
+            (Command::Room(known), Command::Room(id)) | (Command::Seal(known), Command::Seal(id)) => known == id,
+            (Command::Add { .. } | Command::Remove(_) | Command::Room(_) | Command::Seal(_) | Command::Refresh, _) => {
+                false
+            }
         };
         if cancelled.is_none() && !mailbox.iter().any(is_duplicate) {
             mailbox.push(command);
@@ -148,11 +158,12 @@ impl<T> Inner<T> {
 
     /// Marks the informer as stopped, which refuses further commands, and closes its attached and pending handlers.
     pub(crate) fn end(&self, attached: impl Iterator<Item = Arc<Channel<T>>>) {
+        self.status.health.mark_stopped(self.shared.clock.now());
         self.status.stopped.store(true, Ordering::Release);
         let commands = std::mem::take(&mut *self.mailbox.lock());
         let added = commands.into_iter().filter_map(|command| match command {
             Command::Add { channel, .. } => Some(channel),
-            Command::Remove(_) | Command::Room(_) | Command::Refresh => None,
+            Command::Remove(_) | Command::Room(_) | Command::Seal(_) | Command::Refresh => None,
         });
         added.chain(attached).for_each(|channel| channel.close());
         if let Some(namespaces) = &self.namespaces {
@@ -166,6 +177,7 @@ impl<T> Inner<T> {
 
     /// Asks the driver to stop this informer.
     pub(crate) fn request_stop(&self) {
+        self.status.health.mark_stopped(self.shared.clock.now());
         self.status.stop_requested.store(true, Ordering::Release);
         self.shared.wake.notify();
         self.shared.changed.notify();

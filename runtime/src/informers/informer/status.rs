@@ -55,7 +55,9 @@ type Sizes = Box<dyn Fn() -> (usize, usize) + Send + Sync>;
 pub(crate) struct SharedHealth {
     pub(super) last_contact: AtomicU64,
     pub(super) last_event: AtomicU64,
-    pub(super) degraded_since: AtomicU64,
+    degraded_since: AtomicU64,
+    /// When a stop was requested, or the driver died.
+    stopped_since: AtomicU64,
 }
 
 /// Represents `None`. As a time, it would be 584 years after the start.
@@ -64,13 +66,20 @@ pub(super) const NEVER: u64 = u64::MAX;
 impl Default for SharedHealth {
     fn default() -> Self {
         let never = || AtomicU64::new(NEVER);
-        SharedHealth { last_contact: never(), last_event: never(), degraded_since: never() }
+        SharedHealth { last_contact: never(), last_event: never(), degraded_since: never(), stopped_since: never() }
     }
 }
 
 impl SharedHealth {
+    /// When the cache stopped following the server, because of a failure or a stop.
     pub(super) fn degraded_since(&self) -> Option<Time> {
-        Some(self.degraded_since.load(Ordering::Relaxed)).filter(|nanos| *nanos != NEVER).map(Time::from_nanos)
+        let since = self.degraded_since.load(Ordering::Relaxed).min(self.stopped_since.load(Ordering::Relaxed));
+        (since != NEVER).then(|| Time::from_nanos(since))
+    }
+
+    /// Makes the informer degraded permanently. Callers do not wait for the driver, so it shows as soon as a stop is requested.
+    pub(crate) fn mark_stopped(&self, now: Time) {
+        self.stopped_since.fetch_min(now.as_nanos(), Ordering::Relaxed);
     }
 
     pub(crate) fn set(&self, health: Health) {

@@ -11,7 +11,9 @@ pub(crate) use network::*;
 pub(crate) use script::*;
 pub(crate) use test_support::{Acceptor, Relay, TIMEOUT as LONG, eventually, listen};
 
-use super::adapter::{Client, Config, Factory, InformerSpec, Key, ListStrategy, Notification, Object, Tuning};
+use super::adapter::{
+    Client, Config, Factory, FactoryOptions, InformerSpec, Key, ListStrategy, Notification, Object, Tuning,
+};
 use informer_sim::{Config as SimConfig, Fill, Options, Served, Server};
 use std::time::Duration;
 
@@ -95,6 +97,16 @@ impl Log {
     pub(crate) fn handler(&self) -> impl FnMut(&Notification<ConfigMap>) + Send + 'static {
         let log = self.clone();
         move |event: &Notification<ConfigMap>| log.add(line(event))
+    }
+
+    /// Returns options with an observer that logs each failure.
+    pub(crate) fn of_failures(&self) -> FactoryOptions {
+        let log = self.clone();
+        FactoryOptions::observed(std::sync::Arc::new(move |observed| {
+            if observed.is_failure() {
+                log.add(observed.to_string());
+            }
+        }))
     }
 
     /// Blocks until the log has at least `count` lines, and returns them all.

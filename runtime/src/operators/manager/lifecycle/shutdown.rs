@@ -101,6 +101,9 @@ impl ManagerCore {
         let is_overdue = self.term.is_overdue(time);
         let timed_out = ManagerError::ShutdownTimeout(self.shutdown_timeout);
         let until = deadline.max(now + ABORT_TIMEOUT);
+        if stage == ShutdownStage::Informers && (is_overdue || action == Some(TermAction::Abort)) {
+            self.handle.factory().report_stuck_handlers();
+        }
         match (stage, action) {
             (ShutdownStage::LeaderWork, Some(TermAction::Abort)) => {
                 tasks.report_overdue(RunWhen::Leader);

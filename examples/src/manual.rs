@@ -1,4 +1,4 @@
-//! Compiles the Rust code in the pages under `docs/` as doc tests. `.ci/tutorial` builds that of the pages that use kube's derive.
+//! Compiles the Rust code in the README and under `docs/` as doc tests. `.ci/tutorial` builds the pages that use kube's derive.
 
 macro_rules! page {
     ($module:ident, $file:literal) => {
@@ -6,6 +6,10 @@ macro_rules! page {
         mod $module {}
     };
 }
+// `.ci/package` builds and runs the README's operator, which is marked `ignore`.
+page!(readme, "../README.md");
+page!(embedding, "embedding.md");
+page!(benchmarks, "benchmarks.md");
 page!(connecting, "connecting.md");
 page!(bare_core, "core.md");
 page!(stored_formats, "stored-formats.md");

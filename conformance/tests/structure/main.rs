@@ -1,8 +1,11 @@
-//! Checks the structure of the libraries: their layers and their released paths.
+//! Checks the structure of the libraries: their layers, their released paths, and what the manual says of them.
 
 mod layers;
-mod messages;
+mod manual;
+mod reasons;
 mod released_0d60a83;
+mod released_2aa2b9c;
 mod released_9c0085d;
 mod released_exports;
 mod released_paths;
+mod source;

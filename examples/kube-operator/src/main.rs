@@ -7,7 +7,7 @@ const USAGE: &str = "usage: cargo run --example kube_operator [-- COMMAND]
 
 Without a command, runs the operator on the embedded simulator under both runtimes, and checks the result.
 
-  crd           Print the CustomResourceDefinition, for `kubectl apply -f -`
+  crd           Print the CustomResourceDefinition, for `kubectl apply --server-side -f -`
   kube-runtime  Run under kube-runtime until SIGTERM, on the cluster of the Pod or the default kubeconfig
   informer      The same under informer's manager, with leader election
 

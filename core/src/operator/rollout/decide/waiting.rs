@@ -30,7 +30,7 @@ impl Case<'_> {
             (RolloutEvent::Write(write), Some((id, hash))) if *id != write.id || *hash != write.hash => Some(&write.id),
             _ => None,
         };
-        let (reason, problem) = match (missing, changed) {
+        let (obstacle_reason, problem) = match (missing, changed) {
             _ if self.parent.has_pending_edit() && self.parent.is_held() => {
                 return Some(Readiness::in_progress(HELD, "the latest spec is not applied while it is held"));
             }
@@ -45,7 +45,7 @@ impl Case<'_> {
         };
         let command = self.release_command();
         Some(Readiness::in_progress(
-            reason,
+            obstacle_reason,
             format!("{problem} until its turn in the rollout; to release it now: {command}"),
         ))
     }

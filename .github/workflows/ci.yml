@@ -4,12 +4,18 @@ on:
   push:
     branches: [main]
   pull_request:
+  # These two run `.ci/run --long`.
+  schedule:
+    - cron: "17 3 * * 1"
+  workflow_dispatch:
 permissions:
   contents: read
 jobs:
   checks:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 360 || 90 }}
+    env:
+      MODE: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--long' || '' }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -19,6 +25,18 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: peers/apiserver/go.mod
-          cache: false
+          cache-dependency-path: peers/*/go.sum
       - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/run
+      - name: Cache the real servers and the tools
+        uses: actions/cache@v4
+        with:
+          path: ~/.cache/informer-ci
+          key: tools-${{ runner.os }}-${{ hashFiles('.ci/run', '.ci/semver', 'peers/apiserver/**') }}
+          # Each server and the semver checker has its version in its folder's name, so an older cache is safe.
+          restore-keys: tools-${{ runner.os }}-
+      - name: Cache the Rust dependencies
+        uses: Swatinem/rust-cache@v2
+        with:
+          # The builds of a long run would push those of the default run out of the cache.
+          save-if: ${{ github.event_name == 'push' }}
+      - run: .ci/run "$MODE"

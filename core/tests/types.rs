@@ -130,16 +130,6 @@ mod k8s_openapi_types {
     }
 
     #[test]
-    #[cfg(feature = "kube")]
-    fn partial_object_meta_requests_only_metadata() {
-        let partial = Codec::<kube_core::PartialObjectMeta<Pod>>::new(Pod::resource()).accept();
-        assert_eq!(partial, Codec::<informer_core::object::MetadataOnly<Pod>>::new(Pod::resource()).accept());
-        let whole = Codec::<Pod>::new(Pod::resource()).accept();
-        assert!(partial.prefers_protobuf() && whole.prefers_protobuf() && partial != whole);
-        assert!(!Codec::<kube_core::DeserializeGuard<Pod>>::new(Pod::resource()).accept().prefers_protobuf());
-    }
-
-    #[test]
     fn resources_and_scopes_are_those_of_the_api() {
         assert_eq!(Pod::resource(), Resource::namespaced("", "v1", "pods", "Pod"));
         assert_eq!(Deployment::resource(), Resource::namespaced("apps", "v1", "deployments", "Deployment"));
@@ -169,19 +159,4 @@ mod k8s_openapi_types {
         let error = Codec::<Pod>::new(Pod::resource()).build(br#"{"spec":{"containers":7}}"#).unwrap_err();
         assert!(error.to_string().starts_with("spec.containers: invalid type"), "{error}");
     }
-}
-
-#[test]
-#[cfg(feature = "schemars")]
-fn condition_schema_describes_every_serialized_field() {
-    use informer_core::object::Condition;
-
-    let mut conditions = Vec::<Condition>::new();
-    Condition::new("Ready", true, "Done", "").observed_generation(1).set_in(&mut conditions, "2026-01-01T00:00:00Z");
-    let schema = schemars::schema_for!(Condition).to_value();
-    for (name, value) in serde_json::json!(conditions[0]).as_object().unwrap() {
-        assert_eq!(schema["properties"][name]["type"], if value.is_string() { "string" } else { "integer" }, "{name}");
-    }
-    // The key of a map list must be required.
-    assert_eq!(schema["required"][0], "type");
 }

@@ -158,11 +158,14 @@ fn writes(cluster: &Cluster) -> u64 {
         .sum()
 }
 
+/// It uses the client-go of the API server's module, whose packages are compiled already.
 fn build_candidate() -> PathBuf {
     let binary = Path::new(env!("CARGO_TARGET_TMPDIR")).join("client-go-candidate");
     let mut go = Command::new("go");
-    go.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../peers/client-go")).env("CGO_ENABLED", "0");
-    go.args(["build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-o"]).arg(&binary).arg("./cmd/candidate");
+    go.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../peers/apiserver")).env("CGO_ENABLED", "0");
+    go.args(["build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-o"])
+        .arg(&binary)
+        .arg("../client-go/cmd/candidate/main.go");
     assert!(go.status().expect("Go is not in PATH").success(), "the client-go candidate does not build");
     binary
 }

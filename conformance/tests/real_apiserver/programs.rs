@@ -22,6 +22,11 @@ fn program(path: &str, arguments: &[&str]) -> Command {
 
 /// Builds these targets, and returns the folder of the programs.
 pub(crate) fn build(targets: &[&str]) -> std::path::PathBuf {
+    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("debug");
+    // `.ci/run` has built them, and Cargo would wait here for the lock that its other steps hold.
+    if std::env::var_os("INFORMER_PROGRAMS_ARE_BUILT").is_some() {
+        return folder;
+    }
     let mut build = Command::new(env!("CARGO"));
     // ring's build script would run again because of the variables that cargo sets for a test.
     for (name, _) in
@@ -31,7 +36,7 @@ pub(crate) fn build(targets: &[&str]) -> std::path::PathBuf {
     }
     build.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).args(["build", "-q"]).args(targets);
     assert!(build.status().expect("cargo runs").success());
-    std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("debug")
+    folder
 }
 
 /// Waits for the process to exit, and kills it if it hangs.

@@ -8,3 +8,4 @@ mod own_writes;
 mod plan;
 mod released_paths;
 mod support;
+mod types;

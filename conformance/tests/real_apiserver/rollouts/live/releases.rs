@@ -99,8 +99,13 @@ fn states() -> BTreeMap<String, usize> {
 fn deploy(rng: &mut Rng, revision: &'static str, expected: &[(&str, usize)]) {
     let mut leader = start(revision, true);
     for _ in 0..4 {
-        eventually("the leader", || leader.replica.handle.is_leader());
+        eventually("the leader", || {
+            assert!(!leader.replica.is_finished(), "the replica has exited: {:?}", leader.replica.join());
+            leader.replica.handle.is_leader()
+        });
         let standby = start(revision, true);
+        // Holding a watch in the middle of its streaming list would keep the standby from syncing for a minute.
+        eventually("the standby", || standby.replica.handle.is_ready());
         let resource = ["databases", "deployments"][rng.below(2) as usize];
         let fault = if rng.below(2) == 0 { Fault::lose_response() } else { Fault::fail(500) };
         cluster().inject(fault.method("PATCH").resource(resource).times(1 + rng.below(2)));

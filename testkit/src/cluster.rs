@@ -204,8 +204,9 @@ impl Cluster {
     /// no node and no IP address.
     ///
     /// The existing Pods are marked before this returns. A thread then calls the rule for each Pod about ten times a second,
-    /// until the server stops or a later call replaces the rule. Pods that have succeeded or failed stay so, and deleted Pods
-    /// end at once. The rule must not use or own a clone of this `Cluster`.
+    /// until the server stops or a later call replaces the rule. After 20 s without a change, that slows to once a second.
+    /// Pods that have succeeded or failed stay so, and deleted Pods end at once.
+    /// The rule must not use or own a clone of this `Cluster`.
     ///
     /// ```no_run
     /// use informer_testkit::{Cluster, PodState};

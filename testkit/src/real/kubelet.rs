@@ -13,12 +13,16 @@ use serde_json::{Value, json};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, Weak};
 use std::thread;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
 
 /// The Pods are polled and not watched, because a rule may depend on more than the Pod.
 const BETWEEN_PASSES: Duration = Duration::from_millis(100);
+
+/// Once no Pod has changed for this long, the passes slow down. Each one lists all Pods, so idle clusters would keep a core busy.
+const IDLE_AFTER: Duration = Duration::from_secs(20);
+const BETWEEN_IDLE_PASSES: Duration = Duration::from_secs(1);
 
 pub(crate) type Rule = Box<dyn FnMut(&Value) -> PodState + Send>;
 
@@ -97,11 +101,14 @@ impl Kubelet {
 
 /// Ends with the cluster.
 fn keep_syncing(kubelet: &Weak<Kubelet>) {
+    let mut last_change = Instant::now();
     loop {
-        thread::sleep(BETWEEN_PASSES);
+        thread::sleep(if last_change.elapsed() < IDLE_AFTER { BETWEEN_PASSES } else { BETWEEN_IDLE_PASSES });
         let Some(kubelet) = kubelet.upgrade() else { return };
         // A wait makes its own pass, and so reports an error that lasts.
-        _ = kubelet.sync();
+        if matches!(kubelet.sync(), Ok(Pass::Changed)) {
+            last_change = Instant::now();
+        }
     }
 }
 

@@ -30,7 +30,7 @@
 //! | upgrade an operator safely | [`Controller::rollout`], [`Readiness`], [`Manager::plan`] |
 //! | read from a cache | [`Factory::informer`], then [`lister`](InformerHandle::lister) and [`index`](InformerHandle::index) |
 //! | receive changes | [`Informer::handle`], [`events`](Informer::events), [`items`](Informer::items) |
-//! | reconcile objects | [`Controller`], or your own workers on a [`WorkQueue`](queues::WorkQueue) |
+//! | reconcile objects | [`Controller`], or your own workers on a [`queues::WorkQueue`] |
 //! | detect a reconcile that hangs | [`Controller::reconcile_deadline`] |
 //! | write objects | [`Client::api`] |
 //! | read your own writes | [`Controller::read_own_writes`]; outside a controller, [`Informer::wait_for`] |

@@ -18,7 +18,7 @@ fn rate_limiters_give_client_go_delays() {
     assert_eq!(delays(exponential.clone()), [1, 2, 4, 8, 10]);
     assert_eq!(delays(fast_slow.clone()), [3, 3, 3, 9, 9]);
     assert_eq!(delays(RateLimiter::max_of([exponential, fast_slow])), [3, 3, 4, 9, 10]);
-    assert_eq!(delays(RateLimiter::from_fn(|key, failures| (key + failures) * MS)), [9, 10, 11, 12, 13]);
+    assert_eq!(delays(RateLimiter::from_fn(|key: &u32, failures| (key + failures) * MS)), [9, 10, 11, 12, 13]);
 }
 
 #[test]

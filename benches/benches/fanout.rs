@@ -58,6 +58,10 @@ fn main() {
     let mut ring = Ring::new(Overflow::default());
     up.iter().for_each(|update| ring.push(update.clone()));
     let mut next = down.iter().chain(&up).cycle();
+    // The check below must also hold when the benchmark runs once or is filtered out.
+    for update in next.by_ref().take(2) {
+        ring.push(update.clone());
+    }
     group.bench_function("push, merged into one of 10,000 keys", |b| {
         b.iter(|| ring.push(next.next().expect("cycle never ends").clone()));
     });

@@ -38,6 +38,7 @@ pub use crate::operator::rollout::{ParentCache, RolloutPhase, RolloutRules, Roll
 pub use crate::operator::rollout::{
     child_id, is_restored_child_of, restored_index_query, restored_index_values, stuck_pod_selector,
 };
+pub use crate::operator::status::status_manager;
 pub use crate::operator::status::{
     DroppedFields, MigrationStep, ParentMigration, ProgressDelay, StatusFight, StatusReport, StatusTurn,
     complete_definition,
@@ -49,3 +50,8 @@ pub use crate::reflector::rollback::{Relist, Rollbacks};
 pub use crate::sharding::outage::list_failed;
 pub use crate::store::index::build::has_label_index;
 pub use crate::wire::status::may_be_applied;
+
+/// The state machine of a reconcile.
+pub mod reconcile {
+    pub use crate::reconcile::*;
+}

@@ -56,6 +56,7 @@ pub mod lister;
 pub mod object;
 pub mod operator;
 pub mod queue;
+mod reconcile;
 mod redact;
 pub mod reflector;
 pub mod rng;

@@ -9,7 +9,7 @@ pub use crate::controller::context::context_controller;
 pub use crate::controller::context::{context_client, context_events, live_object, with_context_client};
 pub use crate::controller::failing_keys::{FailingKey, failing_keys};
 pub use crate::controller::fetch::fetch;
-pub use crate::controller::reconciler::{Call, Functions, UserFunction};
+pub use crate::controller::reconciler::{Functions, UserFunction};
 pub use crate::controller::related::confine;
 pub use crate::controller::traced::{Subscription, last_reconciles, reconcile_again, subscription, trace_reconciles};
 pub use crate::factory::catch_up::FactoryCatchUp;
@@ -21,9 +21,9 @@ pub use crate::manager::lifecycle::needs::skip_check_requests;
 pub use crate::manager::task::{Task, TaskBody, TaskFactory};
 pub use crate::observe::panics::PanicSite;
 pub use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
-pub use crate::operator::policy::Policy;
-pub use crate::operator::{Pending, SendRequest, run_blocking};
 pub use crate::program::{AnyOperator, Placement, Program, Watched, heartbeat};
+pub use crate::reconcile::{Pending, SendRequest, run_blocking};
+pub use informer_core::__private::reconcile::Policy;
 pub use serde_json::Value as Json;
 #[cfg(feature = "main")]
 pub use {

@@ -50,10 +50,10 @@ pub mod controller;
 pub mod leader;
 #[path = "operators/manager/mod.rs"]
 pub mod manager;
-#[path = "operators/operator/mod.rs"]
-mod operator;
 #[path = "operators/program/mod.rs"]
 mod program;
+#[path = "operators/reconcile/mod.rs"]
+mod reconcile;
 #[path = "operators/sharding/mod.rs"]
 pub mod sharding;
 #[doc(hidden)]

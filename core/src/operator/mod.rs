@@ -6,7 +6,7 @@
 pub(crate) mod api_versions;
 pub(crate) mod children;
 pub(crate) mod field_mask;
-mod json;
+pub(crate) mod json;
 pub(crate) mod needs;
 mod openapi;
 pub(crate) mod plan;

@@ -1,7 +1,8 @@
-//! [`CreatedChildren`]: remembers the [`Note::Created`](super::Note::Created) of a parent, which an edit such as `kubectl replace` removes.
+//! [`CreatedChildren`]: remembers the [`Note::Created`] of a parent, which an edit such as `kubectl replace` removes.
 
-use super::note::{Notes, annotations_patch};
+use super::note::{Note, Notes, annotations_patch};
 use super::parent::Parent;
+use crate::object::{Key, Resource};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use serde_json::{Map, Value};
@@ -52,7 +53,17 @@ impl CreatedChildren {
         self.notes.retain(|name, _| is_wanted(name));
     }
 
-    pub(super) fn contains(&self, parent: &Parent, name: &str) -> bool {
-        self.parent_uid == parent.reference.uid && self.notes.contains_key(name)
+    /// What is remembered about one child.
+    pub fn past(&self, parent: &Parent, resource: &Resource, child: &Key) -> Past {
+        let has_notes = self.parent_uid == parent.reference.uid && !self.notes.is_empty();
+        let is_noted = has_notes && self.notes.contains_key(&Note::name(parent, resource, child));
+        if is_noted { Past::Existed } else { Past::Unknown }
     }
+}
+
+/// Whether a parent is known to have had a child.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Past {
+    Unknown,
+    Existed,
 }

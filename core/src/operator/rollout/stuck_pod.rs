@@ -13,7 +13,7 @@ use serde_json::Value;
 const FIRST_REPORT_SECONDS: u64 = 2;
 
 /// The proof that a Pod is not ready, and that its StatefulSet wants to replace it.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub struct StuckPod(());
 
 /// The label selector of the Pods of `set`, if one of them may be stuck.

@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use serde_json::{Value, json};
 
 /// The conditions to set, and the types of those to remove.
+#[derive(Default)]
 pub(super) struct ConditionChanges {
     wanted: Vec<Value>,
     removed_types: Vec<String>,

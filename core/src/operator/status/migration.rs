@@ -8,6 +8,7 @@ use super::status_manager;
 use crate::operator::api_versions::migration_patch;
 use crate::operator::json::{managed_fields, text};
 use alloc::collections::BTreeSet;
+use alloc::string::String;
 use serde_json::Value;
 
 /// What to do next. The merge patches go to the main resource, because a subresource ignores `managedFields`.
@@ -22,38 +23,40 @@ pub enum MigrationStep {
 }
 
 /// The migration of one version of a parent.
-pub struct ParentMigration<'a> {
-    live: &'a Value,
-    manager: &'a str,
+pub struct ParentMigration {
+    live: Value,
+    manager: String,
     /// The API versions of other managers' entries that are not known to exist.
-    untested: BTreeSet<&'a str>,
-    dropped: BTreeSet<&'a str>,
+    untested: BTreeSet<String>,
+    dropped: BTreeSet<String>,
 }
 
-impl<'a> ParentMigration<'a> {
+impl ParentMigration {
     /// True if `object` has an entry of the controller `manager` with another version than `api_version`.
     pub fn is_due(object: &Value, api_version: &str, manager: &str) -> bool {
         managed_fields(object).iter().any(|entry| entry["apiVersion"] != api_version && is_ours(entry, manager))
     }
 
     /// Starts a migration that [is due](Self::is_due), or after an apply has met a dropped version. `live` is from the server.
-    pub fn new(live: &'a Value, manager: &'a str) -> Self {
+    pub fn new(live: &Value, manager: &str) -> Self {
         let others = managed_fields(live).iter().filter(|entry| !is_ours(entry, manager));
         let untested = others.map(|entry| text(&entry["apiVersion"])).filter(|version| live["apiVersion"] != *version);
-        ParentMigration { live, manager, untested: untested.collect(), dropped: BTreeSet::new() }
+        let untested = untested.map(String::from).collect();
+        ParentMigration { live: live.clone(), manager: manager.into(), untested, dropped: BTreeSet::new() }
     }
 
     /// Returns the next request.
     pub fn step(&mut self) -> MigrationStep {
         while let Some(version) = self.untested.first() {
-            match migration_patch(self.live, |entry| is_ours(entry, self.manager) || entry["apiVersion"] != *version) {
+            match migration_patch(&self.live, |entry| is_ours(entry, &self.manager) || entry["apiVersion"] != *version)
+            {
                 Some(patch) => return MigrationStep::Probe(patch),
                 // No other version can have caused the failure.
                 None => self.dropped.extend(self.untested.pop_first()),
             }
         }
-        let moves = |entry: &Value| is_ours(entry, self.manager) || self.dropped.contains(text(&entry["apiVersion"]));
-        migration_patch(self.live, moves).map_or(MigrationStep::Done, MigrationStep::Patch)
+        let moves = |entry: &Value| is_ours(entry, &self.manager) || self.dropped.contains(text(&entry["apiVersion"]));
+        migration_patch(&self.live, moves).map_or(MigrationStep::Done, MigrationStep::Patch)
     }
 
     /// Takes the response to a [`MigrationStep::Probe`].
@@ -72,7 +75,6 @@ fn is_ours(entry: &Value, manager: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alloc::string::String;
     use alloc::vec::Vec;
     use serde_json::json;
 

@@ -51,6 +51,7 @@ use serde_json::{Map, Value, json};
 const RESERVED: [&str; 2] = ["conditions", "observedGeneration"];
 
 /// The status that a controller wants.
+#[derive(Default)]
 pub struct StatusUpdate {
     /// The wanted status fields; null if only conditions are written.
     fields: Value,
@@ -285,7 +286,7 @@ impl StatusWrite {
 }
 
 /// The field manager of the status writes of the controller `manager`.
-fn status_manager(manager: &str) -> String {
+pub fn status_manager(manager: &str) -> String {
     format!("{manager}-status")
 }
 

@@ -39,7 +39,8 @@ macro_rules! __reconciler {
                 ) -> Reconciler<T> {
                     let resource = self.handle.resource().clone();
                     let functions = Functions { resource, reconciler: erase(reconciler), cleanup: None };
-                    Reconciler { controller: self, policy: Policy::default(), functions }
+                    let policy = Policy { ready_type: Some("Ready".into()), ..Policy::default() };
+                    Reconciler { controller: self, policy, functions }
                 }
             }
 

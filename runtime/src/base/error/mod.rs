@@ -4,6 +4,7 @@ mod api;
 mod behind;
 mod call;
 mod config;
+mod failure;
 mod feed;
 mod kind;
 

@@ -9,12 +9,12 @@ use crate::factory::FactoryCore;
 use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
 use crate::informer::{InformerHandle, InformerSpec};
-use crate::operator::fleet::Fleet;
-use crate::operator::policy::Policy;
-use crate::operator::read_source::ReadSource;
+use crate::reconcile::fleet::Fleet;
+use crate::reconcile::read_source::ReadSource;
 use crate::sync::Arc;
 use crate::workqueue::RateLimiter;
 use informer_core::__private::RolloutRules;
+use informer_core::__private::reconcile::Policy;
 use informer_core::controller::{Mapper, Predicate, Readiness, Rollout};
 use informer_core::operator::Need;
 use informer_core::queue::Limiter;
@@ -40,7 +40,7 @@ pub struct ControllerBuilder<T> {
 struct PlannedRollout<T> {
     settings: Rollout,
     /// [`Fleet::new`], which needs the bound `T: Serialize` that `build` lacks.
-    new_fleet: fn(&InformerHandle<T>, RolloutRules, &str) -> Fleet,
+    new_fleet: fn(&InformerHandle<T>, RolloutRules) -> Fleet,
 }
 
 impl<T: Object> ControllerBuilder<T> {
@@ -260,6 +260,7 @@ impl<T: Object> ControllerBuilder<T> {
         // Its status has to say why it is not reconciled.
         self.settings.reconcile_undecodable = true;
         self.settings.skips_deletions = true;
+        self.settings.replaces_slow_workers = true;
         self.settings.policy = Some(policy);
         self
     }
@@ -278,7 +279,7 @@ impl<T: Object> ControllerBuilder<T> {
             && settings.needs_operator_state(factory)
         {
             let rules = RolloutRules::new(rollout.settings, settings.policy.is_some());
-            fleet = Some((rollout.new_fleet)(&informer, rules, settings.ready_type()));
+            fleet = Some((rollout.new_fleet)(&informer, rules));
         }
         let predicates = Arc::new(predicates);
         let reconcile_undecodable = settings.reconcile_undecodable;

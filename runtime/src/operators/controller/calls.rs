@@ -1,15 +1,14 @@
-//! The calls of a reconciler about its children and status. They are thin generic shells around [`crate::operator`].
+//! The calls of a reconciler about its children and status. They are thin generic shells around [`crate::reconcile`].
 
 use super::context::Context;
+use super::scope::ReconcileScope;
 use crate::error::Error;
 use crate::observe::ChildChange;
-use crate::operator::host::Reconcile;
-use crate::operator::kinds::Cached;
-use crate::operator::session::Session;
-use crate::operator::set_status::report;
-use crate::operator::{AppliedChild, Pending, SendRequest, apply, prune, readiness, rollout};
+use crate::reconcile::session::Session;
+use crate::reconcile::{AppliedChild, Pending, SendRequest};
 use crate::sync::Arc;
-use informer_core::__private::{READINESS_FIELDS, RECONCILE_FAILED, decode_json};
+use informer_core::__private::reconcile::{Cached, MayRollOut, Prune, SetStatus};
+use informer_core::__private::{READINESS_FIELDS, RECONCILE_FAILED, StatusReport, StatusUpdate, decode_json};
 use informer_core::object::{Condition, Meta};
 use informer_core::operator::{Child, Readiness};
 use informer_core::{Key, Obj, Object, Resource};
@@ -17,6 +16,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::fmt::Display;
+
+const NO_CONTROLLER: &str = "the context has no controller; use informer-testkit";
 
 /// Implements `ContextExt::apply_child`. Nothing can be pruned until it succeeds, or finds its kind not installed.
 pub fn apply_child<T: Object>(
@@ -27,7 +28,7 @@ pub fn apply_child<T: Object>(
 ) -> Pending<'static, AppliedChild> {
     cx.block_pruning();
     let is_alive = |latest: Obj<T>| latest.uid() == parent.uid() && !latest.metadata().is_terminating();
-    apply::start(session(cx, parent, client), child, cx.get(&parent.key()).is_some_and(is_alive))
+    start_apply(session(cx, parent, client), child, cx.get(&parent.key()).is_some_and(is_alive))
 }
 
 /// Implements `ContextExt::may_roll_out`. Nothing can be pruned until it succeeds.
@@ -37,7 +38,7 @@ pub fn may_roll_out<T: Object + Serialize>(
     client: Arc<dyn SendRequest>,
 ) -> Pending<'static, bool> {
     cx.block_pruning();
-    rollout::start_may_roll_out(session(cx, parent, client))
+    start_may_roll_out(session(cx, parent, client))
 }
 
 /// Implements `ContextExt::prune_children`.
@@ -46,7 +47,7 @@ pub fn prune_children<T: Object>(
     parent: &Obj<T>,
     client: Arc<dyn SendRequest>,
 ) -> Pending<'static, ()> {
-    prune::start_pruning(session(cx, parent, client))
+    start_pruning(session(cx, parent, client))
 }
 
 /// Implements `ContextExt::delete_children`.
@@ -55,7 +56,7 @@ pub fn delete_children<T: Object>(
     parent: &Obj<T>,
     client: Arc<dyn SendRequest>,
 ) -> Pending<'static, ()> {
-    prune::start_deleting(session(cx, parent, client))
+    start_deleting(session(cx, parent, client))
 }
 
 /// Implements `ContextExt::set_status`.
@@ -70,15 +71,70 @@ pub fn set_status<T: Object + Serialize>(
         .get(&parent.key())
         .filter(|cached| cached.uid() == parent.uid() && parent.version().is_before(&cached.version()));
     let cached = Box::new(newer.unwrap_or_else(|| parent.clone()));
-    crate::operator::set_status::start(session(cx, parent, client), &fields, conditions, cached)
+    start_set_status(session(cx, parent, client), &fields, conditions, cached)
 }
 
 fn session<T: Object>(cx: &Context<T>, parent: &Obj<T>, client: Arc<dyn SendRequest>) -> Result<Session, Error> {
-    Session::new(cx.scope.clone().map(|scope| scope as Arc<dyn Reconcile>), parent, client)
+    match cx.reconcile() {
+        Some(scope) if parent.key() == scope.run.key.borrowed() => {
+            Session::new(scope.state(), &scope.run, parent, client)
+        }
+        Some(_) => Err(Session::refused(&parent.key(), "it is not the object that is being reconciled")),
+        None => Err(Session::refused(&parent.key(), NO_CONTROLLER)),
+    }
+}
+
+// A future is compiled in the crate that boxes it. These functions are not generic, so that this is not the user's crate.
+
+fn start_apply(session: Result<Session, Error>, child: Child, is_parent_alive: bool) -> Pending<'static, AppliedChild> {
+    Box::pin(async move { session?.apply(child, is_parent_alive).await })
+}
+
+fn start_may_roll_out(session: Result<Session, Error>) -> Pending<'static, bool> {
+    Box::pin(async move { session?.drive(MayRollOut::start).await })
+}
+
+fn start_pruning(session: Result<Session, Error>) -> Pending<'static, ()> {
+    Box::pin(async move {
+        let session = session?;
+        if session.state.rules.concludes {
+            return Err(Error::Context("remove the call of prune_children: End::complete prunes".into()));
+        }
+        session.drive(Prune::unwanted_children).await
+    })
+}
+
+fn start_deleting(session: Result<Session, Error>) -> Pending<'static, ()> {
+    Box::pin(async move { session?.drive(Prune::all_children).await })
+}
+
+fn start_set_status(
+    session: Result<Session, Error>,
+    fields: &dyn erased_serde::Serialize,
+    conditions: Vec<Condition>,
+    cached: Box<dyn Cached>,
+) -> Pending<'static, bool> {
+    let call = session.and_then(|session| {
+        let update = StatusUpdate::new(&fields, conditions.clone(), session.parent.generation, &session.parent.manager);
+        Ok((update.map_err(|why| Error::Context(format!("invalid status: {why}")))?, session))
+    });
+    Box::pin(async move {
+        let (update, session) = call?;
+        session.drive(|machine| SetStatus::start(machine, &*cached, update, conditions)).await
+    })
+}
+
+fn report<R>(
+    scope: Option<&ReconcileScope>,
+    access: impl FnOnce(&mut StatusReport) -> Result<R, String>,
+) -> Result<R, Error> {
+    let scope = scope.ok_or_else(|| Error::Context(format!("cannot report a status: {NO_CONTROLLER}")))?;
+    let state = scope.state();
+    Ok(scope.run.machine.lock().report(state.as_deref().map(|state| state as _), access)?)
 }
 
 fn reported_fields(
-    scope: Option<&dyn Reconcile>,
+    scope: Option<&ReconcileScope>,
     parent: &dyn Cached,
     defaults: &dyn erased_serde::Serialize,
 ) -> Result<Vec<u8>, Error> {
@@ -91,7 +147,7 @@ fn reported_fields(
 }
 
 fn report_edit(
-    scope: Option<&dyn Reconcile>,
+    scope: Option<&ReconcileScope>,
     before: serde_json::Result<Vec<u8>>,
     after: &dyn erased_serde::Serialize,
 ) -> Result<(), Error> {
@@ -113,7 +169,7 @@ fn round_trip<T: Object + Serialize>(json: &[u8]) -> Result<Value, String> {
 }
 
 /// A field that later reconciles cannot read back would make each of them repeat what it records.
-fn check_readable(scope: Option<&dyn Reconcile>, parent: &dyn Cached, round_trip: RoundTrip) -> Result<(), Error> {
+fn check_readable(scope: Option<&ReconcileScope>, parent: &dyn Cached, round_trip: RoundTrip) -> Result<(), Error> {
     let reported = report(scope, |report| Ok(report.has_unsaved_fields().then(|| report.clone())))?;
     let Some(reported) = reported else { return Ok(()) };
     let mut parent = parent.to_json()?;
@@ -136,25 +192,28 @@ impl<T> Context<T> {
     /// If `resource` was not declared as a kind of children, the key has no namespace although the resource does,
     /// or `prune_children` was already called.
     pub fn skip_child(&self, resource: &Resource, child: &Key) -> Result<(), Error> {
-        prune::skip_child(self.reconcile(), resource, child)
+        let refused = || Error::Context(format!("cannot skip {resource} {child}: {NO_CONTROLLER}"));
+        let scope = self.reconcile().ok_or_else(refused)?;
+        let state = scope.state();
+        Ok(scope.run.machine.lock().skip_child(state.as_deref().map(|state| state as _), resource, child)?)
     }
 
     /// The children that this reconcile has deleted, recreated, adopted or repaired so far, also in calls that then failed.
     ///
     /// Each is also logged at `info` and counted in the metrics. Use them to record Events.
     pub fn child_changes(&self) -> Vec<ChildChange> {
-        self.scope.as_ref().map(|scope| scope.progress.lock().changes.clone()).unwrap_or_default()
+        self.scope.as_ref().map(|scope| scope.run.changes.lock().clone()).unwrap_or_default()
     }
 
     /// Counts a call that has to succeed before anything is pruned, even if its future is dropped.
     fn block_pruning(&self) {
         if let Some(scope) = &self.scope {
-            scope.progress.lock().unapplied += 1;
+            scope.run.machine.lock().announce_call();
         }
     }
 
-    fn reconcile(&self) -> Option<&dyn Reconcile> {
-        self.scope.as_deref().map(|scope| scope as &dyn Reconcile)
+    fn reconcile(&self) -> Option<&ReconcileScope> {
+        self.scope.as_deref()
     }
 }
 
@@ -203,14 +262,19 @@ impl<T: Object> Context<T> {
     ///
     /// If a child's informer caches only metadata and its kind has a status, or the context has no controller.
     pub fn readiness(&self) -> Result<Readiness, Error> {
-        let parent = self.scope.as_ref().and_then(|scope| self.get(&scope.key));
-        readiness::readiness(self.reconcile(), &parent.map(|parent| parent.uid().to_string()).unwrap_or_default())
+        let Some((scope, state)) = self.reconcile().and_then(|scope| Some((scope, scope.state()?))) else {
+            return Err(Error::Context(
+                "cannot tell what is ready: the context has no controller with children".into(),
+            ));
+        };
+        let uid = self.get(&scope.run.key).map(|parent| parent.uid().to_string()).unwrap_or_default();
+        Ok(scope.run.machine.lock().readiness(&*state, &scope.run.key, &uid, state.manager())?)
     }
 
     /// Returns the condition `Ready` for `set_status`: false with the message of an error, and otherwise as
     /// [`readiness`](Self::readiness) says. `result` is that of the code which has applied the children.
     pub fn ready_condition<R, E: Display>(&self, result: &Result<R, E>) -> Condition {
-        let is_waiting = self.scope.as_ref().is_some_and(|scope| scope.progress.lock().was_refused_a_slot);
+        let is_waiting = self.scope.as_ref().is_some_and(|scope| scope.run.machine.lock().was_refused_a_slot());
         let readiness = match result {
             Err(error) if !is_waiting => Err(error.to_string()),
             Ok(_) | Err(_) => self.readiness().map_err(|error| error.to_string()),

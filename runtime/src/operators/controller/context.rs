@@ -125,7 +125,7 @@ impl<T: Send + Sync + 'static> Context<T> {
     /// change any other system.
     #[doc(alias = "dry_run")]
     pub fn is_plan(&self) -> bool {
-        self.scope.as_ref().is_some_and(|scope| scope.plan.is_some())
+        self.scope.as_ref().is_some_and(|scope| scope.run.plan.is_some())
     }
 
     /// True if the newest version of the object could not be decoded.

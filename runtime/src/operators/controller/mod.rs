@@ -39,7 +39,7 @@ mod watchdog;
 mod workers;
 
 pub use crate::observe::Awaited;
-pub use crate::operator::AppliedChild;
+pub use crate::reconcile::AppliedChild;
 pub use added::SourceHandle;
 pub(crate) use barrier::{Barrier, SyncLimits, missing_kind_code, start_without_failing_informers};
 #[doc(hidden)]

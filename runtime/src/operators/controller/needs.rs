@@ -4,7 +4,7 @@ use super::barrier::missing_kind_code;
 use super::running::ControllerCore;
 use crate::factory::FactoryCore;
 use crate::informer::AnyCache;
-use crate::operator::rollout_repairs::PODS;
+use crate::reconcile::requests::PODS;
 use crate::sync::Arc;
 use informer_core::__private::{ControllerUse, KindUse, Needs, StatusUse};
 use informer_core::operator::Need;
@@ -56,7 +56,7 @@ impl ControllerCore {
             ..ControllerUse::default()
         };
         if let Some(state) = self.scope.operator.upgrade() {
-            controller.children = state.kinds.iter().filter_map(|kind| kind.cache().kind_use()).collect();
+            controller.children = state.kinds.iter().filter_map(|kind| kind.cache.kind_use()).collect();
             let fetched = state.reads.iter().filter(|source| source.fetched.is_some());
             controller.fetched = fetched.filter_map(|source| source.cache.kind_use()).collect();
             controller.has_rollout = state.fleet.is_some();
@@ -65,16 +65,15 @@ impl ControllerCore {
                 let why = format!("the controller {} replaces stuck Pods", controller.name);
                 needs.add_stated(&Need::new(PODS, &["list", "delete"]), &namespaces, &why);
             }
-            controller.status = match &state.policy {
-                Some(policy) if policy.ready_type.is_some() => StatusUse::Always,
-                None if state.field_manager.is_some() => StatusUse::Possible,
-                Some(_) | None => StatusUse::Never,
+            let rules = &state.rules;
+            controller.status = match rules.policy.ready_type {
+                Some(_) => StatusUse::Always,
+                None if state.field_manager.is_some() && !rules.concludes => StatusUse::Possible,
+                None => StatusUse::Never,
             };
-            if let Some(policy) = &state.policy {
-                controller.has_reconciler = true;
-                controller.has_finalizer = policy.finalizer.is_some() || !policy.retired_finalizers.is_empty();
-                controller.has_cleanup_deadline = policy.cleanup_deadline.is_some();
-            }
+            controller.has_reconciler = rules.concludes;
+            controller.has_finalizer = rules.policy.finalizers().next().is_some();
+            controller.has_cleanup_deadline = rules.policy.cleanup_deadline.is_some();
         }
         needs.add_controller(&controller);
         let namespaces = self.declared.related_namespaces(controller.parents);

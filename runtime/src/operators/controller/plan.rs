@@ -37,10 +37,10 @@ impl ControllerCore {
     }
 
     pub(super) fn record_in_plan(&self, scope: &ReconcileScope, verdict: &Verdict) {
-        let Some(PlanEntry { log, parent: Some(parent) }) = &scope.plan else { return };
+        let Some(PlanEntry { log, parent: Some(parent) }) = &scope.run.plan else { return };
         // A `Reconciler` has said why it did not prune.
-        let has_policy = self.scope.operator.upgrade().is_some_and(|state| state.policy.is_some());
-        let has_skipped_prune = self.has_children && !has_policy && !scope.progress.lock().has_finished_pruning;
+        let concludes = self.scope.operator.upgrade().is_some_and(|state| state.rules.concludes);
+        let has_skipped_prune = self.has_children && !concludes && !scope.run.machine.lock().has_pruned();
         let failure = describe_failure(verdict);
         let ending = Ending { controller: self.name_without_shard(), failure: failure.as_deref(), has_skipped_prune };
         log.with(|planner| planner.reconciled(parent, &ending));

@@ -7,7 +7,7 @@ use crate::controller::scope::record_failure;
 use crate::controller::source::{self, Attached, Sink};
 use crate::error::Error;
 use crate::informer::{ForAdapters, InformerHandle};
-use crate::operator::read_source::ReadSource;
+use crate::reconcile::read_source::ReadSource;
 use crate::sync::Arc;
 use informer_core::__private::{Query, index_values};
 use informer_core::listener::{Cause, Notification};
@@ -105,8 +105,8 @@ impl<T> Context<T> {
             None
         };
         let error = problem.map(|why| refused(&query, why));
-        if !scope.progress.lock().has_ended {
-            source.dependencies.lock().register(&scope.key, query);
+        if !scope.run.has_ended() {
+            source.dependencies.lock().register(&scope.run.key, query);
         }
         let (was_absent, result) = (source.cache.status().is_absent(), error.map_or_else(|| Ok(read()), Err)?);
         if was_absent || source.cache.status().is_absent() {

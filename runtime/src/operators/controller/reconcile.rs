@@ -8,7 +8,8 @@ use crate::guard;
 use crate::informer::{AnyCache, InformerHandle};
 use crate::observe::trace::{Lookups, Trace};
 use crate::observe::tracing::Span;
-use crate::operator::run_blocking;
+use crate::reconcile::run::RunState;
+use crate::reconcile::run_blocking;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock};
 use informer_core::controller::{Outcome, ReconcileError, Run, Verdict};
@@ -110,18 +111,17 @@ impl ControllerCore {
     }
 
     fn begin<T: Send + Sync + 'static>(&self, informer: &InformerHandle<T>, run: &Run) -> (Entered, Context<T>) {
+        let state = self.scope.operator.upgrade();
+        let plan = self.plan_entry(informer, run.key());
         let scope = Arc::new(ReconcileScope {
             shared: Arc::clone(&self.scope),
             controller: self.this.clone(),
-            key: run.key().clone(),
             term: self.scope.term.load(Ordering::SeqCst),
             early_read: OnceLock::new(),
             retry_after: Mutex::default(),
-            progress: Mutex::default(),
-            install_changes: self.scope.operator.upgrade().map_or(0, |state| state.install_changes()),
-            plan: self.plan_entry(informer, run.key()),
+            run: Arc::new(RunState::new(run.key().clone(), state.as_deref().map(|state| state as _), plan)),
         });
-        if let Some(fleet) = self.scope.operator.upgrade().as_ref().and_then(|state| state.fleet.as_ref()) {
+        if let Some(fleet) = state.as_ref().and_then(|state| state.fleet.as_ref()) {
             fleet.enter_term(scope.term, &self.selection);
         }
         let context = Context {
@@ -162,7 +162,7 @@ impl Entered {
 
     /// Returns the `Retry-After` of the last response.
     fn end(self) -> Option<Duration> {
-        self.scope.progress.lock().has_ended = true;
+        self.scope.run.end();
         *self.scope.retry_after.lock()
     }
 }

@@ -1,25 +1,27 @@
-//! The generic shell of a reconciler that returns an [`End`], around [`Run`].
+//! The generic shell of a reconciler that returns an [`End`].
 
 use super::context::Context;
 use super::running::ControllerCore;
 use super::scope::ReconcileScope;
+use crate::api::adapter::Verbs;
 use crate::error::Error;
 use crate::guard;
-use crate::operator::SendRequest;
-use crate::operator::host::Reconcile;
-use crate::operator::run::{Begun, Function, Run};
+use crate::reconcile::SendRequest;
+use crate::reconcile::run::{ActiveRun, AnyParent};
+use crate::reconcile::session::Session;
 use crate::sync::Arc;
-use informer_core::controller::{End, Outcome, ReconcileError, Verdict};
+use informer_core::__private::reconcile::{Begin, Begun, Conclude, Function, WriteReport, dynamic};
+use informer_core::controller::{End, Outcome, Overdue, ReconcileError, Verdict};
 use informer_core::store::Lookup;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource};
 use serde::Serialize;
 use std::pin::Pin;
 
 /// A reconciler or a cleanup that has been called.
-pub type Call<R> = Pin<Box<dyn Future<Output = Result<R, ReconcileError>> + Send>>;
+type UserFuture<R> = Pin<Box<dyn Future<Output = Result<R, ReconcileError>> + Send>>;
 
 /// A reconciler or a cleanup. On threads it returns when it has ended.
-pub type UserFunction<T> = Box<dyn Fn(Obj<T>, Context<T>) -> Call<End> + Send + Sync>;
+pub type UserFunction<T> = Box<dyn Fn(Obj<T>, Context<T>) -> UserFuture<End> + Send + Sync>;
 
 /// The user's functions of one controller.
 pub struct Functions<T> {
@@ -35,23 +37,23 @@ pub struct Functions<T> {
 pub(super) type Concluding = Pin<Box<dyn Future<Output = Verdict> + Send>>;
 
 /// Calls the user's function for one parent, given its newer state if there is one.
-type Invoke = Box<dyn FnOnce(Begun) -> Call<End> + Send>;
+type Invoke = Box<dyn FnOnce(Begun) -> UserFuture<End> + Send>;
 
 impl<T: Object + Serialize> Functions<T> {
     /// Reconciles `key`. The controller concludes the run afterwards.
-    pub fn reconcile(self: &Arc<Self>, key: &Key, cx: Context<T>, client: Arc<dyn SendRequest>) -> Call<Outcome> {
+    pub fn reconcile(self: &Arc<Self>, key: &Key, cx: Context<T>, client: Arc<dyn SendRequest>) -> UserFuture<Outcome> {
         let scope = cx.scope.clone().expect("a controller's context has a scope");
         let parent = match cx.lookup(key) {
             Lookup::Present(parent) => parent,
             Lookup::Gone => return done(),
             Lookup::Undecodable(object) => return fail_undecodable(scope, client, object.error().into()),
         };
-        let run = Run::new(scope.clone(), client, Arc::new(parent.clone()));
+        let cached = Arc::new(parent.clone());
         let functions = Arc::clone(self);
-        reconcile(scope, run, Box::new(move |begun| functions.invoke(begun, parent, cx)))
+        reconcile(scope, client, cached, Box::new(move |begun| functions.invoke(begun, parent, cx)))
     }
 
-    fn invoke(&self, begun: Begun, cached: Obj<T>, cx: Context<T>) -> Call<End> {
+    fn invoke(&self, begun: Begun, cached: Obj<T>, cx: Context<T>) -> UserFuture<End> {
         let parent = match begun.newer.map(|newer| self.decode(&newer)) {
             Some(Ok(newer)) => newer,
             Some(Err(error)) => return failed(error),
@@ -72,20 +74,40 @@ impl<T: Object + Serialize> Functions<T> {
     }
 }
 
-fn reconcile(scope: Arc<ReconcileScope>, run: Run, invoke: Invoke) -> Call<Outcome> {
+/// Makes the controller conclude this reconcile, however its function ends.
+fn activate(
+    scope: &ReconcileScope,
+    client: Arc<dyn SendRequest>,
+    parent: Arc<dyn AnyParent>,
+) -> Result<Session, Error> {
+    let active = ActiveRun { run: Arc::clone(&scope.run), client, parent };
+    let session = Session::of(&scope.state().ok_or(Error::Stopped)?, &active)?;
+    session.state.records.lock().entry(scope.run.key.clone()).or_default().active = Some(active);
+    Ok(session)
+}
+
+fn reconcile(
+    scope: Arc<ReconcileScope>,
+    client: Arc<dyn SendRequest>,
+    parent: Arc<dyn AnyParent>,
+    invoke: Invoke,
+) -> UserFuture<Outcome> {
     Box::pin(async move {
-        let begun = run.begin().await.inspect_err(|error| scope.progress.lock().fail(error))?;
+        let begun = activate(&scope, client, parent.clone())?.drive(|machine| Begin::start(machine, &*parent)).await?;
         if let Some(begun) = begun {
             let end = invoke(begun).await?;
-            scope.progress.lock().end = Some(end);
+            scope.run.machine.lock().returned(end);
         }
         Ok(Outcome::done())
     })
 }
 
-fn fail_undecodable(scope: Arc<ReconcileScope>, client: Arc<dyn SendRequest>, error: String) -> Call<Outcome> {
+fn fail_undecodable(scope: Arc<ReconcileScope>, client: Arc<dyn SendRequest>, error: String) -> UserFuture<Outcome> {
     Box::pin(async move {
-        Run::begin_undecodable(scope, client).await?;
+        let resource = scope.state().ok_or(Error::Stopped)?.rules.parents.clone();
+        let get = Verbs::new(resource.clone(), "").get::<DynamicObject>(scope.run.key.borrowed(), None)?;
+        let parent = Arc::new(dynamic(&client.send_request(get.undecoded()).await?, &resource).map_err(Error::from)?);
+        activate(&scope, client, parent.clone())?.drive(|machine| Ok(Begin::undecodable(machine, &*parent))).await?;
         Err(ReconcileError::give_up(undecodable(&error)))
     })
 }
@@ -94,11 +116,11 @@ fn undecodable(error: &dyn std::fmt::Display) -> String {
     format!("the operator cannot decode this object: {error}")
 }
 
-fn done() -> Call<Outcome> {
+fn done() -> UserFuture<Outcome> {
     Box::pin(std::future::ready(Ok(Outcome::done())))
 }
 
-fn failed(error: Error) -> Call<End> {
+fn failed(error: Error) -> UserFuture<End> {
     Box::pin(std::future::ready(Err(error.into())))
 }
 
@@ -106,31 +128,53 @@ impl ControllerCore {
     /// Ends the reconcile, if the library has a part in that. `verdict` is that of the user's function.
     pub(super) fn conclude(&self, scope: &Arc<ReconcileScope>, verdict: &Verdict) -> Option<Concluding> {
         let state = scope.state()?;
-        if state.policy.is_none() {
+        if !state.rules.concludes {
             return self.conclude_rollout(scope, state.fleet.as_ref()?, verdict);
         }
-        let run = EndsRun(state.take_run(&scope.key)?);
+        let active = state.records.lock().get_mut(&scope.run.key)?.active.take()?;
+        let ending = Ending { session: Session::of(&state, &active).ok()?, parent: active.parent };
         let verdict = verdict.clone();
         Some(Box::pin(async move {
-            // Moves the guard, and not only its field.
-            let run = run;
-            match guard::guarded(run.0.clone().conclude(verdict)).await {
-                Ok(verdict) => run.0.fail_if_dropped(verdict),
+            match guard::guarded(ending.conclude(verdict)).await {
+                Ok(verdict) => verdict,
                 // A readiness rule is user code too.
                 Err(panic) => {
                     let verdict = Verdict::Panicked(panic);
-                    guard::guarded(run.0.clone().conclude(verdict.clone())).await.unwrap_or(verdict)
+                    guard::guarded(ending.conclude(verdict.clone())).await.unwrap_or(verdict)
                 }
             }
         }))
     }
+
+    /// Reports in the status that a run is past its deadline. It cannot be cancelled, so it ends later.
+    pub(super) fn write_overdue_status(&self, overdue: &Overdue) {
+        let Some(state) = self.scope.operator.upgrade() else { return };
+        let Some(active) = state.records.lock().get(&overdue.key).and_then(|record| record.active.clone()) else {
+            return;
+        };
+        let deadline = overdue.deadline;
+        active.client.clone().spawn(Box::pin(async move {
+            let session = Session::of(&state, &active)?;
+            session.drive(|machine| Ok(WriteReport::overdue(machine, &*active.parent, deadline))).await.map(drop)
+        }));
+    }
 }
 
-/// Keeps what was not written, also if the conclusion is cancelled.
-struct EndsRun(Run);
+/// The end of a reconcile. It keeps what was not written, also if it is cancelled.
+struct Ending {
+    session: Session,
+    parent: Arc<dyn AnyParent>,
+}
 
-impl Drop for EndsRun {
+impl Ending {
+    async fn conclude(&self, verdict: Verdict) -> Verdict {
+        let result = self.session.drive(|machine| Ok(Conclude::start(machine, &*self.parent, verdict))).await;
+        result.unwrap_or_else(|error| Verdict::Retry(error.to_string()))
+    }
+}
+
+impl Drop for Ending {
     fn drop(&mut self) {
-        self.0.keep_unsaved_report();
+        _ = self.session.step(|machine| machine.keep_unsaved_report());
     }
 }

@@ -7,11 +7,12 @@ use super::trigger::PRIMARY;
 use crate::cache::lister::Lister;
 use crate::clock::system_wall_clock;
 use crate::controller::ControllerCore;
-use crate::operator::SendRequest;
-use crate::operator::fleet::Fleet;
-use crate::operator::run::Run;
+use crate::reconcile::SendRequest;
+use crate::reconcile::fleet::Fleet;
+use crate::reconcile::session::Session;
 use crate::sync::Arc;
-use informer_core::__private::{ROLLOUT_ANNOTATION, describe_failure};
+use informer_core::__private::reconcile::{AskRollout, FleetCache, ManualEnd};
+use informer_core::__private::{ROLLOUT_ANNOTATION, RolloutEnding};
 use informer_core::controller::Verdict;
 use informer_core::listener::Notification;
 use informer_core::object::Meta;
@@ -47,8 +48,9 @@ impl Fleet {
                 || old.label(ROLLOUT_ANNOTATION) != metadata.label(ROLLOUT_ANNOTATION)
         });
         let is_selected = || {
-            controller.scope.operator.upgrade().is_some_and(|state| state.is_in_rollout(&key))
-                || self.state_of(&key).is_some_and(|state| state.phase.is_changing())
+            let memory = controller.scope.operator.upgrade().and_then(|state| state.known_memory(&key));
+            memory.is_some_and(|memory| memory.lock().is_in_rollout())
+                || self.state(&key).is_some_and(|state| state.phase.is_changing())
         };
         if matches!(event, Notification::Deleted { .. }) || metadata.is_terminating() {
             self.slots.lock().forget(&key);
@@ -74,8 +76,8 @@ impl ControllerCore {
     pub(super) fn record_in_rollout(&self, scope: &ReconcileScope) {
         let Some(state) = self.scope.operator.upgrade() else { return };
         let Some(fleet) = &state.fleet else { return };
-        let is_waiting = scope.progress.lock().awaits_rollout();
-        fleet.slots.lock().reconciled(system_wall_clock(), &scope.key, is_waiting);
+        let is_waiting = scope.run.machine.lock().awaits_rollout();
+        fleet.slots.lock().reconciled(system_wall_clock(), &scope.run.key, is_waiting);
     }
 
     /// Ends the reconcile of a reconciler that calls `may_roll_out` itself.
@@ -85,18 +87,19 @@ impl ControllerCore {
         fleet: &Fleet,
         verdict: &Verdict,
     ) -> Option<Concluding> {
-        let progress = scope.progress.lock();
-        if progress.was_refused_a_slot && matches!(verdict, Verdict::Retry(_)) {
-            return Some(Box::pin(std::future::ready(Verdict::Done)));
-        }
-        let has_returned_early = !progress.has_called_may_roll_out && describe_failure(verdict).is_none();
-        drop(progress);
-        if !has_returned_early || !fleet.state_of(&scope.key)?.phase.is_changing() {
-            return None;
+        let end = scope.run.machine.lock().manual_end(verdict);
+        match end {
+            ManualEnd::Waiting => return Some(Box::pin(std::future::ready(Verdict::Done))),
+            ManualEnd::Paused if fleet.state(&scope.run.key)?.phase.is_changing() => {}
+            ManualEnd::Paused | ManualEnd::AsReturned => return None,
         }
         let cx = Context { scope: Some(Arc::clone(scope)), ..Context::new(Lister::of([])) };
-        let run = Run::new(scope.clone(), self.connect?(&cx), fleet.parent(&scope.key)?);
-        let conclusion = crate::guard::guarded(run.conclude_before_may_roll_out(verdict.clone()));
+        let session = Session::new(scope.state(), &scope.run, &*fleet.parent(&scope.run.key)?, self.connect?(&cx));
+        let verdict = verdict.clone();
+        let conclusion = crate::guard::guarded(async move {
+            let pause = async { session?.drive(|machine| AskRollout::end(machine, RolloutEnding::Paused)).await };
+            pause.await.map_or_else(|error| Verdict::Retry(error.to_string()), |_| verdict)
+        });
         Some(Box::pin(async move { conclusion.await.unwrap_or_else(Verdict::Panicked) }))
     }
 

@@ -14,9 +14,8 @@ use super::shared::ControllerScope;
 use crate::api::plan_log::PlanEntry;
 use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget, Written};
 use crate::error::Error;
-use crate::operator::host::{Host, Reconcile};
-use crate::operator::progress::Progress;
-use crate::operator::state::OperatorState;
+use crate::reconcile::run::RunState;
+use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
 use informer_core::__private::{HoldReason, ParentWrite};
@@ -31,7 +30,6 @@ pub(super) const CANCELLED: &str = "cancelled by an abort or the loss of leaders
 pub(super) struct ReconcileScope {
     pub(super) shared: Arc<ControllerScope>,
     pub(super) controller: Weak<ControllerCore>,
-    pub(super) key: Key,
     /// The value of [`ControllerScope::term`] when the reconcile began.
     pub(super) term: u64,
     /// The name of the first unsynced cache that this reconcile read. Once it is set, writes are refused and the
@@ -40,15 +38,10 @@ pub(super) struct ReconcileScope {
     /// The `Retry-After` of the last response.
     pub(super) retry_after: Mutex<Option<Duration>>,
     /// What the reconcile has done to its parent and children so far.
-    pub(super) progress: Mutex<Progress>,
-    /// `OperatorState::install_changes` when the reconcile began. If that has changed since, a kind of children was
-    /// installed or removed, and pruning is refused.
-    pub(super) install_changes: u64,
-    /// Set if the reconcile is part of a plan.
-    pub(super) plan: Option<PlanEntry>,
+    pub(super) run: Arc<RunState>,
 }
 
-// A panic in user code cannot leave the scope half-updated, because no user code runs under its locks.
+// A panic in user code cannot leave the scope half-updated, because the machine calls it only between its changes.
 impl UnwindSafe for ReconcileScope {}
 impl RefUnwindSafe for ReconcileScope {}
 
@@ -58,10 +51,15 @@ impl ReconcileScope {
         self.shared.is_cancelled() || self.has_ended() || self.early_read.get().is_some()
     }
 
+    /// `None` if the controller keeps no such state, or has stopped.
+    pub(super) fn state(&self) -> Option<Arc<OperatorState>> {
+        self.shared.operator.upgrade()
+    }
+
     /// True if the write was to the reconciled object.
     fn is_parent(&self, written: &Written) -> bool {
         let primary = || self.shared.operator.upgrade()?.primary.upgrade();
-        written.key == self.key
+        written.key == self.run.key
             && primary().is_some_and(|primary| is_same_collection(&primary.scope().resource, &written.resource))
     }
 
@@ -83,32 +81,6 @@ impl ReconcileScope {
     }
 }
 
-impl Reconcile for ReconcileScope {
-    fn key(&self) -> &Key {
-        &self.key
-    }
-
-    fn progress(&self) -> &Mutex<Progress> {
-        &self.progress
-    }
-
-    fn plan_entry(&self) -> Option<&PlanEntry> {
-        self.plan.as_ref()
-    }
-
-    fn install_changes(&self) -> u64 {
-        self.install_changes
-    }
-
-    fn state(&self) -> Option<Arc<OperatorState>> {
-        self.shared.operator.upgrade()
-    }
-
-    fn controller(&self) -> Option<Arc<dyn Host>> {
-        Some(self.controller.upgrade()?)
-    }
-}
-
 impl RequestScope for ReconcileScope {
     fn may_write(&self) -> bool {
         !self.is_cancelled()
@@ -124,7 +96,7 @@ impl RequestScope for ReconcileScope {
 
     fn skips_deletion_of(&self, resource: &Resource, key: KeyRef<'_>) -> bool {
         let is_primary = |primary: &Resource| is_same_collection(primary, resource);
-        self.shared.skipped_deletions.as_ref().is_some_and(is_primary) && key == self.key.borrowed()
+        self.shared.skipped_deletions.as_ref().is_some_and(is_primary) && key == self.run.key.borrowed()
     }
 
     fn read_too_early(&self, subject: &str) {
@@ -133,43 +105,42 @@ impl RequestScope for ReconcileScope {
 
     fn report(&self, report: &RequestReport) {
         *self.retry_after.lock() = report.retry_after;
-        self.progress.lock().is_last_request_transient =
+        self.run.traffic.lock().is_last_request_transient =
             report.code.is_none_or(|code| matches!(code, 409 | 429 | 500..));
         if let Some(written) = report.written.as_ref().filter(|written| self.is_parent(written)) {
-            let mut progress = self.progress.lock();
-            progress.parent_version.clone_from(&written.version);
-            progress.parent_response = None;
+            self.run.traffic.lock().parent_version.clone_from(&written.version);
+            *self.run.parent_response.lock() = None;
         } else if report.code.is_none_or(|code| code >= 400) {
             // Any failed request invalidates the saved response: a conflict, or a write with an unknown outcome, may mean
             // that the parent has changed.
-            self.progress.lock().parent_response = None;
+            *self.run.parent_response.lock() = None;
         }
     }
 
     fn report_body(&self, written: &Written, body: &[u8]) {
         if !written.is_delete && self.is_parent(written) {
-            self.progress.lock().parent_response = Some(body.into());
+            *self.run.parent_response.lock() = Some(body.into());
         }
     }
 
     fn report_request(&self, written: &Written, body: &[u8]) {
-        if written.is_delete || written.key != self.key || self.progress.lock().has_ended {
+        if written.is_delete || written.key != self.run.key || self.run.has_ended() {
             return;
         }
         let (Some(controller), Some(version)) = (self.controller.upgrade(), &written.version) else { return };
         if controller.primary().is_some_and(|cache| is_same_collection(&cache.scope().resource, &written.resource)) {
             let write = ParentWrite::new(body, version.clone());
-            controller.state.lock().echoes.written(&self.key, write);
+            controller.state.lock().echoes.written(&self.run.key, write);
         }
     }
 
     fn plan(&self) -> Option<PlanEntry> {
-        self.plan.clone()
+        self.run.plan.clone()
     }
 
     fn track_write(&self) -> Option<WriteCallback> {
         let controller = self.controller.upgrade().filter(|_| self.shared.tracks_writes)?;
-        let key = self.key.clone();
+        let key = self.run.key.clone();
         controller.state.lock().admission.write_started(&key);
         Some(Box::new(move |target, outcome| controller.write_ended(&key, target, outcome)))
     }
@@ -194,7 +165,7 @@ impl ControllerCore {
 /// Makes the reconcile of a `Reconciler` fail with this error, even if its function goes on.
 pub(super) fn record_failure(scope: Option<&ReconcileScope>, error: &Error) {
     if let Some(scope) = scope {
-        scope.progress.lock().fail(error);
+        scope.run.machine.lock().read_failed(error);
     }
 }
 

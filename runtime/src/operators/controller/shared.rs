@@ -1,7 +1,7 @@
 //! [`ControllerScope`]: what a controller shares with its reconciles.
 
 use crate::factory::{AnyClient, RunCondition};
-use crate::operator::state::OperatorState;
+use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{Arc, OnceLock, Signal, Weak};
 use informer_core::Resource;

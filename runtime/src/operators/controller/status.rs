@@ -94,7 +94,7 @@ impl ControllerCore {
 
     /// What the status page shows about one key.
     #[cfg(feature = "http-server")]
-    pub(crate) fn key_details(&self, key: &Key) -> crate::operator::details::KeyDetails {
+    pub(crate) fn key_details(&self, key: &Key) -> crate::reconcile::details::KeyDetails {
         let state = self.scope.operator.upgrade();
         state.map(|state| state.key_details(key, self.clock.now(), |trigger| self.trigger(trigger))).unwrap_or_default()
     }

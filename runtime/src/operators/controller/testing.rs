@@ -32,8 +32,7 @@ impl ControllerCore {
     /// Like [`run_postponed_keys`](Self::run_postponed_keys), but keys that are due after `horizon` keep waiting.
     pub fn run_keys_due_within(&self, horizon: Option<Duration>, caches_current_after: Option<u64>) {
         if let Some(operator) = self.scope.operator.upgrade() {
-            operator.skip_repair_delays();
-            operator.skip_settling();
+            operator.skip_delays();
         }
         let mut state = self.state.lock();
         let now = self.clock.now();

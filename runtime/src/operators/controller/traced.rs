@@ -3,7 +3,7 @@
 use super::running::ControllerCore;
 use super::scope::ReconcileScope;
 use crate::factory::FactoryCore;
-use crate::observe::trace::{CacheLookup, Reconciled};
+use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
 use crate::sync::Arc;
 use informer_core::controller::Verdict;
 
@@ -76,18 +76,21 @@ impl ControllerCore {
     }
 
     pub(super) fn summarize(&self, scope: &ReconcileScope, lookups: Vec<CacheLookup>, verdict: &Verdict) -> Reconciled {
-        let progress = scope.progress.lock();
-        let children = self.scope.operator.upgrade().map(|state| state.stated_children(&progress));
+        let machine = scope.run.machine.lock();
+        let children = machine.wanted_children().filter_map(|(child, keeps_values)| {
+            let resource = scope.state()?.kinds[child.kind].resource.to_string();
+            Some(StatedChild { resource, key: child.key.clone(), keeps_values })
+        });
         Reconciled {
             controller: self.id(),
             resource: self.resource.clone(),
-            key: scope.key.clone(),
+            key: scope.run.key.clone(),
             serial: 0,
             verdict: verdict.clone(),
             lookups,
-            children: children.unwrap_or_default(),
-            has_pruned: progress.has_finished_pruning,
-            awaits_rollout: progress.awaits_rollout(),
+            children: children.collect(),
+            has_pruned: machine.has_pruned(),
+            awaits_rollout: machine.awaits_rollout(),
         }
     }
 }

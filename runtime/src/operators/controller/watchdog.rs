@@ -57,9 +57,7 @@ impl ControllerCore {
         while self.has_deadline() {
             let Some(overdue) = self.state.lock().machine.overdue(self.clock.now()) else { return };
             self.observe(&Observed::Overdue(&overdue));
-            if let Some(state) = self.scope.operator.upgrade() {
-                state.report_overdue(&overdue.key, overdue.deadline);
-            }
+            self.write_overdue_status(&overdue);
         }
     }
 

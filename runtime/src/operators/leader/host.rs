@@ -5,7 +5,7 @@
 use super::elector::Elector;
 use super::lease::LeaseCall;
 use crate::api::{ListOptions, ObjectList, Operation};
-use crate::operator::Pending;
+use crate::reconcile::Pending;
 use crate::sync::{Arc, Signal};
 use informer_core::{DynamicObject, Key};
 use std::pin::Pin;

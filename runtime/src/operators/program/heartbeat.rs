@@ -39,7 +39,7 @@ fn with_limit(
 #[cfg(all(test, not(shuttle)))]
 mod tests {
     use super::*;
-    use crate::operator::run_blocking;
+    use crate::reconcile::run_blocking;
 
     #[test]
     fn check_fails_until_its_task_has_run() {

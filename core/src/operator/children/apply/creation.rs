@@ -5,6 +5,7 @@
 //! - A child without an owner reference, for a parent that only the cache still has.
 
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, Setting, State};
+use crate::operator::children::created::Past;
 use crate::operator::children::note::{Note, Notes, PERMISSION};
 use crate::operator::json::{items, text};
 use alloc::format;
@@ -57,9 +58,7 @@ impl Apply<'_> {
 
     /// True if the child cannot be replaced, and the parent is known to have had it.
     pub(super) fn has_existed(&self) -> bool {
-        let Setting { parent, created, .. } = self.setting;
-        let is_remembered = || created.is_some_and(|created| created.contains(parent, &self.note_name()));
-        self.is_irreplaceable() && (self.creation == Creation::Forbidden || is_remembered())
+        self.is_irreplaceable() && (self.creation == Creation::Forbidden || self.setting.created == Some(Past::Existed))
     }
 
     /// Call it when the child is up to date. Returns the patch of the parent if that lacks the note of its creation.

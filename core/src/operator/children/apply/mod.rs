@@ -30,7 +30,7 @@ pub use io::{Applied, ApplyEvent, ApplyFailure, ApplyRequest, ApplyResponse, App
 
 use super::carry::Carried;
 use super::child::Dependents;
-use super::created::CreatedChildren;
+use super::created::Past;
 use super::deletion::{Deletion, Proof};
 use super::desired::Desired;
 use super::fight::Rival;
@@ -65,7 +65,7 @@ pub struct Setting<'a> {
     /// How often the child's informer has listed.
     pub lists: u64,
     /// If this is set, a claim, or a create-only Secret or ConfigMap, is not created a second time.
-    pub created: Option<&'a CreatedChildren>,
+    pub created: Option<Past>,
 }
 
 /// What a call may do to a child that is not up to date.
@@ -249,6 +249,11 @@ impl<'a> Apply<'a> {
             },
             (_, ApplyResponse::Cached(_) | ApplyResponse::Schema(_)) => ApplyStep::Fail(ApplyFailure::BadResponse),
         }
+    }
+
+    /// The child that is applied.
+    pub fn desired(&self) -> &Desired {
+        &self.desired
     }
 
     /// What to remember for the next call.

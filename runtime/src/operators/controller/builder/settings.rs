@@ -17,14 +17,14 @@ use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
 use crate::informer::{AnyCache, InformerHandle, InformerSpec};
 use crate::observe::Observed;
-use crate::operator::fleet::Fleet;
-use crate::operator::kinds::{ChildKind, child_kind};
-use crate::operator::policy::Policy;
-use crate::operator::read_source::{ReadSource, Stamp};
-use crate::operator::state::OperatorState;
+use crate::reconcile::fleet::Fleet;
+use crate::reconcile::kinds::{ChildKind, child_kind};
+use crate::reconcile::read_source::{ReadSource, Stamp};
+use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, AtomicU64};
 use crate::sync::{Arc, Mutex, OnceLock, Signal};
 use crate::workqueue::RateLimiter;
+use informer_core::__private::reconcile::{Policy, Rules};
 use informer_core::__private::{Admission, ReadinessRule};
 use informer_core::controller::{Controller, ControllerConfig};
 use informer_core::operator::Need;
@@ -41,6 +41,8 @@ pub(super) const OWN_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) struct Settings {
     pub(super) name: Arc<str>,
     pub(super) workers: Option<usize>,
+    /// It applies unless `workers` is set.
+    pub(super) replaces_slow_workers: bool,
     pub(super) limiter: RateLimiter<Key>,
     pub(super) deadline: Option<Duration>,
     pub(super) debounce: Duration,
@@ -60,7 +62,7 @@ pub(super) struct Settings {
     pub(super) event_source: Option<Arc<str>>,
     /// All sources except the primary one.
     sources: Vec<PlannedSource>,
-    kinds: Vec<Box<dyn ChildKind>>,
+    kinds: Vec<ChildKind>,
     reads: Vec<Arc<ReadSource>>,
 }
 
@@ -89,6 +91,7 @@ impl Settings {
         Settings {
             name: resource.to_string().into(),
             workers: None,
+            replaces_slow_workers: false,
             limiter: RateLimiter::default(),
             deadline: None,
             debounce: Duration::ZERO,
@@ -128,7 +131,7 @@ impl Settings {
         primary: Arc<dyn AnyCache>,
     ) {
         let kind = child_kind(informer);
-        let waiting = Some(Arc::clone(kind.waiting()));
+        let waiting = Some(Arc::clone(&kind.waiting));
         self.kinds.push(kind);
         self.add_source(informer, |informer, sink| {
             source::owned(informer, Sink { waiting, ..sink }, Vec::new(), primary)
@@ -181,11 +184,6 @@ impl Settings {
         self.field_manager.is_some() || self.policy.is_some() || !self.reads.is_empty() || factory.records_runs
     }
 
-    /// The type of the condition that says whether a parent is ready.
-    pub(super) fn ready_type(&self) -> &str {
-        self.policy.as_ref().and_then(|policy| policy.ready_type.as_deref()).unwrap_or("Ready")
-    }
-
     /// Creates the controller, attaches its sources, and hands it to the factory.
     pub(super) fn build(
         mut self,
@@ -195,7 +193,7 @@ impl Settings {
         let Primary { resource, shard, source, selection, fleet } = primary;
         self.resolve_timeouts();
         let has_children = !self.kinds.is_empty();
-        let replaces_slow_workers = self.workers.is_none() && self.policy.is_some();
+        let replaces_slow_workers = self.workers.is_none() && self.replaces_slow_workers;
         let default_workers = if replaces_slow_workers { MAX_WORKERS } else { ControllerConfig::WORKERS };
         let workers = self.workers.unwrap_or(default_workers);
         let event_source = Arc::clone(self.event_source.as_ref().or(self.field_manager.as_ref()).unwrap_or(&self.name));
@@ -252,7 +250,7 @@ impl Settings {
             plan_progress: Mutex::default(),
         });
         if let Some(operator) = &operator {
-            operator.attach(&(Arc::downgrade(&core) as _), resource);
+            operator.attach(Arc::downgrade(&core) as _, &self.rules);
         }
         if workers == 0 {
             core.observe(&Observed::Ignored(&format!(
@@ -315,26 +313,22 @@ impl Settings {
         if !self.needs_operator_state(factory) {
             return None;
         }
+        let rules = Rules::new(primary.scope().resource.clone(), self.policy.take(), self.writes_generation);
         let primary = Arc::downgrade(primary);
         let running = factory.controllers().into_iter().filter(|other| !other.is_stopping());
         let mut others = running.filter_map(|other| other.scope.operator.upgrade());
         let is_duplicate =
             others.any(|other| other.primary.ptr_eq(&primary) && other.field_manager == self.field_manager);
-        let mut policy = self.policy.take();
-        if let Some(policy) = &mut policy {
-            policy.own_namespace = factory.config().namespace.clone();
-        }
         Some(Arc::new(OperatorState {
             is_duplicate,
             primary,
             field_manager: self.field_manager.take(),
-            writes_generation: self.writes_generation,
-            has_reported_migration: AtomicBool::new(false),
-            has_reported_dropped_fields: AtomicBool::new(false),
-            policy,
+            rules,
+            host: OnceLock::new(),
+            limitations: Mutex::default(),
+            own_namespace: factory.config().namespace.clone(),
             event_source: Arc::clone(event_source),
             kinds: std::mem::take(&mut self.kinds),
-            rules: std::mem::take(&mut self.rules),
             fleet,
             reads: std::mem::take(&mut self.reads),
             records_runs: factory.records_runs,

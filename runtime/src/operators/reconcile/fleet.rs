@@ -1,13 +1,13 @@
 //! [`Fleet`]: the parents of a controller's rollout, counted from an index of its cache.
 
-use super::kinds::{Cached, ChildKind};
+use super::kinds::ChildKind;
 use super::run::AnyParent;
 use crate::cache::lister::{Index, Lister};
 use crate::clock::system_wall_clock;
-use crate::error::Error;
 use crate::informer::InformerHandle;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex};
+use informer_core::__private::reconcile::{Cached, ChildCache, Failure, FleetCache};
 use informer_core::__private::{
     Candidate, ParentCache, ROLLOUT_FIELDS, RolloutPhase, RolloutRules, RolloutState, Slots,
 };
@@ -23,7 +23,6 @@ pub(crate) struct Fleet {
     pub(crate) slots: Mutex<Slots>,
     /// The controller's term that `slots` belong to.
     term: Mutex<Option<u64>>,
-    ready_type: String,
     parents: Box<dyn Parents>,
     /// This process has seen a rollout from its revision to another.
     is_superseded: AtomicBool,
@@ -88,12 +87,7 @@ fn repairs_in(period: u64) -> String {
 }
 
 impl Fleet {
-    /// `ready_type` is the type of the controller's condition `Ready`.
-    pub(crate) fn new<T: Object + Serialize>(
-        informer: &InformerHandle<T>,
-        rules: RolloutRules,
-        ready_type: &str,
-    ) -> Self {
+    pub(crate) fn new<T: Object + Serialize>(informer: &InformerHandle<T>, rules: RolloutRules) -> Self {
         let name =
             format!("informer:rollout:{}:{}:{:?}", rules.condition_type(), rules.revision(), rules.repair_timeout());
         let indexing = rules.clone();
@@ -111,7 +105,6 @@ impl Fleet {
             rules,
             slots: Mutex::default(),
             term: Mutex::default(),
-            ready_type: ready_type.into(),
             parents: Box::new(parents),
             is_superseded: AtomicBool::new(false),
             has_warned_of_downgrade: AtomicBool::new(false),
@@ -133,20 +126,6 @@ impl Fleet {
         self.parents.get(key)
     }
 
-    /// The cached state of a parent.
-    pub(crate) fn state_of(&self, key: &Key) -> Option<RolloutState> {
-        self.rules.state(&self.parent(key)?.masked(ROLLOUT_FIELDS).ok()?)
-    }
-
-    pub(super) fn candidate(&self, parent: &Value) -> Candidate {
-        Candidate::new(parent, self.rules.condition_type(), &self.ready_type)
-    }
-
-    /// True if the type of the parents can hold `state`, which `parent` has. The slots are counted from the cache.
-    pub(super) fn can_cache(&self, parent: &Value, state: &RolloutState) -> bool {
-        self.parents.as_cached(parent).is_none_or(|cached| state.is_kept_in(self.rules.state(&cached).as_ref()))
-    }
-
     /// The parents with this value in the index, such as the name of a phase.
     #[cfg(feature = "metrics")]
     pub(crate) fn states(&self, value: &str) -> impl Iterator<Item = (Key, RolloutState)> {
@@ -157,49 +136,58 @@ impl Fleet {
     /// Notices, on a standby, that the parents go from this revision to another.
     pub(crate) fn watch_revision(&self, key: &Key) {
         let revision = self.rules.revision();
-        if self.state_of(key).is_some_and(|state| state.completed == revision && state.target != revision) {
+        if self.state(key).is_some_and(|state| state.completed == revision && state.target != revision) {
             self.is_superseded.store(true, Ordering::Relaxed);
         }
     }
 
     /// Call it before a child is created. Returns true once for a kind of which no parent had a child before this process
     /// created one, when `is_upgrade` says that this child is for a parent of another revision.
-    pub(super) fn is_new_kind(
-        &self,
-        index: usize,
-        kind: &dyn ChildKind,
-        manager: &str,
-        is_upgrade: bool,
-    ) -> Result<bool, Error> {
+    pub(super) fn is_new_kind(&self, index: usize, kind: &ChildKind, manager: &str, is_upgrade: bool) -> bool {
         let mut kinds = self.kinds.lock();
         let novelty = match kinds.get(&index) {
             Some(novelty) => *novelty,
-            None if self.has_child_of(kind, manager)? => Novelty::InUse,
+            None if self.has_child_of(kind, manager) => Novelty::InUse,
             None => Novelty::New,
         };
         let is_news = is_upgrade && novelty == Novelty::New;
         kinds.insert(index, if is_news { Novelty::Reported } else { novelty });
-        Ok(is_news)
+        is_news
     }
 
-    fn has_child_of(&self, kind: &dyn ChildKind, manager: &str) -> Result<bool, Error> {
-        for (_, parent) in RolloutPhase::ALL.into_iter().flat_map(|phase| self.parents.indexed(phase.name())) {
-            if !kind.children(&parent.identity().0.to_string(), manager)?.is_empty() {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+    fn has_child_of(&self, kind: &ChildKind, manager: &str) -> bool {
+        let mut parents = RolloutPhase::ALL.into_iter().flat_map(|phase| self.parents.indexed(phase.name()));
+        parents.any(|(_, parent)| {
+            kind.children(&parent.identity().0.to_string(), manager).is_ok_and(|all| !all.is_empty())
+        })
     }
 
     /// Returns a warning the first time that this revision takes a parent back from a later one.
-    pub(super) fn downgrade_warning(&self, earlier: &RolloutState) -> Option<String> {
+    pub(super) fn downgrade_warning(&self, left: &str) -> Option<String> {
         let revision = self.rules.revision();
-        let is_later = self.rules.is_older_than(&earlier.target) || self.is_superseded.load(Ordering::Relaxed);
-        let is_downgrade = is_later && earlier.target != revision;
-        (is_downgrade && !self.has_warned_of_downgrade.swap(true, Ordering::Relaxed)).then(|| {
-            let later = informer_core::Escaped(&earlier.target);
+        let is_later = self.rules.is_older_than(left) || self.is_superseded.load(Ordering::Relaxed);
+        (is_later && !self.has_warned_of_downgrade.swap(true, Ordering::Relaxed)).then(|| {
+            let later = informer_core::Escaped(left);
             format!("takes its parents back from revision {later} to {revision}; unless this is a rollback, stop this old replica")
         })
+    }
+}
+
+impl FleetCache for Fleet {
+    fn rules(&self) -> &RolloutRules {
+        &self.rules
+    }
+
+    fn fields(&self, key: &Key) -> Result<Option<Value>, Failure> {
+        self.parent(key).map(|parent| parent.masked(ROLLOUT_FIELDS)).transpose()
+    }
+
+    fn can_cache(&self, parent: &Value, state: &RolloutState) -> bool {
+        self.parents.as_cached(parent).is_none_or(|cached| state.is_kept_in(self.rules.state(&cached).as_ref()))
+    }
+
+    fn with_slots(&self, access: &mut dyn FnMut(&mut Slots, &dyn ParentCache)) {
+        access(&mut self.slots.lock(), self);
     }
 }
 

@@ -1,9 +1,8 @@
 //! [`KeyDetails`]: a key's records as text, for the status page.
 #![cfg_attr(not(feature = "http-server"), allow(dead_code))]
 
-use super::kinds::ChildKind;
-use super::records::{ChildRecord, KeyRecord};
 use super::state::OperatorState;
+use informer_core::__private::reconcile::{ChildRecord, ParentMemory};
 use informer_core::Key;
 use informer_core::time::Time;
 
@@ -14,7 +13,7 @@ pub(crate) struct KeyDetails {
     pub(crate) runs: Vec<[String; 4]>,
     /// Informer and query.
     pub(crate) reads: Vec<[String; 2]>,
-    /// Kind, key, last write and self.
+    /// Kind, key, last write and state.
     pub(crate) children: Vec<[String; 4]>,
 }
 
@@ -33,12 +32,14 @@ impl OperatorState {
                 let result = run.error.as_deref().unwrap_or("succeeded");
                 [ago(run.at), trigger(run.trigger).into(), format!("{:.1?}", run.duration), result.into()]
             }));
-            details.children.extend(record.children.iter().map(|child| {
+        }
+        if let Some(memory) = self.known_memory(key) {
+            details.children.extend(memory.lock().children().iter().map(|child| {
                 [
-                    self.kinds[child.kind].resource().kind.to_string(),
-                    child.key.to_string(),
+                    self.kinds[child.id.kind].resource.kind.to_string(),
+                    child.id.key.to_string(),
                     child.memory.writes.as_ref().map_or("not by this replica".into(), |writes| ago(writes.last())),
-                    child.warning(now, &self.kinds).unwrap_or_else(|| child.state().into()),
+                    self.warning(child, now).unwrap_or_else(|| child.state().into()),
                 ]
             }));
         }
@@ -47,40 +48,21 @@ impl OperatorState {
 
     /// Up to `limit` keys that keep rewriting a child or their status, with a message.
     pub(crate) fn rewriting_keys(&self, limit: usize, now: Time) -> Vec<(Key, String)> {
-        let warning = |record: &KeyRecord| {
-            record.children.iter().find_map(|child| child.warning(now, &self.kinds)).or_else(|| {
-                let (count, rival) = record.status_fight.flagged(now)?;
+        let warning = |memory: &ParentMemory| {
+            memory.children().iter().find_map(|child| self.warning(child, now)).or_else(|| {
+                let (count, rival) = memory.status_fight().flagged(now)?;
                 Some(format!("keeps rewriting its status: {count} writes in a row; {rival}"))
             })
         };
-        self.records
-            .lock()
-            .iter()
-            .filter_map(|(key, record)| warning(record).map(|text| (key.clone(), text)))
-            .take(limit)
-            .collect()
-    }
-}
-
-impl ChildRecord {
-    fn state(&self) -> &'static str {
-        match &self.spared {
-            Some(spared) if spared.is_copy => "a copy of a child, which is not pruned",
-            Some(_) => "not a child",
-            None if self.memory.has_run() => "has run",
-            None if self.memory.is_up_to_date() => "applied",
-            None => "not applied",
-        }
+        let warnings = self.memories().into_iter().filter_map(|(key, memory)| Some((key, warning(&memory.lock())?)));
+        warnings.take(limit).collect()
     }
 
-    fn warning(&self, now: Time, kinds: &[Box<dyn ChildKind>]) -> Option<String> {
-        let writes = self.memory.writes.as_ref()?;
+    fn warning(&self, child: &ChildRecord, now: Time) -> Option<String> {
+        let writes = child.memory.writes.as_ref()?;
         let count = writes.flagged(now)?;
         let rival = writes.rival().map(|rival| format!("; {rival}")).unwrap_or_default();
-        Some(format!(
-            "keeps rewriting {} {}: {count} writes in a row{rival}",
-            kinds[self.kind].resource().kind,
-            self.key
-        ))
+        let kind = &self.kinds[child.id.kind].resource.kind;
+        Some(format!("keeps rewriting {kind} {}: {count} writes in a row{rival}", child.id.key))
     }
 }

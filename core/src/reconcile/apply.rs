@@ -1,0 +1,400 @@
+//! [`ApplyChild`]: one call of `apply_child`. It runs an [`Apply`], and lets the rollout decide about each of its writes.
+//!
+//! ```text
+//! Gating ◄─► Sending
+//!    └─► ReplacingPod ─► ReadingSchema ─► done
+//! ```
+
+use super::caches::{Cached, Caches, ChildCache, ChildContent, ChildRef, ChildState};
+use super::failure::Failure;
+use super::io::{ChildEffect, Limitation, Notice, Response};
+use super::machine::{Machine, Outcome, Procedure};
+use super::repairs::ReplaceStuckPod;
+use super::rollout::AskRollout;
+use crate::operator::children::{Alteration, Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest};
+use crate::operator::children::{ApplyResponse, ApplyStep, CacheEntry, Child, ChildObject, Desired, Parent};
+use crate::operator::children::{PatchFormat, Purpose, Setting};
+use crate::operator::plan::ObjectName;
+use crate::operator::rollout::{ChildWrite, RolloutEvent, child_id};
+use crate::selector::{FieldSelector, LabelSelector};
+use crate::time::Duration;
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::mem;
+use core::task::{Poll, ready};
+use serde_json::Value;
+
+/// How often to check whether a name has become free, if no event would show it.
+const NAME_POLL_INTERVAL: Duration = Duration::from_secs(10);
+
+/// One call of `apply_child`.
+pub struct ApplyChild<'a> {
+    id: ChildRef,
+    kind: &'a dyn ChildCache,
+    apply: Box<Apply<'a>>,
+    state: State,
+    cached: Option<Box<dyn Cached>>,
+    /// The last state of the child before its deletion.
+    deleted: Option<Box<dyn Cached>>,
+    /// The failure of the last request, unless that was an apply.
+    last_failure: Option<Failure>,
+    /// The failure of the last apply, or of the dry run that stands in for it.
+    apply_failure: Option<Failure>,
+}
+
+enum State {
+    /// The rollout decides about the next step.
+    Gating(Box<Gate>),
+    Sending(Sent),
+    ReplacingPod(Arc<ChildState>, Option<ReplaceStuckPod>),
+    ReadingSchema(Arc<ChildState>),
+}
+
+/// A step that is a write, with the notices that are due if it goes ahead.
+struct Gate {
+    rollout: Option<AskRollout>,
+    step: ApplyStep,
+    events: Vec<ApplyEvent>,
+    creation: Option<Notice>,
+}
+
+/// The kinds of requests whose responses are treated differently.
+#[derive(Clone, Copy, PartialEq)]
+enum Sent {
+    Apply,
+    Schema,
+    Other,
+}
+
+impl<'a> ApplyChild<'a> {
+    /// Starts an [announced](super::Reconcile::announce_call) call. `caches` and `parent` are those of `machine`, for the whole
+    /// call. `is_parent_alive` is false if the cache has shown since that the parent is gone or being deleted.
+    pub fn start(
+        machine: &mut Machine<'_>,
+        caches: &'a dyn Caches,
+        parent: &'a Parent,
+        child: Child,
+        is_parent_alive: bool,
+    ) -> Result<Self, Failure> {
+        let (id, desired) =
+            identify(machine, child).map_err(|why| Failure::Refused(format!("invalid child: {why}")))?;
+        let kind = caches.kind(id.kind);
+        admit(machine, &id, &desired)?;
+        let mode = match machine.run.is_plan {
+            _ if !is_parent_alive || parent.is_terminating => ApplyMode::ReadOnly,
+            true => ApplyMode::Plan,
+            false => ApplyMode::Write,
+        };
+        if !desired.has_owner() {
+            watch(machine, &id);
+        }
+        let resource = kind.resource();
+        let created = machine.rules.protects_data.then(|| machine.memory.created.past(parent, resource, &id.key));
+        let parent_resource = &caches.rules().parents;
+        let setting = Setting { parent, parent_resource, resource, mode, lists: kind.lists(), created };
+        let record = machine.memory.child(&id);
+        let deleted = record.deleted.take();
+        let cached = kind.get(&id.key);
+        let entry = match (cached.as_deref().map(Cached::identity), &deleted) {
+            _ if kind.is_undecodable(&id.key) => CacheEntry::Undecodable,
+            (Some((uid, version)), _) => CacheEntry::Present { uid, version },
+            (None, Some(deleted)) => CacheEntry::Deleted(deleted.to_json()?),
+            (None, None) => CacheEntry::Missing,
+        };
+        let mut apply = Box::new(Apply::new(setting, desired, record.memory.clone()));
+        let step = apply.start(machine.clocks.now, entry);
+        let state = State::Sending(Sent::Other);
+        let mut call = ApplyChild { id, kind, apply, state, cached, deleted, last_failure: None, apply_failure: None };
+        call.state = call.gate(machine, step)?;
+        Ok(call)
+    }
+
+    /// Asks the rollout about `step` if it is a write, and otherwise takes it.
+    fn gate(&mut self, machine: &mut Machine<'_>, step: ApplyStep) -> Result<State, Failure> {
+        let events = self.apply.take_events();
+        let write =
+            events.iter().find_map(|event| if let ApplyEvent::Writing(write) = event { Some(*write) } else { None });
+        let (Some(alteration), Some(fleet)) = (write, machine.caches.fleet()) else {
+            return self.take_step(machine, step, events);
+        };
+        let resource = self.kind.resource();
+        let desired = self.apply.desired();
+        let creation = (alteration == Alteration::Create && desired.has_owner()).then(|| {
+            let earlier = fleet.state(&machine.parent.key).filter(|state| state.completed != fleet.rules().revision());
+            let is_upgrade = earlier.is_some_and(|state| !state.notes.has_kind(resource));
+            Notice::CreatesChild { kind: self.id.kind, is_upgrade }
+        });
+        let id = child_id(&machine.parent.key, resource, &self.id.key);
+        let event = RolloutEvent::Write(ChildWrite { id, hash: desired.hash(), alteration });
+        let rollout = AskRollout::require_slot(machine, event).inspect_err(|_| self.keep_deleted(machine))?;
+        Ok(State::Gating(Box::new(Gate { rollout, step, events, creation })))
+    }
+
+    /// Nothing was written, so the last state of a deleted child is still needed.
+    fn keep_deleted(&mut self, machine: &mut Machine<'_>) {
+        let record = machine.memory.child(&self.id);
+        record.deleted = record.deleted.take().or(self.deleted.take());
+    }
+
+    fn take_step(
+        &mut self,
+        machine: &mut Machine<'_>,
+        step: ApplyStep,
+        events: Vec<ApplyEvent>,
+    ) -> Result<State, Failure> {
+        machine.memory.child(&self.id).memory.clone_from(self.apply.memory());
+        for event in events {
+            self.handle(machine, event);
+        }
+        let request = match step {
+            ApplyStep::Send(request) => request,
+            ApplyStep::Done(applied) => return self.finish(machine, applied),
+            ApplyStep::Fail(failure) => return Err(self.fail(machine, failure)),
+        };
+        let sent = match request {
+            ApplyRequest::ReadCache => {
+                let object = self.cached.as_ref().map_or(Ok(Value::Null), |cached| cached.to_json())?;
+                return self.resume(machine, ApplyResponse::Cached(object));
+            }
+            ApplyRequest::GetChild => {
+                // The object may turn out not to be ours.
+                watch(machine, &self.id);
+                Sent::Other
+            }
+            ApplyRequest::Patch { format: PatchFormat::Apply, .. }
+            | ApplyRequest::Patch { purpose: Purpose::Rehearsal, .. } => Sent::Apply,
+            ApplyRequest::GetSchema { .. } => Sent::Schema,
+            ApplyRequest::GetParent
+            | ApplyRequest::GetFormerParent(_)
+            | ApplyRequest::FindFormerParent(_)
+            | ApplyRequest::Patch { .. }
+            | ApplyRequest::DryRunCreate(_)
+            | ApplyRequest::PatchParent(_)
+            | ApplyRequest::Delete(_)
+            | ApplyRequest::DryRunDelete(_) => Sent::Other,
+        };
+        Ok(machine.send_for_child(&self.id, request, State::Sending(sent)))
+    }
+
+    /// Keeps the failure in a response for the result of the call.
+    fn receive(&mut self, sent: Sent, response: Response) -> ApplyResponse {
+        if sent == Sent::Schema {
+            return ApplyResponse::Schema(response.ok().and_then(|_| self.kind.immutable_fields()));
+        }
+        self.last_failure = None;
+        ApplyResponse::Server(response.map_err(|failure| {
+            let place = if sent == Sent::Apply { &mut self.apply_failure } else { &mut self.last_failure };
+            place.insert(failure).refusal()
+        }))
+    }
+
+    fn resume(&mut self, machine: &mut Machine<'_>, response: ApplyResponse) -> Result<State, Failure> {
+        let step = self.apply.resume(machine.clocks.now, response);
+        self.gate(machine, step)
+    }
+
+    fn handle(&self, machine: &mut Machine<'_>, event: ApplyEvent) {
+        let key = &self.id.key;
+        let kind = &self.kind.resource().kind;
+        let name = || ObjectName::new(self.kind.resource(), key.clone());
+        match event {
+            ApplyEvent::Writing(_) => machine.run.turn.is_untouched = false,
+            ApplyEvent::Adopted(reason) => machine.child_changed(ChildEffect::Adopted, kind, key, reason),
+            ApplyEvent::Repaired(reason) => machine.child_changed(ChildEffect::Repaired, kind, key, reason),
+            ApplyEvent::Recreated(reason) => machine.child_changed(ChildEffect::Recreated, kind, key, reason),
+            ApplyEvent::Rewritten(rival) => {
+                machine.notify(Notice::ChildRewritten { kind: self.id.kind, key: key.clone(), rival });
+            }
+            ApplyEvent::HasExisted { name, text } => machine.memory.created.insert(machine.parent, name, text),
+            ApplyEvent::RunAfter(delay) => machine.notify(Notice::RunAfter(delay)),
+            ApplyEvent::NameNotWatched => machine.notify(Notice::RunAfter(NAME_POLL_INTERVAL)),
+            ApplyEvent::Planned(write) => machine.notify(Notice::Planned(name(), write)),
+            ApplyEvent::Unchecked => {
+                let failure = self.last_failure.as_ref().or(self.apply_failure.as_ref());
+                let cause = failure.map(Failure::cause).unwrap_or_default();
+                machine.notify(Notice::PlanIncomplete(format!("the dry run of {} failed: {cause}", name())));
+            }
+            ApplyEvent::UncheckedNulls => {
+                let reason = format!("a dry run cannot show how the nulls in {} are stored", name());
+                machine.notify(Notice::PlanIncomplete(reason));
+            }
+        }
+    }
+
+    fn finish(&mut self, machine: &mut Machine<'_>, applied: Applied) -> Result<State, Failure> {
+        machine.memory.child(&self.id).spared = None;
+        if self.hides_owner(&applied) {
+            let message = format!(
+                "{}: the cached type or its transform drops ownerReferences, so these children are not pruned, and \
+                 their changes run no reconcile",
+                self.kind.resource()
+            );
+            machine.notify(Notice::Limited(Limitation::HiddenOwners(self.id.kind), message));
+        }
+        let Applied { object, was_changed, is_contested } = applied;
+        let content = match object {
+            ChildObject::Cached => self.cached.take().map_or(ChildContent::Parsed(Value::Null), ChildContent::Cached),
+            ChildObject::Parsed(object) => ChildContent::Parsed(object),
+            ChildObject::Response(body) => ChildContent::Response(body),
+        };
+        let is_planned = was_changed && machine.run.is_plan;
+        let child = machine.caches.child_state(self.id.clone(), content);
+        let child = Arc::new(ChildState { was_changed, is_contested, is_planned, ..child });
+        if was_changed && !is_planned {
+            self.kind.changed(&child);
+        }
+        machine.run.children.applied.push(Arc::clone(&child));
+        let replacement = ReplaceStuckPod::start(machine, &child)?;
+        Ok(State::ReplacingPod(child, replacement))
+    }
+
+    /// True if the cache shows no owner for a state that has one on the server.
+    fn hides_owner(&self, applied: &Applied) -> bool {
+        let Some(cached) = &self.cached else { return false };
+        let has_owner = match &applied.object {
+            ChildObject::Cached => true,
+            ChildObject::Parsed(object) => {
+                let metadata = &object["metadata"];
+                let is_cached = metadata["resourceVersion"] == cached.identity().1.as_str();
+                is_cached && metadata["ownerReferences"].is_array() && !applied.is_contested
+            }
+            ChildObject::Response(_) => false,
+        };
+        has_owner && self.apply.desired().has_owner() && !cached.has_controller()
+    }
+
+    fn fail(&mut self, machine: &mut Machine<'_>, failure: ApplyFailure) -> Failure {
+        let is_name_in_use = matches!(failure, ApplyFailure::NameTaken(_) | ApplyFailure::Terminating);
+        // The object may be outside the informer's selector.
+        if is_name_in_use && self.kind.get(&self.id.key).is_none() {
+            machine.notify(Notice::RunAfter(NAME_POLL_INTERVAL));
+        }
+        let last = self.last_failure.take();
+        let refused = self.apply_failure.take();
+        let mut refused = refused.unwrap_or_else(|| Failure::Refused("the request for a child has failed".into()));
+        let cannot = |why: &str| cannot(machine, &self.id, why);
+        let not_recreated =
+            |why: &str| Failure::Refused(cannot(&format!("{refused}; it was not recreated, because {why}")));
+        match failure {
+            ApplyFailure::Request => last.unwrap_or(refused),
+            ApplyFailure::Refused(advice) => {
+                if let (Failure::Driver(error), Some(advice)) = (&mut refused, advice) {
+                    error.advise(advice);
+                }
+                refused
+            }
+            ApplyFailure::NotRecreated(why) => not_recreated(why),
+            ApplyFailure::InvalidReplacement => {
+                not_recreated(&format!("a dry run failed: {}", last.as_ref().unwrap_or(&refused)))
+            }
+            ApplyFailure::NameTaken(why) => Failure::NameTaken(cannot(&why)),
+            ApplyFailure::Terminating => {
+                Failure::TryAgain(cannot("it is being deleted, and is created again afterwards"))
+            }
+            ApplyFailure::Lost { permission } => Failure::Refused(cannot(&format!(
+                "it is missing, and a new one would not have its data; restore it, or allow a new one with \
+                 `kubectl annotate --overwrite {} {permission}`",
+                machine.kubectl_name()
+            ))),
+            ApplyFailure::ParentChanged => machine.parent_changed(),
+            ApplyFailure::TryAgain(why) => Failure::TryAgain(cannot(&why)),
+            ApplyFailure::BadResponse => Failure::Refused(cannot("the response is not an object")),
+        }
+    }
+}
+
+impl Procedure for ApplyChild<'_> {
+    type Output = Arc<ChildState>;
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Self::Output> {
+        loop {
+            self.state = match &mut self.state {
+                State::Gating(gate) => {
+                    let result = ready!(gate.rollout.advance(machine));
+                    let step = mem::replace(&mut gate.step, ApplyStep::Fail(ApplyFailure::Request));
+                    let events = mem::take(&mut gate.events);
+                    machine.run.notices.extend(gate.creation.take().filter(|_| result.is_ok()));
+                    result.inspect_err(|_| self.keep_deleted(machine))?;
+                    self.take_step(machine, step, events)?
+                }
+                &mut State::Sending(sent) => {
+                    let response = self.receive(sent, ready!(machine.response()));
+                    self.resume(machine, response)?
+                }
+                State::ReplacingPod(child, replacement) => {
+                    ready!(replacement.advance(machine))?;
+                    machine.read_schemas(|kind, _| kind == self.id.kind, State::ReadingSchema(Arc::clone(child)))
+                }
+                State::ReadingSchema(child) => {
+                    ready!(machine.response())?;
+                    machine.run.children.unfinished_calls -= 1;
+                    return Poll::Ready(Ok(Arc::clone(child)));
+                }
+            };
+        }
+    }
+}
+
+/// Completes `child`, and finds the cache that is going to have it.
+fn identify(machine: &Machine<'_>, child: Child) -> Result<(ChildRef, Desired), String> {
+    let caches = machine.caches;
+    let (mut desired, resource) = Desired::new(child, machine.parent, caches.kinds().map(|(_, kind)| kind.resource()))?;
+    let key = desired.key.clone();
+    let found = caches.kinds().find(|(_, cache)| cache.resource() == resource && would_cache(*cache, &desired));
+    let Some((kind, cache)) = found else {
+        return Err(format!("the namespace or selector of its informer excludes {} {key}", resource.kind));
+    };
+    if desired.runs_once() && cache.is_metadata_only() {
+        return Err("run_once needs the Job's status, but its informer caches only metadata".into());
+    }
+    desired.selector = label_selector(cache);
+    Ok((ChildRef { kind, key }, desired))
+}
+
+/// Adds the child to those that the reconcile wants, and fails if it must not be written.
+fn admit(machine: &mut Machine<'_>, id: &ChildRef, desired: &Desired) -> Result<(), Failure> {
+    let is_guarded = machine.rules.protects_data && !machine.run.children.stated.contains_key(id);
+    machine.run.children.state(id, desired).map_err(|why| Failure::Refused(cannot(machine, id, why)))?;
+    if is_guarded && !machine.memory.child(id).churn.admit(desired.fingerprint, machine.parent.generation) {
+        let why = "each reconcile gives it other contents; a generated value needs Child::create_only";
+        return Err(Failure::TryAgain(cannot(machine, id, why)));
+    }
+    let absent = match machine.caches.kind(id.kind) {
+        kind if kind.is_absent() => kind.resource(),
+        _ if machine.caches.are_parents_absent() => &machine.rules.parents,
+        _ => return Ok(()),
+    };
+    machine.run.children.unfinished_calls -= 1;
+    Err(Failure::NotInstalled(absent.to_string()))
+}
+
+fn watch(machine: &Machine<'_>, id: &ChildRef) {
+    if !machine.run.has_ended {
+        machine.caches.kind(id.kind).watch(&machine.parent.key, &id.key);
+    }
+}
+
+fn cannot(machine: &Machine<'_>, id: &ChildRef, why: &str) -> String {
+    format!("cannot apply {} {}: {why}", machine.caches.resource(id).kind, id.key)
+}
+
+/// A child outside its informer's scope would never be repaired or pruned.
+fn would_cache(kind: &dyn ChildCache, desired: &Desired) -> bool {
+    let body = desired.initial();
+    let labels = label_selector(kind);
+    let fields = kind.field_selector().and_then(|selector| selector.parse::<FieldSelector>().ok());
+    kind.covers(desired.key.namespace())
+        && labels.is_none_or(|selector| selector.matches_labels(|name| body["metadata"]["labels"][name].as_str()))
+        && fields.iter().flat_map(FieldSelector::requirements).all(|requirement| {
+            // The server may default a field that the body lacks.
+            let value = requirement.field().split('.').fold(body, |value, name| &value[name]).as_str();
+            value.is_none_or(|value| (value == requirement.value()) == requirement.is_equality())
+        })
+}
+
+fn label_selector(kind: &dyn ChildCache) -> Option<LabelSelector> {
+    kind.label_selector()?.parse().ok()
+}

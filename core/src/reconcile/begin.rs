@@ -1,0 +1,260 @@
+//! [`Begin`]: what precedes the user's function.
+//!
+//! ```text
+//! SavingReport ─► Rereading ─┬─► ReadingSchemas ─► AddingFinalizer ─► RetiringFinalizers ─► ReadingNotes ─► RestoringNotes
+//!                            └─ being deleted ─► FindingFinalizers ─► ReportingFinalizers
+//! ```
+//!
+//! Each state sends a request only if one is needed.
+
+use super::caches::Cached;
+use super::failure::{ErrorClass, Failure};
+use super::io::{Request, dynamic};
+use super::machine::{Machine, Outcome, Procedure};
+use super::memory::UnsavedReport;
+use super::report::WriteReport;
+use super::rollout::creation_note;
+use super::state::Task;
+use crate::controller::End;
+use crate::object::{DynamicObject, Meta, Obj, Object};
+use crate::operator::Readiness;
+use crate::operator::rollout::{CREATION_NOTE, ROLLOUT_FIELDS};
+use crate::operator::status::StatusReport;
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::task::{Poll, ready};
+use serde_json::Value;
+
+/// The start of a reconcile that the library concludes. Its result is `None` if there is no function to call.
+pub struct Begin<'a> {
+    cached: &'a dyn Cached,
+    newer: Option<Obj<DynamicObject>>,
+    state: State<'a>,
+}
+
+/// The user's function to call, and its argument.
+pub struct Begun {
+    /// The function.
+    pub function: Function,
+    /// The parent, if it was read or written since it was taken from the cache.
+    pub newer: Option<Obj<DynamicObject>>,
+}
+
+/// One of the user's functions.
+#[derive(Clone, Copy, PartialEq, Eq)]
+#[allow(missing_docs)]
+pub enum Function {
+    Reconciler,
+    Cleanup,
+}
+
+enum State<'a> {
+    SavingReport(Box<WriteReport<'a>>, Box<UnsavedReport>),
+    Rereading,
+    ReadingSchemas,
+    AddingFinalizer { has_note: bool },
+    RetiringFinalizers,
+    ReadingNotes,
+    RestoringNotes,
+    FindingFinalizers,
+    ReportingFinalizers(Box<WriteReport<'a>>),
+    Done,
+}
+
+impl<'a> Begin<'a> {
+    /// Begins the reconcile of `cached`.
+    pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached) -> Result<Self, Failure> {
+        let mut begin = Begin { cached, newer: None, state: State::Done };
+        begin.state = begin.save_earlier_report(machine)?;
+        Ok(begin)
+    }
+
+    /// Begins the reconcile of a parent that does not fit its type. No function can be called, but it gets a status.
+    pub fn undecodable(machine: &mut Machine<'_>, stored: &'a dyn Cached) -> Self {
+        let mut begin = Begin { cached: stored, newer: None, state: State::Done };
+        begin.state = if machine.parent.is_terminating { begin.choose_task(machine) } else { restore_notes(machine) };
+        begin
+    }
+
+    /// Without its last report, the reconciler would repeat what that records, such as creating a resource outside the cluster.
+    fn save_earlier_report(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
+        let unsaved = machine.memory.unsaved.take();
+        if let Some(mut unsaved) = unsaved.filter(|unsaved| unsaved.parent_uid == machine.parent.reference.uid) {
+            unsaved.report.rebase(&self.cached.to_json()?["status"]);
+            if unsaved.report.has_unsaved_fields() {
+                machine.run.report = unsaved.report.clone();
+                return Ok(State::SavingReport(WriteReport::new(self.cached, unsaved.report.clone(), None), unsaved));
+            }
+        }
+        self.read_past_old_schema(machine)
+    }
+
+    /// Reads the parent if the cache lacks a field that was once dropped. A watch that began before the CRD was updated goes on
+    /// pruning by the old schema for some seconds, and the cache keeps that copy until the parent changes again.
+    fn read_past_old_schema(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
+        let hidden = &mut machine.memory.once_dropped;
+        if !hidden.is_empty() {
+            *hidden = hidden.unset_in(&self.cached.to_json()?["status"]);
+        }
+        Ok(if hidden.is_empty() {
+            self.choose_task(machine)
+        } else {
+            machine.send(Request::ReadParent, State::Rereading)
+        })
+    }
+
+    fn choose_task(&mut self, machine: &mut Machine<'_>) -> State<'a> {
+        if !machine.parent.is_terminating {
+            // After a restart, a child without a status would otherwise not be ready until it is applied.
+            return machine.read_schemas(|_, kind| !kind.is_absent(), State::ReadingSchemas);
+        }
+        machine.memory.created.observe(machine.parent);
+        let cached = self.cached.finalizers();
+        // A transform may have dropped the list. The cache may also still show a finalizer that was removed.
+        if machine.rules.policy.finalizers().any(|own| cached.is_empty() || cached.contains(&own.as_str())) {
+            return machine.send(Request::ReadParent, State::FindingFinalizers);
+        }
+        self.report_finalizers(machine, &cached)
+    }
+
+    /// Makes this the run of a cleanup, if the parent on the server has one of the controller's finalizers.
+    fn finalizers_found(&mut self, machine: &mut Machine<'_>, live: Obj<DynamicObject>) -> State<'a> {
+        let present = Cached::finalizers(&live);
+        if !machine.rules.policy.finalizers().any(|own| present.contains(&own.as_str())) {
+            return self.report_finalizers(machine, &present);
+        }
+        machine.memory.cleanup_since.get_or_insert(machine.clocks.now);
+        machine.run.task = Task::Cleanup(live.clone());
+        self.newer = Some(live);
+        State::Done
+    }
+
+    /// Nothing reconciles this parent any more, so it must not look healthy.
+    fn report_finalizers(&self, machine: &mut Machine<'_>, others: &[&str]) -> State<'a> {
+        machine.run.task = Task::Nothing;
+        if others.is_empty() {
+            return State::Done;
+        }
+        let message = format!("it is being deleted, and waits for the finalizer {}", others.join(" and "));
+        let ready = Readiness::in_progress("Terminating", message).into();
+        State::ReportingFinalizers(WriteReport::new(self.cached, StatusReport::default(), Some(ready)))
+    }
+
+    /// With `may_note`, the same write stores the creation note of a new parent.
+    fn add_finalizer(&mut self, machine: &mut Machine<'_>, may_note: bool) -> Result<State<'a>, Failure> {
+        let finalizer = machine.rules.policy.finalizer.as_deref();
+        let Some(name) = finalizer.filter(|name| !self.cached.finalizers().contains(name)) else {
+            return self.retire_finalizers(machine);
+        };
+        let parent = self.latest(machine)?;
+        // A second controller of the same parents must not replace the note of the first.
+        let note = creation_note(machine).filter(|_| may_note && parent.metadata().annotation(CREATION_NOTE).is_none());
+        let state = State::AddingFinalizer { has_note: note.is_some() };
+        Ok(machine.send(Request::AddFinalizer { parent, name: name.into(), note }, state))
+    }
+
+    /// It follows the addition, so that a renamed finalizer is never missing.
+    fn retire_finalizers(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
+        let mut names: Vec<String> = machine.rules.policy.retired_finalizers.clone();
+        names.retain(|name| self.cached.finalizers().contains(&name.as_str()));
+        if names.is_empty() {
+            return Ok(restore_notes(machine));
+        }
+        let parent = self.latest(machine)?;
+        Ok(machine.send(Request::RemoveFinalizers { parent, names }, State::RetiringFinalizers))
+    }
+
+    fn latest(&self, machine: &Machine<'_>) -> Result<Obj<DynamicObject>, Failure> {
+        self.newer.clone().map_or_else(|| to_object(machine, &self.cached.to_json()?), Ok)
+    }
+
+    fn finish(&mut self, machine: &mut Machine<'_>) -> Result<Option<Begun>, Failure> {
+        let function = match machine.run.task {
+            Task::Reconcile => Function::Reconciler,
+            Task::Cleanup(_) if machine.rules.policy.finalizer.is_some() => Function::Cleanup,
+            Task::Cleanup(_) | Task::Nothing => {
+                machine.run.returned(End::complete());
+                return Ok(None);
+            }
+        };
+        // The function sees the fields that the server keeps dropping or refusing, so that it does not repeat what they record.
+        if let Some(newer) = self.newer.as_mut().filter(|_| machine.run.report.has_unsaved_fields()) {
+            let mut parent = newer.to_json()?;
+            machine.run.report.restore_unsaved(&mut parent["status"]);
+            *newer = to_object(machine, &parent)?;
+        }
+        Ok(Some(Begun { function, newer: self.newer.take() }))
+    }
+}
+
+impl Procedure for Begin<'_> {
+    type Output = Option<Begun>;
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Option<Begun>> {
+        let parent = machine.parent;
+        loop {
+            self.state = match &mut self.state {
+                State::SavingReport(write, unsaved) => match ready!(write.advance(machine)) {
+                    Err(failure) if !(unsaved.was_refused && failure.is(ErrorClass::Rejected)) => Err(failure)?,
+                    // After an edit, the reconciler may report other values.
+                    Err(_) if unsaved.generation != parent.generation && !parent.is_terminating => {
+                        machine.run.report = StatusReport::default();
+                        self.read_past_old_schema(machine)?
+                    }
+                    Ok(_) | Err(_) => machine.send(Request::ReadParent, State::Rereading),
+                },
+                State::Rereading => {
+                    let stored = ready!(machine.stored_parent())?;
+                    let stored = stored.filter(|stored| stored["metadata"]["generation"].as_i64() == parent.generation);
+                    self.newer = Some(to_object(machine, &stored.ok_or_else(|| machine.parent_changed())?)?);
+                    self.choose_task(machine)
+                }
+                State::ReadingSchemas => {
+                    ready!(machine.response())?;
+                    self.add_finalizer(machine, true)?
+                }
+                &mut State::AddingFinalizer { has_note } => match ready!(machine.response()) {
+                    Err(failure) if has_note && failure.is(ErrorClass::Rejected) => {
+                        self.add_finalizer(machine, false)?
+                    }
+                    response => {
+                        let newer = self.newer.insert(dynamic(&response?, &machine.rules.parents)?);
+                        if has_note {
+                            machine.run.turn.parent = Some(newer.masked(ROLLOUT_FIELDS)?);
+                        }
+                        self.retire_finalizers(machine)?
+                    }
+                },
+                State::RetiringFinalizers => ready!(machine.response()).map(|_| restore_notes(machine))?,
+                State::ReadingNotes => {
+                    let stored = ready!(machine.stored_parent())?.ok_or_else(|| machine.parent_changed())?;
+                    let patch = machine.memory.created.restoration(parent, &stored);
+                    patch.map_or(State::Done, |patch| machine.send(Request::PatchParent(patch), State::RestoringNotes))
+                }
+                State::RestoringNotes => ready!(machine.response()).map(|_| State::Done)?,
+                State::FindingFinalizers => match ready!(machine.stored_parent())? {
+                    Some(live) => self.finalizers_found(machine, to_object(machine, &live)?),
+                    None => self.report_finalizers(machine, &[]),
+                },
+                State::ReportingFinalizers(write) => ready!(write.advance(machine)).map(|_| State::Done)?,
+                State::Done => return Poll::Ready(self.finish(machine)),
+            };
+        }
+    }
+}
+
+/// Writes again the notes of created children that an edit has removed, since the reconciler may end before it applies those.
+fn restore_notes<'a>(machine: &mut Machine<'_>) -> State<'a> {
+    let lacks_a_note = machine.memory.created.observe(machine.parent);
+    if lacks_a_note && !machine.run.is_plan {
+        machine.send(Request::ReadParent, State::ReadingNotes)
+    } else {
+        State::Done
+    }
+}
+
+fn to_object(machine: &Machine<'_>, parent: &Value) -> Result<Obj<DynamicObject>, Failure> {
+    dynamic(parent.to_string().as_bytes(), &machine.rules.parents)
+}

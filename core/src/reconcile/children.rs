@@ -1,0 +1,76 @@
+//! [`Children`]: the children that one reconcile wants. Pruning closes the set, and needs every call to have succeeded.
+
+use super::caches::{ChildRef, ChildState};
+use crate::object::Resource;
+use crate::operator::children::Desired;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+#[derive(Default)]
+pub(super) struct Children {
+    /// The arguments of `apply_child`.
+    pub(super) stated: BTreeMap<ChildRef, Stated>,
+    /// The arguments of `skip_child`.
+    pub(super) skipped: BTreeSet<ChildRef>,
+    /// The results of `apply_child`.
+    pub(super) applied: Vec<Arc<ChildState>>,
+    /// Calls that are in progress, have failed, or were dropped.
+    pub(super) unfinished_calls: usize,
+    pub(super) pruning: Pruning,
+    /// Describes the first child that pruning had to leave.
+    pub(super) leftover: Option<String>,
+}
+
+pub(super) struct Stated {
+    fingerprint: u64,
+    /// The stored child may rightly differ from a new one.
+    pub(super) keeps_values: bool,
+}
+
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) enum Pruning {
+    #[default]
+    NotBegun,
+    Begun,
+    Finished,
+}
+
+impl Children {
+    pub(super) fn state(&mut self, id: &ChildRef, desired: &Desired) -> Result<(), &'static str> {
+        self.check_open()?;
+        let stated = Stated { fingerprint: desired.fingerprint, keeps_values: desired.keeps_values() };
+        if self.stated.entry(id.clone()).or_insert(stated).fingerprint != desired.fingerprint {
+            return Err("this reconcile has already applied it with other contents");
+        }
+        Ok(())
+    }
+
+    pub(super) fn skip(&mut self, id: ChildRef) -> Result<(), &'static str> {
+        self.check_open()?;
+        self.skipped.insert(id);
+        Ok(())
+    }
+
+    pub(super) fn wanted(&self) -> impl Iterator<Item = &ChildRef> {
+        self.stated.keys().chain(&self.skipped)
+    }
+
+    pub(super) fn is_wanted(&self, id: &ChildRef) -> bool {
+        self.stated.contains_key(id) || self.skipped.contains(id)
+    }
+
+    pub(super) fn only_skipped(&self) -> impl Iterator<Item = &ChildRef> {
+        self.skipped.iter().filter(|id| !self.stated.contains_key(*id))
+    }
+
+    fn check_open(&self) -> Result<(), &'static str> {
+        if self.pruning == Pruning::NotBegun { Ok(()) } else { Err("call prune_children after the last child") }
+    }
+}
+
+/// Several informers, perhaps of different API versions, can hold the same object.
+pub(super) fn is_same_resource(one: &Resource, other: &Resource) -> bool {
+    one.group == other.group && one.plural == other.plural
+}

@@ -1,0 +1,156 @@
+//! [`Conclude`]: ends a reconcile as its [`Conclusion`] says.
+//!
+//! ```text
+//! Complete ──────────────────► Pruning ───┐
+//! AwaitingRollout ───────────► Restoring ─┼─► Publishing ─► verdict
+//! Waiting, Paused or Failed ─► Ending ────┘
+//! a cleanup that is complete or given up ─► Warning ─► RemovingFinalizers ─► done
+//! ```
+//!
+//! The status comes last, because its `Ready` shows the rollout that a parent was ready.
+
+use super::caches::Cached;
+use super::failure::{ErrorClass, Failure};
+use super::io::{Notice, Request};
+use super::machine::{Machine, Outcome, Procedure};
+use super::prune::Prune;
+use super::publish::Publish;
+use super::repairs::RestoreChildren;
+use super::rollout::AskRollout;
+use super::state::Task;
+use crate::controller::Verdict;
+use crate::controller::ending::{AfterCleanup, Conclusion, ReconcileFacts};
+use crate::object::{DynamicObject, Obj};
+use crate::operator::rollout::RolloutEnding;
+use crate::time::Duration;
+use crate::wire::rfc3339_seconds;
+use alloc::format;
+use alloc::string::ToString;
+use core::task::{Poll, ready};
+
+/// The end of a reconcile that the library has begun. Its result is what the queue does with the key.
+pub struct Conclude<'a> {
+    cached: &'a dyn Cached,
+    conclusion: Conclusion,
+    state: State<'a>,
+}
+
+enum State<'a> {
+    Pruning(Option<Prune>),
+    Restoring(Option<RestoreChildren>),
+    Ending(Option<AskRollout>),
+    /// Holds the parent whose finalizers are removed next.
+    Warning(Obj<DynamicObject>),
+    RemovingFinalizers,
+    Publishing(Publish<'a>),
+    Done(Verdict),
+}
+
+impl<'a> Conclude<'a> {
+    /// Ends the reconcile of `cached`. `verdict` is that of the user's function.
+    pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached, verdict: Verdict) -> Self {
+        let mut this = Conclude { cached, conclusion: decide(machine, verdict.clone()), state: State::Done(verdict) };
+        let state = match (&machine.run.task, &this.conclusion) {
+            (Task::Nothing, _) => return this,
+            (Task::Cleanup(parent), _) => this.end_cleanup(parent.clone(), machine),
+            (_, Conclusion::Complete(_)) => Prune::unwanted_children(machine).map(State::Pruning),
+            (_, Conclusion::AwaitingRollout(_)) => RestoreChildren::start(machine).map(State::Restoring),
+            (_, Conclusion::Waiting(..)) => AskRollout::end(machine, RolloutEnding::Waiting).map(State::Ending),
+            (_, Conclusion::Paused(_)) => AskRollout::end(machine, RolloutEnding::Paused).map(State::Ending),
+            (_, Conclusion::Failed(_)) => AskRollout::end(machine, RolloutEnding::Failed).map(State::Ending),
+            (_, Conclusion::Retrying(_)) => Ok(State::Ending(None)),
+        };
+        this.state = state.unwrap_or_else(|failure| this.publish(machine, Err(failure)));
+        this
+    }
+
+    /// Goes on to remove the finalizers if the cleanup is complete or past its deadline.
+    fn end_cleanup(&self, parent: Obj<DynamicObject>, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
+        let deleted_at = parent.to_json()?["metadata"]["deletionTimestamp"].as_str().and_then(rfc3339_seconds);
+        let deleted_for = deleted_at.map(|at| machine.clocks.unix.saturating_sub(Duration::from_secs(at)));
+        let tried_for = machine.memory.cleanup_since.map(|since| machine.clocks.now.since(since)).unwrap_or_default();
+        let deadline = machine.rules.policy.cleanup_deadline;
+        Ok(match self.conclusion.after_cleanup(deadline, deleted_for.unwrap_or_default(), tried_for) {
+            AfterCleanup::RemoveFinalizer => State::Warning(parent),
+            AfterCleanup::GiveUp(message) => {
+                let warning = Request::Warn { reason: "CleanupAbandoned", action: "Cleanup", message };
+                machine.send(warning, State::Warning(parent))
+            }
+            AfterCleanup::Wait(left) => {
+                machine.run.notices.extend(left.map(Notice::RunAfter));
+                State::Ending(None)
+            }
+        })
+    }
+
+    /// Starts the write of the status, given the result of what has preceded it.
+    fn publish(&mut self, machine: &mut Machine<'_>, result: Result<(), Failure>) -> State<'a> {
+        let children = result.and_then(|()| self.conclusion.needs_children().then(|| machine.readiness()).transpose());
+        let children = children.unwrap_or_else(|failure| {
+            let failure = machine.run.fail(failure);
+            // The reconciler's own failure matters more.
+            if !matches!(self.conclusion, Conclusion::Failed(_)) {
+                self.conclusion = decide(machine, Verdict::Retry(failure.to_string()));
+            }
+            self.conclusion.needs_children().then(|| machine.readiness().ok()).flatten()
+        });
+        let failing_since = machine.memory.failing_since.take();
+        match &self.conclusion {
+            Conclusion::Complete(_) | Conclusion::AwaitingRollout(_) => {}
+            Conclusion::Paused(_) => machine.notify(Notice::PlanPaused),
+            Conclusion::Waiting(why, _) => {
+                machine.notify(Notice::PlanIncomplete(format!("the reconciler waits ({}): {why}", why.reason())));
+            }
+            Conclusion::Retrying(_) | Conclusion::Failed(_) => {
+                machine.memory.failing_since = failing_since.or(Some(machine.clocks.now));
+            }
+        }
+        State::Publishing(Publish::start(machine, self.cached, &self.conclusion, children))
+    }
+}
+
+impl Procedure for Conclude<'_> {
+    type Output = Verdict;
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Verdict> {
+        loop {
+            let result = match &mut self.state {
+                State::Pruning(prune) => ready!(prune.advance(machine)),
+                State::Restoring(restore) => ready!(restore.advance(machine)),
+                State::Ending(rollout) => ready!(rollout.advance(machine)).map(drop),
+                State::Warning(parent) => {
+                    ready!(machine.response())?;
+                    let names = machine.rules.policy.finalizers().cloned().collect();
+                    let removal = Request::RemoveFinalizers { parent: parent.clone(), names };
+                    self.state = machine.send(removal, State::RemovingFinalizers);
+                    continue;
+                }
+                State::RemovingFinalizers => match ready!(machine.response()) {
+                    Ok(_) => return Poll::Ready(Ok(Verdict::Done)),
+                    Err(failure) => Err(failure),
+                },
+                State::Publishing(publish) => return publish.advance(machine),
+                State::Done(verdict) => return Poll::Ready(Ok(verdict.clone())),
+            };
+            self.state = self.publish(machine, result);
+        }
+    }
+}
+
+fn decide(machine: &Machine<'_>, verdict: Verdict) -> Conclusion {
+    use ErrorClass::{Conflict, OutcomeUnknown, TryAgain, Unavailable};
+
+    let run = &*machine.run;
+    let call = run.failed_call.as_ref();
+    let is_transient =
+        call.is_some_and(|call| matches!(call.class, Conflict | OutcomeUnknown | Unavailable | TryAgain));
+    Conclusion::of(ReconcileFacts {
+        returned: run.end.clone().filter(|_| verdict == Verdict::Done).ok_or(verdict),
+        failed_call: call.map(|call| call.message.clone()),
+        is_transient: is_transient || machine.traffic.is_last_request_transient,
+        failing_for: machine.memory.failing_since.map(|since| machine.clocks.now.since(since)).unwrap_or_default(),
+        is_namespace_terminating: call.is_some_and(|call| call.is_namespace_terminating),
+        awaits_rollout: run.awaits_rollout(),
+        was_refused_a_slot: run.was_refused_a_slot(),
+    })
+}

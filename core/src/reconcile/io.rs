@@ -1,0 +1,111 @@
+//! The requests and notices that come out of the machine, and the responses that go in.
+
+use super::failure::Failure;
+use crate::object::{DecodeError, DynamicObject, Key, Obj, Object, Resource};
+use crate::operator::children::{ApplyRequest, Deletion, PatchFormat, PlannedWrite};
+use crate::operator::field_mask::FieldMask;
+use crate::operator::plan::ObjectName;
+use crate::operator::rollout::RolloutState;
+use crate::time::Duration;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde_json::Value;
+
+/// Something for the driver to send. A `kind` is an index among the controller's kinds of children.
+#[allow(missing_docs)]
+pub enum Request {
+    /// After a delete or a search, `null` says that the object is gone. A schema goes to the kind's cache.
+    Child { kind: usize, key: Key, request: ApplyRequest },
+    /// Reads the parent from the server.
+    GetParent,
+    /// The same, for a write that is guarded by the version. The response to this reconcile's last write may serve, once.
+    ReadParent,
+    /// A merge patch.
+    PatchParent(Value),
+    /// The dry run of a merge patch.
+    ProbeParent(Value),
+    /// A patch of the parent's status, by the controller's field manager for that.
+    PatchStatus(PatchFormat, Value),
+    /// Adds a finalizer and the rollout's creation note to this version of the parent.
+    AddFinalizer { parent: Obj<DynamicObject>, name: String, note: Option<String> },
+    /// Removes these finalizers from any version of the parent.
+    RemoveFinalizers { parent: Obj<DynamicObject>, names: Vec<String> },
+    /// Lists Pods by their labels.
+    ListPods { namespace: String, selector: String },
+    /// Deletes a Pod.
+    DeletePod(Key, Deletion),
+    /// Reads the schemas of these kinds into their caches. It does not fail.
+    ReadSchemas(Vec<usize>),
+    /// Logs a warning, and records it as an Event of the parent. It does not fail.
+    Warn { reason: &'static str, action: &'static str, message: String },
+}
+
+/// The response body.
+pub type Response = Result<Vec<u8>, Failure>;
+
+/// Something to report or to arrange, before the next request is sent.
+#[allow(missing_docs)]
+pub enum Notice {
+    /// Run the parent after this delay at the latest, whatever the verdict is.
+    RunAfter(Duration),
+    /// Something was done to a child that an administrator may want to know of.
+    ChildChanged { effect: ChildEffect, kind: String, key: Key, reason: String },
+    /// A child is written again and again.
+    ChildRewritten { kind: usize, key: Key, rival: Option<String> },
+    /// The status is written again and again.
+    StatusRewritten { rival: String },
+    /// The server has refused an apply of the status with this error, so only patches write it.
+    ClaimRejected(String),
+    /// These status fields are only in memory.
+    Unsaved(Value),
+    /// Report this once for the controller.
+    Limited(Limitation, String),
+    /// A child is about to be created under a rollout. In an upgrade, its parent has had none of that kind.
+    CreatesChild { kind: usize, is_upgrade: bool },
+    /// The parent's state in the rollout, which had this target, was replaced.
+    LeftRevision(String),
+    /// The parent has entered another phase of the rollout.
+    RolloutChanged(RolloutState),
+    /// A plan has this write.
+    Planned(ObjectName, PlannedWrite),
+    /// A plan is incomplete, for this reason.
+    PlanIncomplete(String),
+    /// A plan shows the parent as paused.
+    PlanPaused,
+    /// A plan shows the parent as held.
+    PlanHeld,
+}
+
+/// What was done to a child.
+#[derive(Clone, Copy)]
+#[allow(missing_docs)]
+pub enum ChildEffect {
+    Deleted,
+    Recreated,
+    Adopted,
+    Repaired,
+}
+
+/// Something that a controller cannot do, and that concerns many of its parents.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Limitation {
+    /// The server drops status fields.
+    DroppedFields,
+    /// The server refuses the migration of `managedFields`.
+    Migration,
+    /// The cache of this kind has no owner references.
+    HiddenOwners(usize),
+}
+
+/// Decodes the fields of `mask` in a response.
+pub fn decode_masked(body: &[u8], mask: FieldMask) -> Result<Value, Failure> {
+    let object = mask.parse(body).map_err(DecodeError::from);
+    object.map_err(|error| Failure::Refused(format!("the response is not an object: {error}")))
+}
+
+/// Decodes a response as an object of `resource`.
+pub fn dynamic(body: &[u8], resource: &Resource) -> Result<Obj<DynamicObject>, Failure> {
+    let object = DynamicObject::decode(body, resource).ok().and_then(Obj::of);
+    object.ok_or_else(|| Failure::Refused(format!("the response is not an object of {resource}")))
+}

@@ -1,0 +1,46 @@
+//! The state machine of a reconcile: the reconciler's calls, responses and the time go in, and requests come out.
+//!
+//! ```text
+//! Begin ─┬─► reconciler ─► ApplyChild, SetStatus, MayRollOut ─┬─► Conclude ─► Prune ─► Publish ─► verdict
+//!        └─► cleanup ────► Prune (delete_children) ───────────┘      └─► remove the finalizer
+//! ```
+//!
+//! The state has three lifetimes. [`ParentMemory`] lasts from one reconcile to the next, [`Reconcile`] lasts for one, and each
+//! [`Procedure`] in the diagram lasts for one call. A [`Machine`] joins them for one step, which ends with a [`Request`] or a
+//! result. Steps never overlap, but those of concurrent calls can alternate in any order.
+//!
+//! The older forms of a controller have no `Begin` or `Conclude`. [`Rules`] names the other differences.
+
+mod apply;
+mod begin;
+mod caches;
+mod children;
+mod conclude;
+mod failure;
+mod io;
+mod machine;
+mod memory;
+mod prune;
+mod publish;
+mod readiness;
+mod repairs;
+mod report;
+mod retention;
+mod rollout;
+mod rules;
+mod state;
+mod status;
+
+pub use apply::ApplyChild;
+pub use begin::{Begin, Begun, Function};
+pub use caches::{Cached, Caches, ChildCache, ChildContent, ChildRef, ChildState, FleetCache, KeyAndObject, Unwanted};
+pub use conclude::Conclude;
+pub use failure::{DriverError, ErrorClass, Failure};
+pub use io::{ChildEffect, Limitation, Notice, Request, Response, decode_masked, dynamic};
+pub use machine::{Inputs, Machine, Procedure, Step, Traffic};
+pub use memory::{ChildRecord, ParentMemory};
+pub use prune::Prune;
+pub use report::{SetStatus, WriteReport};
+pub use rollout::{AskRollout, MayRollOut};
+pub use rules::{Policy, Rules};
+pub use state::{ManualEnd, Reconcile};

@@ -1,0 +1,286 @@
+//! [`Prune`]: deletes the children that a reconcile does not want.
+//!
+//! ```text
+//! Examining ─► Gating ─► ConfirmingParent ─► Deleting, Patching ─► RemovingNotes ─► Ending
+//!                                              ▲ └─ conflict ─► Rereading ─┐
+//!                                              └───────────────────────────┘
+//! ```
+
+use super::caches::{ChildRef, Unwanted};
+use super::children::{Pruning, is_same_resource};
+use super::failure::{ErrorClass, Failure};
+use super::io::{ChildEffect, Request};
+use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
+use super::memory::Spared;
+use super::retention::{PruneCandidate, retain};
+use super::rollout::AskRollout;
+use crate::object::Key;
+use crate::operator::children::{ApplyRequest, ConfirmedParent, Deletion, Leftover, Note};
+use crate::operator::children::{PatchFormat, Proof, Purpose, Stored};
+use crate::operator::rollout::RolloutEvent;
+use alloc::collections::{BTreeSet, VecDeque};
+use alloc::format;
+use alloc::string::String;
+use core::task::{Poll, ready};
+
+/// One pruning. A child that cannot be deleted does not keep the others.
+pub struct Prune {
+    /// After `Gating`, the requests are about the first one.
+    candidates: VecDeque<PruneCandidate>,
+    state: State,
+    /// Set once the parent is confirmed.
+    parent: Option<ConfirmedParent>,
+    /// Those of the first candidate.
+    conflicts: u32,
+    /// A child that a finalizer or grace period holds.
+    terminating: Option<ChildRef>,
+    failure: Option<Failure>,
+}
+
+enum State {
+    /// Reads the candidate with this index, of which the cache does not show enough.
+    Examining(usize),
+    Gating(Option<AskRollout>),
+    ConfirmingParent,
+    Deleting {
+        reason: String,
+    },
+    Patching,
+    Rereading,
+    RemovingNotes,
+    Ending(Option<AskRollout>),
+}
+
+impl Prune {
+    /// Starts the pruning of a complete reconcile, or a call of `prune_children`.
+    pub fn unwanted_children(machine: &mut Machine<'_>) -> Result<Option<Self>, Failure> {
+        // A parent that waits has not applied the children after `may_roll_out`.
+        if machine.parent.is_terminating || machine.run.awaits_rollout() {
+            return Ok(None);
+        }
+        Prune::start(machine, None).map(Some)
+    }
+
+    /// Starts a call of `delete_children`.
+    pub fn all_children(machine: &mut Machine<'_>) -> Result<Self, Failure> {
+        let Some(parent) = machine.parent.confirm_deletion() else {
+            return Err(Failure::Refused(format!("{} is not being deleted; use prune_children", machine.parent.key)));
+        };
+        machine.run.children.stated.clear();
+        Prune::start(machine, Some(parent))
+    }
+
+    fn start(machine: &mut Machine<'_>, parent: Option<ConfirmedParent>) -> Result<Self, Failure> {
+        if machine.run.children.unfinished_calls > 0 {
+            return Err(Failure::Refused(not_pruned(machine, "a call of apply_child has failed, or was not awaited")));
+        }
+        machine.run.children.pruning = Pruning::Begun;
+        let candidates = candidates(machine)?;
+        let state = examine(machine, &candidates, 0)?;
+        Ok(Prune { candidates, state, parent, conflicts: 0, terminating: None, failure: None })
+    }
+
+    /// Sends the request for the first candidate that needs one. An object that is no longer ours counts as gone.
+    fn settle(&mut self, machine: &mut Machine<'_>) -> Result<State, Failure> {
+        while let Some(PruneCandidate { id, stored, decision, .. }) = self.candidates.front() {
+            match decision {
+                Leftover::Leave | Leftover::Copy | Leftover::Read => {}
+                Leftover::AwaitDeletion => self.terminating = Some(id.clone()),
+                Leftover::Patch(patch) => {
+                    let body = patch.clone();
+                    let patch = ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Write, body };
+                    return Ok(machine.send_for_child(id, patch, State::Patching));
+                }
+                Leftover::Delete(prunable) => {
+                    let Some(parent) = self.confirmation(machine)? else { return Ok(State::ConfirmingParent) };
+                    let deletion = Deletion::new(stored.object(), Proof::Unwanted(*prunable), parent);
+                    let reason = deletion.reason.clone();
+                    return Ok(machine.send_for_child(id, ApplyRequest::Delete(deletion), State::Deleting { reason }));
+                }
+            }
+            self.candidates.pop_front();
+            self.conflicts = 0;
+        }
+        match (self.failure.take(), &self.terminating) {
+            (Some(failure), _) => Err(failure),
+            (None, _) if !machine.parent.is_terminating => self.remove_notes(machine),
+            (None, None) => Ok(State::Ending(None)),
+            (None, Some(id)) => {
+                let kind = &machine.caches.resource(id).kind;
+                Err(Failure::TryAgain(format!("waiting for {kind} {}, which is being deleted", id.key)))
+            }
+        }
+    }
+
+    /// Takes the result of the first candidate's request, which is what remains to be done about it.
+    fn settled(&mut self, machine: &mut Machine<'_>, result: Result<Leftover, Failure>) -> Result<State, Failure> {
+        self.candidates[0].decision = match result {
+            Ok(decision) => decision,
+            Err(failure) if failure.is(ErrorClass::Conflict) && self.conflicts < MAX_CONFLICTS => {
+                self.conflicts += 1;
+                return Ok(machine.send_for_child(&self.candidates[0].id, ApplyRequest::GetChild, State::Rereading));
+            }
+            Err(failure) => {
+                self.failure.get_or_insert(failure);
+                Leftover::Leave
+            }
+        };
+        self.settle(machine)
+    }
+
+    /// The proof that the reconciler has worked on current inputs. If there is none yet, it requests the parent.
+    fn confirmation(&self, machine: &mut Machine<'_>) -> Result<Option<ConfirmedParent>, Failure> {
+        // The reconciler may have left out children of a kind that was not installed when it checked.
+        if machine.caches.install_changes() != machine.run.install_changes {
+            let why = "a kind of children was installed or removed during the reconcile";
+            return Err(Failure::TryAgain(not_pruned(machine, why)));
+        }
+        Ok(self.parent.or_else(|| machine.send(Request::GetParent, None)))
+    }
+
+    /// Forgets the children that are not wanted, in memory and in the parent's notes.
+    fn remove_notes(&self, machine: &mut Machine<'_>) -> Result<State, Failure> {
+        // A reconciler that has forgotten one child may have forgotten the Jobs of these notes too.
+        if machine.run.children.leftover.is_some() {
+            return Ok(State::RemovingNotes);
+        }
+        let notes = unwanted_notes(machine);
+        if !notes.is_empty() && self.confirmation(machine)?.is_none() {
+            return Ok(State::ConfirmingParent);
+        }
+        for child in machine.memory.children.iter_mut().filter(|child| !machine.run.children.is_wanted(&child.id)) {
+            child.deleted = None;
+            if !notes.is_empty() {
+                child.memory.forget_success();
+            }
+        }
+        if notes.is_empty() {
+            return Ok(State::RemovingNotes);
+        }
+        machine.memory.created.retain(|name| !notes.contains(name));
+        let patch = Note::removal(machine.parent, notes.iter().map(String::as_str));
+        Ok(machine.send(Request::PatchParent(patch), State::RemovingNotes))
+    }
+}
+
+impl Procedure for Prune {
+    type Output = ();
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
+        loop {
+            self.state = match &mut self.state {
+                State::Examining(index) => {
+                    self.candidates[*index].decision = ready!(reread(machine, &mut self.candidates[*index]))?;
+                    examine(machine, &self.candidates, *index + 1)?
+                }
+                State::Gating(rollout) => {
+                    ready!(rollout.advance(machine))?;
+                    retain(machine, &mut self.candidates)?;
+                    self.settle(machine)?
+                }
+                State::ConfirmingParent => {
+                    self.parent = Some(ready!(machine.confirmed_parent())?);
+                    self.settle(machine)?
+                }
+                State::Deleting { reason } => {
+                    let result = ready!(deleted(machine, &self.candidates[0].id, reason));
+                    self.settled(machine, result)?
+                }
+                State::Patching => {
+                    let result = ready!(machine.response());
+                    self.settled(machine, result.map(|_| Leftover::Leave))?
+                }
+                State::Rereading => {
+                    let result = ready!(reread(machine, &mut self.candidates[0]));
+                    self.settled(machine, result)?
+                }
+                State::RemovingNotes => {
+                    ready!(machine.response())?;
+                    machine.run.children.pruning = Pruning::Finished;
+                    State::Ending(AskRollout::end_complete(machine)?)
+                }
+                State::Ending(rollout) => return rollout.advance(machine).map_ok(drop),
+            };
+        }
+    }
+}
+
+/// The objects that the parent controls and does not want, with the decisions that the caches allow.
+fn candidates(machine: &mut Machine<'_>) -> Result<VecDeque<PruneCandidate>, Failure> {
+    let Machine { caches, parent, .. } = *machine;
+    let mut candidates = VecDeque::new();
+    for (kind, cache) in caches.kinds().filter(|(_, cache)| !cache.is_absent()) {
+        let is_wanted = |key: &Key| {
+            let mut same = caches.kinds().filter(|(_, other)| is_same_resource(other.resource(), cache.resource()));
+            same.any(|(kind, _)| machine.run.children.is_wanted(&ChildRef { kind, key: key.clone() }))
+        };
+        for Unwanted { key, uid, cached } in cache.unwanted(parent, &is_wanted)? {
+            let id = ChildRef { kind, key };
+            let record = machine.memory.child(&id);
+            if record.spared.as_ref().is_some_and(|spared| spared.uid == uid) && !parent.is_terminating {
+                continue;
+            }
+            let mut candidate = PruneCandidate { id, uid, stored: Stored::Missing, decision: Leftover::Read };
+            if let Some(cached) = cached {
+                candidate.stored = Stored::Cached(cached.to_json()?);
+                candidate.decision = parent.leftover(&candidate.stored, record.memory.was_applied(&candidate.uid));
+            }
+            candidates.push_back(candidate);
+        }
+    }
+    Ok(candidates)
+}
+
+/// Reads the next undecided candidate from `first` on. After the last one, it asks the rollout.
+fn examine(machine: &mut Machine<'_>, candidates: &VecDeque<PruneCandidate>, first: usize) -> Result<State, Failure> {
+    if let Some(index) = (first..candidates.len()).find(|index| candidates[*index].decision == Leftover::Read) {
+        return Ok(machine.send_for_child(&candidates[index].id, ApplyRequest::GetChild, State::Examining(index)));
+    }
+    for candidate in candidates.iter().filter(|it| matches!(it.decision, Leftover::Leave | Leftover::Copy)) {
+        let spared = Spared { uid: candidate.uid.clone(), is_copy: candidate.decision == Leftover::Copy };
+        machine.memory.child(&candidate.id).spared = Some(spared.into());
+    }
+    // Also for a child that is going to be retained, so that a release which has forgotten it stops at the first parents.
+    if candidates.iter().any(PruneCandidate::is_deletion) {
+        return AskRollout::require_slot(machine, RolloutEvent::Prune).map(State::Gating);
+    }
+    Ok(State::Gating(None))
+}
+
+/// Decides from the response to a read.
+fn reread(machine: &mut Machine<'_>, candidate: &mut PruneCandidate) -> Outcome<Leftover> {
+    candidate.stored = ready!(machine.object_with_uid(&candidate.uid))?.map_or(Stored::Missing, Stored::Read);
+    let was_applied = machine.memory.child(&candidate.id).memory.was_applied(&candidate.uid);
+    Poll::Ready(Ok(machine.parent.leftover(&candidate.stored, was_applied)))
+}
+
+/// Decides from the response to a delete.
+fn deleted(machine: &mut Machine<'_>, id: &ChildRef, reason: &str) -> Outcome<Leftover> {
+    let is_gone = match ready!(machine.object()) {
+        // Another client was faster.
+        Err(failure) if failure.is(ErrorClass::NotFound) => true,
+        Err(failure) => return Poll::Ready(Err(failure)),
+        Ok(object) => {
+            machine.child_changed(ChildEffect::Deleted, &machine.caches.resource(id).kind, &id.key, reason.into());
+            object.is_null()
+        }
+    };
+    machine.memory.child(id).memory.forget_object();
+    Poll::Ready(Ok(if is_gone { Leftover::Leave } else { Leftover::AwaitDeletion }))
+}
+
+fn unwanted_notes(machine: &Machine<'_>) -> BTreeSet<String> {
+    // The cache does not show a note that this run has restored.
+    let names = machine.parent.notes.prunable().chain(machine.memory.created.names());
+    let mut names: BTreeSet<String> = names.map(String::from).collect();
+    if !names.is_empty() {
+        for id in machine.run.children.wanted() {
+            names.remove(&Note::name(machine.parent, machine.caches.resource(id), &id.key));
+        }
+    }
+    names
+}
+
+fn not_pruned(machine: &Machine<'_>, why: &str) -> String {
+    format!("no child of {} was deleted, because {why}", machine.parent.key)
+}

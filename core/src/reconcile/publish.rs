@@ -1,0 +1,148 @@
+//! [`Publish`]: writes `Ready` and the report at the end of a reconcile, and saves what it can if the server refuses them.
+//!
+//! ```text
+//! Writing ─ refused ─► WritingRefusal ─┬─ accepted ─► SavingField, for each one
+//!                                      └─ refused ──► Warning
+//! ```
+
+use super::caches::Cached;
+use super::failure::{ErrorClass, Failure};
+use super::io::{Notice, Request};
+use super::machine::{Machine, Outcome, Procedure};
+use super::report::WriteReport;
+use super::state::Task;
+use crate::controller::Verdict;
+use crate::controller::ending::{Conclusion, failure_cause};
+use crate::object::Condition;
+use crate::operator::Readiness;
+use crate::operator::status::{ProgressDelay, StatusReport};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::IntoIter;
+use core::mem;
+use core::task::{Poll, ready};
+
+/// The last write of a reconcile. Its result is what the queue does with the key.
+pub(super) struct Publish<'a> {
+    cached: &'a dyn Cached,
+    verdict: Verdict,
+    /// The reconcile was done until its status could not be written.
+    was_done: bool,
+    state: State<'a>,
+}
+
+enum State<'a> {
+    Writing(Box<WriteReport<'a>>),
+    /// If the server accepts the condition alone, it has refused what the reconciler reported.
+    WritingRefusal(Box<WriteReport<'a>>),
+    /// The fields are written one by one, so that a refused value does not take an id with it. Holds the later ones.
+    SavingField(Box<WriteReport<'a>>, IntoIter<String>),
+    Warning,
+    Done,
+}
+
+impl<'a> Publish<'a> {
+    pub(super) fn start(
+        machine: &mut Machine<'_>,
+        cached: &'a dyn Cached,
+        conclusion: &Conclusion,
+        children: Option<Readiness>,
+    ) -> Self {
+        let mut ready = conclusion.ready(children);
+        if let Some(ready) = &mut ready {
+            let delay = mem::take(&mut machine.memory.progress_delay);
+            if conclusion.needs_children() && machine.rules.writes_ready() && ProgressDelay::applies_to(ready) {
+                withhold_progress(machine, cached, delay, ready);
+            }
+        }
+        let report = &machine.run.report;
+        let is_empty = ready.is_none() && report.is_empty() && machine.run.turn.condition.is_none();
+        let state =
+            if is_empty { State::Done } else { State::Writing(WriteReport::new(cached, report.clone(), ready)) };
+        let verdict = conclusion.verdict();
+        Publish { cached, was_done: verdict == Verdict::Done, verdict, state }
+    }
+
+    fn not_written(&mut self, failure: &Failure) -> State<'a> {
+        self.verdict = Verdict::Retry(match &self.verdict {
+            Verdict::Retry(cause) | Verdict::RetryAfter(cause, _) | Verdict::GiveUp(cause) => {
+                format!("{cause}; and its status cannot be written: {failure}")
+            }
+            Verdict::Done | Verdict::RequeueAfter(_) => format!("cannot write the status: {failure}"),
+            Verdict::Panicked(_) | Verdict::CutShort(_) | Verdict::Unanswered => return State::Done,
+        });
+        if !failure.is(ErrorClass::Rejected) {
+            return State::Done;
+        }
+        let ready = Conclusion::Failed(self.verdict.clone()).ready(None);
+        State::WritingRefusal(WriteReport::new(self.cached, StatusReport::default(), ready))
+    }
+
+    fn save_field(&mut self, machine: &mut Machine<'_>, mut names: IntoIter<String>) -> State<'a> {
+        if let Some(name) = names.next() {
+            return State::SavingField(WriteReport::new(self.cached, machine.run.report.only(&name), None), names);
+        }
+        machine.run.is_report_refused = true;
+        // A retry would report the same.
+        if self.was_done && machine.run.report.has_unsaved_fields() {
+            self.verdict = Verdict::GiveUp(failure_cause(&self.verdict));
+        }
+        State::Done
+    }
+
+    /// Fails a run that would count as done, if the server has dropped a field. A retry would be dropped too.
+    fn finish(&self, machine: &Machine<'_>) -> Verdict {
+        let dropped = machine.run.report.dropped();
+        let is_done = self.verdict == Verdict::Done && matches!(machine.run.task, Task::Reconcile);
+        if is_done && !dropped.is_empty() { Verdict::GiveUp(dropped.to_string()) } else { self.verdict.clone() }
+    }
+}
+
+impl Procedure for Publish<'_> {
+    type Output = Verdict;
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Verdict> {
+        loop {
+            self.state = match &mut self.state {
+                State::Writing(write) => match ready!(write.advance(machine)) {
+                    Ok(_) => {
+                        machine.memory.has_warned = false;
+                        State::Done
+                    }
+                    Err(failure) => self.not_written(&failure),
+                },
+                State::WritingRefusal(write) => match ready!(write.advance(machine)) {
+                    Ok(_) => self.save_field(machine, machine.run.report.unsaved_names().into_iter()),
+                    Err(_) if mem::replace(&mut machine.memory.has_warned, true) => State::Done,
+                    // Otherwise nothing would show that the stored `Ready` is outdated.
+                    Err(_) => {
+                        let message = failure_cause(&self.verdict);
+                        machine.send(
+                            Request::Warn { reason: "StatusNotWritten", action: "Reconcile", message },
+                            State::Warning,
+                        )
+                    }
+                },
+                State::SavingField(write, names) => match ready!(write.advance(machine)) {
+                    Err(failure) if !failure.is(ErrorClass::Rejected) => State::Done,
+                    Ok(_) | Err(_) => {
+                        let names = mem::take(names);
+                        self.save_field(machine, names)
+                    }
+                },
+                State::Warning => ready!(machine.response()).map(|_| State::Done)?,
+                State::Done => return Poll::Ready(Ok(self.finish(machine))),
+            };
+        }
+    }
+}
+
+/// Keeps the stored message in `ready` if only a child's progress has changed, and schedules the run that writes it.
+fn withhold_progress(machine: &mut Machine<'_>, cached: &dyn Cached, mut delay: ProgressDelay, ready: &mut Condition) {
+    let parent = cached.masked(ProgressDelay::FIELDS).unwrap_or_default();
+    if let Some(left) = delay.withhold(machine.clocks.now, &parent, machine.rules.ready_type(), ready) {
+        machine.memory.progress_delay = delay;
+        machine.notify(Notice::RunAfter(left));
+    }
+}

@@ -1,0 +1,138 @@
+//! The repairs that belong to a rollout: a waiting parent's deleted child, and a StatefulSet's stuck Pod.
+
+use super::caches::{ChildRef, ChildState};
+use super::failure::{ErrorClass, Failure};
+use super::io::{ChildEffect, Request};
+use super::machine::{Machine, Outcome, Procedure};
+use super::state::Admission;
+use crate::object::Key;
+use crate::operator::children::{ApplyRequest, Deletion, PatchFormat, Proof, Purpose, restoration};
+use crate::operator::json::{items, text};
+use crate::operator::rollout::{StuckPod, child_id, stuck_pod_selector};
+use alloc::collections::VecDeque;
+use alloc::string::String;
+use core::task::{Poll, ready};
+use serde_json::Value;
+
+/// Creates the missing children of a waiting parent that its reconciler has not reached, as they were before their deletion.
+pub(super) struct RestoreChildren {
+    bodies: VecDeque<(ChildRef, Value)>,
+    state: RestoreState,
+}
+
+enum RestoreState {
+    Idle,
+    ConfirmingParent,
+    Creating,
+}
+
+impl RestoreChildren {
+    pub(super) fn start(machine: &Machine<'_>) -> Result<Option<Self>, Failure> {
+        let Admission::Refused { missing, .. } = &machine.run.turn.admission else { return Ok(None) };
+        let mut bodies = VecDeque::new();
+        for child in machine.memory.children.iter().filter(|child| !machine.run.children.stated.contains_key(&child.id))
+        {
+            let Some(deleted) = &child.deleted else { continue };
+            let resource = machine.caches.resource(&child.id);
+            if missing.contains(&child_id(&machine.parent.key, resource, &child.id.key)) {
+                let body = restoration(&deleted.to_json()?, resource, machine.parent);
+                bodies.extend(body.map(|body| (child.id.clone(), body)));
+            }
+        }
+        Ok(Some(RestoreChildren { bodies, state: RestoreState::Idle }))
+    }
+}
+
+impl Procedure for RestoreChildren {
+    type Output = ();
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
+        while let Some((id, body)) = self.bodies.front_mut() {
+            self.state = match self.state {
+                RestoreState::Idle => machine.send(Request::GetParent, RestoreState::ConfirmingParent),
+                RestoreState::ConfirmingParent => {
+                    ready!(machine.confirmed_parent())?;
+                    let apply =
+                        ApplyRequest::Patch { format: PatchFormat::Apply, purpose: Purpose::Write, body: body.take() };
+                    machine.send_for_child(id, apply, RestoreState::Creating)
+                }
+                RestoreState::Creating => {
+                    let kind = &machine.caches.resource(id).kind;
+                    let reason = "it was deleted while its parent waits for a rollout, and is as before";
+                    match ready!(machine.response()) {
+                        Ok(_) => machine.child_changed(ChildEffect::Repaired, kind, &id.key, reason.into()),
+                        // It exists again.
+                        Err(failure) if failure.is(ErrorClass::Conflict) => {}
+                        Err(failure) => return Poll::Ready(Err(failure)),
+                    }
+                    self.bodies.pop_front();
+                    RestoreState::Idle
+                }
+            };
+        }
+        Poll::Ready(Ok(()))
+    }
+}
+
+/// Deletes a Pod that keeps a StatefulSet from being updated.
+pub(super) struct ReplaceStuckPod {
+    set: ChildRef,
+    state: PodState,
+}
+
+enum PodState {
+    Listing,
+    ReadingSet { pods: Value },
+    ConfirmingParent { pod: Value, proof: StuckPod },
+    Deleting { key: Key, reason: String },
+}
+
+impl ReplaceStuckPod {
+    /// Returns `None` unless `child` may have such a Pod, and the rollout allows its deletion.
+    pub(super) fn start(machine: &mut Machine<'_>, child: &ChildState) -> Result<Option<Self>, Failure> {
+        let resource = machine.caches.resource(&child.id);
+        let is_allowed = machine.caches.fleet().is_some_and(|fleet| fleet.rules().replaces_stuck_pods());
+        let is_stateful_set = resource.group == "apps" && resource.kind == "StatefulSet";
+        if !is_allowed || !is_stateful_set || machine.run.is_plan || machine.parent.is_terminating {
+            return Ok(None);
+        }
+        let Some(selector) = stuck_pod_selector(&*child.object()?) else { return Ok(None) };
+        let list = Request::ListPods { namespace: child.id.key.namespace().into(), selector };
+        Ok(Some(ReplaceStuckPod { set: child.id.clone(), state: machine.send(list, PodState::Listing) }))
+    }
+}
+
+impl Procedure for ReplaceStuckPod {
+    type Output = ();
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
+        loop {
+            self.state = match &self.state {
+                PodState::Listing => {
+                    let pods = ready!(machine.object())?;
+                    machine.send_for_child(&self.set, ApplyRequest::GetChild, PodState::ReadingSet { pods })
+                }
+                PodState::ReadingSet { pods } => {
+                    let set = match ready!(machine.object()) {
+                        Err(failure) if failure.is(ErrorClass::NotFound) => break,
+                        result => result?,
+                    };
+                    let Some((pod, proof)) = StuckPod::find(&set, items(&pods["items"])) else { break };
+                    machine.send(Request::GetParent, PodState::ConfirmingParent { pod: pod.clone(), proof })
+                }
+                PodState::ConfirmingParent { pod, proof } => {
+                    let deletion = Deletion::new(pod, Proof::Stuck(*proof), ready!(machine.confirmed_parent())?);
+                    let key = Key::new(self.set.key.namespace(), text(&pod["metadata"]["name"]));
+                    let reason = deletion.reason.clone();
+                    machine.send(Request::DeletePod(key.clone(), deletion), PodState::Deleting { key, reason })
+                }
+                PodState::Deleting { key, reason } => {
+                    ready!(machine.response())?;
+                    machine.child_changed(ChildEffect::Deleted, "Pod", key, reason.clone());
+                    break;
+                }
+            };
+        }
+        Poll::Ready(Ok(()))
+    }
+}

@@ -1,0 +1,154 @@
+//! [`WriteReport`] writes what a reconciler has reported, and [`SetStatus`] is one call of `set_status`.
+
+use super::caches::Cached;
+use super::failure::Failure;
+use super::io::Notice;
+use super::machine::{Machine, Outcome, Procedure};
+use super::memory::UnsavedReport;
+use super::state::{Admission, Task};
+use super::status::WriteStatus;
+use crate::controller::Verdict;
+use crate::controller::ending::Conclusion;
+use crate::object::Condition;
+use crate::operator::rollout::HELD;
+use crate::operator::status::{StatusReport, StatusUpdate};
+use crate::time::Duration;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::mem;
+use core::task::{Poll, ready};
+use serde_json::Value;
+
+/// Writes a report, and with `ready` also `observedGeneration`. If the server drops a field, a second write names it in
+/// `ready`. The result is true if the status has changed.
+pub struct WriteReport<'a> {
+    cached: &'a dyn Cached,
+    report: StatusReport,
+    ready: Option<Condition>,
+    /// `None` before each write.
+    write: Option<WriteStatus>,
+    is_second_write: bool,
+    has_changed: bool,
+}
+
+impl<'a> WriteReport<'a> {
+    pub(super) fn new(cached: &'a dyn Cached, report: StatusReport, ready: Option<Condition>) -> Box<Self> {
+        Box::new(WriteReport { cached, report, ready, write: None, is_second_write: false, has_changed: false })
+    }
+
+    /// Reports that the reconcile is past its deadline. It cannot be cancelled, so it ends later.
+    pub fn overdue(machine: &Machine<'_>, cached: &'a dyn Cached, deadline: Duration) -> Self {
+        let ready = Conclusion::Failed(Verdict::CutShort(deadline)).ready(None);
+        *WriteReport::new(cached, machine.run.report.clone(), ready)
+    }
+
+    fn update(&self, machine: &Machine<'_>) -> StatusUpdate {
+        let ready = self.ready.clone().map(|ready| self.report.dropped().override_ready(ready));
+        let mut update = self.report.update(machine.parent, machine.rules.ready_type(), ready);
+        update.writes_generation = self.ready.is_some() && machine.rules.writes_generation;
+        if let Some(condition) = &machine.run.turn.condition {
+            update.renew(condition.clone());
+        }
+        update
+    }
+}
+
+impl Procedure for WriteReport<'_> {
+    type Output = bool;
+    const IS_ESSENTIAL: bool = false;
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<bool> {
+        while machine.rules.writes_ready() {
+            if self.write.is_none() {
+                self.write = WriteStatus::start(machine, self.update(machine), self.cached)?;
+            }
+            let written = ready!(self.write.advance(machine))?;
+            self.has_changed |= written.has_changed;
+            if !written.dropped.is_empty() {
+                machine.memory.once_dropped = written.dropped.clone();
+            }
+            machine.run.report.saved(&self.report, written.dropped);
+            if self.is_second_write || self.ready.is_none() || machine.run.report.dropped() == self.report.dropped() {
+                break;
+            }
+            self.report = machine.run.report.clone();
+            self.write = None;
+            self.is_second_write = true;
+        }
+        Poll::Ready(Ok(self.has_changed))
+    }
+}
+
+/// One call of `set_status`. The result is true if the status has changed.
+pub struct SetStatus<'a>(State<'a>);
+
+enum State<'a> {
+    /// The arguments are a part of the report.
+    Reporting(Box<WriteReport<'a>>),
+    /// In the older forms, nothing else may read the schema of a skipped child.
+    ReadingSchemas(StatusUpdate, &'a dyn Cached),
+    Writing(Option<WriteStatus>),
+}
+
+impl<'a> SetStatus<'a> {
+    /// Starts a call. `update` has its fields and `conditions`.
+    pub fn start(
+        machine: &mut Machine<'_>,
+        cached: &'a dyn Cached,
+        mut update: StatusUpdate,
+        conditions: Vec<Condition>,
+    ) -> Result<Self, Failure> {
+        if !machine.rules.concludes {
+            // Without `Ready`, the generation would say that a held edit was acted on.
+            let admission = &machine.run.turn.admission;
+            let is_held = matches!(admission, Admission::Refused { obstacle: Some(why), .. } if why.reason() == HELD);
+            update.writes_generation = machine.rules.writes_generation && !is_held;
+            let state = State::ReadingSchemas(update, cached);
+            return Ok(SetStatus(machine.read_schemas(|_, kind| kind.is_schema_wanted(), state)));
+        }
+        let stored = cached.to_json()?;
+        machine.run.report(Some(machine.caches), |report| {
+            report.state(&stored["status"], &update);
+            for condition in conditions {
+                report.add_condition(condition);
+            }
+            Ok(SetStatus(State::Reporting(WriteReport::new(cached, report.clone(), None))))
+        })
+    }
+}
+
+impl Procedure for SetStatus<'_> {
+    type Output = bool;
+    const IS_ESSENTIAL: bool = false;
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<bool> {
+        loop {
+            self.0 = match &mut self.0 {
+                State::Reporting(write) => return write.advance(machine),
+                State::ReadingSchemas(update, cached) => {
+                    ready!(machine.response())?;
+                    State::Writing(WriteStatus::start(machine, mem::take(update), *cached)?)
+                }
+                State::Writing(write) => return write.advance(machine).map_ok(|written| written.has_changed),
+            };
+        }
+    }
+}
+
+impl Machine<'_> {
+    /// Keeps the fields that were reported but not written, for the next run. Call it however this one has ended.
+    pub fn keep_unsaved_report(mut self) {
+        let report = mem::take(&mut self.run.report);
+        if !report.has_unsaved_fields() || matches!(self.run.task, Task::Nothing) {
+            return;
+        }
+        let mut fields = Value::Null;
+        report.restore_unsaved(&mut fields);
+        // The log is the only record of them if this process ends.
+        self.notify(Notice::Unsaved(fields));
+        let parent_uid = self.parent.reference.uid.clone();
+        let was_refused = self.run.is_report_refused;
+        let unsaved = UnsavedReport { parent_uid, generation: self.parent.generation, report, was_refused };
+        self.memory.unsaved = Some(Box::new(unsaved));
+    }
+}

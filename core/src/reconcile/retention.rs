@@ -1,0 +1,89 @@
+//! Keeps the unwanted children that hold data, or that Pods may still use.
+
+use super::caches::{ChildRef, ChildState};
+use super::children::is_same_resource;
+use super::failure::Failure;
+use super::io::Notice;
+use super::machine::Machine;
+use crate::operator::children::{Leftover, Retention, Stored, is_workload, requires};
+use alloc::collections::VecDeque;
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+/// An unwanted object and the latest decision about it.
+pub(super) struct PruneCandidate {
+    pub(super) id: ChildRef,
+    pub(super) uid: String,
+    pub(super) stored: Stored,
+    pub(super) decision: Leftover,
+}
+
+impl PruneCandidate {
+    pub(super) fn is_deletion(&self) -> bool {
+        matches!(self.decision, Leftover::Delete(_))
+    }
+}
+
+/// Takes out the candidates that have to stay, and records one that needs a person.
+pub(super) fn retain(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneCandidate>) -> Result<(), Failure> {
+    let Machine { caches, rules, .. } = *machine;
+    if candidates.is_empty() || !rules.protects_data || machine.parent.is_terminating {
+        return Ok(());
+    }
+    let holds_data = |candidate: &PruneCandidate| {
+        let resource = caches.resource(&candidate.id);
+        Retention::of_child(resource, candidate.stored.object()) == Retention::HoldsData
+            && !rules.policy.prunable.iter().any(|allowed| is_same_resource(allowed, resource))
+    };
+    // Data that stays may need the configuration, such as its password.
+    // A plan deletes nothing, so it would wait for ever for a workload that it prunes.
+    let has_users = candidates.iter().any(|candidate| {
+        let has_pods = is_workload(caches.resource(&candidate.id)) && !machine.run.is_plan;
+        let is_going = matches!(candidate.decision, Leftover::Delete(_) | Leftover::AwaitDeletion);
+        is_going && (holds_data(candidate) || has_pods)
+    });
+    let workloads = workloads(machine);
+    for candidate in core::mem::take(candidates) {
+        let resource = caches.resource(&candidate.id);
+        let why = match Retention::of(resource) {
+            _ if !candidate.is_deletion() => None,
+            _ if holds_data(&candidate) => Some("it may hold data; delete it if it is no longer needed".into()),
+            Retention::WhileInUse if has_users || !are_ready(machine, &workloads)? => continue,
+            Retention::WhileInUse => requirement(machine, &workloads, &candidate.id),
+            Retention::HoldsData | Retention::None => None,
+        };
+        let Some(why) = why else {
+            candidates.push_back(candidate);
+            continue;
+        };
+        let name = candidate.id.key.name();
+        let message = format!("{} {name} is no longer applied, and was kept because {why}", resource.kind);
+        machine.notify(Notice::PlanIncomplete(message.clone()));
+        machine.run.children.leftover.get_or_insert(message);
+    }
+    Ok(())
+}
+
+/// The applied and skipped children that run Pods.
+fn workloads(machine: &Machine<'_>) -> Vec<Arc<ChildState>> {
+    let children = &machine.run.children;
+    let skipped = children.skipped.iter().filter_map(|id| machine.caches.cached_child(id)).map(Arc::new);
+    let all = children.applied.iter().cloned().chain(skipped);
+    all.filter(|child| is_workload(machine.caches.resource(&child.id))).collect()
+}
+
+fn are_ready(machine: &Machine<'_>, workloads: &[Arc<ChildState>]) -> Result<bool, Failure> {
+    workloads.iter().try_fold(true, |all, child| Ok(all && machine.caches.readiness(child)?.is_ready()))
+}
+
+/// Names a workload whose Pods cannot start without this ConfigMap, Secret or ServiceAccount.
+fn requirement(machine: &Machine<'_>, workloads: &[Arc<ChildState>], id: &ChildRef) -> Option<String> {
+    let resource = |id| machine.caches.resource(id);
+    // A Job that is ready has ended.
+    let mut running = workloads.iter().filter(|child| resource(&child.id).kind != "Job");
+    let user =
+        running.find(|child| child.object().is_ok_and(|object| requires(&object, resource(id), id.key.name())))?;
+    Some(format!("{} {} requires it", resource(&user.id).kind, user.id.key.name()))
+}

@@ -1,0 +1,359 @@
+//! [`AskRollout`]: passes an event of a reconcile to the rollout's rules, and writes the state that they decide on.
+//!
+//! ```text
+//! decide from the cache ─┬─ nothing to write now ──────────────────► Decided
+//!                        └─► Reading ─► decide again ─► Writing ───► Decided
+//!                               ▲──────────── conflict ────┘
+//! ```
+
+use super::caches::{ChildContent, ChildRef, FleetCache};
+use super::failure::{ErrorClass, Failure};
+use super::io::{Notice, Request, decode_masked};
+use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
+use super::state::Admission;
+use crate::object::Version;
+use crate::operator::children::PatchFormat;
+use crate::operator::json::text;
+use crate::operator::rollout::{Candidate, Decision, RolloutEnding, RolloutEvent, RolloutPhase, RolloutState};
+use crate::operator::rollout::{ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, StoredChild, child_id};
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
+use core::mem;
+use core::task::{Poll, ready};
+use serde_json::Value;
+
+/// One call of `may_roll_out`. It holds `None` while it reads the schemas.
+pub struct MayRollOut(Option<AskRollout>);
+
+impl MayRollOut {
+    /// Starts an [announced](super::Reconcile::announce_call) call.
+    pub fn start(machine: &mut Machine<'_>) -> Result<Self, Failure> {
+        fleet(machine)?;
+        Ok(machine.read_schemas(|_, kind| !kind.is_absent(), MayRollOut(None)))
+    }
+}
+
+impl Procedure for MayRollOut {
+    type Output = bool;
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<bool> {
+        if self.0.is_none() {
+            ready!(machine.response())?;
+            self.0 = AskRollout::start(machine, RolloutEvent::MayRollOut)?;
+        }
+        let is_refused = ready!(self.0.advance(machine))?;
+        machine.run.children.unfinished_calls -= 1;
+        machine.run.turn.has_asked = true;
+        Poll::Ready(Ok(!is_refused))
+    }
+}
+
+/// One decision of the rollout. Its result is true if `may_roll_out` is refused. A refused write or deletion is a failure.
+pub struct AskRollout {
+    event: RolloutEvent,
+    /// The parent of the first decision.
+    cached: Value,
+    decision: Box<Decision>,
+    state: State,
+    conflicts: u32,
+}
+
+enum State {
+    Reading,
+    /// Holds the stored state.
+    Writing(Option<Box<RolloutState>>),
+    Decided,
+}
+
+/// What a decision is based on. Only one that is followed by a write reserves a slot.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ReadFrom {
+    Cache,
+    Server,
+}
+
+impl AskRollout {
+    /// Tells the rollout how the reconcile has ended.
+    pub fn end(machine: &mut Machine<'_>, ending: RolloutEnding) -> Result<Option<Self>, Failure> {
+        if machine.caches.fleet().is_none() || machine.parent.is_terminating {
+            return Ok(None);
+        }
+        AskRollout::start(machine, RolloutEvent::End(ending))
+    }
+
+    /// Tells the rollout that every child was applied or skipped, and that the others were pruned.
+    pub(super) fn end_complete(machine: &mut Machine<'_>) -> Result<Option<Self>, Failure> {
+        if !is_gated(machine) {
+            return Ok(None);
+        }
+        let ending = RolloutEnding::Complete {
+            readiness: machine.readiness()?,
+            has_skipped: machine.run.children.only_skipped().next().is_some(),
+            is_untouched: machine.run.turn.is_untouched && machine.run.children.leftover.is_none(),
+        };
+        AskRollout::end(machine, ending)
+    }
+
+    /// Gets a slot for a write or a deletion that needs one.
+    pub(super) fn require_slot(machine: &mut Machine<'_>, event: RolloutEvent) -> Result<Option<Self>, Failure> {
+        if is_gated(machine) { AskRollout::start(machine, event) } else { Ok(None) }
+    }
+
+    fn start(machine: &mut Machine<'_>, event: RolloutEvent) -> Result<Option<Self>, Failure> {
+        let fleet = fleet(machine)?;
+        let rules = fleet.rules();
+        let is_admitted = machine.run.turn.admission == Admission::Admitted && !matches!(event, RolloutEvent::End(_));
+        if is_admitted || machine.parent.is_terminating {
+            return Ok(None);
+        }
+        let mut cached = cached_parent(machine, fleet)?;
+        // A plan shows the whole rollout, so it takes no slot.
+        if machine.run.is_plan {
+            let parent = candidate(machine, fleet, &cached);
+            if parent.is_held() && rules.counted_phase(&parent) == RolloutPhase::Held {
+                machine.notify(Notice::PlanHeld);
+            }
+            return Ok(None);
+        }
+        let decision = Box::new(decide(machine, fleet, &cached, &event, ReadFrom::Cache)?);
+        // If an earlier reconcile has left the parent without a state, its type or CRD may drop it, which a write reports.
+        let is_known = || rules.state(&cached).is_some() || machine.run.turn.parent.is_some();
+        let state = match &decision.write {
+            None => State::Decided,
+            // The decisions until the next write of the status are made as if the state were stored.
+            Some(state) if decision.may_write_later && machine.rules.writes_ready() && is_known() => {
+                let mut patch = state.patch(&cached, rules.condition_type(), machine.clocks.unix.as_secs());
+                cached["status"] = patch["status"].take();
+                machine.run.turn.parent = Some(cached.take());
+                machine.run.turn.condition = Some(state.condition(rules.condition_type()));
+                State::Decided
+            }
+            Some(_) => machine.send(Request::ReadParent, State::Reading),
+        };
+        Ok(Some(AskRollout { event, cached, decision, state, conflicts: 0 }))
+    }
+
+    fn parent_read(&mut self, machine: &mut Machine<'_>, live: Option<Value>) -> Result<State, Failure> {
+        let fleet = fleet(machine)?;
+        let is_current = |metadata: &Value| {
+            metadata["generation"].as_i64() == machine.parent.generation && metadata["deletionTimestamp"].is_null()
+        };
+        let Some(mut live) = live.filter(|live| is_current(&live["metadata"])) else {
+            if machine.rules.gates_every_change && !matches!(self.event, RolloutEvent::End(_)) {
+                return Err(Failure::TryAgain(cannot(machine, "it has changed on the server")));
+            }
+            // The edit or deletion runs the reconciler again.
+            *self.decision = Decision::default();
+            return Ok(State::Decided);
+        };
+        let stored = fleet.rules().state(&live);
+        let is_cached = live["metadata"]["resourceVersion"] == self.cached["metadata"]["resourceVersion"];
+        if is_cached && stored != fleet.rules().state(&self.cached) {
+            return Err(not_kept(machine, "the parent's type and its informer's transform"));
+        }
+        *self.decision = decide(machine, fleet, &live, &self.event, ReadFrom::Server)?;
+        let Some(state) = &self.decision.write else { return Ok(State::Decided) };
+        let patch = state.patch(&live, fleet.rules().condition_type(), machine.clocks.unix.as_secs());
+        live["status"]["conditions"] = patch["status"]["conditions"].clone();
+        if !fleet.can_cache(&live, state) {
+            return self.not_written(machine, not_kept(machine, "the parent's type"));
+        }
+        Ok(machine.send(Request::PatchStatus(PatchFormat::Merge, patch), State::Writing(stored.map(Box::new))))
+    }
+
+    fn written(
+        &mut self,
+        machine: &mut Machine<'_>,
+        earlier: Option<&RolloutState>,
+        body: &[u8],
+    ) -> Result<State, Failure> {
+        let parent = decode_masked(body, ROLLOUT_FIELDS)?;
+        let stored = fleet(machine)?.rules().state(&parent);
+        let state = self.decision.write.take().filter(|state| state.is_kept_in(stored.as_ref()));
+        let state = state.ok_or_else(|| not_kept(machine, "the schema of the parent's CRD"))?;
+        machine.run.turn.parent = Some(parent);
+        if let Some(earlier) = earlier.filter(|earlier| earlier.target != state.target) {
+            machine.notify(Notice::LeftRevision(earlier.target.clone()));
+        }
+        let earlier = earlier.map_or(RolloutPhase::Complete, |earlier| earlier.phase);
+        if earlier != state.phase && (state.phase != RolloutPhase::Waiting || earlier.is_changing()) {
+            machine.notify(Notice::RolloutChanged(state));
+        }
+        Ok(State::Decided)
+    }
+
+    fn not_written(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
+        // An earlier write may be what has caused the conflict, so the reservation stays until the cache shows it.
+        if failure.is(ErrorClass::Conflict) {
+            self.conflicts += 1;
+            if self.conflicts > MAX_CONFLICTS {
+                return Err(Failure::TryAgain(cannot(machine, "another client keeps changing it")));
+            }
+            return Ok(machine.send(Request::ReadParent, State::Reading));
+        }
+        if self.decision.takes_slot && !failure.is(ErrorClass::OutcomeUnknown) {
+            fleet(machine)?.with_slots(&mut |slots, _| slots.cancel(&machine.parent.key));
+        }
+        Err(failure)
+    }
+
+    fn finish(&mut self, machine: &mut Machine<'_>) -> Result<bool, Failure> {
+        let decision = mem::take(&mut *self.decision);
+        let run = &mut *machine.run;
+        let is_question = matches!(self.event, RolloutEvent::MayRollOut);
+        if matches!(self.event, RolloutEvent::End(_)) {
+            run.turn.stall = decision.obstacle;
+            run.notices.extend(decision.recheck.map(Notice::RunAfter));
+            return Ok(false);
+        }
+        if decision.is_admitted {
+            run.turn.admission = Admission::Admitted;
+            run.turn.is_untouched = decision.takes_slot && is_question;
+        } else if !decision.is_allowed && !run.awaits_rollout() {
+            run.turn.admission = Admission::Refused { obstacle: decision.obstacle, missing: decision.missing };
+        }
+        if decision.is_allowed || is_question {
+            return Ok(!decision.is_allowed);
+        }
+        run.turn.has_refused_a_call = true;
+        Err(Failure::TryAgain(format!("{} waits for its turn in the rollout", machine.parent.key)))
+    }
+}
+
+impl Procedure for AskRollout {
+    type Output = bool;
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<bool> {
+        loop {
+            self.state = match &mut self.state {
+                State::Reading => {
+                    let live = ready!(machine.stored_parent())?;
+                    self.parent_read(machine, live)?
+                }
+                State::Writing(earlier) => {
+                    let response = ready!(machine.response());
+                    let earlier = earlier.take();
+                    let next = response.and_then(|body| self.written(machine, earlier.as_deref(), &body));
+                    next.or_else(|failure| self.not_written(machine, failure))?
+                }
+                State::Decided => return Poll::Ready(self.finish(machine)),
+            };
+        }
+    }
+}
+
+/// The creation note to store with the finalizer, if the parent is new. Without it, its state is written before its first child.
+pub(super) fn creation_note(machine: &mut Machine<'_>) -> Option<String> {
+    // The first call about a child reports an error.
+    let fleet = fleet(machine).ok().filter(|_| machine.rules.writes_ready() && !machine.run.is_plan)?;
+    let mut candidate = candidate(machine, fleet, &cached_parent(machine, fleet).ok()?);
+    describe(machine, &mut candidate).ok()?;
+    fleet.rules().creation_note(&machine.parent.reference.uid, &candidate)
+}
+
+/// A reconciler that calls `may_roll_out` itself decides what comes before it, and what it does if that is false.
+fn is_gated(machine: &Machine<'_>) -> bool {
+    let turn = &machine.run.turn;
+    let was_told_to_wait = machine.run.awaits_rollout() && !turn.has_refused_a_call;
+    machine.caches.fleet().is_some() && (machine.rules.gates_every_change || (turn.has_asked && !was_told_to_wait))
+}
+
+/// Returns the controller's rollout, and makes the parent a part of it.
+fn fleet<'a>(machine: &mut Machine<'a>) -> Result<&'a dyn FleetCache, Failure> {
+    let refused = |why: &str| Failure::Refused(cannot(machine, why));
+    let fleet = machine.caches.fleet().ok_or_else(|| refused("call Controller::rollout"))?;
+    fleet.rules().check().map_err(|why| refused(&why))?;
+    machine.memory.is_in_rollout = true;
+    Ok(fleet)
+}
+
+/// The parent as this reconcile has last written it, or else as it is cached.
+fn cached_parent(machine: &Machine<'_>, fleet: &dyn FleetCache) -> Result<Value, Failure> {
+    if let Some(written) = &machine.run.turn.parent {
+        return Ok(written.clone());
+    }
+    let mut object =
+        fleet.fields(&machine.parent.key)?.ok_or_else(|| Failure::TryAgain(cannot(machine, "it is gone")))?;
+    // The cache may have moved on to an edit that this reconcile does not apply.
+    object["metadata"]["generation"] = machine.parent.generation.into();
+    Ok(object)
+}
+
+fn candidate(machine: &Machine<'_>, fleet: &dyn FleetCache, object: &Value) -> Candidate {
+    Candidate::new(object, fleet.rules().condition_type(), machine.rules.ready_type())
+}
+
+fn decide(
+    machine: &Machine<'_>,
+    fleet: &dyn FleetCache,
+    object: &Value,
+    event: &RolloutEvent,
+    source: ReadFrom,
+) -> Result<Decision, Failure> {
+    let parent = machine.parent;
+    let mut candidate = candidate(machine, fleet, object);
+    if source == ReadFrom::Server || !fleet.rules().is_current(&candidate) {
+        describe(machine, &mut candidate)?;
+    }
+    let mut decision = Decision::default();
+    fleet.with_slots(&mut |slots, cache| {
+        decision = fleet.rules().decide(machine.clocks.unix, &parent.key, &candidate, event, slots, cache);
+        if decision.takes_slot && decision.write.is_some() && source == ReadFrom::Server {
+            let version = Version::new(text(&object["metadata"]["resourceVersion"]));
+            slots.reserve(&parent.key, &parent.reference.uid, version);
+        }
+    });
+    Ok(decision)
+}
+
+/// Adds the children, and what else the parent's own fields do not show.
+fn describe(machine: &Machine<'_>, candidate: &mut Candidate) -> Result<(), Failure> {
+    let Machine { caches, parent, .. } = *machine;
+    candidate.kubectl_name = machine.kubectl_name();
+    candidate.is_recreating = parent.notes.has_recreation();
+    candidate.has_failed_here = machine.memory.has_failed;
+    for child in &machine.run.children.applied {
+        let resource = caches.resource(&child.id);
+        let object = child.masked(ROLLOUT_CHILD_FIELDS)?.unwrap_or_default();
+        let mut stored = StoredChild::new(child_id(&parent.key, resource, &child.id.key), resource, &object);
+        stored.is_ready = caches.readiness(child).is_ok_and(|readiness| readiness.is_ready());
+        stored.is_applied = true;
+        candidate.children.push(stored);
+    }
+    let applied: BTreeSet<String> = candidate.children.iter().map(|child| child.id.clone()).collect();
+    for is_orphan in [false, true] {
+        // A restored parent may have no status, but it is not new.
+        if is_orphan && !candidate.is_empty() {
+            break;
+        }
+        for (kind, cache) in caches.kinds() {
+            candidate.add_kind(cache.resource());
+            let objects = match is_orphan {
+                false => cache.children(&parent.reference.uid, &parent.manager)?,
+                true => cache.orphans(&parent.key, &parent.manager)?,
+            };
+            for (key, object) in objects {
+                let id = child_id(&parent.key, cache.resource(), &key);
+                if !applied.contains(&id) {
+                    let mut stored = StoredChild::new(id, cache.resource(), &object.masked(ROLLOUT_CHILD_FIELDS)?);
+                    let child = caches.child_state(ChildRef { kind, key }, ChildContent::Cached(object));
+                    stored.is_ready = caches.readiness(&child)?.is_ready();
+                    stored.is_orphan = is_orphan;
+                    candidate.children.push(stored);
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+fn not_kept(machine: &Machine<'_>, holder: &str) -> Failure {
+    let members = "type, status, reason, message, observedGeneration and lastTransitionTime";
+    Failure::Refused(cannot(machine, &format!("{holder} must keep status.conditions, with {members}")))
+}
+
+fn cannot(machine: &Machine<'_>, why: &str) -> String {
+    format!("cannot roll out {}: {why}", machine.parent.key)
+}

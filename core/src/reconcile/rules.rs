@@ -1,0 +1,70 @@
+//! [`Rules`]: how the reconciles of one controller differ from those of another.
+
+use crate::object::Resource;
+use crate::time::Duration;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// The settings of a `Reconciler`. The adapters' type of that name documents them.
+#[derive(Default)]
+pub struct Policy {
+    /// The type of the condition that the library writes; `None` if it writes none.
+    pub ready_type: Option<String>,
+    /// The kinds that may be pruned although they hold data.
+    pub prunable: Vec<Resource>,
+    /// The finalizer that the cleanup belongs to.
+    pub finalizer: Option<String>,
+    /// Finalizers of earlier releases.
+    pub retired_finalizers: Vec<String>,
+    /// When a cleanup gives up, counted from the start of the deletion.
+    pub cleanup_deadline: Option<Duration>,
+}
+
+impl Policy {
+    /// The controller's finalizers, current and retired.
+    pub fn finalizers(&self) -> impl Iterator<Item = &String> {
+        self.finalizer.iter().chain(&self.retired_finalizers)
+    }
+}
+
+/// The rules of one controller.
+pub struct Rules {
+    /// The resource of the parents.
+    pub parents: Resource,
+    /// It is empty in the older forms.
+    pub policy: Policy,
+    /// The library prunes and writes the status when the reconciler has ended. In the older forms, the reconciler calls
+    /// `prune_children` and `set_status`, and the latter states all fields.
+    pub concludes: bool,
+    /// A child with data is neither pruned nor created twice, and random contents are not written again and again.
+    pub(super) protects_data: bool,
+    /// Every change needs a slot of the rollout. In the older forms, only those after `may_roll_out` do.
+    pub(super) gates_every_change: bool,
+    /// `status.observedGeneration` is this controller's.
+    pub(super) writes_generation: bool,
+}
+
+impl Rules {
+    /// The rules of a `Reconciler`, or without a `policy` those of the older forms.
+    pub fn new(parents: Resource, policy: Option<Policy>, writes_generation: bool) -> Self {
+        let is_reconciler = policy.is_some();
+        Rules {
+            parents,
+            policy: policy.unwrap_or_default(),
+            concludes: is_reconciler,
+            protects_data: is_reconciler,
+            gates_every_change: is_reconciler,
+            writes_generation,
+        }
+    }
+
+    /// True if each reconcile ends with a write of the condition `Ready`.
+    pub fn writes_ready(&self) -> bool {
+        self.policy.ready_type.is_some()
+    }
+
+    /// The type of the condition that says whether a parent is ready.
+    pub(super) fn ready_type(&self) -> &str {
+        self.policy.ready_type.as_deref().unwrap_or("Ready")
+    }
+}

@@ -1,0 +1,22 @@
+//! Drives the core's reconcile machine: gives it the caches and the time, sends its requests, and reports its notices.
+//!
+//! `session` has the loop. `state`, `kinds` and `fleet` are the caches, `requests` and `notices` carry out what the machine
+//! returns, and `host` has all that they need of the controller and the adapter.
+
+mod applied;
+pub(crate) mod details;
+pub(crate) mod fleet;
+mod former_parents;
+pub(crate) mod host;
+pub(crate) mod kinds;
+mod notices;
+pub(crate) mod read_source;
+pub(crate) mod requests;
+pub(crate) mod response;
+pub(crate) mod run;
+pub(crate) mod session;
+pub(crate) mod state;
+mod tracker;
+
+pub use applied::AppliedChild;
+pub use host::{Pending, SendRequest, run_blocking};

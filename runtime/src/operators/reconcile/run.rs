@@ -1,0 +1,88 @@
+//! [`RunState`]: one reconcile, as its concurrent calls share it.
+
+use super::host::SendRequest;
+use crate::api::plan_log::PlanEntry;
+use crate::observe::ChildChange;
+use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::sync::{Arc, Mutex};
+use informer_core::__private::Parent;
+use informer_core::__private::reconcile::{Cached, Caches, Reconcile, Traffic};
+use informer_core::object::OwnerError;
+use informer_core::{Key, Obj, Object, Version};
+use serde::Serialize;
+
+/// One reconcile. A context can keep it after it has ended.
+pub(crate) struct RunState {
+    /// The key of the parent.
+    pub(crate) key: Key,
+    /// Where its writes are recorded, if it is part of a plan.
+    pub(crate) plan: Option<PlanEntry>,
+    /// Locked for one step, never for a request. A step may call a readiness rule, so the client's hooks must not take it.
+    pub(crate) machine: Mutex<Reconcile>,
+    pub(crate) traffic: Mutex<Traffic>,
+    /// The response to the last write to the parent, until it has replaced one read.
+    pub(crate) parent_response: Mutex<Option<Vec<u8>>>,
+    /// For `cx.child_changes`.
+    pub(crate) changes: Mutex<Vec<ChildChange>>,
+    /// The parent that the last call was given, with its version. Describing it reads all of its annotations.
+    described: Mutex<Option<(Version, Arc<Parent>)>>,
+    has_ended: AtomicBool,
+}
+
+impl RunState {
+    pub(crate) fn new(key: Key, caches: Option<&dyn Caches>, plan: Option<PlanEntry>) -> Self {
+        RunState {
+            key,
+            machine: Mutex::new(Reconcile::new(caches, plan.is_some())),
+            plan,
+            traffic: Mutex::default(),
+            parent_response: Mutex::default(),
+            changes: Mutex::default(),
+            described: Mutex::default(),
+            has_ended: AtomicBool::new(false),
+        }
+    }
+
+    pub(crate) fn end(&self) {
+        self.has_ended.store(true, Ordering::SeqCst);
+        self.machine.lock().end();
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.has_ended.load(Ordering::SeqCst)
+    }
+}
+
+/// A parent of any type.
+pub(crate) trait Describe: Send + Sync {
+    fn describe(&self, run: &RunState, manager: &Arc<str>) -> Result<Arc<Parent>, OwnerError>;
+}
+
+impl<T: Object> Describe for Obj<T> {
+    fn describe(&self, run: &RunState, manager: &Arc<str>) -> Result<Arc<Parent>, OwnerError> {
+        let mut described = run.described.lock();
+        if let Some((version, parent)) = &*described
+            && self.version() == *version
+            && self.uid() == *parent.reference.uid
+        {
+            return Ok(Arc::clone(parent));
+        }
+        let parent = Arc::new(Parent::new(self, Arc::clone(manager))?);
+        *described = Some((self.version().to_version(), Arc::clone(&parent)));
+        Ok(parent)
+    }
+}
+
+/// A parent whose status can be written.
+pub(crate) trait AnyParent: Cached + Describe {}
+
+impl<T: Object + Serialize> AnyParent for Obj<T> {}
+
+/// A reconcile that the library has begun. It is kept outside the reconciler's future, so that it can still be concluded after a
+/// panic or a timeout.
+#[derive(Clone)]
+pub(crate) struct ActiveRun {
+    pub(crate) run: Arc<RunState>,
+    pub(crate) client: Arc<dyn SendRequest>,
+    pub(crate) parent: Arc<dyn AnyParent>,
+}

@@ -1,0 +1,95 @@
+//! [`Session`]: drives one procedure of the machine to its end.
+//!
+//! The loop is written once, as a future. On threads every request blocks, so it finishes in its first poll.
+
+use super::applied::AppliedChild;
+use super::host::SendRequest;
+use super::notices::report;
+use super::requests::Sender;
+use super::run::{ActiveRun, Describe, RunState};
+use super::state::OperatorState;
+use crate::error::Error;
+use crate::sync::Arc;
+use informer_core::__private::Parent;
+use informer_core::__private::reconcile::{ApplyChild, Failure, Inputs, Machine, Procedure, Step};
+use informer_core::operator::Child;
+
+/// One call about the children or the status of a parent.
+pub(crate) struct Session {
+    pub(crate) state: Arc<OperatorState>,
+    pub(crate) parent: Arc<Parent>,
+    run: Arc<RunState>,
+    client: Arc<dyn SendRequest>,
+}
+
+impl Session {
+    /// `state` is `None` if the controller keeps none, or has stopped.
+    pub(crate) fn new(
+        state: Option<Arc<OperatorState>>,
+        run: &Arc<RunState>,
+        parent: &dyn Describe,
+        client: Arc<dyn SendRequest>,
+    ) -> Result<Self, Error> {
+        let refused = |why: &str| Session::refused(&run.key, why);
+        if run.has_ended() {
+            return Err(refused("the reconcile has ended"));
+        }
+        let Some((manager, state)) = state.and_then(|state| Some((state.field_manager.clone()?, state))) else {
+            return Err(refused("call Controller::field_manager"));
+        };
+        if state.is_duplicate {
+            return Err(refused("another controller of the same informer has the same field manager"));
+        }
+        let parent = parent.describe(run, &manager).map_err(|error| refused(&error.to_string()))?;
+        Ok(Session { state, parent, run: Arc::clone(run), client })
+    }
+
+    /// The session of the library's own part of a reconcile.
+    pub(crate) fn of(state: &Arc<OperatorState>, active: &ActiveRun) -> Result<Self, Error> {
+        Session::new(Some(Arc::clone(state)), &active.run, &*active.parent, Arc::clone(&active.client))
+    }
+
+    pub(crate) fn refused(parent: &dyn std::fmt::Display, why: &str) -> Error {
+        Error::Context(format!("cannot write the children or status of {parent}: {why}"))
+    }
+
+    /// Runs the procedure that `start` returns.
+    pub(crate) async fn drive<P: Procedure>(
+        &self,
+        start: impl FnOnce(&mut Machine<'_>) -> Result<P, Failure>,
+    ) -> Result<P::Output, Error> {
+        let sender = Sender { state: &self.state, run: &self.run, parent: &self.parent, client: &*self.client };
+        let mut step = self.step(|machine| machine.start(start))?;
+        loop {
+            let (request, procedure) = match step {
+                Step::Send(request, procedure) => (request, procedure),
+                Step::Done(result) => return Ok(result?),
+            };
+            // Boxed, so that the many calls without a request have a small future.
+            let response = Box::pin(sender.send(request)).await.map_err(Failure::from);
+            step = self.step(|machine| machine.resume(procedure, response))?;
+        }
+    }
+
+    /// Takes one step under the locks of the reconcile and of its parent's memory, and then reports the notices.
+    pub(crate) fn step<R>(&self, step: impl FnOnce(Machine<'_>) -> R) -> Result<R, Error> {
+        let host = self.state.host()?;
+        let memory = self.state.memory(&self.run.key);
+        let mut reconcile = self.run.machine.lock();
+        let traffic = self.run.traffic.lock().clone();
+        let inputs = Inputs { caches: &*self.state, parent: &self.parent, clocks: host.clocks(), traffic };
+        let result = step(Machine::new(&mut reconcile, &mut memory.lock(), inputs));
+        let notices = reconcile.take_notices();
+        drop(reconcile);
+        for notice in notices {
+            report(notice, &*host, &self.state, &self.run);
+        }
+        Ok(result)
+    }
+
+    pub(crate) async fn apply(&self, child: Child, is_parent_alive: bool) -> Result<AppliedChild, Error> {
+        let Session { state, parent, .. } = self;
+        let child = self.drive(|machine| ApplyChild::start(machine, &**state, parent, child, is_parent_alive)).await?;
+        Ok(AppliedChild { tracker: Arc::clone(&state.kinds[child.id.kind].tracker), child })
+    }
+}

@@ -1,0 +1,215 @@
+//! [`OperatorState`]: what a controller keeps for its children, tracked reads and status.
+
+use super::fleet::Fleet;
+use super::host::Host;
+use super::kinds::ChildKind;
+use super::read_source::ReadSource;
+use super::run::ActiveRun;
+use super::tracker::Owner;
+use crate::error::Error;
+use crate::informer::AnyCache;
+use crate::sync::atomic::Ordering;
+use crate::sync::{Arc, Mutex, OnceLock, Weak};
+use informer_core::__private::reconcile::{Caches, ChildCache, ChildRef, FleetCache, Limitation, ParentMemory, Rules};
+use informer_core::__private::{Dependencies, ReadinessRule};
+use informer_core::controller::{Finished, Verdict};
+use informer_core::time::{Duration, Time};
+use informer_core::{Key, Resource};
+use std::any::Any;
+use std::collections::{BTreeSet, HashMap, VecDeque};
+
+/// These two bound what the status page shows of one key.
+const MAX_RUNS: usize = 8;
+const MAX_ERROR_CHARS: usize = 300;
+
+/// What is known about former parents stays true, so this only frees its memory.
+const FORMER_PARENTS_LIFETIME: Duration = Duration::from_secs(600);
+
+/// Present in a controller that has a field manager, children or tracked reads, or is shown on a status page.
+pub(crate) struct OperatorState {
+    pub(crate) rules: Rules,
+    pub(crate) host: OnceLock<Weak<dyn Host>>,
+    pub(crate) primary: Weak<dyn AnyCache>,
+    pub(crate) field_manager: Option<Arc<str>>,
+    /// An earlier controller of the same informer has the same field manager.
+    pub(crate) is_duplicate: bool,
+    /// The `reportingController` of its Events.
+    pub(crate) event_source: Arc<str>,
+    /// The client's default namespace, for an Event that the parent's no longer accepts.
+    pub(crate) own_namespace: String,
+    pub(crate) kinds: Vec<ChildKind>,
+    pub(crate) fleet: Option<Fleet>,
+    pub(crate) reads: Vec<Arc<ReadSource>>,
+    pub(crate) records_runs: bool,
+    /// No other lock is taken under it.
+    pub(crate) records: Mutex<HashMap<Key, KeyRecord>>,
+    pub(crate) former_parents: Mutex<FormerParents>,
+    /// Those that were reported.
+    pub(crate) limitations: Mutex<BTreeSet<Limitation>>,
+}
+
+/// What is kept for one key, until its object is deleted or the Lease is lost.
+#[derive(Default)]
+pub(crate) struct KeyRecord {
+    memory: Option<Arc<Mutex<ParentMemory>>>,
+    pub(crate) active: Option<ActiveRun>,
+    /// The newest is first.
+    pub(super) runs: VecDeque<RunRecord>,
+}
+
+#[cfg_attr(not(feature = "http-server"), allow(dead_code))]
+pub(super) struct RunRecord {
+    pub(super) at: Time,
+    pub(super) duration: Duration,
+    pub(super) trigger: u16,
+    pub(super) error: Option<Box<str>>,
+}
+
+/// What lists have shown about the parents that kept children name.
+#[derive(Default)]
+pub(crate) struct FormerParents {
+    /// The key of each parent, or `None` if it is gone, by the namespace of the children and the parent's uid.
+    pub(super) answers: HashMap<(String, String), Option<Key>>,
+    pub(super) listed: Time,
+}
+
+impl OperatorState {
+    /// Connects the state to its controller, before the first reconcile. A later rule for a resource replaces an earlier one.
+    pub(crate) fn attach(&self, host: Weak<dyn Host>, rules: &[(Resource, ReadinessRule)]) {
+        for ChildKind { resource, tracker, .. } in &self.kinds {
+            let rule = rules.iter().rfind(|(of, _)| of.group == resource.group && of.plural == resource.plural);
+            let rule = rule.map(|(_, rule)| rule.clone());
+            let parents = self.rules.parents.clone();
+            _ = tracker.owner.set(Owner { host: host.clone(), manager: self.field_manager.clone(), parents, rule });
+        }
+        _ = self.host.set(host);
+    }
+
+    pub(super) fn host(&self) -> Result<Arc<dyn Host>, Error> {
+        self.host.get().and_then(Weak::upgrade).ok_or(Error::Stopped)
+    }
+
+    pub(crate) fn manager(&self) -> &str {
+        self.field_manager.as_deref().unwrap_or_default()
+    }
+
+    pub(crate) fn memory(&self, key: &Key) -> Arc<Mutex<ParentMemory>> {
+        Arc::clone(self.records.lock().entry(key.clone()).or_default().memory.get_or_insert_default())
+    }
+
+    /// `None` for a key about which the machine has taken no step.
+    pub(crate) fn known_memory(&self, key: &Key) -> Option<Arc<Mutex<ParentMemory>>> {
+        self.records.lock().get(key)?.memory.clone()
+    }
+
+    pub(super) fn memories(&self) -> Vec<(Key, Arc<Mutex<ParentMemory>>)> {
+        self.records.lock().iter().filter_map(|(key, record)| Some((key.clone(), record.memory.clone()?))).collect()
+    }
+
+    /// Call it before the key can run again.
+    pub(crate) fn finish_reads(&self, key: &Key, verdict: &Verdict) {
+        let succeeded = matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
+        self.remove_reads(key, |dependencies| dependencies.finish(key, succeeded));
+    }
+
+    /// Calls `remove` with the dependencies on each source, under their lock.
+    fn remove_reads(&self, key: &Key, remove: impl Fn(&mut Dependencies)) {
+        for source in &self.reads {
+            source.remove_reads(key, &remove);
+        }
+        for kind in &self.kinds {
+            remove(&mut kind.waiting.lock());
+        }
+    }
+
+    /// Lets every delayed repair go ahead, and every child count as settled. For the test kit.
+    pub(crate) fn skip_delays(&self) {
+        for (_, memory) in self.memories() {
+            memory.lock().skip_delays();
+        }
+        for kind in &self.kinds {
+            kind.tracker.memory.lock().skip_delays();
+        }
+    }
+
+    /// How many informers of `resource` were passed to `Controller::reads`. For the test kit.
+    pub(crate) fn read_sources(&self, resource: &str) -> usize {
+        self.reads.iter().filter(|source| source.cache.scope().resource.to_string() == resource).count()
+    }
+
+    pub(crate) fn finished(&self, finished: &Finished, trigger: u16) {
+        if self.records_runs {
+            let has_failed = !matches!(finished.verdict, Verdict::Done | Verdict::RequeueAfter(_));
+            let error = has_failed.then(|| finished.to_string().chars().take(MAX_ERROR_CHARS).collect());
+            let mut records = self.records.lock();
+            let runs = &mut records.entry(finished.key.clone()).or_default().runs;
+            runs.truncate(MAX_RUNS - 1);
+            runs.push_front(RunRecord { at: finished.at, duration: finished.duration, trigger, error });
+        }
+        if self.field_manager.is_some() {
+            let is_cached = |child: &ChildRef| self.kinds[child.kind].cache.has_object(&child.key, None);
+            self.memory(&finished.key).lock().finished(&finished.verdict, is_cached);
+        }
+        let mut former_parents = self.former_parents.lock();
+        if finished.at.since(former_parents.listed) > FORMER_PARENTS_LIFETIME {
+            former_parents.answers = HashMap::new();
+        }
+        drop(former_parents);
+        self.forget_if_deleted(&finished.key);
+    }
+
+    /// Keeps the last state of a deleted child of `parent`. `object` is an `Obj` from the informer of the kind `resource`.
+    pub(crate) fn child_deleted(&self, parent: &Key, resource: &Resource, child: &Key, object: &dyn Any) {
+        for (index, kind) in self.kinds.iter().enumerate().filter(|(_, kind)| kind.resource == *resource) {
+            if let Some(object) = kind.objects.as_cached(object).filter(|_| kind.covers(child.namespace())) {
+                self.memory(parent).lock().child_deleted(&ChildRef { kind: index, key: child.clone() }, object);
+            }
+        }
+        self.forget_if_deleted(parent);
+    }
+
+    pub(crate) fn forget_if_deleted(&self, key: &Key) {
+        let primary = self.primary.upgrade();
+        let is_deleted = || primary.as_ref().is_none_or(|primary| !primary.has_object(key, None));
+        if !is_deleted() {
+            return;
+        }
+        self.records.lock().remove(key);
+        self.remove_reads(key, |dependencies| {
+            // Checked again under the lock, because a new object of this name may be registering its reads.
+            if is_deleted() {
+                dependencies.forget(key);
+            }
+        });
+    }
+}
+
+impl Caches for OperatorState {
+    fn rules(&self) -> &Rules {
+        &self.rules
+    }
+
+    fn kind(&self, index: usize) -> &dyn ChildCache {
+        &self.kinds[index]
+    }
+
+    fn kind_count(&self) -> usize {
+        self.kinds.len()
+    }
+
+    fn fleet(&self) -> Option<&dyn FleetCache> {
+        Some(self.fleet.as_ref()?)
+    }
+
+    fn install_changes(&self) -> u64 {
+        self.kinds.iter().map(|kind| kind.cache.status().install_changes.load(Ordering::SeqCst)).sum()
+    }
+
+    fn parent_lists(&self) -> u64 {
+        self.primary.upgrade().map_or(0, |primary| primary.status().lists.load(Ordering::Relaxed))
+    }
+
+    fn are_parents_absent(&self) -> bool {
+        self.primary.upgrade().is_some_and(|primary| primary.status().is_absent())
+    }
+}

@@ -1,6 +1,7 @@
 //! What is noted about a parent that waits, and why it may not be ready.
 
 use super::Case;
+use crate::escape::ShellWord;
 use crate::operator::readiness::Readiness;
 use crate::operator::rollout::ROLLOUT_ANNOTATION;
 use crate::operator::rollout::candidate::AWAITING_REPAIR;
@@ -51,8 +52,8 @@ impl Case<'_> {
     }
 
     pub(super) fn release_command(&self) -> String {
-        let name = &self.parent.kubectl_name;
-        format!("kubectl annotate --overwrite {name} {ROLLOUT_ANNOTATION}=release:{}", self.rules.revision())
+        let annotation = ShellWord(format!("{ROLLOUT_ANNOTATION}=release:{}", self.rules.revision()));
+        format!("kubectl annotate --overwrite {} {annotation}", self.parent.kubectl_name)
     }
 
     /// True if its last reconcile may have applied only a part of its spec, which its stored children do not show.

@@ -8,6 +8,8 @@ pub use crate::controller::dispatch::{cancel_delay, enqueue_after, skip_delays_u
 pub use crate::controller::echoes::{Echoes, ParentUpdate, ParentWrite};
 pub use crate::controller::ending::{AfterCleanup, Conclusion, ReconcileFacts, failure_cause};
 pub use crate::controller::outcome::describe_failure;
+pub use crate::decode::codec::decode_as_parents;
+pub use crate::decode::parent::{Probe, decode_parent, decode_status_fields, probe};
 pub use crate::escape::ShellWord;
 pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds, cluster_wide_with_fallback};
 pub use crate::leader::term::{ABORT_TIMEOUT, Activity, Holder, Term, TermAction, TermState};

@@ -1,6 +1,7 @@
 //! Converts an encoded object to the value that the cache stores.
 
 use super::managed_fields::{strip_json, strip_protobuf};
+use super::parent::{Probe, decode_with};
 use crate::object::{DecodeError, Object, Resource, Schema, repair_utf8};
 use crate::wire::Accept;
 use alloc::borrow::Cow;
@@ -35,6 +36,8 @@ struct Options {
     schema: Option<Schema>,
     metadata_only: bool,
     keep_managed_fields: bool,
+    /// Present if the objects are the parents of a `Reconciler`.
+    parent_probe: Option<Probe>,
 }
 
 impl<T> Clone for Codec<T> {
@@ -60,6 +63,7 @@ impl<T: Object> Codec<T> {
             schema: T::protobuf_schema(&resource),
             metadata_only: T::is_metadata_only(),
             keep_managed_fields: true,
+            parent_probe: None,
         };
         Codec { resource, build: Arc::new(build), same: T::is_same, options }
     }
@@ -138,6 +142,13 @@ impl<T> Codec<T> {
     ///
     /// If the JSON does not fit the type, or the transform rejects it.
     pub fn build(&self, json: &[u8]) -> Result<T, DecodeError> {
+        match self.options.parent_probe {
+            Some(probe) => decode_with(json, probe, &|json| self.build_exactly(json)),
+            None => self.build_exactly(json),
+        }
+    }
+
+    fn build_exactly(&self, json: &[u8]) -> Result<T, DecodeError> {
         let stripped = if self.options.keep_managed_fields { None } else { strip_json(json) };
         (self.build)(stripped.as_deref().unwrap_or(json), None, &self.resource)
     }
@@ -151,6 +162,11 @@ impl<T> Codec<T> {
         let stripped = if self.options.keep_managed_fields { None } else { strip_protobuf(bytes) };
         (self.build)(stripped.as_deref().unwrap_or(bytes), self.options.schema, &self.resource)
     }
+}
+
+/// Makes `codec` read the status in JSON as `decode_parent` does. `probe` is that of `T`.
+pub fn decode_as_parents<T>(codec: &mut Codec<T>, probe: Probe) {
+    codec.options.parent_probe = Some(probe);
 }
 
 impl<T> fmt::Debug for Codec<T> {

@@ -9,9 +9,10 @@
 //! [`part`]: DecodeJob::part
 //! [`join`]: DecodeJob::join
 
-mod codec;
+pub(crate) mod codec;
 mod job;
 mod managed_fields;
+pub(crate) mod parent;
 mod salvage;
 
 pub use crate::guard::{Guard, NoGuard};

@@ -1,10 +1,9 @@
 //! [`ParentStatus`]: a ready-made type for the status of a custom resource.
 
 use super::report::with_defaults;
+use crate::decode::parent::decode_status_fields;
 use crate::object::Condition;
-use crate::object::json::decode_json;
 use crate::operator::json::to_json;
-use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::ops::Deref;
 use serde::de::{DeserializeOwned, Error};
@@ -13,7 +12,8 @@ use serde_json::{Map, Value};
 
 /// The status of a custom resource: its conditions, `observedGeneration`, and your own fields `F`, to which it dereferences.
 ///
-/// A field that is not stored yet has its default, so a release can add one. Change the fields with `cx.report`.
+/// A field that is not stored yet has its default, so a release can add one. A value that does not fit, such as an enum
+/// variant of a newer release, reads as `None` or the default, and stays stored. Change the fields with `cx.report`.
 ///
 /// ```
 /// use informer_core::operator::ParentStatus;
@@ -51,7 +51,7 @@ struct Stored {
 impl<F> ParentStatus<F> {
     /// The generation of the parent in the last reconcile that has ended.
     pub fn observed_generation(&self) -> Option<i64> {
-        self.stored.observed_generation
+        self.stored.observed_generation.filter(|generation| *generation != 0)
     }
 
     /// The condition of this type, such as `Ready`.
@@ -80,9 +80,9 @@ impl<'de, F: Default + DeserializeOwned + Serialize> Deserialize<'de> for Parent
         if stored.fields.is_empty() {
             return Ok(ParentStatus { stored, fields: F::default() });
         }
-        let fields = with_defaults(to_json(&F::default()).map_err(D::Error::custom)?, stored.fields.iter());
-        let fields = decode_json(fields.to_string().as_bytes()).map_err(D::Error::custom)?;
-        Ok(ParentStatus { stored, fields })
+        let defaults = to_json(&F::default()).map_err(D::Error::custom)?;
+        let fields = decode_status_fields(with_defaults(defaults.clone(), stored.fields.iter()), &defaults);
+        Ok(ParentStatus { stored, fields: fields.map_err(D::Error::custom)? })
     }
 }
 
@@ -123,8 +123,8 @@ mod tests {
     }
 
     #[test]
-    fn field_of_the_wrong_type_is_named() {
-        let error = serde_json::from_value::<ParentStatus<Fields>>(json!({"members": "three"})).unwrap_err();
-        assert!(error.to_string().contains("members"), "{error}");
+    fn field_of_the_wrong_type_has_its_default() {
+        let status: ParentStatus<Fields> = serde_json::from_value(json!({"members": "three", "leader": 1})).unwrap();
+        assert_eq!((status.members, status.leader, &json!(status)["members"]), (0, 1, &json!("three")));
     }
 }

@@ -65,7 +65,16 @@ macro_rules! __reconciler {
             ///
             /// # Status
             ///
-            /// A status type of your own works in place of `ParentStatus`, if it accepts a status that has only conditions.
+            /// A status type of your own works in place of `ParentStatus`. It sees as much of the stored status as fits:
+            ///
+            /// - The [default of the CRD](crate::Operator::crd) is no status. Neither is one that lacks a required field, and has none of
+            ///   the type's fields apart from `observedGeneration`.
+            /// - A value that does not fit, such as an enum variant of a newer release, counts as missing. It stays stored until the
+            ///   reconciler changes that field, or the list that contains it.
+            /// - A missing required field is empty, zero, or the first variant of its enum. If its type accepts no such value, and other
+            ///   fields of yours are stored, the parent is not reconciled, and `Ready` names the field. An `Option` avoids that.
+            ///
+            /// This applies to the parents' informer, and not to other informers or to calls of the client.
             ///
             /// If the status write fails, the reported fields are logged, kept in memory, and written before the reconciler runs
             /// again. If the server refuses a value, the others are stored, `Ready` says so, and the reconcile is not retried;

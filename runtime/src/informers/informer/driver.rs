@@ -604,6 +604,9 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 }
                 Output::Decode(mut job) => {
                     self.wake();
+                    if let Some(probe) = self.inner.parent_probe.get() {
+                        informer_core::__private::decode_as_parents(&mut self.codec, *probe);
+                    }
                     job.hash_for(&self.codec);
                     // If an index is removed during the decode, this may be the last reference to its function.
                     let indexers = Quiet::new(self.inner.store.read(|store| {

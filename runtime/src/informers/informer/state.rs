@@ -8,7 +8,8 @@ use crate::cache::store::SharedStore;
 use crate::handler::Channel;
 use crate::observe::Observed;
 use crate::sync::atomic::{AtomicU64, Ordering};
-use crate::sync::{Arc, Mutex, Weak};
+use crate::sync::{Arc, Mutex, OnceLock, Weak};
+use informer_core::__private::Probe;
 use informer_core::Resource;
 use informer_core::informer::HandlerId;
 use informer_core::informer::registry::Scope;
@@ -61,6 +62,8 @@ pub(crate) struct Inner<T> {
     /// Set if each namespace has its own watch, or gets one when a cluster-wide list is forbidden.
     pub(crate) namespaces: Option<Arc<NamespaceSet>>,
     pub(crate) registry: Weak<dyn RegistryRef<T>>,
+    /// Set once a `Reconciler` has these objects as its parents. Another user may have created the informer.
+    pub(crate) parent_probe: OnceLock<Probe>,
     /// The name of the format of saved objects.
     pub(super) schema: String,
     pub(super) next_handler: AtomicU64,
@@ -115,6 +118,7 @@ impl<T: Send + Sync + 'static> Inner<T> {
             scope,
             shard: spec.config.reflector.shard,
             registry,
+            parent_probe: OnceLock::new(),
             schema: spec.saved_as().to_string(),
             next_handler: AtomicU64::new(1),
             shared: Arc::clone(shared),

@@ -13,7 +13,7 @@ use crate::reconcile::fleet::Fleet;
 use crate::reconcile::read_source::ReadSource;
 use crate::sync::Arc;
 use crate::workqueue::RateLimiter;
-use informer_core::__private::RolloutRules;
+use informer_core::__private::{RolloutRules, probe};
 use informer_core::__private::reconcile::Policy;
 use informer_core::controller::{Mapper, Predicate, Readiness, Rollout};
 use informer_core::operator::Need;
@@ -262,6 +262,7 @@ impl<T: Object> ControllerBuilder<T> {
         self.settings.skips_deletions = true;
         self.settings.replaces_slow_workers = true;
         self.settings.policy = Some(policy);
+        self.primary.0.parent_probe.get_or_init(|| probe::<T>);
         self
     }
 

@@ -8,7 +8,7 @@ use crate::reconcile::session::Session;
 use crate::reconcile::{AppliedChild, Pending, SendRequest};
 use crate::sync::Arc;
 use informer_core::__private::reconcile::{Cached, MayRollOut, Prune, SetStatus};
-use informer_core::__private::{READINESS_FIELDS, RECONCILE_FAILED, StatusReport, StatusUpdate, decode_json};
+use informer_core::__private::{READINESS_FIELDS, RECONCILE_FAILED, StatusReport, StatusUpdate, decode_parent, decode_status_fields};
 use informer_core::object::{Condition, Meta};
 use informer_core::operator::{Child, Readiness};
 use informer_core::{Key, Obj, Object, Resource};
@@ -137,12 +137,12 @@ fn reported_fields(
     scope: Option<&ReconcileScope>,
     parent: &dyn Cached,
     defaults: &dyn erased_serde::Serialize,
-) -> Result<Vec<u8>, Error> {
+) -> Result<(Value, Value), Error> {
     let parent = parent.masked(READINESS_FIELDS)?;
     let defaults = serde_json::to_value(defaults);
     report(scope, |report| {
         let defaults = defaults.map_err(|error| error.to_string())?;
-        Ok(report.fields(&parent["status"], defaults).to_string().into_bytes())
+        Ok((report.fields(&parent["status"], defaults.clone()), defaults))
     })
 }
 
@@ -164,7 +164,7 @@ fn report_edit(
 type RoundTrip = fn(&[u8]) -> Result<Value, String>;
 
 fn round_trip<T: Object + Serialize>(json: &[u8]) -> Result<Value, String> {
-    let parent = T::decode(json, &T::resource()).map_err(|error| error.to_string())?;
+    let parent: T = decode_parent(json, &T::resource()).map_err(|error| error.to_string())?;
     serde_json::to_value(&parent as &dyn erased_serde::Serialize).map_err(|error| error.to_string())
 }
 
@@ -220,19 +220,20 @@ impl<T> Context<T> {
 impl<T: Object> Context<T> {
     /// Changes fields of the parent's status. The library writes them when the reconcile ends, however it ends.
     ///
-    /// `edit` receives the stored fields, with defaults for those that are missing. Only what it changes is written, so a field
-    /// stays until it is set to `None`. To write at once, call `set_status(&parent, (), [])` afterwards.
+    /// `edit` receives the stored fields, with defaults for those that are missing or do not fit. Only what it changes is
+    /// written, so a field stays until it is set to `None`. To write at once, call `set_status(&parent, (), [])` afterwards.
     ///
     /// # Errors
     ///
-    /// If the stored fields do not fit `F`, the parent's type lacks a reported one, or the controller was not started with `Controller::reconcile`.
+    /// If `F` is not a struct, the parent's type lacks a reported field, or the controller was not started with `Controller::reconcile`.
     pub fn report<F>(&self, parent: &Obj<T>, edit: impl FnOnce(&mut F)) -> Result<(), Error>
     where
         T: Serialize,
         F: Default + DeserializeOwned + Serialize,
     {
-        let mut fields: F = reported_fields(self.reconcile(), parent, &F::default())
-            .and_then(|json| report(self.reconcile(), |_| decode_json(&json).map_err(|error| error.to_string())))?;
+        let (stored, defaults) = reported_fields(self.reconcile(), parent, &F::default())?;
+        let mut fields: F =
+            report(self.reconcile(), |_| decode_status_fields(stored, &defaults).map_err(|error| error.to_string()))?;
         let before = serde_json::to_vec(&fields as &dyn erased_serde::Serialize);
         edit(&mut fields);
         report_edit(self.reconcile(), before, &fields)?;

@@ -10,6 +10,7 @@ use crate::reconcile::SendRequest;
 use crate::reconcile::run::{ActiveRun, AnyParent};
 use crate::reconcile::session::Session;
 use crate::sync::Arc;
+use informer_core::__private::decode_parent;
 use informer_core::__private::reconcile::{Begin, Begun, Conclude, Function, WriteReport, dynamic};
 use informer_core::controller::{End, Outcome, Overdue, ReconcileError, Verdict};
 use informer_core::store::Lookup;
@@ -67,7 +68,7 @@ impl<T: Object + Serialize> Functions<T> {
     }
 
     fn decode(&self, newer: &Obj<DynamicObject>) -> Result<Obj<T>, Error> {
-        match T::decode(newer.json().as_bytes(), &self.resource) {
+        match decode_parent(newer.json().as_bytes(), &self.resource) {
             Ok(object) => Ok(Obj::new(newer.key(), newer.uid(), newer.version().to_version(), object)),
             Err(error) => Err(Error::Context(undecodable(&error))),
         }

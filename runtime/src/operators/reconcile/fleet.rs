@@ -9,7 +9,7 @@ use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex};
 use informer_core::__private::reconcile::{Cached, ChildCache, Failure, FleetCache};
 use informer_core::__private::{
-    Candidate, ParentCache, ROLLOUT_FIELDS, RolloutPhase, RolloutRules, RolloutState, Slots,
+    Candidate, ParentCache, ROLLOUT_FIELDS, RolloutPhase, RolloutRules, RolloutState, Slots, decode_parent,
 };
 use informer_core::object::Meta;
 use informer_core::time::Duration;
@@ -69,7 +69,7 @@ impl<T: Object + Serialize> Parents for Indexed<T> {
     }
 
     fn as_cached(&self, object: &Value) -> Option<Value> {
-        Obj::of(T::decode(object.to_string().as_bytes(), &self.resource).ok()?)?.masked(ROLLOUT_FIELDS).ok()
+        Obj::of(decode_parent::<T>(object.to_string().as_bytes(), &self.resource).ok()?)?.masked(ROLLOUT_FIELDS).ok()
     }
 }
 

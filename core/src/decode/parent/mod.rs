@@ -1,0 +1,141 @@
+//! Decodes the parent of a `Reconciler`, which sees as much of a written status as fits its type.
+//!
+//! | Stored | Decoded |
+//! |---|---|
+//! | Only the CRD's default | No status |
+//! | A status that does not fit, and has none of the type's fields apart from `observedGeneration` | No status |
+//! | A value that does not fit, such as a newer enum variant | As if it were missing |
+//! | No value for a required field | A stand-in: an empty value, or an enum's first variant |
+//!
+//! A reconcile writes only what it changes, so the server keeps its values. Outside the status, every error stays one.
+
+mod probe;
+#[cfg(test)]
+mod tests;
+
+pub use probe::{Probe, probe};
+
+use crate::object::json::decode_json;
+use crate::object::{DecodeError, Object, Resource};
+use alloc::collections::BTreeMap;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+/// Each edit deserializes the object again. A field takes one edit, or a few if it needs a stand-in.
+const MAX_EDITS: usize = 2_000;
+
+/// Decodes a parent as the cache of its `Reconciler` does.
+pub fn decode_parent<T: Object>(json: &[u8], resource: &Resource) -> Result<T, DecodeError> {
+    decode_with(json, probe::<T>, &|json| T::decode(json, resource))
+}
+
+/// Like [`decode_parent`], with another function in place of [`Object::decode`].
+pub(super) fn decode_with<T>(
+    json: &[u8],
+    probe: Probe,
+    decode: &dyn Fn(&[u8]) -> Result<T, DecodeError>,
+) -> Result<T, DecodeError> {
+    if let Some(Ok(parent)) = without_default_status(json).map(|json| decode(json.as_bytes())) {
+        return Ok(parent);
+    }
+    decode(json).or_else(|error| decode(with_fitting_status(json, probe).ok_or(error)?.as_bytes()))
+}
+
+/// Decodes the user's fields of a status. `defaults` has the first choice of stand-ins.
+pub fn decode_status_fields<F: DeserializeOwned>(mut fields: Value, defaults: &Value) -> Result<F, DecodeError> {
+    decode_json(fields.to_string().as_bytes()).or_else(|error| {
+        fit(&mut fields, "", defaults, probe::<F>).ok_or(error)?;
+        decode_json(fields.to_string().as_bytes())
+    })
+}
+
+/// Removes the status if it is only the default of the CRD.
+fn without_default_status(json: &[u8]) -> Option<String> {
+    // Spares every other parent a second parse. The server writes no spaces.
+    memchr::memmem::find(json, br#""observedGeneration":0"#)?;
+    let mut parent: Value = decode_json(json).ok()?;
+    let status = parent.as_object_mut()?.remove("status")?;
+    // The server also fills in the defaults of the user's fields, so the values alone cannot always tell.
+    let is_written = match parent["metadata"]["managedFields"].as_array() {
+        Some(entries) => entries.iter().any(|entry| entry["fieldsV1"].get("f:status").is_some()),
+        None => status.as_object()?.values().any(|value| !stand_ins().contains(value)),
+    };
+    (status["observedGeneration"] == 0 && !is_written).then(|| parent.to_string())
+}
+
+/// Edits the status of a parent that has failed to decode. `None` if that cannot help.
+fn with_fitting_status(json: &[u8], probe: Probe) -> Option<String> {
+    let mut parent: Value = decode_json(json).ok()?;
+    let misfit = probe(&parent).err()?;
+    let mut bare = parent.clone();
+    let status = bare.as_object_mut()?.remove("status")?;
+    let mut names = status.as_object()?.keys().map(String::as_str).filter(|name| *name != "observedGeneration");
+    let is_unread = misfit.status_fields.is_some_and(|fields| !names.clone().any(|name| fields.contains(&name)));
+    if is_unread && probe(&bare).is_ok() {
+        return Some(bare.to_string());
+    }
+    match fit(&mut parent, "/status", &Value::Null, probe) {
+        Some(()) => Some(parent.to_string()),
+        // Any other member may be the id of something that a reconciler without it would create again.
+        None => names.all(|name| name == "conditions").then(|| bare.to_string()),
+    }
+}
+
+/// Edits `document` below the pointer `root`, until `probe` finds no misfit there. `None` if that fails.
+///
+/// A misfit is removed. If it is then missed, each stand-in is tried. If none fits, its container is the misfit.
+fn fit(document: &mut Value, root: &str, defaults: &Value, probe: Probe) -> Option<()> {
+    let mut untried: BTreeMap<String, Vec<Value>> = BTreeMap::new();
+    let mut last_stand_in = String::new();
+    for _ in 0..MAX_EDITS {
+        let Some(misfit) = probe(document).err().filter(|it| it.pointer == root || is_below(&it.pointer, root)) else {
+            return Some(());
+        };
+        // serde buffers flattened fields and tagged enums, so their errors point only to the container.
+        let mut pointer =
+            if is_below(&last_stand_in, &misfit.pointer) { last_stand_in } else { misfit.locate(document) };
+        if document.pointer(&pointer).is_none() {
+            let default = defaults.pointer(&pointer).cloned();
+            untried.entry(pointer.clone()).or_insert_with(|| stand_ins().into_iter().chain(default).collect());
+        }
+        if let Some(values) = untried.get_mut(&pointer).filter(|_| misfit.unknown_variant.as_deref() == Some("")) {
+            for name in misfit.variants.iter().rev() {
+                values.extend(stand_ins().into_iter().map(|content| json!({*name: content})).chain([json!(name)]));
+            }
+        }
+        while untried.get(&pointer).is_some_and(Vec::is_empty) {
+            pointer.truncate(pointer.rfind('/')?);
+        }
+        untried.retain(|other, _| !is_below(other, &pointer));
+        let stand_in = untried.get_mut(&pointer).and_then(Vec::pop);
+        last_stand_in = if stand_in.is_some() { pointer.clone() } else { String::new() };
+        let (container, name) = pointer.rsplit_once('/').filter(|_| pointer != root)?;
+        set(document.pointer_mut(container)?, name, stand_in)?;
+    }
+    None
+}
+
+/// The values to try for a required field, from the last to the first.
+fn stand_ins() -> Vec<Value> {
+    let formatted = ["00000000-0000-0000-0000-000000000000", "about:blank", "0.0.0.0", "1970-01-01T00:00:00Z"];
+    [formatted.map(Value::from).into(), vec![json!([]), json!({}), json!(false), json!(0), json!("")]].concat()
+}
+
+/// Sets or removes a member, or removes an item. `segment` is escaped as in a JSON pointer.
+fn set(container: &mut Value, segment: &str, value: Option<Value>) -> Option<()> {
+    let name = segment.replace("~1", "/").replace("~0", "~");
+    match (container, value) {
+        (Value::Object(members), Some(value)) => drop(members.insert(name, value)),
+        (Value::Object(members), None) => members.retain(|other, _| *other != name),
+        (Value::Array(items), None) => drop(items.remove(name.parse().ok().filter(|index| *index < items.len())?)),
+        _ => return None,
+    }
+    Some(())
+}
+
+fn is_below(pointer: &str, container: &str) -> bool {
+    pointer.starts_with(&format!("{container}/"))
+}

@@ -1,0 +1,199 @@
+//! Finds the first value of a document that does not fit a type.
+//!
+//! An error of `serde_json` names a missing field or the expected variants only in its message. This deserializer accepts
+//! the same input, and its error keeps them.
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use core::{fmt, iter, slice};
+use serde::de::value::MapAccessDeserializer;
+use serde::de::{
+    DeserializeOwned, DeserializeSeed, Deserializer, Error, IntoDeserializer, MapAccess, SeqAccess, Visitor,
+};
+use serde_json::{Number, Value, map};
+
+type Names = &'static [&'static str];
+
+/// The function `probe` of one type.
+pub type Probe = fn(&Value) -> Result<(), Misfit>;
+
+/// Checks whether `document` fits `T`.
+pub fn probe<T: DeserializeOwned>(document: &Value) -> Result<(), Misfit> {
+    T::deserialize(Node(document)).map(drop)
+}
+
+/// A value that does not fit its type, or is missing.
+#[derive(Debug, Default)]
+pub struct Misfit {
+    /// A JSON pointer to the value, or to a container that serde has buffered.
+    pub(super) pointer: String,
+    pub(super) unknown_variant: Option<String>,
+    /// What was expected in place of `unknown_variant`.
+    pub(super) variants: Names,
+    /// The fields of the struct that has failed, until the error leaves its member.
+    fields: Option<Names>,
+    /// The fields of the document's `status`, if that is a struct and contains the misfit.
+    pub(super) status_fields: Option<Names>,
+}
+
+impl Misfit {
+    /// The pointer, or that of the member there which has the unknown variant.
+    pub(super) fn locate(&self, document: &Value) -> String {
+        let mut members = document.pointer(&self.pointer).and_then(Value::as_object).into_iter().flatten();
+        let member = self.unknown_variant.as_ref().and_then(|variant| members.find(|(_, value)| *value == variant));
+        self.pointer.clone() + &member.map(|(name, _)| segment(name)).unwrap_or_default()
+    }
+
+    fn inside(mut self, name: &str) -> Self {
+        self.pointer.insert_str(0, &segment(name));
+        self.status_fields = self.fields.take().filter(|_| name == "status");
+        self
+    }
+}
+
+fn segment(name: &str) -> String {
+    format!("/{}", name.replace('~', "~0").replace('/', "~1"))
+}
+
+impl Error for Misfit {
+    fn custom<T: fmt::Display>(_: T) -> Self {
+        Misfit::default()
+    }
+
+    fn missing_field(name: &'static str) -> Self {
+        Misfit::default().inside(name)
+    }
+
+    fn unknown_variant(variant: &str, variants: Names) -> Self {
+        Misfit { unknown_variant: Some(variant.into()), variants, ..Misfit::default() }
+    }
+}
+
+impl fmt::Display for Misfit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?} does not fit its type", self.pointer)
+    }
+}
+
+impl core::error::Error for Misfit {}
+
+struct Node<'de>(&'de Value);
+
+impl<'de> Deserializer<'de> for Node<'de> {
+    type Error = Misfit;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+        match self.0 {
+            Value::Null => visitor.visit_unit(),
+            Value::Bool(flag) => visitor.visit_bool(*flag),
+            Value::Number(number) => number.deserialize_any(visitor).map_err(Misfit::custom),
+            Value::String(text) => visitor.visit_borrowed_str(text),
+            Value::Array(items) => visitor.visit_seq(Items(items.iter().enumerate())),
+            Value::Object(members) => visitor.visit_map(Members(members.iter().peekable())),
+        }
+    }
+
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+        if self.0.is_null() { visitor.visit_none() } else { visitor.visit_some(self) }
+    }
+
+    fn deserialize_struct<V: Visitor<'de>>(self, _: &str, fields: Names, visitor: V) -> Result<V::Value, Misfit> {
+        let members = self.0.as_object().ok_or_else(Misfit::default)?;
+        visitor.visit_map(Members(members.iter().peekable())).map_err(|it| Misfit { fields: Some(fields), ..it })
+    }
+
+    fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Misfit> {
+        // Only serde_json can build a `RawValue`.
+        if name.starts_with("$serde_json") {
+            return self.0.deserialize_newtype_struct(name, visitor).map_err(Misfit::custom);
+        }
+        visitor.visit_newtype_struct(self)
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(self, _: &str, variants: Names, visitor: V) -> Result<V::Value, Misfit> {
+        match self.0 {
+            Value::String(variant) => visitor.visit_enum(variant.as_str().into_deserializer()),
+            Value::Object(members) if members.len() == 1 => {
+                visitor.visit_enum(MapAccessDeserializer::new(Members(members.iter().peekable())))
+            }
+            // A merge patch leaves a newer variant beside the one that it writes.
+            Value::Object(members) => {
+                let unknown = members.keys().find(|name| !variants.contains(&name.as_str()));
+                Err(unknown.map(|name| Misfit::default().inside(name)).unwrap_or_default())
+            }
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) => Err(Misfit::default()),
+        }
+    }
+
+    serde::forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit unit_struct seq tuple
+        tuple_struct map identifier ignored_any
+    }
+}
+
+struct Items<'de>(iter::Enumerate<slice::Iter<'de, Value>>);
+
+impl<'de> SeqAccess<'de> for Items<'de> {
+    type Error = Misfit;
+
+    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Misfit> {
+        let Some((index, item)) = self.0.next() else { return Ok(None) };
+        seed.deserialize(Node(item)).map(Some).map_err(|misfit| misfit.inside(&index.to_string()))
+    }
+}
+
+struct Members<'de>(iter::Peekable<map::Iter<'de>>);
+
+impl<'de> MapAccess<'de> for Members<'de> {
+    type Error = Misfit;
+
+    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Misfit> {
+        let Some((name, _)) = self.0.peek() else { return Ok(None) };
+        seed.deserialize(Name(name)).map(Some).map_err(|_| Misfit::default().inside(name))
+    }
+
+    fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Misfit> {
+        let (name, value) = self.0.next().ok_or_else(Misfit::default)?;
+        seed.deserialize(Node(value)).map_err(|misfit| misfit.inside(name))
+    }
+}
+
+/// The name of a member. As the key of a map, it may stand for a number.
+struct Name<'de>(&'de str);
+
+macro_rules! parse_number {
+    ($($method:ident)*) => {$(
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+            self.0.parse().and_then(|number: Number| number.$method(visitor)).map_err(Misfit::custom)
+        }
+    )*};
+}
+
+impl<'de> Deserializer<'de> for Name<'de> {
+    type Error = Misfit;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+        visitor.visit_borrowed_str(self.0)
+    }
+
+    fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+        visitor.visit_bool(self.0.parse().map_err(Misfit::custom)?)
+    }
+
+    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &str, visitor: V) -> Result<V::Value, Misfit> {
+        visitor.visit_newtype_struct(self)
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(self, _: &str, _: Names, visitor: V) -> Result<V::Value, Misfit> {
+        visitor.visit_enum(self.0.into_deserializer())
+    }
+
+    parse_number! {
+        deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64 deserialize_i128 deserialize_f32
+        deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64 deserialize_u128 deserialize_f64
+    }
+
+    serde::forward_to_deserialize_any! {
+        char str string bytes byte_buf option unit unit_struct seq tuple tuple_struct map struct identifier ignored_any
+    }
+}

@@ -1,0 +1,114 @@
+use super::*;
+use crate::object::{Condition, Metadata};
+use core::net::SocketAddr;
+use serde::{Deserialize, Serialize};
+
+#[derive(Deserialize, Serialize)]
+struct Parent<S> {
+    metadata: Metadata,
+    spec: u8,
+    status: S,
+}
+
+#[derive(Deserialize, Serialize)]
+enum Phase {
+    New,
+    Done,
+}
+
+#[derive(Deserialize, Serialize)]
+struct With<V> {
+    id: String,
+    value: V,
+}
+
+/// The status that the type `S` sees, or the error.
+fn seen_in<S: DeserializeOwned + Serialize>(parent: Value) -> Value {
+    let parent = decode_with::<Parent<S>>(parent.to_string().as_bytes(), probe::<Parent<S>>, &decode_json);
+    parent.map_or_else(|error| error.to_string().into(), |parent| json!(parent.status))
+}
+
+fn stored(owned: &str, status: &Value) -> Value {
+    json!({"metadata": {"managedFields": [{"fieldsV1": {owned: {}}}]}, "spec": 1, "status": status})
+}
+
+fn seen<S: DeserializeOwned + Serialize>(status: Value) -> Value {
+    seen_in::<Option<S>>(stored("f:status", &status))
+}
+
+/// What a field of the type `V` sees. The id beside it must stay.
+#[track_caller]
+fn field<V: DeserializeOwned + Serialize>(value: Value) -> Value {
+    let mut status = seen::<With<V>>(json!({"value": value, "id": "a"}));
+    assert_eq!(status["id"], "a", "{status}");
+    status["value"].take()
+}
+
+#[test]
+fn default_status_is_absent_until_it_is_written() {
+    let status = json!({"observedGeneration": 0, "id": "a", "value": 1});
+    assert_eq!(seen_in::<Option<Value>>(stored("f:spec", &status)), Value::Null);
+    assert_eq!(seen_in::<Option<Value>>(stored("f:status", &status)), status);
+    assert_eq!(seen_in::<With<u8>>(stored("f:spec", &status))["id"], "a");
+
+    let untracked = |status: &Value| seen_in::<Option<Value>>(json!({"metadata": {}, "spec": 1, "status": status}));
+    assert_eq!(untracked(&json!({"observedGeneration": 0, "conditions": []})), Value::Null);
+    assert_eq!(untracked(&status), status);
+}
+
+#[test]
+fn status_of_the_library_is_absent_unless_the_type_has_conditions() {
+    #[derive(Deserialize, Serialize)]
+    #[serde(deny_unknown_fields)]
+    struct Status<U> {
+        url: U,
+        conditions: Vec<Condition>,
+    }
+    let conditions = [Condition::new("Ready", false, "Waiting", "")];
+    let status = json!({"observedGeneration": 1, "conditions": conditions});
+    assert_eq!(seen::<With<u8>>(status.clone()), Value::Null);
+    assert_eq!(seen::<Status<String>>(status.clone()), json!({"url": "", "conditions": conditions}));
+    assert_eq!(seen::<Status<SocketAddr>>(status), Value::Null);
+}
+
+#[test]
+fn misfit_counts_as_missing_and_its_neighbours_stay() {
+    assert_eq!(field::<Option<Phase>>(json!("Newer")), Value::Null);
+    assert_eq!(field::<Option<Phase>>(json!({"Newer": {"a": 1}})), Value::Null);
+    assert_eq!(field::<Vec<Phase>>(json!(["Newer", "Newer", "Done"])), json!(["Done"]));
+    assert_eq!(field::<BTreeMap<u8, Phase>>(json!({"1": "Done", "2": "Newer", "a/~": "New"})), json!({"1": "Done"}));
+    assert_eq!(field::<Result<u8, u8>>(json!({"Newer": 1, "Err": 2})), json!({"Err": 2}));
+}
+
+#[test]
+fn required_field_gets_a_stand_in() {
+    assert_eq!(field::<Phase>(json!("Newer")), "New");
+    assert_eq!(field::<Result<u8, u8>>(json!("Newer")), json!({"Ok": 0}));
+    assert_eq!(field::<core::net::IpAddr>(json!(1)), "0.0.0.0");
+    assert_eq!(field::<With<Vec<u8>>>(json!(1)), json!({"id": "", "value": []}));
+    let items = json!([{"id": "b", "value": "Newer"}, {"id": "c"}]);
+    assert_eq!(field::<Vec<With<Phase>>>(items), json!([{"id": "b", "value": "New"}, {"id": "c", "value": "New"}]));
+}
+
+#[test]
+fn flattened_and_tagged_fields_are_fitted() {
+    #[derive(Deserialize, Serialize)]
+    struct Flat {
+        #[serde(flatten)]
+        inner: With<Phase>,
+    }
+    #[derive(Deserialize, Serialize)]
+    #[serde(tag = "type")]
+    enum Tagged {
+        Disk { size: u8 },
+    }
+    assert_eq!(seen::<Flat>(json!({"id": "a", "value": "Newer"})), json!({"id": "a", "value": "New"}));
+    assert_eq!(field::<Tagged>(json!({"type": "Newer"})), json!({"type": "Disk", "size": 0}));
+}
+
+#[test]
+fn error_stays_if_it_is_in_the_spec_or_an_id_would_be_hidden() {
+    let parent = json!({"metadata": {}, "status": {"id": "a"}, "spec": "x"});
+    assert_eq!(seen_in::<With<u8>>(parent), "spec: invalid type: string, expected u8");
+    assert_eq!(seen::<With<SocketAddr>>(json!({"id": "a"})), "status: missing field `value`");
+}

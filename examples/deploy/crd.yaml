@@ -74,6 +74,8 @@ spec:
             - secret
           status:
             type: object
+            default:
+              observedGeneration: 0
             properties:
               conditions:
                 type: array

@@ -27,7 +27,7 @@ pub use informer_core::__private::reconcile::Policy;
 pub use serde_json::Value as Json;
 #[cfg(feature = "main")]
 pub use {
-    crate::program::{Invocation, ManifestOptions, NoFlags, Step, manifests},
+    crate::program::{Invocation, ManifestOptions, NoFlags, Step, crds, manifests},
     clap::Args,
 };
 

@@ -141,9 +141,9 @@ impl<F: AnyFactory> Explorer<F> {
     {
         let mut operator = operator.clone();
         operator.program().ignores_shards = true;
-        let installed = operator.clone();
+        let program = operator.program().clone();
         let mut explorer = Explorer::manager(move |client| Ok(operator.build(client)?));
-        explorer.workload.fixtures.push(Box::new(move |cluster| install_definitions(cluster, &mut installed.clone())));
+        explorer.workload.fixtures.push(Box::new(move |cluster| install_definitions(cluster, program.definitions())));
         explorer
     }
 

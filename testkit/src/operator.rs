@@ -6,6 +6,7 @@ use informer_runtime::__private::{AnyManager, AnyOperator, skip_check_requests};
 use informer_runtime::factory::FactoryCore;
 use informer_runtime::manager::{ManagerError, ManagerHandle, StopReason};
 use informer_runtime::testing::{self, AnyFactory};
+use serde_json::Value;
 use std::fmt;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -40,12 +41,12 @@ impl Cluster {
         F: AnyFactory,
     {
         let mut operator = operator.clone();
-        install_definitions(self, &mut operator)?;
         operator.program().adjustments.push(Arc::new(|options| options.handle_signals(false)));
         let host: F = self.factory()?;
         let mut manager =
             operator.build(M::client_of(&host)).map_err(|error| Error::setup("creating the manager", error))?;
         let (core, factory) = manager.parts();
+        install_definitions(self, operator.program().definitions_for(core))?;
         // The simulator has no RBAC, and its CRDs were just installed.
         if matches!(self.backend, Backend::Simulated(_)) {
             skip_check_requests(core);
@@ -108,7 +109,10 @@ pub(crate) fn check_declared(factory: &FactoryCore) -> Result<(), Error> {
     ))
 }
 
-pub(crate) fn install_definitions(cluster: &Cluster, operator: &mut impl AnyOperator) -> Result<(), Error> {
-    let definitions = operator.program().definitions().map_err(|error| Error::setup("installing the CRDs", error))?;
+pub(crate) fn install_definitions(
+    cluster: &Cluster,
+    definitions: Result<Vec<Value>, informer_runtime::error::Error>,
+) -> Result<(), Error> {
+    let definitions = definitions.map_err(|error| Error::setup("installing the CRDs", error))?;
     definitions.iter().try_for_each(|definition| cluster.apply(&definition.to_string()))
 }

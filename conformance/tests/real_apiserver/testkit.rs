@@ -85,7 +85,7 @@ fn the_example_operator_needs_the_rules_of_its_rbac_manifest() {
 
     assert_eq!(run(RBAC).unwrap(), [""; 0]);
     assert!(cluster.get("deployments", "a").unwrap().is_some());
-    assert!(cluster.get("apps", "a").unwrap().unwrap()["status"].is_object());
+    assert!(cluster.get("apps", "a").unwrap().unwrap()["status"]["conditions"].is_array());
     assert_eq!(cluster.list("roles").unwrap().len(), 1);
 
     let lease_verbs = "verbs: [get, list, watch, update]";

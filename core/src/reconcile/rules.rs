@@ -41,7 +41,7 @@ pub struct Rules {
     /// Every change needs a slot of the rollout. In the older forms, only those after `may_roll_out` do.
     pub(super) gates_every_change: bool,
     /// `status.observedGeneration` is this controller's.
-    pub(super) writes_generation: bool,
+    pub writes_generation: bool,
 }
 
 impl Rules {

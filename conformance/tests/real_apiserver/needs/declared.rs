@@ -23,7 +23,7 @@ fn reconcile_once(operator: &Operator) -> (Cluster, RunningOperator<Factory>) {
     let cluster = Cluster::simulated().unwrap();
     let running = cluster.run(operator).unwrap();
     cluster.apply(&sites.object("shop", "a")).unwrap();
-    eventually("a status", || sites.get(&cluster, "shop/a")["status"].is_object());
+    eventually("a status", || sites.get(&cluster, "shop/a")["status"]["conditions"].is_array());
     (cluster, running)
 }
 

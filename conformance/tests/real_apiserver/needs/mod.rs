@@ -58,7 +58,7 @@ impl Sites {
         })
     }
 
-    /// The CRD as the operator prints it, after an edit of its version.
+    /// The printed CRD after an edit of its version. It lacks the default status, which the checks must not require.
     fn edited_crd(&self, edit: impl FnOnce(&mut Value)) -> String {
         let mut crd = self.operator().program().definitions().unwrap().remove(0);
         edit(&mut crd["spec"]["versions"][0]);

@@ -8,6 +8,7 @@ mod mistakes;
 mod pruning;
 mod requests;
 mod runtimes;
+mod statuses;
 
 use crate::failover::until;
 use informer_testkit::{Cluster, Fault, PodState, RunningOperator};

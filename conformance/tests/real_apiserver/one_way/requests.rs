@@ -100,7 +100,8 @@ fn parent_that_was_interrupted_after_its_first_child_needs_no_slot(site: &Site) 
     until("the StatefulSet", || !site.get("statefulsets", "a").is_null());
     running.stop().unwrap();
     site.cluster.clear_faults();
-    assert!(site.get("dbs", "a")["status"].is_null() && site.get("services", "a").is_null());
+    assert_eq!(site.get("dbs", "a")["status"], json!({"observedGeneration": 0}));
+    assert!(site.get("services", "a").is_null());
 
     let _running = site.run(&operator(site));
     until("the Service", || !site.get("services", "a").is_null());

@@ -57,6 +57,8 @@ pub struct Needs {
     waivers: Vec<Need>,
     watched: Vec<KindUse>,
     definitions: Vec<Value>,
+    /// The parents whose `status.observedGeneration` the library writes.
+    pub observed_parents: Vec<Resource>,
     /// The namespace of the operator's Pod.
     own_namespace: String,
     mistakes: Vec<String>,
@@ -92,12 +94,13 @@ impl Needs {
         }
     }
 
-    /// Adds the permissions, watched kinds and mistakes of `other`.
+    /// Adds the permissions, kinds and mistakes of `other`.
     pub fn extend(&mut self, other: &Needs) {
         for (permission, reason) in &other.declared {
             self.add(permission.clone(), reason);
         }
         self.watched.extend_from_slice(&other.watched);
+        self.observed_parents.extend_from_slice(&other.observed_parents);
         self.mistakes.extend_from_slice(&other.mistakes);
     }
 

@@ -3,19 +3,50 @@
 use crate::object::Condition;
 use crate::operator::json::{items, members, remove};
 use alloc::format;
+use alloc::string::ToString;
 use alloc::vec::Vec;
 use serde_json::{Value, json};
 
+const KEEPS_UNKNOWN: &str = "x-kubernetes-preserve-unknown-fields";
+
 /// Gives each version the status subresource, the schema of the conditions, and printer columns for them.
-pub fn complete_definition(definition: &mut Value) {
+///
+/// Deployers take an object without a status for ready. So if a controller raises `observedGeneration`, that starts at 0.
+pub fn complete_definition(definition: &mut Value, raises_generation: bool) {
+    let mut schemas = items(&definition["spec"]["versions"]).iter().map(|it| &it["schema"]["openAPIV3Schema"]);
+    let gets_default = raises_generation && schemas.all(accepts_default_status);
     let versions = definition.pointer_mut("/spec/versions").and_then(Value::as_array_mut);
     for version in versions.into_iter().flatten().filter(|version| version.is_object()) {
         object_at(version, &["subresources", "status"]);
-        if version.pointer("/schema/openAPIV3Schema").is_some() {
-            complete_status_schema(object_at(version, &["schema", "openAPIV3Schema", "properties", "status"]));
+        if let Some(root) = version.pointer_mut("/schema/openAPIV3Schema") {
+            // The server prunes inside a declared property, even if its container keeps unknown fields.
+            if root[KEEPS_UNKNOWN] == true && root["properties"]["status"].is_null() {
+                let conditions = json!({"items": {KEEPS_UNKNOWN: true}});
+                object_at(root, &["properties"])["status"] =
+                    json!({KEEPS_UNKNOWN: true, "properties": {"conditions": conditions}});
+            }
+            let status = object_at(root, &["properties", "status"]);
+            if gets_default {
+                status["default"] = json!({"observedGeneration": 0});
+                // The user's type has to decode the response to a create.
+                if items(&status["required"]).contains(&"conditions".into()) {
+                    status["default"]["conditions"] = json!([]);
+                }
+            }
+            complete_status_schema(status);
         }
         version["additionalPrinterColumns"] = with_columns(items(&version["additionalPrinterColumns"])).into();
     }
+}
+
+/// False if the status has a default, or a rule might refuse ours or the first change to it. Only the server can tell.
+fn accepts_default_status(root: &Value) -> bool {
+    const RULES: [&str; 6] = ["x-kubernetes-validations", "allOf", "anyOf", "oneOf", "not", "minProperties"];
+    let status = &root["properties"]["status"];
+    let is_frozen = |field: &Value| !field["default"].is_null() && field.to_string().contains("oldSelf");
+    status["default"].is_null()
+        && RULES.iter().all(|rule| status[rule].is_null() && !root[rule].to_string().contains("status"))
+        && !members(&status["properties"]).any(|(_, field)| is_frozen(field))
 }
 
 /// Adds `observedGeneration` and the conditions, as a map list.
@@ -79,7 +110,7 @@ mod tests {
             "additionalPrinterColumns": [{"name": "Ready", "jsonPath": ".status.id"}],
         });
         let mut definition = json!({"spec": {"versions": [version]}});
-        complete_definition(&mut definition);
+        complete_definition(&mut definition, true);
         let version = &definition["spec"]["versions"][0];
         assert_eq!(version["subresources"], json!({"scale": {}, "status": {}}));
         let status = &version["schema"]["openAPIV3Schema"]["properties"]["status"];
@@ -89,7 +120,7 @@ mod tests {
         assert_eq!(Vec::from_iter(columns), ["Reason", "Rollout", "Revision", "Ready", "Age"]);
 
         let mut again = definition.clone();
-        complete_definition(&mut again);
+        complete_definition(&mut again, true);
         assert_eq!(again, definition);
     }
 }

@@ -60,6 +60,11 @@ macro_rules! operator {
             ///
             /// If a controller reconciles its kind, it gets the status subresource, the schema of the conditions, and printer
             /// columns for them.
+            ///
+            /// If that controller writes `observedGeneration`, the status also gets the default `{observedGeneration: 0}`, so that
+            /// `helm install --wait` waits for a new parent. The reconciler sees no status then. The default is left out if the status
+            /// has its own, or if a rule might refuse it: one on the whole status, one at the root that mentions the status, or one with
+            /// `oldSelf` on a field that has a default.
             pub fn crd(mut self, definition: impl Serialize) -> Self {
                 self.program.add_definition(&definition);
                 self
@@ -160,7 +165,7 @@ macro_rules! operator {
 
             /// Calls `setup` with each new manager, to add [tasks](Manager::add_task), checks or other controllers.
             ///
-            /// The commands `manifests`, `check` and `plan` call it too, and run no task. So open ports and connections in a task.
+            /// The commands `crds`, `manifests`, `check` and `plan` call it too, and run no task. So open ports and connections in a task.
             pub fn setup(mut self, setup: impl Fn(&mut Manager) -> Result<(), ManagerError> + Send + Sync + 'static) -> Self {
                 self.setups.push(Arc::new(move |manager, _| setup(manager)));
                 self
@@ -240,6 +245,7 @@ macro_rules! operator {
                             return invocation.print_check(&report);
                         }
                         Step::Manifests(options) => invocation.print(&$crate::__private::manifests(&self, &options)?)?,
+                        Step::Definitions => invocation.print(&$crate::__private::crds(&self)?)?,
                         Step::Done => {}
                     }
                     Ok(ExitCode::SUCCESS)

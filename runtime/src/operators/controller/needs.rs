@@ -71,6 +71,9 @@ impl ControllerCore {
                 None if state.field_manager.is_some() && !rules.concludes => StatusUse::Possible,
                 None => StatusUse::Never,
             };
+            if rules.writes_ready() && rules.writes_generation {
+                needs.observed_parents.push(rules.parents.clone());
+            }
             controller.has_reconciler = rules.concludes;
             controller.has_finalizer = rules.policy.finalizers().next().is_some();
             controller.has_cleanup_deadline = rules.policy.cleanup_deadline.is_some();

@@ -2,7 +2,7 @@
 
 use super::command_line::{Action, CommandLine, Listen, command};
 use super::manifests::{DEFAULT_PORT, ManifestOptions};
-use super::{BoxError, Program, Watched, logging, yaml};
+use super::{BoxError, Program, Watched, logging};
 use crate::config::{Config, Impersonation};
 use crate::manager::ManagerOptions;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
@@ -27,6 +27,8 @@ pub enum Step {
     Check(Config),
     /// Pass the manifests to [`Invocation::print`].
     Manifests(ManifestOptions),
+    /// Pass the CRDs to [`Invocation::print`].
+    Definitions,
     /// Nothing.
     Done,
 }
@@ -48,11 +50,11 @@ impl Invocation {
     ///
     /// # Errors
     ///
-    /// If a setting, a CRD or the kubeconfig is invalid.
+    /// If a setting or the kubeconfig is invalid.
     pub fn prepare(&self, program: &mut Program) -> Result<Step, BoxError> {
         match self.0.action {
             Action::PrintVersion => writeln!(std::io::stdout(), "{} {}", program.name, program.version)?,
-            Action::PrintDefinitions => self.print(&definitions(program)?)?,
+            Action::PrintDefinitions => return Ok(Step::Definitions),
             Action::PrintManifests => return self.prepare_manifests(program).map(Step::Manifests),
             Action::Check => return self.configure(program, Level::WARN).map(Step::Check),
             Action::Run => return self.configure(program, Level::INFO).map(Step::Run),
@@ -172,14 +174,6 @@ fn impersonate(config: Config, user: &str) -> Config {
         Some((namespace, _)) => config.with_namespace(namespace),
         None => config,
     }
-}
-
-fn definitions(program: &Program) -> Result<String, BoxError> {
-    let definitions = program.definitions()?;
-    if definitions.is_empty() {
-        return Err("this operator has no CRD; pass it to Operator::crd".into());
-    }
-    Ok(yaml::documents(&definitions)?)
 }
 
 /// clap's own code for a mistake is 2, which means a plan with changes.

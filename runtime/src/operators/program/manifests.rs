@@ -8,6 +8,7 @@ use crate::manager::{ManagerCore, ManagerOptions};
 use informer_core::__private::{PolicyRule, roles};
 use informer_core::selector::is_subdomain;
 use serde_json::{Value, json};
+use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -47,10 +48,37 @@ pub struct ManifestOptions {
 /// If an option, a setting or a declaration is invalid.
 pub fn manifests<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Result<String, BoxError> {
     let mut operator = operator.clone();
-    let printer = Printer::new(operator.program(), options)?;
-    operator.program().adjustments.push(Arc::new(ManagerOptions::without_listener));
-    let mut manager = operator.build(O::connect(Config::for_declarations(printer.own_namespace()))?)?;
+    let mut printer = Printer::new(operator.program(), options)?;
+    let mut manager = declare(&mut operator, printer.own_namespace())?;
+    printer.definitions = operator.program().definitions_for(manager.parts().0)?;
     printer.print(manager.parts().0)
+}
+
+/// Prints the CRDs of `operator`, as they are in its manifests.
+///
+/// # Errors
+///
+/// If it has none, or one is invalid.
+pub fn crds<O: AnyOperator>(operator: &O) -> Result<String, BoxError> {
+    let mut operator = operator.clone();
+    let mut definitions = operator.program().definitions()?;
+    if definitions.is_empty() {
+        return Err("this operator has no CRD; pass it to Operator::crd".into());
+    }
+    match declare(&mut operator, UNKNOWN_NAMESPACE) {
+        Ok(mut manager) => definitions = operator.program().definitions_for(manager.parts().0)?,
+        // A `setup` may need something that only the operator's Pod has.
+        Err(error) => writeln!(
+            std::io::stderr(),
+            "warning: the CRDs get no default status, because the setup has failed: {error}"
+        )?,
+    }
+    Ok(yaml::documents(&definitions)?)
+}
+
+fn declare<O: AnyOperator>(operator: &mut O, namespace: &str) -> Result<O::Manager, BoxError> {
+    operator.program().adjustments.push(Arc::new(ManagerOptions::without_listener));
+    Ok(operator.build(O::connect(Config::for_declarations(namespace))?)?)
 }
 
 /// The manifests of one operator.

@@ -16,14 +16,14 @@ pub use heartbeat::heartbeat;
 #[cfg(feature = "main")]
 pub use invocation::{Invocation, NoFlags, Step};
 #[cfg(feature = "main")]
-pub use manifests::{ManifestOptions, manifests};
+pub use manifests::{ManifestOptions, crds, manifests};
 
 use crate::config::Config;
 use crate::error::Error;
 use crate::informer::namespaces::checked_names;
 use crate::leader::LeaderElection;
 use crate::manager::lifecycle::exploration::AnyManager;
-use crate::manager::{ManagerError, ManagerOptions};
+use crate::manager::{ManagerCore, ManagerError, ManagerOptions};
 use informer_core::__private::complete_definition;
 use informer_core::Resource;
 use informer_core::operator::Need;
@@ -114,23 +114,35 @@ impl Program {
         self.definitions.push(definition);
     }
 
-    /// The CRDs. Those of parents have what the library's status needs.
+    /// The CRDs. Those of parents have what the library's status needs, apart from its default.
     ///
     /// # Errors
     ///
     /// If an argument of `Operator::crd` was not a CRD.
     pub fn definitions(&self) -> Result<Vec<Value>, Error> {
+        self.completed_definitions(&[])
+    }
+
+    /// The CRDs to install. The declarations of the operator's `manager` decide which get a default status.
+    ///
+    /// # Errors
+    ///
+    /// If a CRD or a declaration is invalid.
+    pub fn definitions_for(&self, manager: &mut ManagerCore) -> Result<Vec<Value>, Error> {
+        let needs = manager.declare_needs().map_err(|error| Error::InvalidSpec(error.to_string()))?;
+        self.completed_definitions(&needs.observed_parents)
+    }
+
+    fn completed_definitions(&self, observed_parents: &[Resource]) -> Result<Vec<Value>, Error> {
         let mut definitions = Vec::new();
         for definition in self.definitions.iter().cloned() {
             let mut definition =
                 definition.map_err(|why| Error::InvalidSpec(format!("invalid argument of Operator::crd: {why}")))?;
             let spec = &definition["spec"];
-            if self
-                .parents
-                .iter()
-                .any(|parent| spec["group"] == *parent.group && spec["names"]["plural"] == *parent.plural)
-            {
-                complete_definition(&mut definition);
+            let is_defined = |kind: &Resource| spec["group"] == *kind.group && spec["names"]["plural"] == *kind.plural;
+            if self.parents.iter().any(is_defined) {
+                let raises_generation = observed_parents.iter().any(is_defined);
+                complete_definition(&mut definition, raises_generation);
             }
             definitions.push(definition);
         }

@@ -15,7 +15,8 @@ static CLUSTER: LazyLock<Cluster> = LazyLock::new(|| {
     let cluster = Cluster::real().unwrap();
     cluster.run_pods(|_| PodState::Ready).unwrap();
     // The check of owner references learns of a later CRD only after up to 30 s.
-    let mut definitions = Vec::from(["readme", "lacking", "sharded"].map(|name| Sites::new(name).edited_crd(|_| {})));
+    let printed = |name| informer_runtime::__private::crds(&Sites::new(name).operator()).unwrap();
+    let mut definitions = Vec::from(["readme", "lacking", "sharded"].map(printed));
     definitions.push(include_str!("../../../../../examples/deploy/crd.yaml").into());
     cluster.apply(&definitions.join("\n---\n")).unwrap();
     cluster

@@ -1,8 +1,10 @@
 //! An `Operator` of databases, on the simulator and on the live cluster.
 
+mod copies;
 mod endings;
 mod finalizers;
 mod histories;
+mod log;
 mod losses;
 mod mistakes;
 mod pruning;

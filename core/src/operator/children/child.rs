@@ -40,6 +40,11 @@ use serde_json::Value;
 ///
 /// The `rules` of a ClusterRole with an `aggregationRule` are always released, because the control plane writes them.
 ///
+/// # Labels and annotations of the parent
+///
+/// If you copy them, this library's notes and the marks of ownership of kubectl, Helm, Argo CD, Flux and kapp are left out, in
+/// templates too. Selectors and the labels of Pods stay as you state them, and so does a mark that the stored child already has.
+///
 /// # Limits
 ///
 /// - Children of a kind that you no longer declare stay until their parent is deleted.

@@ -5,6 +5,7 @@ use super::coverage::is_built_in;
 use super::former_parent::PARENT_ANNOTATION;
 use super::immutable::{FIELDS_ANNOTATION, ImmutableField, Pointer};
 use super::marker::{ANNOTATION, Marker, OWN_ANNOTATIONS};
+use super::marks::CopiedMark;
 use super::note::NOTE_PREFIX;
 use super::parent::Parent;
 use super::release::Released;
@@ -38,7 +39,7 @@ const RESTARTED_AT: &str = "/spec/template/metadata/annotations/kubectl.kubernet
 pub struct Desired {
     /// The child's key.
     pub key: Key,
-    /// Covers the whole body, including a Secret's values. It is only kept in memory.
+    /// Covers the whole body as stated, including a Secret's values. It is only kept in memory.
     pub fingerprint: u64,
     /// The label selector of its informer.
     pub selector: Option<LabelSelector>,
@@ -56,6 +57,17 @@ pub struct Desired {
     pub(super) named_fields: Vec<ImmutableField>,
     pub(super) records: Records,
     pub(super) options: Options,
+    pub(super) copies: Option<Copies>,
+    /// A hash of the contents that were last derived from `copies`.
+    pub(super) matched: Option<u64>,
+}
+
+/// A child with all the marks that it has copied from its parent, as release 2aa2b9c applies it.
+pub(super) struct Copies {
+    pub(super) marks: Vec<CopiedMark>,
+    /// With the released fields, and without the marker.
+    pub(super) body: Value,
+    pub(super) marker_hash: u64,
 }
 
 /// The annotations that are written with a child, but are neither hashed nor compared.
@@ -78,6 +90,7 @@ impl Desired {
         let resource = resource(&body, kinds)?;
         let key = key(&body["metadata"], resource, parent)?;
         remove(&mut body, "status");
+        let marks = parent.marks.copies_in(&body);
         remove_copied_notes(&mut body);
         complete_metadata(&mut body["metadata"], &key, parent, &options)?;
         if is_secret(&body) {
@@ -86,31 +99,36 @@ impl Desired {
         let spec = body.get_mut("spec").filter(|_| options.run_once);
         let ttl = spec.and_then(|spec| remove(spec, "ttlSecondsAfterFinished"));
 
-        let released = released(&body, &options)?;
-        let has_initial_values = !options.released.is_empty() || is_aggregated(&body);
-        let initial = has_initial_values.then(|| body.clone());
-        for field in &released {
-            field.remove_from(&mut body)?;
-        }
-        let named_fields = named_fields(&body, &options)?;
         let mut desired = Desired {
             key,
             fingerprint: 0,
             selector: None,
-            body,
+            body: Value::Null,
             original: None,
-            initial,
-            released,
+            initial: None,
+            released: released(&body, &options)?,
             ttl,
-            named_fields,
+            named_fields: named_fields(&body, &options)?,
             records: Records::default(),
             options,
+            copies: None,
+            matched: None,
         };
-        desired.add_marker(parent);
+        let with_copies = (!marks.is_empty()).then(|| body.clone());
+        desired.fingerprint = desired.set_contents(body, parent)?;
+        desired.copies = with_copies.map(|body| Copies { marks, body, marker_hash: desired.hash() });
         Ok((desired, resource))
     }
 
-    fn add_marker(&mut self, parent: &Parent) {
+    /// Separates the released fields from `body`, and adds the marker. Returns the fingerprint.
+    pub(super) fn set_contents(&mut self, body: Value, parent: &Parent) -> Result<u64, String> {
+        let has_initial_values = !self.options.released.is_empty() || is_aggregated(&body);
+        self.initial = has_initial_values.then(|| body.clone());
+        self.original = None;
+        self.body = body;
+        for field in &self.released {
+            field.remove_from(&mut self.body)?;
+        }
         // The marker is metadata, so its hash must not allow guesses at a Secret's values.
         let values = if self.is_secret() { take_secret_values(&mut self.body) } else { Value::Null };
         let Options { create_only, keep, outlive_parent, .. } = self.options;
@@ -121,13 +139,14 @@ impl Desired {
             manager: &parent.manager,
         };
         let marker = Value::from(marker.to_string());
-        self.fingerprint = hash(&marker) ^ if create_only { u64::from(outlive_parent) } else { hash(&values) };
+        let fingerprint = hash(&marker) ^ if create_only { u64::from(outlive_parent) } else { hash(&values) };
         if !values.is_null() {
             self.body["data"] = values;
         }
         for body in self.initial.iter_mut().chain([&mut self.body]) {
             body["metadata"]["annotations"][ANNOTATION] = marker.clone();
         }
+        Ok(fingerprint)
     }
 
     /// The object as it is created.
@@ -295,7 +314,7 @@ fn resource<'a>(body: &Value, mut kinds: impl Iterator<Item = &'a Resource>) -> 
     )
 }
 
-/// Reconcilers often copy the parent's annotations. A note among them would restart Pods, or run a Job again.
+/// No release has applied a copied note in these two places, so no stored hash includes one.
 fn remove_copied_notes(body: &mut Value) {
     for pointer in ["/metadata", "/spec/template/metadata"] {
         let Some(metadata) = body.pointer_mut(pointer) else { continue };

@@ -22,6 +22,8 @@ pub struct ChildMemory {
     pub(super) is_unsettled: bool,
     /// Adding the record of its immutable fields has failed, or would have changed more.
     pub(super) refuses_record: bool,
+    /// A warning about its copies of the parent's marks was logged.
+    pub(super) has_warned: bool,
     /// The latest writes in a row.
     pub writes: Option<Rewrites>,
     pub(super) rejection: Option<Box<Rejection>>,

@@ -26,6 +26,7 @@ mod former_parent;
 mod immutable;
 mod leftover;
 mod marker;
+mod marks;
 mod memory;
 mod note;
 mod ownership;

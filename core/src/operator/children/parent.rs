@@ -1,6 +1,7 @@
 //! [`Parent`]: the state that a set of children was computed from.
 
 use super::marker::Marker;
+use super::marks::Marks;
 use super::note::{NOTE_PREFIX, Notes};
 use crate::object::{
     Key, LossyObjectMeta, Meta, Obj, Object, OwnerError, OwnerReference, Version, controller_reference,
@@ -29,6 +30,7 @@ pub struct Parent {
     pub version: Version,
     /// What this controller has recorded on it.
     pub notes: Notes,
+    pub(super) marks: Marks,
     pub(super) is_orphaning: bool,
     labels_and_annotations: u64,
 }
@@ -53,6 +55,7 @@ impl Parent {
             key: object.key().to_key(),
             reference: controller_reference(object)?,
             notes: Notes::of(metadata, &manager),
+            marks: Marks::of(metadata),
             manager,
             generation: metadata.generation(),
             is_terminating: metadata.is_terminating(),

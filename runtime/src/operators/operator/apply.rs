@@ -143,7 +143,6 @@ impl<'a> Call<'a> {
         };
         let (memory, deleted) = self.record(|record| (record.memory.clone(), record.deleted.take()));
         let cached = self.kind.get(&self.key);
-        let hash = desired.hash();
         let mut machine = Apply::new(setting, desired, memory);
         let entry = self.cache_entry(cached.as_deref(), deleted.as_deref())?;
         let mut step = machine.start(session.controller()?.now(), entry);
@@ -151,7 +150,7 @@ impl<'a> Call<'a> {
             let events = machine.take_events();
             for event in &events {
                 if let ApplyEvent::Writing(alteration) = event
-                    && let Err(error) = self.require_slot(hash, *alteration).await
+                    && let Err(error) = self.require_slot(machine.hash(), *alteration).await
                 {
                     // Nothing was written, so the last state of a deleted child is still needed.
                     self.record(|record| record.deleted = record.deleted.take().or(deleted));
@@ -234,6 +233,7 @@ impl<'a> Call<'a> {
             ApplyEvent::HasExisted { name, text } => {
                 session.state.record(&session.parent.key, |record| record.created.insert(&session.parent, name, text));
             }
+            ApplyEvent::Warning(warning) => tracing::warn!("{}", Escaped(&warning)),
             ApplyEvent::RunAfter(delay) => self.run_parent_after(delay),
             ApplyEvent::NameNotWatched => self.run_parent_after(NAME_POLL_INTERVAL),
             ApplyEvent::Planned(write) => self.record_in_plan(&write),

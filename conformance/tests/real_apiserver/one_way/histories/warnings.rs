@@ -1,34 +1,7 @@
 //! The warnings about a downgrade, and about a new kind of children.
 
 use super::*;
-use std::io::{self, Write};
-use std::sync::Once;
-use tracing_subscriber::filter::LevelFilter;
-
-/// The warnings of all tests, so each test has its own revisions.
-static LOG: Mutex<String> = Mutex::new(String::new());
-
-struct Log;
-
-impl Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        LOG.lock().unwrap().push_str(&String::from_utf8_lossy(bytes));
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-fn capture_warnings() {
-    static START: Once = Once::new();
-    START.call_once(|| tracing_subscriber::fmt().with_max_level(LevelFilter::WARN).with_writer(|| Log).init());
-}
-
-fn count(warning: &str) -> usize {
-    LOG.lock().unwrap().matches(warning).count()
-}
+use crate::one_way::log::{capture_warnings, count};
 
 #[test]
 fn downgrade_to_a_lower_version_is_logged_once() {

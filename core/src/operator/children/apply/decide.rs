@@ -5,6 +5,7 @@ use crate::object::Version;
 use crate::operator::children::carry::Carried;
 use crate::operator::children::former_parent::FormerParent;
 use crate::operator::children::immutable::ImmutableField;
+use crate::operator::children::marker::content_hash;
 use crate::operator::children::refusal::Refusal;
 use crate::operator::children::relation::Relation;
 use crate::operator::children::repair::has_contents;
@@ -32,6 +33,15 @@ impl Apply<'_> {
         if let Err(failure) = self.count_decision() {
             return ApplyStep::Fail(failure);
         }
+        if self.desired.copies.is_some() && !self.stored.object().is_null() {
+            self.desired.match_copies(self.setting.parent, self.stored.object());
+            self.prepare_records();
+            // The cache may omit a template that has copies.
+            if matches!(&self.stored, Stored::Cached(live) if content_hash(live) != Some(self.desired.hash())) {
+                return self.read();
+            }
+        }
+        self.warn_about_copies();
         if let Some(step) = self.decide_about_job() {
             return step;
         }

@@ -156,6 +156,8 @@ pub enum ApplyEvent {
     Recreated(String),
     /// The child is written again and again. Describes the rival, if there is one.
     Rewritten(Option<String>),
+    /// Log this mistake of the reconciler.
+    Warning(String),
     /// Run the parent again after this delay at the latest.
     RunAfter(Duration),
     /// No event will show that the name has become free.

@@ -25,6 +25,14 @@ pub(super) enum JobHistory {
     HasNotRun,
 }
 
+/// The hashes of the desired Pod template, with and without the marks that it copies from the parent.
+#[derive(Default)]
+pub(super) struct TemplateHashes {
+    /// Release 2aa2b9c has noted this one.
+    pub(super) with_copies: u64,
+    pub(super) without_copies: u64,
+}
+
 impl Apply<'_> {
     /// Looks for the note without a request.
     pub(super) fn recall_job(&mut self) {
@@ -92,7 +100,7 @@ impl Apply<'_> {
 
     fn success_note(&self) -> Note {
         let options = &self.desired.options;
-        Note::Succeeded { template: self.template_hash(), keep: options.keep || options.outlive_parent }
+        Note::Succeeded { template: self.templates.without_copies, keep: options.keep || options.outlive_parent }
     }
 
     /// `parent` is from the server, or null.
@@ -146,11 +154,12 @@ impl Apply<'_> {
     /// True if `note` means that the desired Job need not run.
     fn has_run(&self, note: &Note) -> bool {
         let Note::Succeeded { template, .. } = note else { return false };
-        self.desired.runs_once() && (self.desired.options.create_only || *template == self.template_hash())
+        let is_same = [self.templates.with_copies, self.templates.without_copies].contains(template);
+        self.desired.runs_once() && (self.desired.options.create_only || is_same)
     }
 
-    fn template_hash(&self) -> u64 {
-        hash(&self.desired.stated()["spec"]["template"])
+    pub(super) fn template_hash(&self) -> u64 {
+        if self.desired.runs_once() { hash(&self.desired.stated()["spec"]["template"]) } else { 0 }
     }
 
     /// The merge patch that gives the Job its TTL, unless it has one.

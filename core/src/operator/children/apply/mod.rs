@@ -16,6 +16,7 @@
 //!
 //! A plan sends one dry run, in the state `Rehearsing`, in place of `Patching`, `Applying` and `Repairing`.
 
+mod copies;
 mod creation;
 mod decide;
 mod io;
@@ -48,8 +49,8 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use creation::Creation;
-use job::JobHistory;
-use serde_json::Value;
+use job::{JobHistory, TemplateHashes};
+use serde_json::{Value, json};
 
 /// Where a child is applied.
 #[derive(Clone, Copy)]
@@ -89,7 +90,9 @@ pub struct Apply<'a> {
     stored: Stored,
     known: Known,
     schema: Schema,
+    hash: u64,
     job: JobHistory,
+    templates: TemplateHashes,
     creation: Creation,
     /// The values in the parent's note about the child.
     noted: Option<Carried>,
@@ -196,6 +199,8 @@ impl<'a> Apply<'a> {
         };
         Apply {
             schema: if desired.is_built_in() { Schema::Fields(Vec::new()) } else { Schema::Unread },
+            hash: desired.hash(),
+            templates: TemplateHashes::default(),
             setting,
             desired,
             memory,
@@ -218,12 +223,20 @@ impl<'a> Apply<'a> {
         if self.is_unchanged(&cached) {
             return self.succeed(ChildObject::Cached);
         }
-        self.prepare_records();
+        self.templates.with_copies = self.template_hash();
+        self.desired.match_copies(self.setting.parent, &Value::Null);
+        self.templates.without_copies = self.template_hash();
+        self.hash = self.desired.hash();
         self.recall_job();
         if let CacheEntry::Deleted(last_state) = &cached {
+            self.desired.match_copies(self.setting.parent, last_state);
+            self.hash = self.desired.hash();
             self.remember_deleted(last_state);
             self.remember_deleted_job(last_state);
+            // The new object may adopt the Pods of the old one, so its templates keep their copies.
+            self.desired.match_copies(self.setting.parent, &json!({"spec": last_state["spec"]}));
         }
+        self.prepare_records();
         let settled = self.memory.last.as_ref().filter(|_| !self.memory.is_unsettled);
         match cached {
             _ if self.memory.rejection.is_some() => self.read(),
@@ -249,6 +262,11 @@ impl<'a> Apply<'a> {
             },
             (_, ApplyResponse::Cached(_) | ApplyResponse::Schema(_)) => ApplyStep::Fail(ApplyFailure::BadResponse),
         }
+    }
+
+    /// The hash by which a rollout recognizes the desired contents. Call it after [`start`](Self::start).
+    pub fn hash(&self) -> u64 {
+        self.hash
     }
 
     /// What to remember for the next call.

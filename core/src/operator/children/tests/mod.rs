@@ -1,6 +1,7 @@
 //! The rules for children. `conformance/tests/real_apiserver/children` checks them against a real server.
 
 mod adoption;
+mod copies;
 mod fights;
 mod ownership;
 mod recreation;

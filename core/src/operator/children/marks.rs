@@ -1,0 +1,112 @@
+//! [`Marks`]: the labels and annotations that are only true of the parent, which reconcilers copy along with the others.
+//!
+//! A deployer prunes a child that has its mark, and a mark that changes in a template restarts Pods or is refused.
+
+use super::marker::OWN_ANNOTATIONS;
+use super::note::NOTE_PREFIX;
+use crate::object::Meta;
+use crate::operator::json::{items, members, remove, text};
+use crate::operator::rollout::ROLLOUT_ANNOTATION;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::hash::BuildHasher;
+use foldhash::quality::FixedState;
+use serde_json::Value;
+
+/// Argo CD can also track by `app.kubernetes.io/instance`, but that label has other uses.
+fn is_mark(name: &str, value: &str) -> bool {
+    match name.split_once('/') {
+        Some(("kubectl.kubernetes.io", name)) => name == "last-applied-configuration",
+        Some(("applyset.kubernetes.io" | "meta.helm.sh", _)) => true,
+        Some(("app.kubernetes.io", name)) => name == "managed-by" && value == "Helm",
+        Some(("argocd.argoproj.io", name)) => matches!(name, "tracking-id" | "instance" | "installation-id"),
+        Some(("kustomize.toolkit.fluxcd.io" | "helm.toolkit.fluxcd.io", name)) => matches!(name, "name" | "namespace"),
+        Some(("kapp.k14s.io", name)) => {
+            matches!(name, "app" | "association" | "identity" | "original" | "original-diff-md5")
+        }
+        Some(_) => false,
+        None => name == ROLLOUT_ANNOTATION || OWN_ANNOTATIONS.contains(&name),
+    }
+}
+
+/// A hash of the name and value of each mark of a parent. A value can be as large as the parent.
+pub(super) struct Marks(Vec<u64>);
+
+impl Marks {
+    pub(super) fn of(parent: &impl Meta) -> Self {
+        let marks = parent.labels().chain(parent.annotations()).filter(|(name, value)| is_mark(name, value));
+        Marks(marks.map(|mark| FixedState::default().hash_one(mark)).collect())
+    }
+
+    /// Finds these marks, and our notes, at any depth of a child.
+    pub(super) fn copies_in(&self, value: &Value) -> Vec<CopiedMark> {
+        let below = |step: &str, copy: CopiedMark| CopiedMark { map: format!("/{step}{}", copy.map), ..copy };
+        let mut copies = Vec::new();
+        for (name, member) in members(value) {
+            let is_parents = || self.0.contains(&FixedState::default().hash_one((name.as_str(), text(member))));
+            if name.starts_with(NOTE_PREFIX) || (is_mark(name, text(member)) && is_parents()) {
+                copies.push(CopiedMark { map: String::new(), name: name.clone() });
+            }
+            let step = || name.replace('~', "~0").replace('/', "~1");
+            copies.extend(self.copies_in(member).into_iter().map(|copy| below(&step(), copy)));
+        }
+        for (index, item) in items(value).iter().enumerate() {
+            copies.extend(self.copies_in(item).into_iter().map(|copy| below(&format!("{index}"), copy)));
+        }
+        copies
+    }
+}
+
+/// One mark of the parent in a child.
+pub(super) struct CopiedMark {
+    /// The JSON pointer of the map that has it.
+    pub(super) map: String,
+    pub(super) name: String,
+}
+
+impl CopiedMark {
+    /// True if it is in the child's own metadata.
+    pub(super) fn is_on_child(&self) -> bool {
+        self.map.starts_with("/metadata/")
+    }
+
+    /// False for a selector, and for what may be a Pod's label, because any other child may select by that.
+    pub(super) fn is_removable(&self, body: &Value) -> bool {
+        // A child may be the parent in another rollout, and be meant to be held too.
+        if self.is_on_child() && self.name == ROLLOUT_ANNOTATION {
+            return false;
+        }
+        match self.map.strip_suffix("/metadata/labels") {
+            Some("") => body["kind"] != "Pod",
+            Some(template) => template.ends_with("/jobTemplate") || template.contains("/volumeClaimTemplate"),
+            None => self.map.ends_with("/annotations") || self.map.ends_with("Annotations"),
+        }
+    }
+
+    /// Leaves it in `body` only as `live` has it. A template keeps the stored value, since any change may restart Pods.
+    pub(super) fn match_stored(&self, body: &mut Value, live: &Value) -> Option<()> {
+        let stored = self.stored(body, live);
+        let map = body.pointer_mut(&self.map)?.as_object_mut()?;
+        let stated = map.remove(&self.name)?;
+        if let Some(stored) = stored.filter(|stored| !self.is_on_child() || **stored == stated) {
+            map.insert(self.name.clone(), stored.clone());
+        } else if map.is_empty() {
+            let (holder, name) = self.map.rsplit_once('/')?;
+            remove(body.pointer_mut(holder)?, name);
+        }
+        Some(())
+    }
+
+    /// Its value in `live`. The items of a list are paired by name if they have one, because they may have moved.
+    pub(super) fn stored<'a>(&self, mut body: &Value, mut live: &'a Value) -> Option<&'a Value> {
+        for step in self.map.split('/').skip(1).map(|step| format!("/{step}")) {
+            body = body.pointer(&step).unwrap_or(&Value::Null);
+            live = match (live.as_array(), body.get("name")) {
+                (Some(list), Some(name)) => list.iter().find(|item| item["name"] == *name)?,
+                _ => live.pointer(&step)?,
+            };
+        }
+        live.get(&self.name)
+    }
+}

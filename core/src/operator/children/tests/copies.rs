@@ -1,0 +1,121 @@
+//! Children that copy the labels and annotations of their parent.
+
+use super::server::{Server, invalid, is_changed};
+use super::*;
+
+const APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+const PART_OF: &str = "applyset.kubernetes.io/part-of";
+
+fn server(group: &'static str, plural: &'static str, kind: &'static str) -> Server {
+    let mut server = Server::new(Resource::namespaced(group, "v1", plural, kind), |new, old| {
+        is_changed(new, old, "/spec/volumeClaimTemplates").then(|| invalid("spec", "updates are forbidden"))
+    });
+    let marks = json!({"labels": {"app": "a", PART_OF: "set"}, "annotations": {"team": "t", APPLIED: "1"}});
+    merge(&mut server.parent["metadata"], &marks);
+    server
+}
+
+fn sets() -> Server {
+    server("apps", "statefulsets", "StatefulSet")
+}
+
+fn copying(server: &Server) -> Child {
+    let parent = &server.parent["metadata"];
+    let copy = json!({"metadata": {"name": "c", "labels": parent["labels"], "annotations": parent["annotations"]}});
+    let spec = json!({"selector": {"matchLabels": parent["labels"]}, "template": copy, "volumeClaimTemplates": [copy]});
+    server.child(merged(copy, &json!({"spec": spec})))
+}
+
+/// Applies a child with its copies, as release 2aa2b9c did. They do not count as copies while the parent lacks them.
+fn apply_as_released(server: &mut Server, child: Child) {
+    let marks = json!({"labels": {PART_OF: "set"}, "annotations": {APPLIED: "1"}});
+    merge(&mut server.parent["metadata"], &json!({"labels": {PART_OF: null}, "annotations": {APPLIED: null}}));
+    server.apply(child).unwrap();
+    merge(&mut server.parent["metadata"], &marks);
+    server.restart_controller();
+}
+
+fn change_marks(server: &mut Server) {
+    merge(&mut server.parent["metadata"]["annotations"], &json!({APPLIED: "2", "informer-note-1": "x"}));
+}
+
+#[test]
+fn marks_reach_only_the_selector_and_pod_labels_of_a_new_child() {
+    let mut server = sets();
+    server.apply(copying(&server)).unwrap();
+    let spec = &server.child["spec"];
+    let clean = json!({"name": "c", "labels": {"app": "a"}, "annotations": {"team": "t"}});
+    assert_eq!(server.child["metadata"]["labels"], clean["labels"]);
+    assert_eq!(server.child["metadata"]["annotations"][APPLIED], Value::Null);
+    assert_eq!(spec["volumeClaimTemplates"][0]["metadata"], clean);
+    assert_eq!(spec["template"]["metadata"]["annotations"], clean["annotations"]);
+    assert_eq!(spec["template"]["metadata"]["labels"], spec["selector"]["matchLabels"]);
+
+    change_marks(&mut server);
+    server.apply(copying(&server)).unwrap();
+    assert_eq!(server.requests, [""; 0]);
+    assert_eq!(server.events.iter().filter(|event| matches!(event, ApplyEvent::Warning(_))).count(), 1);
+}
+
+#[test]
+fn mark_with_its_own_value_and_data_are_not_copies() {
+    let mut server = sets();
+    let contents = json!({"metadata": {"name": "c", "labels": {PART_OF: "other"}}, "data": {APPLIED: "1"}});
+    server.apply(server.child(contents.clone())).unwrap();
+    assert_eq!(server.child["metadata"]["labels"], contents["metadata"]["labels"]);
+    assert_eq!(server.child["data"], contents["data"]);
+}
+
+#[test]
+fn stored_copies_cause_no_write_and_stay_in_templates() {
+    let mut server = sets();
+    let child = copying(&server);
+    apply_as_released(&mut server, child);
+    let spec = server.child["spec"].clone();
+    server.apply(copying(&server)).unwrap();
+    assert_eq!(server.requests, [""; 0]);
+
+    change_marks(&mut server);
+    server.apply(copying(&server)).unwrap();
+    assert_eq!(server.child["spec"], spec);
+    assert_eq!(server.child["metadata"]["annotations"][APPLIED], Value::Null);
+
+    // Its Pods may have been orphaned.
+    server.deleted = Some(server.child.take());
+    server.apply(copying(&server)).unwrap();
+    assert_eq!(server.child["spec"], spec);
+    assert_eq!(server.child["metadata"]["labels"], json!({"app": "a"}));
+    server.restart_controller();
+    server.apply(copying(&server)).unwrap();
+    assert_eq!(server.requests, [""; 0]);
+}
+
+#[test]
+fn stored_copy_follows_its_item_in_a_custom_list() {
+    let mut server = server("example.com", "clusters", "Cluster");
+    let pool = |name: &str| json!({"name": name, "podAnnotations": {APPLIED: "1"}});
+    let child = server.child(json!({"spec": {"pools": [pool("old")]}}));
+    apply_as_released(&mut server, child);
+    server.apply(server.child(json!({"spec": {"pools": [pool("new"), pool("old")]}}))).unwrap();
+    assert_eq!(server.child["spec"]["pools"], json!([{"name": "new"}, pool("old")]));
+}
+
+#[test]
+fn job_with_copies_does_not_run_again() {
+    for was_noted_before_upgrade in [true, false] {
+        let mut server = server("batch", "jobs", "Job");
+        let job = copying(&server).run_once().recreate();
+        apply_as_released(&mut server, job.clone());
+        server.edit(json!({"status": {"conditions": [{"type": "Complete", "status": "True"}]}}));
+        if was_noted_before_upgrade {
+            apply_as_released(&mut server, job);
+        } else {
+            server.apply(job).unwrap();
+            change_marks(&mut server);
+        }
+        server.child = Value::Null;
+        server.restart_controller();
+        server.apply(copying(&server).run_once().recreate()).unwrap();
+        assert_eq!(server.child, Value::Null);
+    }
+}

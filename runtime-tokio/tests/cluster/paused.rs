@@ -7,6 +7,7 @@ use informer_tokio::{
     Change, Client, Config, Controller, DynamicObject, Factory, FactoryOptions, FedSpec, Feeder, GATE_PATIENCE,
     HandlerOptions, Informer, Key, Obj, Object, Observed, Outcome, Resource, RunningController, Version, mapped,
 };
+use informer_tokio::{End, Manager, ManagerOptions};
 use std::future::{pending, ready};
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -303,4 +304,56 @@ async fn slow_reconcile_is_logged_by_key_each_time_its_age_doubles() {
         let expected = format!("controller of pods: the reconcile of web/a has been running for {age} s");
         assert_eq!(timeout(HOUR, lines.recv()).await.unwrap(), Some(expected));
     }
+}
+
+/// Runs 600 parents whose reconciles take `duration`, and then a healthy one, for ten minutes. Returns whether that has run,
+/// and after how many seconds liveness has first failed.
+async fn run_slow_parents(duration: Duration, deadline: Duration) -> (bool, Option<u64>) {
+    let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let client = Client::connect(Config::from_url(&format!("http://{}", server.local_addr().unwrap())).unwrap());
+    let manager = Manager::new(client.unwrap(), ManagerOptions::new().handle_signals(false)).unwrap();
+    let (informer, feeder) = fed(manager.factory());
+    let parent = |name: usize| {
+        let json =
+            format!(r#"{{"metadata": {{"namespace": "web", "name": "{name}", "uid": "u", "resourceVersion": "1"}}}}"#);
+        Obj::of(DynamicObject::decode(json.as_bytes(), &pods()).unwrap()).unwrap()
+    };
+    feeder.list((0..600).map(parent), Version::new("1")).unwrap();
+    let (report, mut reports) = unbounded_channel();
+    let controller = Controller::new(informer).field_manager("test").reconcile_deadline(deadline);
+    let reconciler = controller.reconcile(move |parent, _| {
+        let report = report.clone();
+        async move {
+            if parent.key() == pod().key() {
+                report.send(()).unwrap()
+            } else {
+                sleep(duration).await
+            }
+            Ok(End::complete())
+        }
+    });
+    let _running = reconciler.without_status().start();
+    let handle = manager.handle();
+    tokio::spawn(manager.run());
+    sleep(Duration::from_secs(60)).await;
+    feeder.list((0..600).map(parent).chain([pod()]), Version::new("2")).unwrap();
+    let mut failed_at = None;
+    for second in (60..600).step_by(10) {
+        failed_at = failed_at.or((!handle.is_healthy()).then_some(second));
+        sleep(Duration::from_secs(10)).await;
+    }
+    (reports.try_recv().is_ok(), failed_at)
+}
+
+/// Without a deadline, a task hangs as a thread does. The last worker starts after 32 s.
+#[tokio::test(start_paused = true)]
+async fn liveness_fails_if_all_workers_hang() {
+    assert_eq!(run_slow_parents(HOUR, Duration::ZERO).await, (false, Some(370)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn liveness_passes_if_all_workers_are_slow_or_are_cancelled() {
+    let five_minutes = Duration::from_secs(300);
+    assert_eq!(run_slow_parents(five_minutes, Duration::ZERO).await, (true, None));
+    assert_eq!(run_slow_parents(HOUR, five_minutes).await, (true, None));
 }

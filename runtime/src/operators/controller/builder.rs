@@ -5,6 +5,7 @@ mod settings;
 use super::rollout::Connect;
 use super::running::ControllerCore;
 use super::source::{self, Predicates};
+use super::workers::RECONCILER_DEADLINE;
 use crate::factory::FactoryCore;
 use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
@@ -24,9 +25,6 @@ use serde::Serialize;
 use serde_json::Value;
 use settings::{OWN_WRITES_TIMEOUT, PlannedSource, Primary, Settings};
 use std::collections::BTreeSet;
-
-/// The default of `reconcile_deadline` for a `Reconciler`.
-const RECONCILER_DEADLINE: Duration = Duration::from_secs(300);
 
 /// A controller's sources and settings. The adapters' `Controller` documents each method.
 pub struct ControllerBuilder<T> {

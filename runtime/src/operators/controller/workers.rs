@@ -1,12 +1,17 @@
 //! How many workers a controller has. A few are permanent, and the others exist only while they are needed.
 //!
 //! Below the limit, one worker is always free. It takes the next key and fires the timers, however many reconciles hang.
+//! At the limit, a task is freed at its deadline. A thread is not, so the manager's liveness fails.
 
-use super::running::{ControllerCore, ControllerState};
+use super::running::{ControllerCore, ControllerState, SLOW_RECONCILE};
 use informer_core::controller::ControllerConfig;
+use std::time::Duration;
 
 /// The limit of a controller that replaces slow workers. On threads, each hung reconcile keeps one.
 pub(super) const MAX_WORKERS: usize = 512;
+
+/// The default of `reconcile_deadline` for a `Reconciler`.
+pub(super) const RECONCILER_DEADLINE: Duration = Duration::from_secs(300);
 
 impl ControllerCore {
     /// How many workers to start with the controller.
@@ -45,6 +50,17 @@ impl ControllerCore {
         // This worker may be the only one that knows the next deadline.
         self.signal.notify();
         true
+    }
+
+    /// True if no worker can be added, and every reconcile is well past its deadline, so that only a restart helps.
+    ///
+    /// A limit that the user has chosen does not count, because a few long reconciles may rightly fill that.
+    pub(crate) fn is_hung(&self) -> bool {
+        let timeout = self.deadline.unwrap_or(RECONCILER_DEADLINE).saturating_add(SLOW_RECONCILE);
+        let state = self.state.lock();
+        self.replaces_slow_workers
+            && self.free_workers(&state) == 0
+            && state.running.last().is_some_and(|latest| self.clock.now().since(latest.since) >= timeout)
     }
 
     fn free_workers(&self, state: &ControllerState) -> usize {

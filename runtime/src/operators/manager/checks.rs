@@ -97,7 +97,7 @@ impl Check {
         if !is_running {
             let check = Arc::clone(self);
             if let Err(error) = thread::Builder::new().name("informer-check".into()).spawn(move || check.call()) {
-                self.record(Err(format!("cannot start its thread: {error}")), Call::Ended);
+                self.record(Err(format!("cannot start its thread: {error}")), CheckOutcome::Ended);
             }
         }
         (seen, until)
@@ -106,25 +106,25 @@ impl Check {
     fn call(&self) {
         IS_IN_CHECK.with(|flag| flag.set(true));
         let result = guard::catch(|| (self.function)().map_err(|error| with_sources(&*error)));
-        self.record(result.unwrap_or_else(|panic| Err(format!("panicked: {panic}"))), Call::Ended);
+        self.record(result.unwrap_or_else(|panic| Err(format!("panicked: {panic}"))), CheckOutcome::Ended);
     }
 
     fn passes(&self, seen: u64, until: Instant) -> bool {
         if self.ended.wait_past(seen, Some(until)) {
             return self.state.lock().last == Some(Ok(()));
         }
-        self.record(Err(format!("no result within {TIMEOUT:?}")), Call::TimedOut);
+        self.record(Err(format!("no result within {TIMEOUT:?}")), CheckOutcome::TimedOut);
         false
     }
 
     /// Logs only changes, because a probe repeats every few seconds.
-    fn record(&self, result: Result<(), String>, call: Call) {
+    fn record(&self, result: Result<(), String>, outcome: CheckOutcome) {
         let mut state = self.state.lock();
-        if call == Call::TimedOut && state.running_until.is_none_or(|until| Instant::now() < until) {
+        if outcome == CheckOutcome::TimedOut && state.running_until.is_none_or(|until| Instant::now() < until) {
             return; // the call ended just after its timeout
         }
         let previous = state.last.replace(result.clone()).unwrap_or(Ok(()));
-        if call == Call::Ended {
+        if outcome == CheckOutcome::Ended {
             state.running_until = None;
             self.ended.notify();
         }
@@ -141,7 +141,7 @@ impl Check {
 
 /// Why a result is recorded.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Call {
+enum CheckOutcome {
     /// The check has returned, panicked or failed to start.
     Ended,
     /// A probe has stopped waiting, and the check may still be running.

@@ -68,11 +68,12 @@ impl ManagerHandle {
         self.is_serving() && self.0.readiness.failing().is_empty()
     }
 
-    /// Returns the result of `/healthz`: false once the manager has failed, for example because the Lease was lost.
+    /// Returns the result of `/healthz`: false once the manager has failed, for example because the Lease was lost. It is also
+    /// false while a `Reconciler` without a `workers` setting can start no more workers, and all are 30 s past their deadline.
     ///
     /// It also runs the liveness checks that you added, and blocks for up to a second if one of them does.
     pub fn is_healthy(&self) -> bool {
-        !self.has_failed() && self.0.liveness.failing().is_empty()
+        !self.has_failed() && !self.has_hung_controller() && self.0.liveness.failing().is_empty()
     }
 
     /// Returns the address of the HTTP server, if there is one. Use it to find the port after listening on port 0.
@@ -108,6 +109,10 @@ impl ManagerHandle {
 
     pub(super) fn has_failed(&self) -> bool {
         self.0.failed.load(Ordering::Acquire) || self.lease_lost().or_else(|| self.informer_died()).is_some()
+    }
+
+    pub(super) fn has_hung_controller(&self) -> bool {
+        self.gather(FactoryCore::controllers).iter().any(|controller| controller.is_hung())
     }
 
     pub(super) fn factory(&self) -> &FactoryCore {

@@ -37,6 +37,9 @@ pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Opt
     let scrapes = Arc::new(());
     let pages = Arc::new(());
     let route = move |path: &str| match path.trim_end_matches('/') {
+        "/healthz" if handle.has_hung_controller() => {
+            probe(false, "all workers of a controller hang; see the log", &handle.0.liveness)
+        }
         "/healthz" => probe(!handle.has_failed(), "the manager has failed; see the log", &handle.0.liveness),
         "/readyz" if handle.0.lacks_something() => {
             probe(false, "a permission is missing, or a CRD is missing or outdated; see the log", &handle.0.readiness)

@@ -8,6 +8,7 @@ mod log;
 mod losses;
 mod mistakes;
 mod pruning;
+mod refusals;
 mod requests;
 mod runtimes;
 

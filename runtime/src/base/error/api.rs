@@ -1,11 +1,16 @@
 //! [`ApiError`]: an error response from the API server.
 
+use informer_core::Escaped;
 use informer_core::wire::Status;
 use std::fmt;
 
+/// A longer message of the server goes last, because a condition or an Event has only the first 1,000 characters of an error.
+const LONG_MESSAGE_BYTES: usize = 400;
+
 /// An error response from the API server.
 ///
-/// `Debug` prints the same text as `Display`, which includes the [`status`](Self::status).
+/// `Debug` prints the same text as `Display`, which includes the [`status`](Self::status). If the server's message is long,
+/// as when it quotes a Pod template, the causes and the advice precede it.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ApiError {
@@ -15,6 +20,8 @@ pub struct ApiError {
     pub status: Status,
     /// The name of the requested object; empty for a create.
     pub(crate) name: String,
+    /// The causes in the response, without the rejected values.
+    pub(crate) causes: Option<String>,
     pub(crate) advice: Option<String>,
     pub(crate) refusal: informer_core::__private::Refusal,
 }
@@ -42,7 +49,14 @@ impl ApiError {
 
 impl fmt::Display for ApiError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: the API server refused: {}", self.request, self.status)?;
+        write!(f, "{}: the API server refused: ", self.request)?;
+        if self.status.message.len() > LONG_MESSAGE_BYTES {
+            for part in self.causes.iter().chain(&self.advice) {
+                write!(f, "{}; ", Escaped(part))?;
+            }
+            return write!(f, "{}", self.status);
+        }
+        write!(f, "{}", self.status)?;
         self.advice.as_ref().map_or(Ok(()), |advice| write!(f, "; {advice}"))
     }
 }

@@ -282,6 +282,7 @@ impl<R> Execution<R> {
         if self.is_in_plan() {
             // The error reaches the plan and the log as text, through the reconciler.
             restrict_status(&mut error.status, body);
+            error.causes = None;
         }
         let at_once = (response.head.retry_after.as_deref() == Some("0")).then_some(Duration::ZERO);
         let retryable = (code == 429 || code >= 500) && self.retries < MAX_RETRIES;
@@ -364,6 +365,7 @@ impl<R> Execution<R> {
         let report = RequestReport {
             method: request.verb.method(),
             target: request.target.clone(),
+            kind: request.resource.kind.clone(),
             code: response.map(|response| response.head.status),
             duration,
             maybe_written: request.written_resource().filter(|_| unknown).cloned(),

@@ -183,6 +183,7 @@ impl ExternalRequest {
         let report = RequestReport {
             method: self.method,
             target: self.request.target.clone(),
+            kind: self.request.resource.kind.clone(),
             code,
             duration: self.started.elapsed(),
             written: code.and_then(|code| Written::read(&self.request, code, body)),

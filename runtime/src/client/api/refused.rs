@@ -22,6 +22,9 @@ use informer_core::reflector::check_installed;
 use informer_core::wire::Status;
 use serde_json::Value;
 
+/// Leaves room for the request and the advice in the 1,000 characters of a condition.
+const MAX_CAUSES_CHARS: usize = 400;
+
 impl ApiError {
     /// The error for a `status` received in response to `request`. A Secret's values are removed from its message.
     pub fn new(request: &ApiRequest, mut status: Status) -> Self {
@@ -32,14 +35,33 @@ impl ApiError {
             redact(&status.message, MessageOrigin::Server)
         };
         let advice = not_found_advice(request, &status).or_else(|| owner_reference_advice(&status));
-        ApiError { request: request.describe(), status, name: request.name.clone(), advice, refusal }
+        ApiError { request: request.describe(), status, name: request.name.clone(), causes: None, advice, refusal }
     }
 
     /// The error for a response to `request`. The body need not be a Status.
     pub fn from_response(request: &ApiRequest, code: u16, body: &[u8]) -> Self {
         let status = Status::from_response(code, body);
-        ApiError { refusal: Refusal::of(&status, &request.name, body), ..ApiError::new(request, status) }
+        let refusal = Refusal::of(&status, &request.name, body);
+        ApiError { refusal, causes: causes(request, body), ..ApiError::new(request, status) }
     }
+}
+
+/// Summarizes `details.causes`. The message has each rule after the rejected value, and may be truncated before that.
+fn causes(request: &ApiRequest, body: &[u8]) -> Option<String> {
+    let status: Value = serde_json::from_slice(body).ok()?;
+    let causes = status["details"]["causes"].as_array()?;
+    let contents = if is_about_secrets(request) { secret_contents(request) } else { Value::Null };
+    let mut summary = String::new();
+    for cause in causes {
+        let (Some(field), Some(message)) = (cause["field"].as_str(), cause["message"].as_str()) else { continue };
+        let separator = if summary.is_empty() { "" } else { ", " };
+        summary += &redact(&format!("{separator}{field}: {message}"), MessageOrigin::Secret(&contents));
+        if let Some((end, _)) = summary.char_indices().nth(MAX_CAUSES_CHARS) {
+            summary.replace_range(end.., "…");
+            break;
+        }
+    }
+    Some(summary).filter(|summary| !summary.is_empty())
 }
 
 /// Goes by the path, because a raw request has no resource.
@@ -96,6 +118,25 @@ mod tests {
     use serde_json::json;
 
     const CONFIG_MAPS: Resource = Resource::namespaced("", "v1", "configmaps", "ConfigMap");
+
+    #[test]
+    fn causes_and_advice_precede_a_long_value_and_have_no_secret() {
+        let secrets = Resource::namespaced("", "v1", "secrets", "Secret");
+        let object = json!({"metadata": {"name": "a"}, "stringData": {"key": "hunter2"}});
+        let message = format!(r#"Invalid value: {{"a":"{}"}}: hunter2 is weak"#, "é: ".repeat(5000));
+        let details = json!({"causes": vec![json!({"field": "data", "message": message}); 50]});
+        let body = json!({"kind": "Status", "message": "m".repeat(5000), "details": details}).to_string();
+        for (resource, word) in [(CONFIG_MAPS, "hunter2"), (secrets, "<redacted>")] {
+            let request = ApiRequest::create(&resource, "web", &object).unwrap();
+            let error = ApiError::from_response(&request, 422, body.as_bytes());
+            let text = ApiError { advice: Some("advice".into()), ..error }.to_string();
+            assert!(
+                text.contains(&format!("refused: data: Invalid value: <redacted>: {word} is weak, data")),
+                "{text}"
+            );
+            assert!(text[..600].contains("…; advice; 422 Invalid: mmm"), "{text}");
+        }
+    }
 
     #[test]
     fn is_not_found_needs_a_status_that_names_the_object() {

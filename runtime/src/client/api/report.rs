@@ -9,6 +9,7 @@ use informer_core::{Key, Resource, Uid, Version};
 use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,6 +34,8 @@ pub struct RequestReport {
     pub retry_after: Option<Duration>,
     /// The path, and perhaps the query.
     pub(crate) target: String,
+    /// The kind of the requested resource; empty if it is not known.
+    pub(crate) kind: Cow<'static, str>,
 }
 
 impl RequestReport {

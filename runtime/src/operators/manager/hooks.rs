@@ -39,7 +39,7 @@ impl Hooks {
         None
     }
 
-    /// The hook that notes undeclared requests, if the checks are on.
+    /// The hook that notes undeclared and forbidden requests, if the checks are on.
     pub fn audit_hook(&self, options: &ManagerOptions) -> Option<RequestHook> {
         let audit = Arc::clone(&self.audit);
         options.checks_needs.then(|| std::sync::Arc::new(move |request: &RequestReport| audit.note(request)) as _)

@@ -103,6 +103,7 @@ impl ManagerOptions {
     ///
     /// A replica that lacks a verb, or whose controller waits on a 403, is not ready. With an outdated CRD it also does not lead.
     /// It logs each problem and checks again, at least every 10 s, and the [sync timeout](Self::sync_timeout) does not run meanwhile.
+    /// A 403 of an API call is logged once for each verb and resource, with the declaration to add if there is none.
     /// In the test kit, a request that no declaration covers fails the test. `docs/deployment.md` has the rules.
     #[doc(alias = "rbac", alias = "preflight")]
     pub fn check_needs(mut self, enabled: bool) -> Self {

@@ -1,12 +1,16 @@
 //! [`Audit`]: the requests of a manager's clients that no declaration covers. The test kit fails a test for them.
+//!
+//! It also logs a 403, because the reconciler may drop that error.
 
 use crate::api::RequestReport;
+use crate::guard;
 use crate::sync::{Mutex, OnceLock};
-use informer_core::__private::{Needs, Permission};
+use informer_core::__private::{Access, Needs, Permission};
+use informer_core::Escaped;
 use std::collections::BTreeSet;
 
 /// Outside a test nothing takes the entries, so they are bounded.
-const MAX_UNDECLARED: usize = 100;
+const MAX_ENTRIES: usize = 100;
 
 /// Compares each request with the needs.
 #[derive(Default)]
@@ -15,6 +19,16 @@ pub(crate) struct Audit {
     needs_at_start: OnceLock<Needs>,
     /// Without the names of objects.
     undeclared: Mutex<BTreeSet<Permission>>,
+    logged: Mutex<BTreeSet<Forbidden>>,
+}
+
+/// The requests that share one warning about a 403.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Forbidden {
+    /// Without the name of an object.
+    access: Access,
+    /// A quota in one namespace must not hide that another one is undeclared.
+    is_declared: bool,
 }
 
 impl Audit {
@@ -24,13 +38,36 @@ impl Audit {
 
     pub(crate) fn note(&self, request: &RequestReport) {
         let Some(needs) = self.needs_at_start.get() else { return };
-        for mut permission in request.permissions().into_iter().filter(|permission| !needs.covers(permission)) {
+        for mut permission in request.permissions() {
+            if request.code == Some(403) && !needs.is_waived(&permission) {
+                self.warn_once(needs, &permission, &request.kind);
+            }
+            if needs.covers(&permission) {
+                continue;
+            }
             permission.access.name.clear();
             let mut undeclared = self.undeclared.lock();
-            if undeclared.len() < MAX_UNDECLARED {
+            if undeclared.len() < MAX_ENTRIES {
                 undeclared.insert(permission);
             }
         }
+    }
+
+    fn warn_once(&self, needs: &Needs, permission: &Permission, kind: &str) {
+        let is_declared = needs.covers(permission);
+        let access = Access { name: String::new(), ..permission.access.clone() };
+        let mut logged = self.logged.lock();
+        if logged.len() >= MAX_ENTRIES || !logged.insert(Forbidden { access, is_declared }) {
+            return;
+        }
+        drop(logged);
+        let advice = if is_declared {
+            "the operator declares that, so check its roles, quotas, admission and the namespace's state".into()
+        } else {
+            format!("add {}, and apply the manifests again", declaration(permission, kind))
+        };
+        let warning = format!("the API server has refused {permission} with 403; {advice}");
+        _ = guard::call(|| tracing::warn!("{}", Escaped(&warning)));
     }
 
     /// The undeclared requests since the last call. `current_needs` includes what was declared after the start.
@@ -41,5 +78,20 @@ impl Audit {
             undeclared.retain(|permission| !needs.covers(permission));
         }
         undeclared
+    }
+}
+
+/// The code that declares `permission`, and where it goes.
+fn declaration(Permission { namespace, access }: &Permission, kind: &str) -> String {
+    let kind = if kind.is_empty() { "TYPE" } else { kind };
+    let call = format!("::<{kind}>(&[{:?}])", access.verb);
+    let place = if namespace.is_empty() { "cluster_wide()".into() } else { format!("in_namespace({namespace:?})") };
+    match access.resource.split_once('/') {
+        Some((_, name)) => format!(
+            "`.need(Need::of{call}.subresource({name:?}))` to the operator (outside its namespaces, with `.{place}`)"
+        ),
+        None => format!(
+            "`.needs{call}` to the controller (outside its namespaces, `.need(Need::of{call}.{place})` to the operator)"
+        ),
     }
 }

@@ -1,5 +1,6 @@
 //! Checks the structure of the libraries: their layers, their released paths, and what the manual says of them.
 
+mod circles;
 mod layers;
 mod manual;
 mod reasons;

@@ -27,11 +27,12 @@ pub(crate) fn files(folder: impl AsRef<Path>) -> Vec<PathBuf> {
     found
 }
 
+pub(crate) fn is_test(path: &Path) -> bool {
+    path.with_extension("").iter().any(|part| part == "tests" || part == "model" || part == "schedules")
+}
+
 /// The source of the core and the runtime, without their tests.
 pub(crate) fn libraries() -> String {
-    let is_test = |path: &PathBuf| {
-        path.with_extension("").iter().any(|part| part == "tests" || part == "model" || part == "schedules")
-    };
     let paths = files("core/src").into_iter().chain(files("runtime/src"));
     let sources = paths.filter(|path| path.extension().is_some_and(|extension| extension == "rs") && !is_test(path));
     sources.map(|path| read(path).split("mod tests {").next().unwrap().to_string()).collect()

@@ -3,15 +3,11 @@
 //! Otherwise a deletion would scale a StatefulSet to one replica, and its retention policy could delete the other claims.
 
 use super::desired::Desired;
-use super::note::Note;
+use super::note::{Carried, Note};
 use crate::operator::json::items;
-use alloc::string::{String, ToString};
+use alloc::string::ToString;
 use alloc::vec::Vec;
 use serde_json::{Value, json};
-
-/// The stored values of released fields, as the JSON of a list of partial objects.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Carried(pub(super) String);
 
 impl Desired {
     /// The values of `live` that a new object would not get, if there are any.

@@ -1,7 +1,7 @@
 //! [`CreatedChildren`]: remembers the [`Note::Created`](super::Note::Created) of a parent, which an edit such as `kubectl replace` removes.
 
-use super::note::{Notes, annotations_patch};
-use super::parent::Parent;
+use super::note::Notes;
+use super::parent::{Parent, annotations_patch};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use serde_json::{Map, Value};

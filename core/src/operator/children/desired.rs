@@ -2,9 +2,8 @@
 
 use super::child::{Child, Dependents, Options};
 use super::coverage::is_built_in;
-use super::former_parent::PARENT_ANNOTATION;
-use super::immutable::{FIELDS_ANNOTATION, ImmutableField, Pointer};
-use super::marker::{ANNOTATION, Marker, OWN_ANNOTATIONS};
+use super::immutable::{ImmutableField, Pointer};
+use super::marker::{ANNOTATION, FIELDS_ANNOTATION, Marker, OWN_ANNOTATIONS, PARENT_ANNOTATION};
 use super::marks::CopiedMark;
 use super::note::NOTE_PREFIX;
 use super::parent::Parent;

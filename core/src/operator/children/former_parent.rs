@@ -3,14 +3,12 @@
 //! Such a child may have no owner reference, and its marker has only a uid. So a second annotation says where to find the
 //! parent. It is a stored format; see `docs/stored-formats.md`.
 
-use super::marker::{ANNOTATION, Marker};
+use super::marker::{ANNOTATION, Marker, PARENT_ANNOTATION};
 use super::parent::Parent;
 use crate::object::{Key, Meta, Resource};
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;
-
-pub(super) const PARENT_ANNOTATION: &str = "informer-child-parent";
 
 /// Where the server has a parent, if it still exists.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,12 +1,12 @@
 //! [`Marker`]: the annotation that identifies a child. It is a stored format; see `docs/stored-formats.md`.
 
-use super::former_parent::PARENT_ANNOTATION;
-use super::immutable::FIELDS_ANNOTATION;
 use crate::object::Meta;
 use core::fmt;
 use serde_json::Value;
 
 pub(super) const ANNOTATION: &str = "informer-child";
+pub(super) const FIELDS_ANNOTATION: &str = "informer-child-fields";
+pub(super) const PARENT_ANNOTATION: &str = "informer-child-parent";
 
 /// The annotations that the library writes on a child.
 pub(in crate::operator) const OWN_ANNOTATIONS: [&str; 3] = [ANNOTATION, FIELDS_ANNOTATION, PARENT_ANNOTATION];

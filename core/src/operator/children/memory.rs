@@ -1,9 +1,8 @@
 //! [`ChildMemory`]: what a controller remembers about one child between reconciles. It is lost in a restart.
 
-use super::carry::Carried;
 use super::fight::Rewrites;
 use super::immutable::ImmutableField;
-use super::note::Note;
+use super::note::{Carried, Note};
 use super::refusal::Refusal;
 use super::repair::Diagnosis;
 use super::step::Verified;

@@ -2,14 +2,12 @@
 //!
 //! It is a stored format; see `docs/stored-formats.md`.
 
-use super::carry::Carried;
-use super::parent::Parent;
 use crate::object::{Key, Meta, Resource};
-use crate::operator::json::{hash, members, text};
+use crate::operator::json::{members, text};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 pub(crate) const NOTE_PREFIX: &str = "informer-note-";
 
@@ -35,22 +33,13 @@ pub enum Note {
     Created,
 }
 
+/// The stored values of released fields, as the JSON of a list of partial objects.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Carried(pub(super) String);
+
 impl Note {
-    /// The name of the annotation for a child.
-    pub fn name(parent: &Parent, resource: &Resource, child: &Key) -> String {
-        // A parent may be restored into another namespace.
-        let child = if parent.key.namespace().is_empty() { child.as_str() } else { child.name() };
-        let identity = json!([*parent.manager, resource.group, resource.kind, child]);
-        format!("{NOTE_PREFIX}{:016x}", hash(&identity))
-    }
-
-    /// The merge patch of the parent that records this note.
-    pub fn patch(&self, parent: &Parent, resource: &Resource, child: &Key) -> Value {
-        annotations_patch(parent, json!({Note::name(parent, resource, child): self.text(parent, resource, child)}))
-    }
-
     /// The value of the annotation.
-    pub(super) fn text(&self, parent: &Parent, resource: &Resource, child: &Key) -> String {
+    pub(super) fn text(&self, manager: &str, resource: &Resource, child: &Key) -> String {
         let fact = match self {
             Note::Succeeded { template, keep } => {
                 format!("succeeded {template:016x} {}", if *keep { "keep" } else { "prune" })
@@ -58,12 +47,7 @@ impl Note {
             Note::Released(Carried(json)) => format!("released {} prune", json.replace(' ', ESCAPED_SPACE)),
             Note::Created => "created - prune".into(),
         };
-        format!("1 {fact} {}/{} {}", resource.kind, child.name(), parent.manager)
-    }
-
-    /// The merge patch of the parent that removes the notes with these names.
-    pub fn removal<'a>(parent: &Parent, names: impl IntoIterator<Item = &'a str>) -> Value {
-        annotations_patch(parent, names.into_iter().map(|name| (name, Value::Null)).collect())
+        format!("1 {fact} {}/{} {manager}", resource.kind, child.name())
     }
 
     fn parse(text: &str, manager: &str) -> Option<Self> {
@@ -82,15 +66,11 @@ impl Note {
     }
 }
 
-pub(super) fn annotations_patch(parent: &Parent, annotations: Value) -> Value {
-    json!({"metadata": {"uid": parent.reference.uid, "annotations": annotations}})
-}
-
 /// The notes of one field manager on a parent, by the names of their annotations.
 #[derive(Debug, Default)]
 pub struct Notes {
     /// Each note and its text.
-    notes: BTreeMap<String, (Note, String)>,
+    pub(super) notes: BTreeMap<String, (Note, String)>,
     /// The annotations that are set to [`PERMISSION`].
     permissions: BTreeSet<String>,
 }
@@ -117,14 +97,6 @@ impl Notes {
             }
         }
         parsed
-    }
-
-    /// The note about a child of `parent`.
-    pub fn get(&self, parent: &Parent, resource: &Resource, child: &Key) -> Option<Note> {
-        if self.notes.is_empty() {
-            return None;
-        }
-        self.notes.get(&Note::name(parent, resource, child)).map(|(note, _)| note.clone())
     }
 
     /// True if the annotation of this name is a note or a permission.

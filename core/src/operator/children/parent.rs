@@ -2,17 +2,18 @@
 
 use super::marker::Marker;
 use super::marks::Marks;
-use super::note::{NOTE_PREFIX, Notes};
+use super::note::{NOTE_PREFIX, Note, Notes};
 use crate::object::{
-    Key, LossyObjectMeta, Meta, Obj, Object, OwnerError, OwnerReference, Version, controller_reference,
+    Key, LossyObjectMeta, Meta, Obj, Object, OwnerError, OwnerReference, Resource, Version, controller_reference,
 };
+use crate::operator::json::hash;
 use crate::operator::plan::stored_version;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use core::hash::BuildHasher;
 use foldhash::quality::FixedState;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// The object that is being reconciled, as the reconciler saw it.
 pub struct Parent {
@@ -101,4 +102,41 @@ fn labels_and_annotations(metadata: &impl Meta) -> u64 {
     let annotations = metadata.annotations().filter(|(name, _)| !name.starts_with(NOTE_PREFIX));
     let pairs = metadata.labels().chain([("", "")]).chain(annotations);
     pairs.fold(0, |hash, pair| FixedState::default().hash_one((hash, pair)))
+}
+
+impl Note {
+    /// The name of the annotation for a child.
+    pub fn name(parent: &Parent, resource: &Resource, child: &Key) -> String {
+        // A parent may be restored into another namespace.
+        let child = if parent.key.namespace().is_empty() { child.as_str() } else { child.name() };
+        let identity = json!([*parent.manager, resource.group, resource.kind, child]);
+        format!("{NOTE_PREFIX}{:016x}", hash(&identity))
+    }
+
+    /// The merge patch of the parent that records this note.
+    pub fn patch(&self, parent: &Parent, resource: &Resource, child: &Key) -> Value {
+        annotations_patch(
+            parent,
+            json!({Note::name(parent, resource, child): self.text(&parent.manager, resource, child)}),
+        )
+    }
+
+    /// The merge patch of the parent that removes the notes with these names.
+    pub fn removal<'a>(parent: &Parent, names: impl IntoIterator<Item = &'a str>) -> Value {
+        annotations_patch(parent, names.into_iter().map(|name| (name, Value::Null)).collect())
+    }
+}
+
+impl Notes {
+    /// The note about a child of `parent`.
+    pub fn get(&self, parent: &Parent, resource: &Resource, child: &Key) -> Option<Note> {
+        if self.notes.is_empty() {
+            return None;
+        }
+        self.notes.get(&Note::name(parent, resource, child)).map(|(note, _)| note.clone())
+    }
+}
+
+pub(super) fn annotations_patch(parent: &Parent, annotations: Value) -> Value {
+    json!({"metadata": {"uid": parent.reference.uid, "annotations": annotations}})
 }

@@ -1,10 +1,10 @@
 //! [`ChildStep`]: the next request that brings a child to its desired state.
 
-use super::carry::Carried;
 use super::child::Options;
 use super::coverage::{Coverage, coverage, is_built_in};
 use super::desired::{Desired, controller, owners_with, owners_without};
 use super::marker::{ANNOTATION, Marker};
+use super::note::Carried;
 use super::ownership::Ownership;
 use super::parent::Parent;
 use super::relation::Relation;

@@ -28,13 +28,6 @@ impl FieldMask {
         masked.or_else(|_| serde_json::from_slice(json))
     }
 
-    /// Serializes the fields of a typed object.
-    pub fn to_value(self, object: &dyn erased_serde::Serialize) -> serde_json::Result<Value> {
-        let value = serializer::masked(object, self).or_else(|_| serde_json::to_value(object))?;
-        // `serde_json::to_value` widens the `f32` 0.1 to 0.10000000149011612, so floats take the slower way through text.
-        if has_float(&value) { self.parse(&serde_json::to_vec(object)?) } else { Ok(value) }
-    }
-
     fn is_all(self) -> bool {
         self.0.is_empty()
     }
@@ -70,14 +63,5 @@ impl<'de> Visitor<'de> for FieldMask {
             }
         }
         Ok(members.into())
-    }
-}
-
-fn has_float(value: &Value) -> bool {
-    match value {
-        Value::Number(number) => number.is_f64(),
-        Value::Array(items) => items.iter().any(has_float),
-        Value::Object(fields) => fields.values().any(has_float),
-        Value::Null | Value::Bool(_) | Value::String(_) => false,
     }
 }

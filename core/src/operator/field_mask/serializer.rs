@@ -6,8 +6,26 @@ use serde::ser::{Error as _, Impossible, SerializeMap, SerializeStruct};
 use serde::{Serialize, Serializer};
 use serde_json::{Error, Map, Result, Value};
 
+impl FieldMask {
+    /// Serializes the fields of a typed object.
+    pub fn to_value(self, object: &dyn erased_serde::Serialize) -> Result<Value> {
+        let value = masked(object, self).or_else(|_| serde_json::to_value(object))?;
+        // `serde_json::to_value` widens the `f32` 0.1 to 0.10000000149011612, so floats take the slower way through text.
+        if has_float(&value) { self.parse(&serde_json::to_vec(object)?) } else { Ok(value) }
+    }
+}
+
+fn has_float(value: &Value) -> bool {
+    match value {
+        Value::Number(number) => number.is_f64(),
+        Value::Array(items) => items.iter().any(has_float),
+        Value::Object(fields) => fields.values().any(has_float),
+        Value::Null | Value::Bool(_) | Value::String(_) => false,
+    }
+}
+
 /// Fails where the mask expects an object, and the value is neither an object nor null.
-pub(super) fn masked<T: Serialize + ?Sized>(value: &T, mask: FieldMask) -> Result<Value> {
+fn masked<T: Serialize + ?Sized>(value: &T, mask: FieldMask) -> Result<Value> {
     if mask.is_all() {
         return serde_json::to_value(value);
     }

@@ -1,7 +1,7 @@
 //! The permissions that follow from each declaration. They include the requests that the library sends by itself.
 
 use super::Severity::{NotReady, Warning};
-use super::{Need, Needs, Permission, Reason, Severity};
+use super::{KindUse, Need, Needs, Reason, Severity};
 use crate::object::{Key, Resource};
 use alloc::format;
 use alloc::string::String;
@@ -10,24 +10,6 @@ use alloc::vec::Vec;
 
 const LEASES: Resource = Resource::namespaced("coordination.k8s.io", "v1", "leases", "Lease");
 const EVENTS: Resource = Resource::namespaced("events.k8s.io", "v1", "events", "Event");
-
-/// The objects of one informer.
-#[derive(Clone, Debug)]
-pub struct KindUse {
-    /// What it lists and watches.
-    pub resource: Resource,
-    /// One empty name means the whole cluster.
-    pub namespaces: Vec<String>,
-    /// The resource need not be installed.
-    pub is_optional: bool,
-}
-
-impl KindUse {
-    /// The permission to list it, in each of its namespaces.
-    pub fn lists(&self) -> Vec<Permission> {
-        Need::new(self.resource.clone(), &["list"]).permissions(&self.namespaces, "")
-    }
-}
 
 /// Whether a controller writes the status of its parents.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

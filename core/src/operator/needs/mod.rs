@@ -15,9 +15,9 @@ mod roles;
 #[cfg(test)]
 mod tests;
 
-pub use declarations::{ControllerUse, KindUse, StatusUse};
+pub use declarations::{ControllerUse, StatusUse};
 pub use definition::{ExpectedVersion, Served};
-pub use need::Need;
+pub use need::{KindUse, Need};
 pub use permission::{Access, Permission, RulesReview};
 pub use report::{CheckReport, Findings};
 pub use roles::{PolicyRule, roles};

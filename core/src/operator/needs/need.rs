@@ -163,3 +163,21 @@ impl Need {
         }
     }
 }
+
+/// The objects of one informer.
+#[derive(Clone, Debug)]
+pub struct KindUse {
+    /// What it lists and watches.
+    pub resource: Resource,
+    /// One empty name means the whole cluster.
+    pub namespaces: Vec<String>,
+    /// The resource need not be installed.
+    pub is_optional: bool,
+}
+
+impl KindUse {
+    /// The permission to list it, in each of its namespaces.
+    pub fn lists(&self) -> Vec<Permission> {
+        Need::new(self.resource.clone(), &["list"]).permissions(&self.namespaces, "")
+    }
+}

@@ -4,6 +4,7 @@ mod diff;
 mod group;
 mod json;
 mod message;
+mod name;
 mod planner;
 mod report;
 mod restart;
@@ -13,16 +14,14 @@ mod values;
 mod version;
 
 pub use message::{restrict_status, restrict_warning};
+pub use name::ObjectName;
 pub use planner::{Effect, Ending, Planner};
 pub(crate) use version::mark_changed;
 pub use version::{mark_if_changed, restore_preconditions, stored_version};
 
-use crate::escape::Escaped;
-use crate::object::Key;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use core::fmt;
 use restart::Restart;
 use values::Values;
 
@@ -113,31 +112,6 @@ impl Plan {
 
     fn workloads(&self, is_included: fn(&Change) -> bool) -> BTreeSet<String> {
         self.changes().filter(|(_, change)| is_included(change)).map(|(object, _)| object.to_string()).collect()
-    }
-}
-
-/// Identifies an object in a plan.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ObjectName {
-    /// The object's kind, or its plural name if the kind is not known.
-    pub kind: String,
-    /// Empty for the core group.
-    pub group: String,
-    /// The name ends with `*` if the server generates it.
-    pub key: Key,
-}
-
-impl ObjectName {
-    /// The name of the object of `resource` that has this key.
-    pub fn new(resource: &crate::object::Resource, key: Key) -> Self {
-        let kind = if resource.kind.is_empty() { &resource.plural } else { &resource.kind };
-        ObjectName { kind: kind.to_string(), group: resource.group.to_string(), key }
-    }
-}
-
-impl fmt::Display for ObjectName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", Escaped(&self.kind), Escaped(&self.key))
     }
 }
 

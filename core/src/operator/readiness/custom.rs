@@ -1,7 +1,6 @@
 //! The general rules for custom resources: the conventions that many controllers share. `known_kinds` has the exceptions.
 
-use super::evidence::LastWrite;
-use super::judge::Finding;
+use super::evidence::{Finding, LastWrite};
 use super::status::{count, explanation, find, is_current, is_outdated, not_observed, unavailable, updating};
 use super::{Readiness, known_kinds};
 use crate::operator::json::{items, members, text};

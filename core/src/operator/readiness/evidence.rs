@@ -3,11 +3,53 @@
 //! It reads only the object, so the result is the same after a restart or a failover.
 
 use super::Readiness;
-use super::judge::{Finding, Writes};
-use super::status::is_current;
+use super::status::{is_current, not_observed};
 use crate::operator::json::{field, items, managed_fields, text};
 use crate::wire::rfc3339_seconds;
 use serde_json::Value;
+
+/// What an object alone shows. Each case has the best guess, which `ReadinessMemory::conclude` may replace.
+#[derive(Debug)]
+pub enum Finding {
+    /// Neither the time nor the schema matters.
+    Final(Readiness),
+    /// The status says ready or failed, but may be older than the last write, which was made at this Unix time.
+    Undated { readiness: Readiness, written: Option<u64> },
+    /// A ready Pod reports another image than its spec has. From this Unix time on, that is taken for an alias.
+    OtherImage { readiness: Readiness, alias_from: Option<u64> },
+    /// A custom resource reports nothing that a rule understands.
+    Silent { readiness: Readiness, has_status: bool },
+}
+
+impl Finding {
+    /// The verdict once the controller has stopped, so that nothing can settle any more.
+    pub fn without_controller(self) -> Readiness {
+        match self {
+            Finding::Undated { .. } => not_observed(),
+            Finding::Final(_) | Finding::OtherImage { .. } | Finding::Silent { .. } => self.into_readiness(),
+        }
+    }
+
+    pub(super) fn into_readiness(self) -> Readiness {
+        match self {
+            Finding::Final(readiness)
+            | Finding::Undated { readiness, .. }
+            | Finding::OtherImage { readiness, .. }
+            | Finding::Silent { readiness, .. } => readiness,
+        }
+    }
+}
+
+/// The writes that a status must be newer than.
+#[derive(Clone, Copy)]
+pub(super) enum Writes<'a> {
+    /// The applies of this field manager.
+    Of(&'a str),
+    /// Those of any manager of the spec.
+    Any,
+    /// The times in `managedFields` are not used.
+    Unknown,
+}
 
 /// An object, and when it was last written.
 pub(super) struct LastWrite<'a> {

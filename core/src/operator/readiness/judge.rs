@@ -1,12 +1,12 @@
 //! [`Judge`]: picks the rule for a kind, and applies it to one object.
 
-use super::evidence::{LastWrite, write_time};
+use super::evidence::{Finding, LastWrite, Writes, write_time};
 use super::status::{is_outdated, not_observed};
 use super::{Readiness, ReadinessRule, built_in, custom, known_kinds, pod};
 use crate::object::{Key, Resource};
 use crate::operator::children::{is_built_in_group, parent_name};
 use crate::operator::field_mask::FieldMask;
-use crate::operator::json::members;
+use crate::operator::json::{members, text};
 use serde_json::Value;
 
 const ALL: FieldMask = FieldMask::ALL;
@@ -44,38 +44,6 @@ const SETTLING_FIELDS: FieldMask = FieldMask(&[
     ),
     ("status", ALL),
 ]);
-
-/// What an object alone shows. Each case has the best guess, which `ReadinessMemory::conclude` may replace.
-#[derive(Debug)]
-pub enum Finding {
-    /// Neither the time nor the schema matters.
-    Final(Readiness),
-    /// The status says ready or failed, but may be older than the last write, which was made at this Unix time.
-    Undated { readiness: Readiness, written: Option<u64> },
-    /// A ready Pod reports another image than its spec has. From this Unix time on, that is taken for an alias.
-    OtherImage { readiness: Readiness, alias_from: Option<u64> },
-    /// A custom resource reports nothing that a rule understands.
-    Silent { readiness: Readiness, has_status: bool },
-}
-
-impl Finding {
-    /// The verdict once the controller has stopped, so that nothing can settle any more.
-    pub fn without_controller(self) -> Readiness {
-        match self {
-            Finding::Undated { .. } => not_observed(),
-            Finding::Final(_) | Finding::OtherImage { .. } | Finding::Silent { .. } => self.into_readiness(),
-        }
-    }
-
-    pub(super) fn into_readiness(self) -> Readiness {
-        match self {
-            Finding::Final(readiness)
-            | Finding::Undated { readiness, .. }
-            | Finding::OtherImage { readiness, .. }
-            | Finding::Silent { readiness, .. } => readiness,
-        }
-    }
-}
 
 #[derive(Clone, Copy)]
 enum Class {
@@ -116,17 +84,6 @@ pub struct Judge<'a> {
     /// The user's rule, with the resource whose `apiVersion` and `kind` it receives. A cached type may lack them.
     rule: Option<(&'a ReadinessRule, &'a Resource)>,
     writes: Writes<'a>,
-}
-
-/// The writes that a status must be newer than.
-#[derive(Clone, Copy)]
-pub(super) enum Writes<'a> {
-    /// The applies of this field manager.
-    Of(&'a str),
-    /// Those of any manager of the spec.
-    Any,
-    /// The times in `managedFields` are not used.
-    Unknown,
 }
 
 impl<'a> Judge<'a> {
@@ -217,5 +174,28 @@ impl<'a> Judge<'a> {
             return Finding::Final(readiness);
         }
         LastWrite::of(object, self.writes).weigh(readiness, &custom::witnesses(self.group, self.kind, object))
+    }
+}
+
+impl Readiness {
+    /// Judges an object with `apiVersion` and `kind` by the built-in rules.
+    ///
+    /// It has only the object, whereas a controller also knows the time and the kind's schema. So it believes a status that
+    /// names no generation at once, and a custom resource without a status is ready only if its kind is well known.
+    ///
+    /// ```
+    /// use informer_core::controller::Readiness;
+    ///
+    /// let deployment = serde_json::json!({
+    ///     "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"generation": 2}, "spec": {"replicas": 2},
+    ///     "status": {"observedGeneration": 2, "replicas": 3, "updatedReplicas": 1, "readyReplicas": 2, "availableReplicas": 2},
+    /// });
+    /// let readiness = Readiness::of(&deployment);
+    /// assert!(!readiness.is_ready() && !readiness.is_failed());
+    /// assert_eq!(readiness.message(), "1 of 2 Pods are updated");
+    /// ```
+    pub fn of(object: &Value) -> Self {
+        let (group, _) = text(&object["apiVersion"]).split_once('/').unwrap_or_default();
+        Judge::of_kind(group, text(&object["kind"])).examine(object).into_readiness()
     }
 }

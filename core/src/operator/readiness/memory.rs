@@ -1,6 +1,6 @@
 //! [`ReadinessMemory`]: turns a [`Finding`] into a verdict, with the schema of the kind and the time since the last write.
 
-use super::judge::Finding;
+use super::evidence::Finding;
 use super::{Readiness, StatusSchema};
 use crate::object::Key;
 use crate::time::{Duration, Time};

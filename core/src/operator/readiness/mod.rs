@@ -24,7 +24,6 @@ pub use judge::{Judge, READINESS_FIELDS};
 pub use memory::{Clocks, Judgement, ReadinessMemory};
 pub use schema::StatusSchema;
 
-use super::json::text;
 use crate::object::{Condition, Key, Resource};
 use alloc::format;
 use alloc::string::String;
@@ -138,27 +137,6 @@ impl Readiness {
     /// The spec will not take effect without a change. `reason` is one word in CamelCase, as in a condition.
     pub fn failed(reason: &str, message: impl AsRef<str>) -> Self {
         Readiness::new(Level::Failed, reason, message.as_ref())
-    }
-
-    /// Judges an object with `apiVersion` and `kind` by the built-in rules.
-    ///
-    /// It has only the object, whereas a controller also knows the time and the kind's schema. So it believes a status that
-    /// names no generation at once, and a custom resource without a status is ready only if its kind is well known.
-    ///
-    /// ```
-    /// use informer_core::controller::Readiness;
-    ///
-    /// let deployment = serde_json::json!({
-    ///     "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"generation": 2}, "spec": {"replicas": 2},
-    ///     "status": {"observedGeneration": 2, "replicas": 3, "updatedReplicas": 1, "readyReplicas": 2, "availableReplicas": 2},
-    /// });
-    /// let readiness = Readiness::of(&deployment);
-    /// assert!(!readiness.is_ready() && !readiness.is_failed());
-    /// assert_eq!(readiness.message(), "1 of 2 Pods are updated");
-    /// ```
-    pub fn of(object: &Value) -> Self {
-        let (group, _) = text(&object["apiVersion"]).split_once('/').unwrap_or_default();
-        Judge::of_kind(group, text(&object["kind"])).examine(object).into_readiness()
     }
 
     /// True if the spec is fully in effect.

@@ -3,9 +3,8 @@
 //! `status.observedGeneration` only shows that the kubelet has seen the change, so the images are compared on every version.
 
 use super::Readiness;
-use super::evidence::LastWrite;
+use super::evidence::{Finding, LastWrite};
 use super::image::{Comparison, compare};
-use super::judge::Finding;
 use super::status::{condition, explanation, is_current, is_outdated, not_observed};
 use crate::operator::json::{items, text};
 use alloc::format;

@@ -3,23 +3,11 @@
 //! A parent that has a workload but no state needs a slot. So a crash between a new parent's first child and its first status
 //! would make the other children wait for a rollout. The note prevents that, and costs no write because it goes with the finalizer.
 
-use super::candidate::Candidate;
-use super::settings::RolloutRules;
 use crate::operator::json::text;
-use alloc::format;
-use alloc::string::String;
 use serde_json::Value;
 
 /// The annotation. It starts like the notes about children, so it does not count as an input of the reconciler.
 pub const CREATION_NOTE: &str = "informer-note-revision";
-
-impl RolloutRules {
-    /// The note for the parent with this uid, if it is new and may go ahead.
-    pub fn creation_note(&self, uid: &str, parent: &Candidate) -> Option<String> {
-        let is_new = parent.state.is_none() && parent.is_new() && !parent.is_held();
-        is_new.then(|| format!("1 {uid} {} {}", self.condition_type(), self.revision()))
-    }
-}
 
 /// The revision in the note. A copy or a restored parent has another uid, and another controller another condition.
 pub(super) fn created_at<'a>(parent: &'a Value, condition_type: &str) -> Option<&'a str> {

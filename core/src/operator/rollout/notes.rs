@@ -2,7 +2,6 @@
 //!
 //! They are a condition of their own, because release 0.1.2 reads the whole message of `RolledOut` as revisions.
 
-use super::candidate::Candidate;
 use crate::object::{Key, Resource};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -93,12 +92,6 @@ impl Notes {
     /// True if a child of this kind is noted.
     pub fn has_kind(&self, resource: &Resource) -> bool {
         self.children.keys().any(|id| id.split('/').next() == Some(&*resource.kind))
-    }
-
-    /// The children that were stored when `parent` began to wait, and that it no longer has.
-    pub(super) fn missing(&self, parent: &Candidate) -> impl Iterator<Item = &str> {
-        let stored = self.children.iter().filter(|(_, noted)| matches!(noted, Noted::Stored(_)));
-        stored.map(|(id, _)| id.as_str()).filter(|id| parent.children.iter().all(|child| child.id != *id))
     }
 
     /// Adds a child, or replaces what is noted about it.

@@ -184,4 +184,10 @@ impl RolloutRules {
         }
         version(self.revision()).zip(version(other)).is_some_and(|(own, other)| own < other)
     }
+
+    /// The creation note for the parent with this uid, if it is new and may go ahead.
+    pub fn creation_note(&self, uid: &str, parent: &Candidate) -> Option<String> {
+        let is_new = parent.state.is_none() && parent.is_new() && !parent.is_held();
+        is_new.then(|| format!("1 {uid} {} {}", self.condition_type(), self.revision()))
+    }
 }

@@ -4,21 +4,12 @@
 //!   the child has existed.
 //! - A child without an owner reference, for a parent that only the cache still has.
 
-use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, Setting, State};
+use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, Creation, Setting, State};
 use crate::operator::children::note::{Note, Notes, PERMISSION};
 use crate::operator::json::{items, text};
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;
-
-/// What the parent on the server says about creating the child.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Creation {
-    Unchecked,
-    Allowed,
-    /// The child has existed before, and has had data.
-    Forbidden,
-}
 
 impl Apply<'_> {
     /// The step that precedes or replaces the creation of the child. `None` if it exists, or may be created.
@@ -81,7 +72,7 @@ impl Apply<'_> {
     }
 
     fn remember_existence(&mut self) {
-        let text = Note::Created.text(self.setting.parent, self.setting.resource, &self.desired.key);
+        let text = Note::Created.text(&self.setting.parent.manager, self.setting.resource, &self.desired.key);
         self.events.push(ApplyEvent::HasExisted { name: self.note_name(), text });
     }
 

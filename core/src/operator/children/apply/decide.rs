@@ -2,10 +2,10 @@
 
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, PatchFormat, Schema, Setting, State};
 use crate::object::Version;
-use crate::operator::children::carry::Carried;
 use crate::operator::children::former_parent::FormerParent;
 use crate::operator::children::immutable::ImmutableField;
 use crate::operator::children::marker::content_hash;
+use crate::operator::children::note::Carried;
 use crate::operator::children::refusal::Refusal;
 use crate::operator::children::relation::Relation;
 use crate::operator::children::repair::has_contents;

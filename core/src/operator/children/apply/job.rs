@@ -6,6 +6,7 @@
 //!
 //! Nothing deletes the Job before the note exists, so the result is not missed even if the controller is down.
 
+use super::JobHistory;
 use super::{Apply, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, ChildObject, PatchFormat, Purpose, State};
 use crate::object::Version;
 use crate::operator::children::marker::ANNOTATION;
@@ -15,23 +16,6 @@ use crate::operator::children::relation::Relation;
 use crate::operator::json::{hash, items};
 use alloc::boxed::Box;
 use serde_json::{Value, json};
-
-/// Whether the parent has a note that the desired Job has succeeded.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum JobHistory {
-    /// The cached parent shows none, but it may be behind, or may drop annotations.
-    Unknown,
-    HasRun,
-    HasNotRun,
-}
-
-/// The hashes of the desired Pod template, with and without the marks that it copies from the parent.
-#[derive(Default)]
-pub(super) struct TemplateHashes {
-    /// Release 2aa2b9c has noted this one.
-    pub(super) with_copies: u64,
-    pub(super) without_copies: u64,
-}
 
 impl Apply<'_> {
     /// Looks for the note without a request.

@@ -29,7 +29,6 @@ mod write;
 pub use io::{Alteration, PatchFormat, PlannedWrite, Purpose};
 pub use io::{Applied, ApplyEvent, ApplyFailure, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildObject};
 
-use super::carry::Carried;
 use super::child::Dependents;
 use super::created::CreatedChildren;
 use super::deletion::{Deletion, Proof};
@@ -37,7 +36,7 @@ use super::desired::Desired;
 use super::fight::Rival;
 use super::immutable::ImmutableField;
 use super::memory::{ChildMemory, Circumstances};
-use super::note::Note;
+use super::note::{Carried, Note};
 use super::parent::Parent;
 use super::refusal::Refusal;
 use super::rehearsal::Rehearsal;
@@ -48,8 +47,6 @@ use crate::time::Time;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
-use creation::Creation;
-use job::{JobHistory, TemplateHashes};
 use serde_json::{Value, json};
 
 /// Where a child is applied.
@@ -165,6 +162,32 @@ enum Schema {
     Unavailable,
     /// A built-in kind has none there.
     Fields(Vec<ImmutableField>),
+}
+
+/// What the parent on the server says about creating the child.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Creation {
+    Unchecked,
+    Allowed,
+    /// The child has existed before, and has had data.
+    Forbidden,
+}
+
+/// Whether the parent has a note that the desired Job has succeeded.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum JobHistory {
+    /// The cached parent shows none, but it may be behind, or may drop annotations.
+    Unknown,
+    HasRun,
+    HasNotRun,
+}
+
+/// The hashes of the desired Pod template, with and without the marks that it copies from the parent.
+#[derive(Default)]
+struct TemplateHashes {
+    /// Release 2aa2b9c has noted this one.
+    with_copies: u64,
+    without_copies: u64,
 }
 
 /// What this call has done so far.

@@ -1,7 +1,6 @@
 //! Deletes a child whose immutable field we have changed. The following steps create it, in this call if it is gone at once.
 
-use super::job::JobHistory;
-use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, State};
+use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, JobHistory, State};
 use crate::operator::children::child::Dependents;
 use crate::operator::children::deletion::{Deletion, Proof, ValidReplacement};
 use crate::operator::children::note::Note;

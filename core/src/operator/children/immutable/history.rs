@@ -3,17 +3,16 @@
 //! The marker's hash covers the whole object, so a second annotation has hashes of each immutable field. It is a stored format;
 //! see `docs/stored-formats.md`.
 
-use super::ImmutableField;
 use super::leaves::Leaves;
+use super::{Basis, ImmutableField, Pointer, table};
 use crate::operator::children::desired::Desired;
-use crate::operator::children::marker::Marker;
-use crate::operator::json::hash;
+use crate::operator::children::marker::{FIELDS_ANNOTATION, Marker};
+use crate::operator::json::{hash, text};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use serde_json::{Value, json};
-
-pub(in crate::operator::children) const FIELDS_ANNOTATION: &str = "informer-child-fields";
 
 /// How the desired value of a field compares with the one that was last applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +27,14 @@ pub(in crate::operator::children) enum History {
 type Hashes = BTreeMap<String, String>;
 
 impl Desired {
+    /// The immutable fields of this child, given those in the `schema` of its kind.
+    pub(in crate::operator::children) fn immutable_fields(&self, schema: &[ImmutableField]) -> Vec<ImmutableField> {
+        let (group, _) = text(&self.body["apiVersion"]).split_once('/').unwrap_or_default();
+        let built_in = table::rows(group, text(&self.body["kind"]))
+            .map(|row| ImmutableField { pointer: Pointer::new(row.pointer), basis: Basis::Table(row) });
+        built_in.chain(schema.iter().chain(&self.named_fields).cloned()).collect()
+    }
+
     /// The annotation that records the desired values of these fields.
     pub(in crate::operator::children) fn fields_record(&self, fields: &[ImmutableField]) -> String {
         let recorded = fields.iter().filter(|field| self.may_record(field));

@@ -9,15 +9,12 @@ mod pointer;
 mod schema;
 pub(super) mod table;
 
-pub(super) use history::{FIELDS_ANNOTATION, History};
+pub(super) use history::History;
 pub(super) use pointer::Pointer;
 pub use schema::immutable_fields_in_schema;
 
-use super::desired::Desired;
 use super::refusal::{Cause, member_names};
-use crate::operator::json::text;
 use alloc::string::String;
-use alloc::vec::Vec;
 use serde_json::Value;
 use table::Row;
 
@@ -92,15 +89,5 @@ impl ImmutableField {
     fn mutable_parts(&self) -> impl Iterator<Item = Pointer> {
         let parts = if let Basis::Table(row) = self.basis { row.mutable_parts } else { &[] };
         parts.iter().map(|part| Pointer::new(part))
-    }
-}
-
-impl Desired {
-    /// The immutable fields of this child, given those in the `schema` of its kind.
-    pub(super) fn immutable_fields(&self, schema: &[ImmutableField]) -> Vec<ImmutableField> {
-        let (group, _) = text(&self.body["apiVersion"]).split_once('/').unwrap_or_default();
-        let built_in = table::rows(group, text(&self.body["kind"]))
-            .map(|row| ImmutableField { pointer: Pointer::new(row.pointer), basis: Basis::Table(row) });
-        built_in.chain(schema.iter().chain(&self.named_fields).cloned()).collect()
     }
 }

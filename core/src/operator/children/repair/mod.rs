@@ -20,7 +20,6 @@ mod own_change;
 mod search;
 
 pub(super) use draft::{applied, editable, has_contents};
-pub(super) use own_change::ImmutableChange;
 
 use super::coverage::is_built_in;
 use super::desired::Desired;
@@ -37,8 +36,8 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::fmt;
 use draft::{Changes, Draft, Path, contents, describe_path, merge_patch, set_steps, with_stored_values};
-use own_change::Judgement;
 use search::{Search, SearchStep};
 use serde_json::{Value, json};
 
@@ -54,6 +53,20 @@ pub(super) enum Diagnosis {
     Unexplained,
     /// Manual intervention is needed, for this reason.
     Blocked(String),
+}
+
+/// The immutable fields that the desired object has changed. `Display` lists them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ImmutableChange {
+    fields: String,
+    /// The `spec.selector` that a new object gets.
+    pub(super) selector: Value,
+}
+
+impl fmt::Display for ImmutableChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.fields)
+    }
 }
 
 /// The way past a refused apply.
@@ -241,17 +254,6 @@ impl Diagnoser {
 
     fn is_refused_as_update(&self) -> bool {
         self.refusal.causes().is_empty() || self.update_causes().next().is_some()
-    }
-
-    /// Decides why the update with only our own changes is refused.
-    fn conclude(&mut self, subject: Subject<'_>) -> DiagnosisStep {
-        match self.judge(subject) {
-            Judgement::Final(diagnosis) => DiagnosisStep::Done(diagnosis),
-            Judgement::IfAccepted { contents, change } => {
-                self.stage = RepairStage::WithoutNamed(change);
-                DiagnosisStep::MergePatch(merge_patch(subject.live, &contents))
-            }
-        }
     }
 
     fn repair(&self, subject: Subject<'_>, removed: &BTreeSet<Path>) -> DiagnosisStep {

@@ -7,8 +7,8 @@
 //! 3. The server's own validation has refused that change. Admission counts only for a field that the user has named.
 
 use super::compare::{drops_list_part, includes};
-use super::draft::{Path, names};
-use super::{Diagnoser, Diagnosis, Subject};
+use super::draft::{Path, merge_patch, names};
+use super::{Diagnoser, Diagnosis, DiagnosisStep, ImmutableChange, RepairStage, Subject};
 use crate::operator::children::fieldset::is_apply_of;
 use crate::operator::children::immutable::{History, ImmutableField};
 use crate::operator::children::marker::Marker;
@@ -20,34 +20,10 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use core::fmt;
 use serde_json::Value;
 
 /// A claim can grow but not shrink. That is no reason to delete its data.
 const CLAIM_SIZE: &str = "spec.resources.requests.storage";
-
-/// The immutable fields that the desired object has changed. `Display` lists them.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ImmutableChange {
-    fields: String,
-    /// The `spec.selector` that a new object gets.
-    pub(in crate::operator::children) selector: Value,
-}
-
-impl fmt::Display for ImmutableChange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.fields)
-    }
-}
-
-pub(super) enum Judgement {
-    Final(Diagnosis),
-    /// The refusal names no field. It is about this change if the server accepts these contents, which lack only the change.
-    IfAccepted {
-        contents: Value,
-        change: ImmutableChange,
-    },
-}
 
 /// Why the stored value of a field would change.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,7 +38,8 @@ enum Author {
 }
 
 impl Diagnoser {
-    pub(super) fn judge(&self, subject: Subject<'_>) -> Judgement {
+    /// Decides why the update with only our own changes is refused.
+    pub(super) fn conclude(&mut self, subject: Subject<'_>) -> DiagnosisStep {
         if subject.live["kind"] == "PersistentVolumeClaim" && self.is_shrinking_claim(subject.live) {
             return blocked("a claim cannot shrink; state its stored size, or use Child::release".into());
         }
@@ -73,7 +50,7 @@ impl Diagnoser {
 
         let ours = refused_and_by(Author::Us);
         if !ours.is_empty() {
-            return Judgement::Final(Diagnosis::Immutable(self.change(subject, &ours)));
+            return DiagnosisStep::Done(Diagnosis::Immutable(self.change(subject, &ours)));
         }
         let named: Vec<_> = by(Author::Us).filter(|field| field.is_named()).collect();
         if !named.is_empty() {
@@ -81,7 +58,9 @@ impl Diagnoser {
             for field in &named {
                 field.pointer.copy(subject.live, &mut contents);
             }
-            return Judgement::IfAccepted { contents, change: self.change(subject, &named) };
+            // The refusal is about this change if the server accepts these contents, which lack only the change.
+            self.stage = RepairStage::WithoutNamed(self.change(subject, &named));
+            return DiagnosisStep::MergePatch(merge_patch(subject.live, &contents));
         }
         let unclear = refused_and_by(Author::Unclear);
         if !unclear.is_empty() {
@@ -92,7 +71,7 @@ impl Diagnoser {
             ));
         }
         if refused_and_by(Author::NotUs).is_empty() {
-            return Judgement::Final(Diagnosis::Unexplained);
+            return DiagnosisStep::Done(Diagnosis::Unexplained);
         }
         blocked(
             "the stored object differs in an immutable value that this controller has not changed, so it is not recreated; \
@@ -165,8 +144,8 @@ impl Subject<'_> {
     }
 }
 
-fn blocked(why: String) -> Judgement {
-    Judgement::Final(Diagnosis::Blocked(why))
+fn blocked(why: String) -> DiagnosisStep {
+    DiagnosisStep::Done(Diagnosis::Blocked(why))
 }
 
 fn list(fields: &[&ImmutableField]) -> String {

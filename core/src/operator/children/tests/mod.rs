@@ -9,9 +9,9 @@ mod released;
 mod repair;
 mod server;
 
-use super::carry::Carried;
 use super::coverage::{Coverage, coverage};
 use super::marker::ANNOTATION;
+use super::note::Carried;
 use super::step::{ChildStep, Drift, Known, Verified};
 use super::*;
 use crate::object::{DynamicObject, LossyObjectMeta, Obj, Object, Resource};

@@ -6,6 +6,7 @@ use super::diff::content_fields;
 use super::*;
 use crate::controller::outcome::{Verdict, describe_failure};
 use crate::operator::children::Dependents;
+use crate::{Escaped, Key};
 use alloc::format;
 use serde_json::{Value, json};
 

@@ -4,6 +4,7 @@ mod schema;
 mod settling;
 
 use super::*;
+use crate::operator::json::text;
 use alloc::string::ToString;
 use serde_json::json;
 

@@ -3,7 +3,7 @@
 use super::Case;
 use crate::operator::readiness::Readiness;
 use crate::operator::rollout::ROLLOUT_ANNOTATION;
-use crate::operator::rollout::candidate::AWAITING_REPAIR;
+use crate::operator::rollout::candidate::{AWAITING_REPAIR, Candidate};
 use crate::operator::rollout::event::{Decision, RolloutEvent};
 use crate::operator::rollout::notes::{Noted, Notes, can_store};
 use crate::operator::rollout::state::RolloutPhase;
@@ -92,5 +92,13 @@ impl Case<'_> {
             }
         }
         notes
+    }
+}
+
+impl Notes {
+    /// The children that were stored when `parent` began to wait, and that it no longer has.
+    pub(super) fn missing(&self, parent: &Candidate) -> impl Iterator<Item = &str> {
+        let stored = self.children.iter().filter(|(_, noted)| matches!(noted, Noted::Stored(_)));
+        stored.map(|(id, _)| id.as_str()).filter(|id| parent.children.iter().all(|child| child.id != *id))
     }
 }

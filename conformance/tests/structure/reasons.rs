@@ -12,7 +12,7 @@ const CALLS: [(&str, usize); 9] = [
     ("Readiness { reason: ", 0),
     ("Condition::new(", 2),
     ("\"reason\": ", 0),
-    (".warn(", 0),
+    ("Request::Warn { reason: ", 0),
     ("Event::warning(", 2),
 ];
 

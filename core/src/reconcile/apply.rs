@@ -121,14 +121,13 @@ impl<'a> ApplyChild<'a> {
             return self.take_step(machine, step, events);
         };
         let resource = self.kind.resource();
-        let desired = self.apply.desired();
-        let creation = (alteration == Alteration::Create && desired.has_owner()).then(|| {
+        let creation = (alteration == Alteration::Create && self.apply.desired().has_owner()).then(|| {
             let earlier = fleet.state(&machine.parent.key).filter(|state| state.completed != fleet.rules().revision());
             let is_upgrade = earlier.is_some_and(|state| !state.notes.has_kind(resource));
             Notice::CreatesChild { kind: self.id.kind, is_upgrade }
         });
         let id = child_id(&machine.parent.key, resource, &self.id.key);
-        let event = RolloutEvent::Write(ChildWrite { id, hash: desired.hash(), alteration });
+        let event = RolloutEvent::Write(ChildWrite { id, hash: self.apply.hash(), alteration });
         let rollout = AskRollout::require_slot(machine, event).inspect_err(|_| self.keep_deleted(machine))?;
         Ok(State::Gating(Box::new(Gate { rollout, step, events, creation })))
     }
@@ -209,6 +208,7 @@ impl<'a> ApplyChild<'a> {
                 machine.notify(Notice::ChildRewritten { kind: self.id.kind, key: key.clone(), rival });
             }
             ApplyEvent::HasExisted { name, text } => machine.memory.created.insert(machine.parent, name, text),
+            ApplyEvent::Warning(warning) => machine.notify(Notice::Mistake(warning)),
             ApplyEvent::RunAfter(delay) => machine.notify(Notice::RunAfter(delay)),
             ApplyEvent::NameNotWatched => machine.notify(Notice::RunAfter(NAME_POLL_INTERVAL)),
             ApplyEvent::Planned(write) => machine.notify(Notice::Planned(name(), write)),
@@ -277,7 +277,7 @@ impl<'a> ApplyChild<'a> {
         let mut refused = refused.unwrap_or_else(|| Failure::Refused("the request for a child has failed".into()));
         let cannot = |why: &str| cannot(machine, &self.id, why);
         let not_recreated =
-            |why: &str| Failure::Refused(cannot(&format!("{refused}; it was not recreated, because {why}")));
+            |why: &str| Failure::Refused(cannot(&format!("it was not recreated, because {why}; {refused}")));
         match failure {
             ApplyFailure::Request => last.unwrap_or(refused),
             ApplyFailure::Refused(advice) => {

@@ -59,6 +59,8 @@ pub enum Notice {
     ClaimRejected(String),
     /// These status fields are only in memory.
     Unsaved(Value),
+    /// Log this mistake of the reconciler.
+    Mistake(String),
     /// Report this once for the controller.
     Limited(Limitation, String),
     /// A child is about to be created under a rollout. In an upgrade, its parent has had none of that kind.

@@ -6,6 +6,7 @@ use super::io::{ChildEffect, Notice, Request, Response, decode_masked};
 use super::memory::ParentMemory;
 use super::rules::Rules;
 use super::state::Reconcile;
+use crate::escape::ShellWord;
 use crate::object::{Key, Version};
 use crate::operator::children::{ApplyRequest, ConfirmedParent, Parent};
 use crate::operator::field_mask::FieldMask;
@@ -168,7 +169,7 @@ impl<'a> Machine<'a> {
 
     /// How an administrator names the parent, as in `databases.example.com orders -n shop`.
     pub(super) fn kubectl_name(&self) -> String {
-        let name = format!("{} {}", self.rules.parents, self.parent.key.name());
+        let name = format!("{} {}", self.rules.parents, ShellWord(self.parent.key.name()));
         match self.parent.key.namespace() {
             "" => name,
             namespace => format!("{name} -n {namespace}"),

@@ -1,7 +1,7 @@
 //! [`CreatedChildren`]: remembers the [`Note::Created`] of a parent, which an edit such as `kubectl replace` removes.
 
-use super::note::{Note, Notes, annotations_patch};
-use super::parent::Parent;
+use super::note::{Note, Notes};
+use super::parent::{Parent, annotations_patch};
 use crate::object::{Key, Resource};
 use alloc::collections::BTreeMap;
 use alloc::string::String;

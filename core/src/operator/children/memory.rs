@@ -1,9 +1,8 @@
 //! [`ChildMemory`]: what a controller remembers about one child between reconciles. It is lost in a restart.
 
-use super::carry::Carried;
 use super::fight::Rewrites;
 use super::immutable::ImmutableField;
-use super::note::Note;
+use super::note::{Carried, Note};
 use super::refusal::Refusal;
 use super::repair::Diagnosis;
 use super::step::Verified;
@@ -22,6 +21,8 @@ pub struct ChildMemory {
     pub(super) is_unsettled: bool,
     /// Adding the record of its immutable fields has failed, or would have changed more.
     pub(super) refuses_record: bool,
+    /// A warning about its copies of the parent's marks was logged.
+    pub(super) has_warned: bool,
     /// The latest writes in a row.
     pub writes: Option<Rewrites>,
     pub(super) rejection: Option<Box<Rejection>>,

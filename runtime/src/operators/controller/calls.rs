@@ -8,7 +8,9 @@ use crate::reconcile::session::Session;
 use crate::reconcile::{AppliedChild, Pending, SendRequest};
 use crate::sync::Arc;
 use informer_core::__private::reconcile::{Cached, MayRollOut, Prune, SetStatus};
-use informer_core::__private::{READINESS_FIELDS, RECONCILE_FAILED, StatusReport, StatusUpdate, decode_parent, decode_status_fields};
+use informer_core::__private::{
+    READINESS_FIELDS, RECONCILE_FAILED, StatusReport, StatusUpdate, decode_parent, decode_status_fields,
+};
 use informer_core::object::{Condition, Meta};
 use informer_core::operator::{Child, Readiness};
 use informer_core::{Key, Obj, Object, Resource};

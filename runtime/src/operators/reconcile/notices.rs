@@ -37,6 +37,9 @@ pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run
             target: "informer_runtime::operator::conclude",
             "{}: these status fields are not stored yet: {}", Escaped(key), Escaped(&fields)
         ),
+        Notice::Mistake(warning) => {
+            tracing::warn!(target: "informer_runtime::operator::apply", "{}", Escaped(&warning))
+        }
         Notice::Limited(limitation, message) => {
             if state.limitations.lock().insert(limitation) {
                 host.observe(&Observed::Ignored(&message));

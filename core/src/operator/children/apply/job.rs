@@ -6,6 +6,7 @@
 //!
 //! Nothing deletes the Job before the note exists, so the result is not missed even if the controller is down.
 
+use super::JobHistory;
 use super::{Apply, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, ChildObject, PatchFormat, Purpose, State};
 use crate::object::Version;
 use crate::operator::children::marker::ANNOTATION;
@@ -15,15 +16,6 @@ use crate::operator::children::relation::Relation;
 use crate::operator::json::{hash, items};
 use alloc::boxed::Box;
 use serde_json::{Value, json};
-
-/// Whether the parent has a note that the desired Job has succeeded.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum JobHistory {
-    /// The cached parent shows none, but it may be behind, or may drop annotations.
-    Unknown,
-    HasRun,
-    HasNotRun,
-}
 
 impl Apply<'_> {
     /// Looks for the note without a request.
@@ -92,7 +84,7 @@ impl Apply<'_> {
 
     fn success_note(&self) -> Note {
         let options = &self.desired.options;
-        Note::Succeeded { template: self.template_hash(), keep: options.keep || options.outlive_parent }
+        Note::Succeeded { template: self.templates.without_copies, keep: options.keep || options.outlive_parent }
     }
 
     /// `parent` is from the server, or null.
@@ -146,11 +138,12 @@ impl Apply<'_> {
     /// True if `note` means that the desired Job need not run.
     fn has_run(&self, note: &Note) -> bool {
         let Note::Succeeded { template, .. } = note else { return false };
-        self.desired.runs_once() && (self.desired.options.create_only || *template == self.template_hash())
+        let is_same = [self.templates.with_copies, self.templates.without_copies].contains(template);
+        self.desired.runs_once() && (self.desired.options.create_only || is_same)
     }
 
-    fn template_hash(&self) -> u64 {
-        hash(&self.desired.stated()["spec"]["template"])
+    pub(super) fn template_hash(&self) -> u64 {
+        if self.desired.runs_once() { hash(&self.desired.stated()["spec"]["template"]) } else { 0 }
     }
 
     /// The merge patch that gives the Job its TTL, unless it has one.

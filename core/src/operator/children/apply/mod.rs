@@ -16,6 +16,7 @@
 //!
 //! A plan sends one dry run, in the state `Rehearsing`, in place of `Patching`, `Applying` and `Repairing`.
 
+mod copies;
 mod creation;
 mod decide;
 mod io;
@@ -28,7 +29,6 @@ mod write;
 pub use io::{Alteration, PatchFormat, PlannedWrite, Purpose};
 pub use io::{Applied, ApplyEvent, ApplyFailure, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildObject};
 
-use super::carry::Carried;
 use super::child::Dependents;
 use super::created::Past;
 use super::deletion::{Deletion, Proof};
@@ -36,7 +36,7 @@ use super::desired::Desired;
 use super::fight::Rival;
 use super::immutable::ImmutableField;
 use super::memory::{ChildMemory, Circumstances};
-use super::note::Note;
+use super::note::{Carried, Note};
 use super::parent::Parent;
 use super::refusal::Refusal;
 use super::rehearsal::Rehearsal;
@@ -47,9 +47,7 @@ use crate::time::Time;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
-use creation::Creation;
-use job::JobHistory;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Where a child is applied.
 #[derive(Clone, Copy)]
@@ -89,7 +87,9 @@ pub struct Apply<'a> {
     stored: Stored,
     known: Known,
     schema: Schema,
+    hash: u64,
     job: JobHistory,
+    templates: TemplateHashes,
     creation: Creation,
     /// The values in the parent's note about the child.
     noted: Option<Carried>,
@@ -164,6 +164,32 @@ enum Schema {
     Fields(Vec<ImmutableField>),
 }
 
+/// What the parent on the server says about creating the child.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Creation {
+    Unchecked,
+    Allowed,
+    /// The child has existed before, and has had data.
+    Forbidden,
+}
+
+/// Whether the parent has a note that the desired Job has succeeded.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum JobHistory {
+    /// The cached parent shows none, but it may be behind, or may drop annotations.
+    Unknown,
+    HasRun,
+    HasNotRun,
+}
+
+/// The hashes of the desired Pod template, with and without the marks that it copies from the parent.
+#[derive(Default)]
+struct TemplateHashes {
+    /// Release 2aa2b9c has noted this one.
+    with_copies: u64,
+    without_copies: u64,
+}
+
 /// What this call has done so far.
 #[derive(Default)]
 struct Effort {
@@ -196,6 +222,8 @@ impl<'a> Apply<'a> {
         };
         Apply {
             schema: if desired.is_built_in() { Schema::Fields(Vec::new()) } else { Schema::Unread },
+            hash: desired.hash(),
+            templates: TemplateHashes::default(),
             setting,
             desired,
             memory,
@@ -218,12 +246,20 @@ impl<'a> Apply<'a> {
         if self.is_unchanged(&cached) {
             return self.succeed(ChildObject::Cached);
         }
-        self.prepare_records();
+        self.templates.with_copies = self.template_hash();
+        self.desired.match_copies(self.setting.parent, &Value::Null);
+        self.templates.without_copies = self.template_hash();
+        self.hash = self.desired.hash();
         self.recall_job();
         if let CacheEntry::Deleted(last_state) = &cached {
+            self.desired.match_copies(self.setting.parent, last_state);
+            self.hash = self.desired.hash();
             self.remember_deleted(last_state);
             self.remember_deleted_job(last_state);
+            // The new object may adopt the Pods of the old one, so its templates keep their copies.
+            self.desired.match_copies(self.setting.parent, &json!({"spec": last_state["spec"]}));
         }
+        self.prepare_records();
         let settled = self.memory.last.as_ref().filter(|_| !self.memory.is_unsettled);
         match cached {
             _ if self.memory.rejection.is_some() => self.read(),
@@ -254,6 +290,11 @@ impl<'a> Apply<'a> {
     /// The child that is applied.
     pub fn desired(&self) -> &Desired {
         &self.desired
+    }
+
+    /// The hash by which a rollout recognizes the desired contents. Call it after [`start`](Self::start).
+    pub fn hash(&self) -> u64 {
+        self.hash
     }
 
     /// What to remember for the next call.

@@ -4,7 +4,7 @@
 //! cargo run --profile bench -p informer-benches --example keyed_lists
 //! ```
 
-use informer_core::__private::{
+use informer_core::__private::children::{
     Apply, ApplyMode, ApplyResponse, ApplyStep, CacheEntry, ChildMemory, Desired, Parent, Setting,
 };
 use informer_core::time::Time;

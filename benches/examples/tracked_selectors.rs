@@ -4,7 +4,7 @@
 //! cargo run --profile bench -p informer-benches --example tracked_selectors
 //! ```
 
-use informer_core::__private::{Dependencies, Query};
+use informer_core::__private::controller::{Dependencies, Query};
 use informer_core::{Key, LossyObjectMeta};
 use std::error::Error;
 use std::time::Instant;

@@ -45,7 +45,7 @@ impl Escaped<()> {
 }
 
 /// Displays a value as one argument of a suggested command, quoted if a POSIX shell needs that.
-pub struct ShellWord<T>(pub T);
+pub(crate) struct ShellWord<T>(pub T);
 
 impl<T: fmt::Display> fmt::Display for ShellWord<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

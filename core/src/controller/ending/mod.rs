@@ -33,7 +33,7 @@ const WAITING_INTERVAL: Duration = Duration::from_secs(60);
 const MIN_CLEANUP_TIME: Duration = Duration::from_secs(60);
 
 /// What is known about a reconcile when its reconciler has ended.
-pub struct ReconcileFacts {
+pub(crate) struct ReconcileFacts {
     /// What it has returned, or how it has failed.
     pub returned: Result<End, Verdict>,
     /// The error of a call about children or inputs, which the reconciler may have ignored.
@@ -52,7 +52,7 @@ pub struct ReconcileFacts {
 
 /// The decision about an ended reconcile. A duration is the delay of a requeue.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Conclusion {
+pub(crate) enum Conclusion {
     /// Prune, and report the readiness of the children.
     Complete(Option<Duration>),
     /// Report the readiness of the stored children.
@@ -69,7 +69,7 @@ pub enum Conclusion {
 
 impl Conclusion {
     /// Decides how a reconcile ends.
-    pub fn of(facts: ReconcileFacts) -> Self {
+    pub(crate) fn of(facts: ReconcileFacts) -> Self {
         let end = match (facts.returned, facts.failed_call) {
             (Ok(end), None) => end,
             (Err(verdict), None) if facts.was_refused_a_slot && !matches!(verdict, Verdict::CutShort(_)) => {
@@ -95,12 +95,12 @@ impl Conclusion {
     }
 
     /// True if the condition `Ready` is that of the children.
-    pub fn needs_children(&self) -> bool {
+    pub(crate) fn needs_children(&self) -> bool {
         matches!(self, Conclusion::Complete(_) | Conclusion::AwaitingRollout(_))
     }
 
     /// The condition `Ready`; `None` if it stays. `children` is their readiness if that is [needed](Self::needs_children).
-    pub fn ready(&self, children: Option<Readiness>) -> Option<Condition> {
+    pub(crate) fn ready(&self, children: Option<Readiness>) -> Option<Condition> {
         match self {
             Conclusion::Complete(_) | Conclusion::AwaitingRollout(_) => children.map(Readiness::into_parent_condition),
             Conclusion::Waiting(readiness, _) => Some(readiness.clone().into()),
@@ -111,7 +111,7 @@ impl Conclusion {
     }
 
     /// What the queue does with the key.
-    pub fn verdict(&self) -> Verdict {
+    pub(crate) fn verdict(&self) -> Verdict {
         match self {
             Conclusion::Complete(requeue) | Conclusion::AwaitingRollout(requeue) | Conclusion::Paused(requeue) => {
                 requeue.map_or(Verdict::Done, Verdict::RequeueAfter)
@@ -123,7 +123,7 @@ impl Conclusion {
 
     /// Decides about the finalizer after a cleanup. The parent's deletion began `deleted_for` ago, and this process first ran
     /// the cleanup `tried_for` ago.
-    pub fn after_cleanup(
+    pub(crate) fn after_cleanup(
         &self,
         deadline: Option<Duration>,
         deleted_for: Duration,
@@ -149,7 +149,7 @@ impl Conclusion {
 
 /// What happens to the finalizer after a cleanup has ended.
 #[derive(Debug, PartialEq, Eq)]
-pub enum AfterCleanup {
+pub(crate) enum AfterCleanup {
     /// The cleanup is complete.
     RemoveFinalizer,
     /// Report this warning, and remove the finalizer.

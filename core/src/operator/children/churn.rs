@@ -8,7 +8,7 @@ const MAX_CHANGES: u8 = 3;
 
 /// How the desired contents of one child have changed from reconcile to reconcile.
 #[derive(Clone, Copy, Default)]
-pub struct Churn {
+pub(crate) struct Churn {
     fingerprint: u64,
     parent_generation: i64,
     changes: u8,
@@ -16,7 +16,7 @@ pub struct Churn {
 
 impl Churn {
     /// Records the contents that a reconcile states. Returns false if they must not be written.
-    pub fn admit(&mut self, fingerprint: u64, parent_generation: Option<i64>) -> bool {
+    pub(crate) fn admit(&mut self, fingerprint: u64, parent_generation: Option<i64>) -> bool {
         let parent_generation = parent_generation.unwrap_or_default();
         let is_unexplained = fingerprint != self.fingerprint && parent_generation == self.parent_generation;
         let changes = if is_unexplained { self.changes.saturating_add(1) } else { 0 };

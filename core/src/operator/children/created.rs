@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 /// The children of one parent that have existed, and whose data cannot be created again. It is lost in a restart.
 #[derive(Clone, Default)]
-pub struct CreatedChildren {
+pub(crate) struct CreatedChildren {
     parent_uid: String,
     /// The text of each child's note, by its name.
     notes: BTreeMap<String, String>,
@@ -17,7 +17,7 @@ pub struct CreatedChildren {
 
 impl CreatedChildren {
     /// Adds the notes that `parent` has. Returns true if it lacks one that was added earlier.
-    pub fn observe(&mut self, parent: &Parent) -> bool {
+    pub(crate) fn observe(&mut self, parent: &Parent) -> bool {
         if self.parent_uid != parent.reference.uid {
             self.notes.clear();
         }
@@ -28,7 +28,7 @@ impl CreatedChildren {
     }
 
     /// Adds a note of `parent`, and forgets those of an earlier parent of its name.
-    pub fn insert(&mut self, parent: &Parent, name: String, text: String) {
+    pub(crate) fn insert(&mut self, parent: &Parent, name: String, text: String) {
         if self.parent_uid != parent.reference.uid {
             *self = CreatedChildren { parent_uid: parent.reference.uid.clone(), notes: BTreeMap::new() };
         }
@@ -36,7 +36,7 @@ impl CreatedChildren {
     }
 
     /// The merge patch that writes the notes which `stored`, the parent on the server, lacks.
-    pub fn restoration(&self, parent: &Parent, stored: &Value) -> Option<Value> {
+    pub(crate) fn restoration(&self, parent: &Parent, stored: &Value) -> Option<Value> {
         let present = Notes::of_json(stored, &parent.manager);
         let missing = self.notes.iter().filter(|(name, _)| !present.has(name));
         let annotations: Map<_, _> = missing.map(|(name, text)| (name.clone(), text.as_str().into())).collect();
@@ -44,17 +44,17 @@ impl CreatedChildren {
     }
 
     /// The names of the notes.
-    pub fn names(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.notes.keys().map(String::as_str)
     }
 
     /// Forgets the children that are no longer wanted, so that they may be created again later.
-    pub fn retain(&mut self, is_wanted: impl Fn(&str) -> bool) {
+    pub(crate) fn retain(&mut self, is_wanted: impl Fn(&str) -> bool) {
         self.notes.retain(|name, _| is_wanted(name));
     }
 
     /// What is remembered about one child.
-    pub fn past(&self, parent: &Parent, resource: &Resource, child: &Key) -> Past {
+    pub(crate) fn past(&self, parent: &Parent, resource: &Resource, child: &Key) -> Past {
         let has_notes = self.parent_uid == parent.reference.uid && !self.notes.is_empty();
         let is_noted = has_notes && self.notes.contains_key(&Note::name(parent, resource, child));
         if is_noted { Past::Existed } else { Past::Unknown }

@@ -14,7 +14,7 @@ use serde_json::Value;
 ///
 /// `None` for a workload or a kind that holds data, whose last state would not bring back its released fields or its contents.
 /// Also `None` if `deleted` lacks a field that was applied, as it does in a cache of metadata.
-pub fn restoration(deleted: &Value, resource: &Resource, parent: &Parent) -> Option<Value> {
+pub(crate) fn restoration(deleted: &Value, resource: &Resource, parent: &Parent) -> Option<Value> {
     let is_simple = !is_workload(resource) && Retention::of(resource) != Retention::HoldsData;
     if !is_simple || Relation::of(deleted, parent, false) != Relation::Marked {
         return None;

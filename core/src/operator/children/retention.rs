@@ -8,7 +8,7 @@ use serde_json::Value;
 
 /// How careful pruning is with a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Retention {
+pub(crate) enum Retention {
     /// It is pruned at once.
     None,
     /// Pods read it, so it stays until the workloads are ready, and while one of them [requires](requires) it.
@@ -19,7 +19,7 @@ pub enum Retention {
 
 impl Retention {
     /// The retention of a kind.
-    pub fn of(resource: &Resource) -> Self {
+    pub(crate) fn of(resource: &Resource) -> Self {
         match (&*resource.group, &*resource.plural) {
             ("", "persistentvolumeclaims" | "persistentvolumes" | "namespaces")
             | ("apps", "statefulsets")
@@ -30,7 +30,7 @@ impl Retention {
     }
 
     /// The retention of one child. A create-only Secret or ConfigMap has contents that its reconciler cannot state again.
-    pub fn of_child(resource: &Resource, child: &Value) -> Self {
+    pub(crate) fn of_child(resource: &Resource, child: &Value) -> Self {
         match Retention::of(resource) {
             Retention::WhileInUse if content_hash(child) == Some(0) && resource.plural != "serviceaccounts" => {
                 Retention::HoldsData
@@ -41,7 +41,7 @@ impl Retention {
 }
 
 /// True for the kinds that run Pods. Any custom resource may.
-pub fn is_workload(resource: &Resource) -> bool {
+pub(crate) fn is_workload(resource: &Resource) -> bool {
     match (&*resource.group, &*resource.plural) {
         ("apps", "deployments" | "statefulsets" | "daemonsets" | "replicasets")
         | ("batch", "jobs" | "cronjobs")
@@ -51,7 +51,7 @@ pub fn is_workload(resource: &Resource) -> bool {
 }
 
 /// True if the Pods of `workload` cannot start without the ConfigMap, Secret or ServiceAccount of this name.
-pub fn requires(workload: &Value, resource: &Resource, name: &str) -> bool {
+pub(crate) fn requires(workload: &Value, resource: &Resource, name: &str) -> bool {
     let holders: &[&str] = match &*resource.plural {
         "configmaps" => &["configMap", "configMapRef", "configMapKeyRef"],
         "secrets" => &["secret", "secretRef", "secretKeyRef"],

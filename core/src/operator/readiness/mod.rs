@@ -21,7 +21,7 @@ mod status;
 mod tests;
 
 pub use judge::{Judge, READINESS_FIELDS};
-pub use memory::{Clocks, Judgement, ReadinessMemory};
+pub use memory::{Clocks, ReadinessMemory};
 pub use schema::StatusSchema;
 
 use crate::object::{Condition, Key, Resource};
@@ -37,7 +37,7 @@ const MAX_MESSAGE_CHARS: usize = 1_000;
 /// The reason for an error of the reconciler.
 pub const RECONCILE_FAILED: &str = "ReconcileFailed";
 /// The reason for a reconcile that has not applied its children.
-pub const NOT_APPLIED: &str = "NotApplied";
+pub(crate) const NOT_APPLIED: &str = "NotApplied";
 /// The reason of a parent's `Ready` for each ordinary stage of a workload, so that a new stage changes only the message.
 pub(crate) const IN_PROGRESS: &str = "InProgress";
 
@@ -194,7 +194,7 @@ impl fmt::Display for Readiness {
 }
 
 /// The readiness of several children: that of the first one that has failed, or else of the first one in progress.
-pub struct CombinedReadiness(Readiness);
+pub(crate) struct CombinedReadiness(Readiness);
 
 impl Default for CombinedReadiness {
     fn default() -> Self {
@@ -204,14 +204,14 @@ impl Default for CombinedReadiness {
 
 impl CombinedReadiness {
     /// Adds a child.
-    pub fn add(&mut self, resource: &Resource, key: &Key, child: &Readiness) {
+    pub(crate) fn add(&mut self, resource: &Resource, key: &Key, child: &Readiness) {
         if child.level > self.0.level {
             self.0 = child.about(&format!("{} {}", resource.kind, key.name()));
         }
     }
 
     /// The result.
-    pub fn finish(self) -> Readiness {
+    pub(crate) fn finish(self) -> Readiness {
         self.0
     }
 }

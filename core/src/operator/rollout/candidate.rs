@@ -28,7 +28,7 @@ pub const ROLLOUT_FIELDS: FieldMask =
     FieldMask(&[("metadata", METADATA_FIELDS), ("status", FieldMask(&[("conditions", FieldMask::ALL)]))]);
 
 /// What the rules read of a child.
-pub const ROLLOUT_CHILD_FIELDS: FieldMask = FieldMask(&[
+pub(crate) const ROLLOUT_CHILD_FIELDS: FieldMask = FieldMask(&[
     ("metadata", FieldMask(&[("annotations", FieldMask(&[("informer-child", FieldMask::ALL)]))])),
     ("spec", FieldMask(&[("replicas", FieldMask::ALL)])),
 ]);

@@ -26,16 +26,18 @@ mod stuck_pod;
 #[cfg(test)]
 mod tests;
 
-pub use candidate::{Candidate, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, StoredChild};
+pub use candidate::{Candidate, ROLLOUT_FIELDS};
+pub(crate) use candidate::{ROLLOUT_CHILD_FIELDS, StoredChild};
 pub use creation::CREATION_NOTE;
-pub use decide::HELD;
-pub use event::{ChildWrite, Decision, RolloutEnding, RolloutEvent};
-pub use notes::child_id;
+pub(crate) use decide::HELD;
+pub use event::RolloutEnding;
+pub(crate) use event::{ChildWrite, Decision, RolloutEvent};
+pub(crate) use notes::child_id;
 pub use restored::{is_restored_child_of, restored_index_query, restored_index_values};
 pub use settings::{Rollout, RolloutRules};
 pub use slots::{ParentCache, Slots};
 pub use state::{RolloutPhase, RolloutState};
-pub use stuck_pod::{StuckPod, stuck_pod_selector};
+pub(crate) use stuck_pod::{StuckPod, stuck_pod_selector};
 
 /// With the annotation, an administrator holds or releases one parent. With the label, it marks a canary.
 pub const ROLLOUT_ANNOTATION: &str = "informer-rollout";

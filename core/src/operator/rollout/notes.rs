@@ -15,7 +15,7 @@ const FORMAT: &str = "1";
 const BLOCKED: &str = "blocked:";
 
 /// Names a child in the notes of a parent with this key.
-pub fn child_id(parent: &Key, resource: &Resource, child: &Key) -> String {
+pub(crate) fn child_id(parent: &Key, resource: &Resource, child: &Key) -> String {
     // A parent may be restored into another namespace.
     format!("{}/{}", resource.kind, if parent.namespace().is_empty() { child.as_str() } else { child.name() })
 }

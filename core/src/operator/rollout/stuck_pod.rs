@@ -17,7 +17,7 @@ const FIRST_REPORT_SECONDS: u64 = 2;
 pub struct StuckPod(());
 
 /// The label selector of the Pods of `set`, if one of them may be stuck.
-pub fn stuck_pod_selector(set: &Value) -> Option<String> {
+pub(crate) fn stuck_pod_selector(set: &Value) -> Option<String> {
     let status = &set["status"];
     let count = |name: &str| status[name].as_i64().unwrap_or(0);
     let is_current =

@@ -10,11 +10,11 @@ use serde_json::Value;
 
 /// A hash of the parts of an object that a [`StatusWrite`](super::StatusWrite) reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct StatusDigest(u64);
+pub(crate) struct StatusDigest(u64);
 
 impl StatusDigest {
     /// The digest of an object as the server has returned it.
-    pub fn of(object: &Value) -> Self {
+    pub(crate) fn of(object: &Value) -> Self {
         let metadata = &object["metadata"];
         let mut parts = alloc::vec![&object["status"], &metadata["name"]];
         let mut status_entries =
@@ -30,7 +30,7 @@ impl StatusDigest {
     }
 
     /// Returns `cached` as the server would, unless the status was written since, or its type or a transform hides those parts.
-    pub fn confirm(self, mut cached: Value, resource: &Resource) -> Option<Value> {
+    pub(crate) fn confirm(self, mut cached: Value, resource: &Resource) -> Option<Value> {
         // A struct may write null for every `None`.
         normalize(cached.get_mut("status")?);
         cached["apiVersion"] = resource.api_version().into();

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 /// What to do next. The merge patches go to the main resource, because a subresource ignores `managedFields`.
 #[derive(Debug, PartialEq, Eq)]
-pub enum MigrationStep {
+pub(crate) enum MigrationStep {
     /// Send this as a dry run, and pass the response to [`ParentMigration::probed`].
     Probe(Value),
     /// Send this, which ends the migration.
@@ -23,7 +23,7 @@ pub enum MigrationStep {
 }
 
 /// The migration of one version of a parent.
-pub struct ParentMigration {
+pub(crate) struct ParentMigration {
     live: Value,
     manager: String,
     /// The API versions of other managers' entries that are not known to exist.
@@ -33,12 +33,12 @@ pub struct ParentMigration {
 
 impl ParentMigration {
     /// True if `object` has an entry of the controller `manager` with another version than `api_version`.
-    pub fn is_due(object: &Value, api_version: &str, manager: &str) -> bool {
+    pub(crate) fn is_due(object: &Value, api_version: &str, manager: &str) -> bool {
         managed_fields(object).iter().any(|entry| entry["apiVersion"] != api_version && is_ours(entry, manager))
     }
 
     /// Starts a migration that [is due](Self::is_due), or after an apply has met a dropped version. `live` is from the server.
-    pub fn new(live: &Value, manager: &str) -> Self {
+    pub(crate) fn new(live: &Value, manager: &str) -> Self {
         let others = managed_fields(live).iter().filter(|entry| !is_ours(entry, manager));
         let untested = others.map(|entry| text(&entry["apiVersion"])).filter(|version| live["apiVersion"] != *version);
         let untested = untested.map(String::from).collect();
@@ -46,7 +46,7 @@ impl ParentMigration {
     }
 
     /// Returns the next request.
-    pub fn step(&mut self) -> MigrationStep {
+    pub(crate) fn step(&mut self) -> MigrationStep {
         while let Some(version) = self.untested.first() {
             match migration_patch(&self.live, |entry| is_ours(entry, &self.manager) || entry["apiVersion"] != *version)
             {
@@ -60,7 +60,7 @@ impl ParentMigration {
     }
 
     /// Takes the response to a [`MigrationStep::Probe`].
-    pub fn probed(&mut self, response: &Value) {
+    pub(crate) fn probed(&mut self, response: &Value) {
         let version = self.untested.pop_first();
         if managed_fields(response).is_empty() {
             self.dropped.extend(version);

@@ -27,12 +27,12 @@ mod report;
 mod tests;
 
 pub use definition::complete_definition;
-pub use digest::StatusDigest;
-pub use dropped::DroppedFields;
-pub use fight::{StatusFight, StatusTurn};
-pub use migration::{MigrationStep, ParentMigration};
+pub(crate) use digest::StatusDigest;
+pub(crate) use dropped::DroppedFields;
+pub(crate) use fight::{StatusFight, StatusTurn};
+pub(crate) use migration::{MigrationStep, ParentMigration};
 pub use parent_status::ParentStatus;
-pub use progress::ProgressDelay;
+pub(crate) use progress::ProgressDelay;
 pub use report::StatusReport;
 
 use super::children::Parent;

@@ -13,25 +13,31 @@ const DELAY: Duration = Duration::from_secs(30);
 
 /// When the message of one parent's `Ready` has to be brought up to date.
 #[derive(Clone, Copy, Default)]
-pub struct ProgressDelay {
+pub(crate) struct ProgressDelay {
     due: Option<Time>,
 }
 
 impl ProgressDelay {
     /// What [`withhold`](Self::withhold) reads of a parent.
-    pub const FIELDS: FieldMask = FieldMask(&[
+    pub(crate) const FIELDS: FieldMask = FieldMask(&[
         ("metadata", FieldMask(&[("generation", FieldMask::ALL)])),
         ("status", FieldMask(&[("conditions", FieldMask::ALL)])),
     ]);
 
     /// True if `ready` is the only kind of condition that is ever withheld.
-    pub fn applies_to(ready: &Condition) -> bool {
+    pub(crate) fn applies_to(ready: &Condition) -> bool {
         ready.reason == IN_PROGRESS
     }
 
     /// Gives `ready` the stored message if only the progress of the same child differs. Returns the delay after which the parent
     /// then has to run again.
-    pub fn withhold(&mut self, now: Time, parent: &Value, ready_type: &str, ready: &mut Condition) -> Option<Duration> {
+    pub(crate) fn withhold(
+        &mut self,
+        now: Time,
+        parent: &Value,
+        ready_type: &str,
+        ready: &mut Condition,
+    ) -> Option<Duration> {
         let due = self.due.take().unwrap_or(now + DELAY);
         let stored = items(&parent["status"]["conditions"]).iter().find(|stored| stored["type"] == ready_type)?;
         let message = text(&stored["message"]);
@@ -49,7 +55,7 @@ impl ProgressDelay {
     }
 
     /// Lets the message be written, as if the delay had passed. For the test kit.
-    pub fn skip(&mut self) {
+    pub(crate) fn skip(&mut self) {
         self.due = self.due.map(|_| Time::ZERO);
     }
 }

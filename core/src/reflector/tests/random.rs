@@ -509,7 +509,7 @@ fn perform(world: &mut World, server: &mut Server, act: &Act) {
             }
         }
         Act::Refresh => world.input(Input::Refresh),
-        Act::Relist => world.relist(crate::__private::Relist::All),
+        Act::Relist => world.relist(crate::__private::informer::Relist::All),
     }
 }
 

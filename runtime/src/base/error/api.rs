@@ -23,7 +23,7 @@ pub struct ApiError {
     /// The causes in the response, without the rejected values.
     pub(crate) causes: Option<String>,
     pub(crate) advice: Option<String>,
-    pub(crate) refusal: informer_core::__private::Refusal,
+    pub(crate) refusal: informer_core::__private::children::Refusal,
 }
 
 impl ApiError {

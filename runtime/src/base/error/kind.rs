@@ -1,7 +1,7 @@
 //! [`ErrorKind`]: the category of an [`Error`].
 
 use super::{Error, Why};
-use informer_core::__private::may_be_applied;
+use informer_core::__private::errors::may_be_applied;
 
 /// The category of an [`Error`], for a `match`. A later release may move some errors to a new, more specific kind.
 ///

@@ -6,7 +6,7 @@
 use crate::error::ConfigError;
 use crate::guard;
 use crate::observe::Observed;
-use informer_core::__private::failure_cause;
+use informer_core::__private::controller::failure_cause;
 use informer_core::Escaped;
 use informer_core::controller::Run;
 use informer_core::informer::Notice;

@@ -3,7 +3,7 @@
 use super::external::REVIEW_GROUPS;
 use super::request::{ApiRequest, JSON};
 use super::tracked_write::TargetPath;
-use informer_core::__private::restore_preconditions;
+use informer_core::__private::plan::restore_preconditions;
 use informer_core::wire::Verb;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};

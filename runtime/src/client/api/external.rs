@@ -12,7 +12,7 @@ use crate::transport::error::Fault;
 use crate::transport::send_gate::SendGate;
 use http::header::{RETRY_AFTER, UPGRADE};
 use http::{Method, request, response};
-use informer_core::__private::may_be_applied;
+use informer_core::__private::errors::may_be_applied;
 use informer_core::Resource;
 use informer_core::wire::{Status, Verb};
 use percent_encoding::percent_decode_str;

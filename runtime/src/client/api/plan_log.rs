@@ -2,7 +2,7 @@
 
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex};
-use informer_core::__private::{Effect, ObjectName, Planner};
+use informer_core::__private::plan::{Effect, ObjectName, Planner};
 use informer_core::controller::Plan;
 
 /// A plan that is being made.

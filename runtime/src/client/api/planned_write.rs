@@ -4,7 +4,7 @@ use super::plan_log::PlanEntry;
 use super::request::ApiRequest;
 use crate::config::WarningListener;
 use crate::error::{ApiError, Error};
-use informer_core::__private::{Effect, ObjectName, mark_if_changed};
+use informer_core::__private::plan::{Effect, ObjectName, mark_if_changed};
 use informer_core::Key;
 use informer_core::wire::Verb;
 use serde_json::Value;

@@ -17,7 +17,8 @@
 
 use super::ApiRequest;
 use crate::error::ApiError;
-use informer_core::__private::{MessageOrigin, Refusal, redact};
+use informer_core::__private::children::Refusal;
+use informer_core::__private::errors::{MessageOrigin, redact};
 use informer_core::reflector::check_installed;
 use informer_core::wire::Status;
 use serde_json::Value;

@@ -2,7 +2,7 @@
 
 use super::request::ApiRequest;
 use super::tracked_write::TargetPath;
-use informer_core::__private::{Access, Permission};
+use informer_core::__private::needs::{Access, Permission};
 use informer_core::object::StringMap;
 use informer_core::wire::Verb;
 use informer_core::{Key, Resource, Uid, Version};

@@ -4,7 +4,7 @@ use super::deletion::Deletion;
 use super::deletion::NotADeletion;
 use super::request::ApiRequest;
 use crate::error::{ApiError, Error};
-use informer_core::__private::decode_json;
+use informer_core::__private::decode::decode_json;
 use informer_core::Object;
 use informer_core::object::DecodeError;
 use serde::de::{DeserializeOwned, IgnoredAny};

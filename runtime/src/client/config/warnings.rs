@@ -1,7 +1,8 @@
 //! Parses the server's `Warning` headers, and reports each distinct warning once.
 
 use crate::guard;
-use informer_core::__private::{MessageOrigin, redact, restrict_warning};
+use informer_core::__private::errors::{MessageOrigin, redact};
+use informer_core::__private::plan::restrict_warning;
 use informer_core::Escaped;
 use serde_json::Value;
 use std::collections::HashSet;

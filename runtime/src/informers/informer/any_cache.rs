@@ -7,7 +7,7 @@ use crate::api::current_scope;
 use crate::error::Lagging;
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::KindUse;
+use informer_core::__private::needs::KindUse;
 use informer_core::informer::registry::Scope;
 use informer_core::selector::Shard;
 use informer_core::store::{BadItem, Goal};

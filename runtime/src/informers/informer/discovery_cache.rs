@@ -1,6 +1,6 @@
 //! [`SharedDiscovery`]: the discovery documents with which a factory's informers look for optional resources.
 
-use informer_core::__private::DiscoveryCache;
+use informer_core::__private::informer::DiscoveryCache;
 use informer_core::time::Time;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};

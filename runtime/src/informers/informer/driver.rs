@@ -62,7 +62,7 @@ use crate::observe::tracing::Span;
 use crate::sync::Arc;
 use crate::sync::Life;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::Rollbacks;
+use informer_core::__private::informer::Rollbacks;
 use informer_core::decode::Codec;
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{HandlerId, Input, Notice, Output};
@@ -605,7 +605,7 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 Output::Decode(mut job) => {
                     self.wake();
                     if let Some(probe) = self.inner.parent_probe.get() {
-                        informer_core::__private::decode_as_parents(&mut self.codec, *probe);
+                        informer_core::__private::decode::decode_as_parents(&mut self.codec, *probe);
                     }
                     job.hash_for(&self.codec);
                     // If an index is removed during the decode, this may be the last reference to its function.

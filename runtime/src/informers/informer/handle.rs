@@ -9,7 +9,7 @@ use crate::guard::lock_order::{self, Held};
 use crate::observe::Observer;
 use crate::sync::Arc;
 use crate::sync::atomic::{AtomicU64, Ordering};
-use informer_core::__private::has_label_index;
+use informer_core::__private::informer::has_label_index;
 use informer_core::reflector::{Failure, Phase};
 use informer_core::store::checkpoint::Saved;
 use informer_core::store::{IndexDef, IndexError, IndexValue, IndexValues, Store};

@@ -2,7 +2,9 @@
 
 use super::namespaces::NamespaceSet;
 use crate::sync::Arc;
-use informer_core::__private::{DiscoveryCache, MachineExt, NamespaceRounds, Relist, cluster_wide_with_fallback};
+use informer_core::__private::informer::{
+    DiscoveryCache, MachineExt, NamespaceRounds, Relist, cluster_wide_with_fallback,
+};
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{Informer, InformerConfig, Input, MultiNamespace, Notice, Output};
 use informer_core::reflector::{Health, Phase};

@@ -9,7 +9,7 @@ use crate::handler::Channel;
 use crate::observe::Observed;
 use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
-use informer_core::__private::Probe;
+use informer_core::__private::decode::Probe;
 use informer_core::Resource;
 use informer_core::informer::HandlerId;
 use informer_core::informer::registry::Scope;

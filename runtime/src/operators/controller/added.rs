@@ -10,7 +10,7 @@ use crate::handler::HandlerLoop;
 use crate::informer::InformerHandle;
 use crate::sync::atomic::{Ordering, StaticU64};
 use crate::sync::{Arc, Weak};
-use informer_core::__private::Rerun;
+use informer_core::__private::controller::Rerun;
 use informer_core::Object;
 use informer_core::controller::Mapper;
 use informer_core::queue::Priority;

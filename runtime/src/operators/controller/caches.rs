@@ -4,7 +4,7 @@ use super::own_writes::ExpectedWrite;
 use crate::informer::namespaces::{NamespaceGuard, NamespaceSet};
 use crate::informer::{AnyCache, ChangeListener};
 use crate::sync::{Arc, Signal};
-use informer_core::__private::{Admission, Caches, HoldReason};
+use informer_core::__private::controller::{Admission, Caches, HoldReason};
 use informer_core::Key;
 use std::collections::BTreeSet;
 

@@ -7,10 +7,10 @@ use crate::observe::ChildChange;
 use crate::reconcile::session::Session;
 use crate::reconcile::{AppliedChild, Pending, SendRequest};
 use crate::sync::Arc;
+use informer_core::__private::decode::{decode_parent, decode_status_fields};
+use informer_core::__private::readiness::{READINESS_FIELDS, RECONCILE_FAILED};
 use informer_core::__private::reconcile::{Cached, MayRollOut, Prune, SetStatus};
-use informer_core::__private::{
-    READINESS_FIELDS, RECONCILE_FAILED, StatusReport, StatusUpdate, decode_parent, decode_status_fields,
-};
+use informer_core::__private::status::{StatusReport, StatusUpdate};
 use informer_core::object::{Condition, Meta};
 use informer_core::operator::{Child, Readiness};
 use informer_core::{Key, Obj, Object, Resource};

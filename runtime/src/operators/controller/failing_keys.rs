@@ -1,7 +1,7 @@
 //! The keys that a factory's controllers cannot reconcile, for the explorer of `informer-testkit`.
 
 use crate::factory::FactoryCore;
-use informer_core::__private::HoldReason;
+use informer_core::__private::controller::HoldReason;
 use informer_core::Key;
 
 /// The most undecodable objects that are returned for one controller.

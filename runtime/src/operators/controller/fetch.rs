@@ -16,7 +16,8 @@ use crate::reconcile::response::{Header, Revision, decode};
 use crate::reconcile::{Pending, SendRequest};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::{Query, decode_json};
+use informer_core::__private::controller::Query;
+use informer_core::__private::decode::decode_json;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, Version};
 
 /// How a fetch continues after it has looked at the caches.

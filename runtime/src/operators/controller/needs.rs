@@ -6,7 +6,7 @@ use crate::factory::FactoryCore;
 use crate::informer::AnyCache;
 use crate::reconcile::requests::PODS;
 use crate::sync::Arc;
-use informer_core::__private::{ControllerUse, KindUse, Needs, StatusUse};
+use informer_core::__private::needs::{ControllerUse, KindUse, Needs, StatusUse};
 use informer_core::operator::Need;
 use std::collections::BTreeSet;
 

@@ -4,7 +4,7 @@ use crate::api::{WriteOutcome, WriteTarget, Written};
 use crate::informer::{AnyCache, ChangeListener, Round};
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Weak};
-use informer_core::__private::Evidence;
+use informer_core::__private::controller::Evidence;
 use informer_core::selector::{FieldSelector, LabelSelector};
 use informer_core::{Key, Uid, Version};
 

@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::informer::{ForAdapters, InformerHandle};
 use crate::reconcile::read_source::ReadSource;
 use crate::sync::Arc;
-use informer_core::__private::{Query, index_values};
+use informer_core::__private::controller::{Query, index_values};
 use informer_core::listener::{Cause, Notification};
 use informer_core::lister::Objects;
 use informer_core::queue::Priority;

@@ -10,7 +10,7 @@ use crate::reconcile::SendRequest;
 use crate::reconcile::run::{ActiveRun, AnyParent};
 use crate::reconcile::session::Session;
 use crate::sync::Arc;
-use informer_core::__private::decode_parent;
+use informer_core::__private::decode::decode_parent;
 use informer_core::__private::reconcile::{Begin, Begun, Conclude, Function, WriteReport, dynamic};
 use informer_core::controller::{End, Outcome, Overdue, ReconcileError, Verdict};
 use informer_core::store::Lookup;

@@ -12,7 +12,7 @@ use crate::reconcile::fleet::Fleet;
 use crate::reconcile::session::Session;
 use crate::sync::Arc;
 use informer_core::__private::reconcile::{AskRollout, FleetCache, ManualEnd};
-use informer_core::__private::{ROLLOUT_ANNOTATION, RolloutEnding};
+use informer_core::__private::rollout::{ROLLOUT_ANNOTATION, RolloutEnding};
 use informer_core::controller::Verdict;
 use informer_core::listener::Notification;
 use informer_core::object::Meta;
@@ -20,7 +20,7 @@ use informer_core::queue::Priority;
 use informer_core::{DynamicObject, Object};
 #[cfg(feature = "metrics")]
 use {
-    informer_core::__private::{ParentCache, RolloutPhase, RolloutState},
+    informer_core::__private::rollout::{ParentCache, RolloutPhase, RolloutState},
     informer_core::Key,
     informer_core::time::Duration,
 };

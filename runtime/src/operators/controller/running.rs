@@ -23,7 +23,7 @@ use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
-use informer_core::__private::{
+use informer_core::__private::controller::{
     Admission, Backoff, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate, cancel_delay, enqueue_after,
 };
 use informer_core::Key;

@@ -18,7 +18,7 @@ use crate::reconcile::run::RunState;
 use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
-use informer_core::__private::{HoldReason, ParentWrite};
+use informer_core::__private::controller::{HoldReason, ParentWrite};
 use informer_core::controller::Verdict;
 use informer_core::{Key, KeyRef, Resource};
 use std::panic::{RefUnwindSafe, UnwindSafe};

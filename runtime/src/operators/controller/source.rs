@@ -9,7 +9,7 @@ use crate::informer::{AnyCache, ForAdapters, InformerHandle};
 use crate::observe::Observed;
 use crate::observe::panics::PanicSite;
 use crate::sync::{Arc, Mutex, Signal};
-use informer_core::__private::{Dependencies, ParentUpdate};
+use informer_core::__private::controller::{Dependencies, ParentUpdate};
 use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, itself, owners_of};
 use informer_core::listener::{Cause, DEFAULT_LIMIT, Notification, Overflow};
 use informer_core::object::Meta;

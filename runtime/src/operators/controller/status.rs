@@ -5,7 +5,7 @@ use super::trigger::PRIMARY;
 use crate::error::Lagging;
 use crate::factory::FactoryCore;
 use crate::sync::Arc;
-use informer_core::__private::HoldReason;
+use informer_core::__private::controller::HoldReason;
 use informer_core::Key;
 use informer_core::controller::Counts;
 use std::any::Any;

@@ -1,7 +1,7 @@
 //! What `informer-testkit` needs from a controller.
 
 use super::running::{ControllerCore, ControllerState};
-use informer_core::__private::skip_delays_until;
+use informer_core::__private::controller::skip_delays_until;
 use informer_core::time::Duration;
 
 #[doc(hidden)]

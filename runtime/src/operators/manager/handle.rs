@@ -10,7 +10,7 @@ use crate::leader::Elector;
 use crate::sharding::{ManagedFactory, ShardStatus};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock};
-use informer_core::__private::Needs;
+use informer_core::__private::needs::Needs;
 use std::fmt;
 use std::net::SocketAddr;
 

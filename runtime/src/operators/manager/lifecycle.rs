@@ -29,7 +29,7 @@ use crate::leader::host::Host;
 use crate::sharding::{ManagedFactory, ShardFailure, ShardGroup, ShardHost, Sharding};
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, deadline};
-use informer_core::__private::{Holder, Term};
+use informer_core::__private::leader::{Holder, Term};
 use informer_core::time::Time;
 use plan::Planning;
 use shutdown::Shutdown;

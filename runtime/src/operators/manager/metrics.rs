@@ -5,7 +5,7 @@ use crate::controller::ControllerStatus;
 use crate::controller::rollout::RolloutStatus;
 use crate::informer::InformerHealth;
 use crate::sharding::ShardStatus;
-use informer_core::__private::RolloutPhase;
+use informer_core::__private::rollout::RolloutPhase;
 use informer_core::controller::Counts;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};

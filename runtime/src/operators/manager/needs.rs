@@ -9,7 +9,7 @@ pub(super) use inspection::inspect;
 pub(super) use startup::StartupCheck;
 
 use super::handle::ManagerShared;
-use informer_core::__private::{KindUse, Needs};
+use informer_core::__private::needs::{KindUse, Needs};
 use informer_core::operator::Need;
 use serde_json::Value;
 use std::collections::BTreeSet;

@@ -6,7 +6,7 @@ use crate::clock::Clock;
 use crate::guard;
 use crate::leader::host::Host;
 use crate::sync::{Arc, Mutex, Signal};
-use informer_core::__private::ABORT_TIMEOUT;
+use informer_core::__private::leader::ABORT_TIMEOUT;
 use informer_core::Escaped;
 use std::mem;
 use std::time::{Duration, Instant};

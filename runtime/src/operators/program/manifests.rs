@@ -5,7 +5,7 @@ use crate::config::Config;
 use crate::informer::namespaces::checked_names;
 use crate::manager::lifecycle::exploration::AnyManager;
 use crate::manager::{ManagerCore, ManagerOptions};
-use informer_core::__private::{PolicyRule, roles};
+use informer_core::__private::needs::{PolicyRule, roles};
 use informer_core::selector::is_subdomain;
 use serde_json::{Value, json};
 use std::io::Write;

@@ -24,7 +24,7 @@ use crate::informer::namespaces::checked_names;
 use crate::leader::LeaderElection;
 use crate::manager::lifecycle::exploration::AnyManager;
 use crate::manager::{ManagerCore, ManagerError, ManagerOptions};
-use informer_core::__private::complete_definition;
+use informer_core::__private::status::complete_definition;
 use informer_core::Resource;
 use informer_core::operator::Need;
 use serde_json::Value;

@@ -3,7 +3,7 @@
 use super::tracker::{ONLY_METADATA, Tracker};
 use crate::error::Error;
 use crate::sync::Arc;
-use informer_core::__private::decode_json;
+use informer_core::__private::decode::decode_json;
 use informer_core::__private::reconcile::{ChildContent, ChildState};
 use informer_core::controller::Readiness;
 use serde::de::DeserializeOwned;

@@ -7,9 +7,10 @@ use crate::clock::system_wall_clock;
 use crate::informer::InformerHandle;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex};
+use informer_core::__private::decode::decode_parent;
 use informer_core::__private::reconcile::{Cached, ChildCache, Failure, FleetCache};
-use informer_core::__private::{
-    Candidate, ParentCache, ROLLOUT_FIELDS, RolloutPhase, RolloutRules, RolloutState, Slots, decode_parent,
+use informer_core::__private::rollout::{
+    Candidate, ParentCache, ROLLOUT_FIELDS, RolloutPhase, RolloutRules, RolloutState, Slots,
 };
 use informer_core::object::Meta;
 use informer_core::time::Duration;

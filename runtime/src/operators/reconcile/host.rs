@@ -4,7 +4,7 @@ use crate::api::Operation;
 use crate::clock::system_wall_clock;
 use crate::error::Error;
 use crate::observe::Observed;
-use informer_core::__private::Clocks;
+use informer_core::__private::readiness::Clocks;
 use informer_core::Key;
 use informer_core::time::{Duration, Time};
 use std::pin::Pin;

@@ -6,11 +6,13 @@ use crate::error::Error;
 use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock};
-use informer_core::__private::reconcile::{Cached, ChildCache, ChildState, Failure, KeyAndObject, Unwanted};
-use informer_core::__private::{
-    Dependencies, ImmutableField, Parent, Query, StatusSchema, immutable_fields_in_schema, is_child_of,
-    is_prunable_child_of, is_restored_child_of, restored_index_query, restored_index_values, unlocated_parent,
+use informer_core::__private::children::{
+    ImmutableField, Parent, immutable_fields_in_schema, is_child_of, is_prunable_child_of, unlocated_parent,
 };
+use informer_core::__private::controller::{Dependencies, Query};
+use informer_core::__private::readiness::StatusSchema;
+use informer_core::__private::reconcile::{Cached, ChildCache, ChildState, Failure, KeyAndObject, Unwanted};
+use informer_core::__private::rollout::{is_restored_child_of, restored_index_query, restored_index_values};
 use informer_core::object::Meta;
 use informer_core::operator::Readiness;
 use informer_core::time::{Duration, Time};

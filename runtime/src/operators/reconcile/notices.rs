@@ -7,8 +7,9 @@ use super::run::RunState;
 use super::state::OperatorState;
 use crate::api::plan_log::PlanEntry;
 use crate::observe::{ChildAction, ChildChange, Observed};
+use informer_core::__private::children::PlannedWrite;
+use informer_core::__private::plan::Effect;
 use informer_core::__private::reconcile::{ChildEffect, Notice};
-use informer_core::__private::{Effect, PlannedWrite};
 use informer_core::Escaped;
 
 pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run: &RunState) {

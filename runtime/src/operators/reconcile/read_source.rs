@@ -4,7 +4,7 @@ use crate::cache::lister::Lister;
 use crate::clock::random_seed;
 use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::{Arc, Mutex};
-use informer_core::__private::{Dependencies, Query};
+use informer_core::__private::controller::{Dependencies, Query};
 use informer_core::object::DecodeError;
 use informer_core::{Key, LossyObjectMeta, Object, Resource, Version};
 use serde::Deserialize;

@@ -11,10 +11,10 @@ use crate::api::event::{Event, Reporter};
 use crate::api::finalizer::FinalizerEdit;
 use crate::api::{DeleteOptions, FieldValidation, ListOptions, Operation, PatchType, PropagationPolicy};
 use crate::error::Error;
+use informer_core::__private::children::{ApplyRequest, Deletion, Dependents, Parent, PatchFormat, Purpose};
 use informer_core::__private::reconcile::Request;
-use informer_core::__private::{
-    ApplyRequest, CREATION_NOTE, Deletion, Dependents, Parent, PatchFormat, Purpose, status_manager,
-};
+use informer_core::__private::rollout::CREATION_NOTE;
+use informer_core::__private::status::status_manager;
 use informer_core::wire::Verb;
 use informer_core::{DynamicObject, Escaped, Key, Resource};
 use serde::Deserialize;

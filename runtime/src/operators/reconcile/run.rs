@@ -5,7 +5,7 @@ use crate::api::plan_log::PlanEntry;
 use crate::observe::ChildChange;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex};
-use informer_core::__private::Parent;
+use informer_core::__private::children::Parent;
 use informer_core::__private::reconcile::{Cached, Caches, Reconcile, Traffic};
 use informer_core::object::OwnerError;
 use informer_core::{Key, Obj, Object, Version};

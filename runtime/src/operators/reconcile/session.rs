@@ -10,7 +10,7 @@ use super::run::{ActiveRun, Describe, RunState};
 use super::state::OperatorState;
 use crate::error::Error;
 use crate::sync::Arc;
-use informer_core::__private::Parent;
+use informer_core::__private::children::Parent;
 use informer_core::__private::reconcile::{ApplyChild, Failure, Inputs, Machine, Procedure, Step};
 use informer_core::operator::Child;
 

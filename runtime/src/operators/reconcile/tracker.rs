@@ -2,8 +2,8 @@
 
 use super::host::Host;
 use crate::sync::{Arc, Mutex, Weak};
+use informer_core::__private::readiness::{Judge, ReadinessMemory, ReadinessRule};
 use informer_core::__private::reconcile::{ChildState, Failure};
-use informer_core::__private::{Judge, ReadinessMemory, ReadinessRule};
 use informer_core::Resource;
 use informer_core::controller::Readiness;
 use std::sync::OnceLock;

@@ -14,7 +14,7 @@ use crate::guard;
 use crate::leader::Elector;
 use crate::sync::Arc;
 use crate::transport::send_gate::WriteFence;
-use informer_core::__private::Needs;
+use informer_core::__private::needs::Needs;
 use informer_core::leader::Input;
 use informer_core::selector::{Shard, ShardBy};
 use informer_core::sharding::Assignment;

@@ -10,7 +10,7 @@ use crate::leader::Lease;
 use crate::leader::host::Host;
 use crate::observe::{ElectionEvent, Observed, Observer, notify_observer};
 use crate::sync::{Arc, Mutex, Signal};
-use informer_core::__private::list_failed;
+use informer_core::__private::leader::list_failed;
 use informer_core::leader::Timing;
 use informer_core::selector::LabelSelector;
 use informer_core::sharding::Assignment;

@@ -18,7 +18,7 @@ use crate::informer::Round;
 use crate::leader::Elector;
 use crate::sync::Arc;
 use crate::sync::atomic::{AtomicBool, Ordering};
-use informer_core::__private::{Activity, Holder, Term, TermAction, TermState};
+use informer_core::__private::leader::{Activity, Holder, Term, TermAction, TermState};
 use informer_core::leader::Input;
 use informer_core::selector::Shard;
 use informer_core::time::{Duration, Time};

@@ -26,8 +26,10 @@ mod rehearse;
 mod rejection;
 mod write;
 
-pub use io::{Alteration, PatchFormat, PlannedWrite, Purpose};
-pub use io::{Applied, ApplyEvent, ApplyFailure, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildObject};
+pub(crate) use io::Alteration;
+pub(crate) use io::{Applied, ApplyEvent, ApplyFailure, ChildObject};
+pub use io::{ApplyRequest, ApplyResponse, ApplyStep, CacheEntry};
+pub use io::{PatchFormat, PlannedWrite, Purpose};
 
 use super::child::Dependents;
 use super::created::Past;

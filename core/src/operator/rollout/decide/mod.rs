@@ -7,7 +7,7 @@ mod admission;
 mod ending;
 mod waiting;
 
-pub use waiting::HELD;
+pub(crate) use waiting::HELD;
 
 use super::candidate::Candidate;
 use super::event::{Decision, RolloutEvent};

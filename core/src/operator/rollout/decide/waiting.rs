@@ -13,7 +13,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 /// The reason of `Ready` for an edit that an administrator holds back.
-pub const HELD: &str = "Held";
+pub(crate) const HELD: &str = "Held";
 
 impl Case<'_> {
     pub(super) fn wait(&mut self, phase: RolloutPhase, notes: Notes, event: &RolloutEvent) -> Decision {

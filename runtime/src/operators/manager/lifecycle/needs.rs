@@ -7,7 +7,7 @@ use crate::leader::LEASES;
 use crate::leader::host::Host;
 use crate::manager::needs::{StartupCheck, inspect};
 use crate::sync::Arc;
-use informer_core::__private::{Findings, Needs, Severity};
+use informer_core::__private::needs::{Findings, Needs, Severity};
 use informer_core::Escaped;
 use informer_core::operator::{CheckReport, Need};
 

@@ -16,7 +16,7 @@ use crate::manager::task::RunWhen;
 use crate::sharding::ShardGroup;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, deadline};
-use informer_core::__private::{ABORT_TIMEOUT, Activity, TermAction};
+use informer_core::__private::leader::{ABORT_TIMEOUT, Activity, TermAction};
 use informer_core::leader::Input;
 use std::mem;
 use std::time::Instant;

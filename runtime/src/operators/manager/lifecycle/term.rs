@@ -8,7 +8,7 @@ use crate::guard;
 use crate::informer::Round;
 use crate::manager::exit::ManagerError;
 use crate::manager::task::RunWhen;
-use informer_core::__private::{Activity, TermAction};
+use informer_core::__private::leader::{Activity, TermAction};
 use informer_core::Escaped;
 use informer_core::leader::Input;
 use std::time::Instant;

@@ -5,7 +5,7 @@
 use crate::api::RequestReport;
 use crate::guard;
 use crate::sync::{Mutex, OnceLock};
-use informer_core::__private::{Access, Needs, Permission};
+use informer_core::__private::needs::{Access, Needs, Permission};
 use informer_core::Escaped;
 use std::collections::BTreeSet;
 

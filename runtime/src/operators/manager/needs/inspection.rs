@@ -3,7 +3,7 @@
 use crate::api::Operation;
 use crate::error::Error;
 use crate::leader::host::Host;
-use informer_core::__private::{
+use informer_core::__private::needs::{
     Access, ExpectedVersion, Findings, Needs, Permission, Reason, RulesReview, Served, Severity,
 };
 use informer_core::wire::Verb;

@@ -16,7 +16,7 @@ use crate::leader::host::Host;
 use crate::manager::handle::ManagerHandle;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, Signal};
-use informer_core::__private::{Findings, Severity};
+use informer_core::__private::needs::{Findings, Severity};
 use informer_core::Escaped;
 use std::time::Duration;
 

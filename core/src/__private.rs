@@ -19,7 +19,7 @@ pub mod controller {
     pub use crate::controller::dispatch::{cancel_delay, enqueue_after, skip_delays_until};
     pub use crate::controller::echoes::{Echoes, ParentUpdate, ParentWrite};
     pub use crate::controller::ending::failure_cause;
-    pub use crate::controller::outcome::describe_failure;
+    pub use crate::controller::outcome::{describe_failure, message_mut};
 }
 
 /// Decoding of objects.

@@ -93,6 +93,11 @@ pub fn in_namespaces<T: informer_core::Object>(
     builder.in_namespaces(namespaces)
 }
 
+/// Gives a controller the namespaces and CRDs of its `Operator`.
+pub fn placed<T: informer_core::Object>(builder: ControllerBuilder<T>, placement: &Placement) -> ControllerBuilder<T> {
+    in_namespaces(builder, placement.namespaces.clone()).with_own_kinds(&placement.own_parents)
+}
+
 /// Blocks until the wait group of a factory, or of one of its informers, is empty. A timeout names the stuck handlers in the log.
 pub fn wait_stopped(factory: &FactoryCore, wait_group: &Lives, timeout: Duration) -> Result<(), Error> {
     wait_group.wait_none(timeout).inspect_err(|_| factory.report_stuck_handlers())

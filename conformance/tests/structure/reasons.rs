@@ -4,7 +4,7 @@ use crate::source::{first_column, libraries};
 use std::collections::BTreeSet;
 
 /// The code that takes a reason, and the position of that argument.
-const CALLS: [(&str, usize); 9] = [
+const CALLS: [(&str, usize); 10] = [
     ("Readiness::in_progress(", 0),
     ("Readiness::failed(", 0),
     ("Readiness::stage(", 0),
@@ -12,6 +12,7 @@ const CALLS: [(&str, usize); 9] = [
     ("Readiness { reason: ", 0),
     ("Condition::new(", 2),
     ("\"reason\": ", 0),
+    (".warn(", 0),
     ("Request::Warn { reason: ", 0),
     ("Event::warning(", 2),
 ];

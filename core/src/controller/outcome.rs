@@ -169,6 +169,16 @@ pub fn describe_failure(verdict: &Verdict) -> Option<String> {
     }
 }
 
+/// The text in a verdict that a reconciler has written.
+pub fn message_mut(verdict: &mut Verdict) -> Option<&mut String> {
+    match verdict {
+        Verdict::Retry(text) | Verdict::RetryAfter(text, _) | Verdict::GiveUp(text) | Verdict::Panicked(text) => {
+            Some(text)
+        }
+        Verdict::Done | Verdict::RequeueAfter(_) | Verdict::CutShort(_) | Verdict::Unanswered => None,
+    }
+}
+
 impl From<Outcome> for Verdict {
     fn from(outcome: Outcome) -> Self {
         match outcome {

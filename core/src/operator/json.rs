@@ -43,7 +43,7 @@ pub(super) fn normalize_numbers(value: &mut Value) {
 }
 
 /// A hash that does not depend on the order of members. It is stored in children, so it must not change.
-pub(super) fn hash(value: &Value) -> u64 {
+pub(crate) fn hash(value: &Value) -> u64 {
     fn write(tag: u8, length: usize, bytes: &[u8], hasher: &mut Xxh64) {
         [&[tag], &(length as u64).to_le_bytes()[..], bytes].iter().for_each(|part| hasher.update(part));
     }
@@ -107,7 +107,7 @@ pub(crate) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-pub(super) fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+pub(crate) fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flatten()
 }
 
@@ -119,7 +119,7 @@ pub(super) fn remove(value: &mut Value, name: &str) -> Option<Value> {
     value.as_object_mut()?.remove(name)
 }
 
-pub(super) fn managed_fields(object: &Value) -> &[Value] {
+pub(crate) fn managed_fields(object: &Value) -> &[Value] {
     items(&object["metadata"]["managedFields"])
 }
 

@@ -12,6 +12,7 @@ mod openapi;
 pub(crate) mod plan;
 mod quantity;
 pub(crate) mod readiness;
+pub(crate) mod ready_notes;
 pub(crate) mod rollout;
 pub(crate) mod status;
 

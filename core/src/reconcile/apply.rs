@@ -9,11 +9,12 @@ use super::caches::{Cached, Caches, ChildCache, ChildContent, ChildRef, ChildSta
 use super::failure::Failure;
 use super::io::{ChildEffect, Limitation, Notice, Response};
 use super::machine::{Machine, Outcome, Procedure};
+use super::memory::LateCall;
 use super::repairs::ReplaceStuckPod;
 use super::rollout::AskRollout;
 use crate::operator::children::{Alteration, Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest};
 use crate::operator::children::{ApplyResponse, ApplyStep, CacheEntry, Child, ChildObject, Desired, Parent};
-use crate::operator::children::{PatchFormat, Purpose, Setting};
+use crate::operator::children::{PERMISSION, PatchFormat, Purpose, Setting};
 use crate::operator::plan::ObjectName;
 use crate::operator::rollout::{ChildWrite, RolloutEvent, child_id};
 use crate::selector::{FieldSelector, LabelSelector};
@@ -294,11 +295,15 @@ impl<'a> ApplyChild<'a> {
             ApplyFailure::Terminating => {
                 Failure::TryAgain(cannot("it is being deleted, and is created again afterwards"))
             }
-            ApplyFailure::Lost { permission } => Failure::Refused(cannot(&format!(
-                "it is missing, and a new one would not have its data; restore it, or allow a new one with \
-                 `kubectl annotate --overwrite {} {permission}`",
-                machine.kubectl_name()
-            ))),
+            ApplyFailure::Lost { note } => {
+                let message = cannot(&format!(
+                    "it is missing, and a new one would not have its data; restore it, or allow a new one with \
+                     `kubectl annotate --overwrite {} {note}={PERMISSION}`",
+                    machine.kubectl_name()
+                ));
+                machine.run.children.lost.insert(note, message.clone());
+                Failure::Refused(message)
+            }
             ApplyFailure::ParentChanged => machine.parent_changed(),
             ApplyFailure::TryAgain(why) => Failure::TryAgain(cannot(&why)),
             ApplyFailure::BadResponse => Failure::Refused(cannot("the response is not an object")),
@@ -356,6 +361,9 @@ fn identify(machine: &Machine<'_>, child: Child) -> Result<(ChildRef, Desired), 
 
 /// Adds the child to those that the reconcile wants, and fails if it must not be written.
 fn admit(machine: &mut Machine<'_>, id: &ChildRef, desired: &Desired) -> Result<(), Failure> {
+    if machine.rules.concludes && (machine.run.end.is_some() || machine.run.has_ended) {
+        return Err(refuse_late_call(machine, id));
+    }
     let is_guarded = machine.rules.protects_data && !machine.run.children.stated.contains_key(id);
     machine.run.children.state(id, desired).map_err(|why| Failure::Refused(cannot(machine, id, why)))?;
     if is_guarded && !machine.memory.child(id).churn.admit(desired.fingerprint, machine.parent.generation) {
@@ -369,6 +377,23 @@ fn admit(machine: &mut Machine<'_>, id: &ChildRef, desired: &Desired) -> Result<
     };
     machine.run.children.unfinished_calls -= 1;
     Err(Failure::NotInstalled(absent.to_string()))
+}
+
+/// A reconciler that has returned before this call was not complete, so its parent runs again, and fails. After an error or a
+/// timeout, a task that it would have awaited may rightly be left.
+fn refuse_late_call(machine: &mut Machine<'_>, id: &ChildRef) -> Failure {
+    if machine.run.end.is_some() && machine.memory.late_call.is_none() && !machine.parent.is_terminating {
+        let parent_uid = machine.parent.reference.uid.clone();
+        let call = LateCall { child: id.clone(), parent_uid, generation: machine.parent.generation };
+        machine.memory.late_call = Some(Box::new(call));
+        machine.notify(Notice::RunAfter(Duration::ZERO));
+    }
+    late_call(machine, id)
+}
+
+pub(super) fn late_call(machine: &Machine<'_>, id: &ChildRef) -> Failure {
+    let why = "the reconcile has ended before the call of apply_child; await the task that makes it";
+    Failure::Refused(cannot(machine, id, why))
 }
 
 fn watch(machine: &Machine<'_>, id: &ChildRef) {

@@ -16,6 +16,8 @@ pub(super) struct Children {
     pub(super) skipped: BTreeSet<ChildRef>,
     /// The results of `apply_child`.
     pub(super) applied: Vec<Arc<ChildState>>,
+    /// The children that have had data and are missing: the name of each one's note, and the error with the way back.
+    pub(super) lost: BTreeMap<String, String>,
     /// Calls that are in progress, have failed, or were dropped.
     pub(super) unfinished_calls: usize,
     pub(super) pruning: Pruning,

@@ -9,6 +9,7 @@
 //!
 //! The status comes last, because its `Ready` shows the rollout that a parent was ready.
 
+use super::apply::late_call;
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
 use super::io::{Notice, Request};
@@ -20,7 +21,9 @@ use super::rollout::AskRollout;
 use super::state::Task;
 use crate::controller::Verdict;
 use crate::controller::ending::{AfterCleanup, Conclusion, ReconcileFacts};
+use crate::controller::outcome::message_mut;
 use crate::object::{DynamicObject, Obj};
+use crate::operator::Readiness;
 use crate::operator::rollout::RolloutEnding;
 use crate::time::Duration;
 use crate::wire::rfc3339_seconds;
@@ -53,7 +56,9 @@ impl<'a> Conclude<'a> {
         let state = match (&machine.run.task, &this.conclusion) {
             (Task::Nothing, _) => return this,
             (Task::Cleanup(parent), _) => this.end_cleanup(parent.clone(), machine),
-            (_, Conclusion::Complete(_)) => Prune::unwanted_children(machine).map(State::Pruning),
+            (_, Conclusion::Complete(_)) => {
+                check_late_call(machine).and_then(|()| Prune::unwanted_children(machine)).map(State::Pruning)
+            }
             (_, Conclusion::AwaitingRollout(_)) => RestoreChildren::start(machine).map(State::Restoring),
             (_, Conclusion::Waiting(..)) => AskRollout::end(machine, RolloutEnding::Waiting).map(State::Ending),
             (_, Conclusion::Paused(_)) => AskRollout::end(machine, RolloutEnding::Paused).map(State::Ending),
@@ -137,6 +142,16 @@ impl Procedure for Conclude<'_> {
     }
 }
 
+/// Fails until the reconciler applies the child of a late call in time, or the spec is edited. It would come late again.
+fn check_late_call(machine: &mut Machine<'_>) -> Result<(), Failure> {
+    let parent = machine.parent;
+    machine.memory.late_call.take_if(|call| {
+        let is_edited = call.generation != parent.generation || call.parent_uid != parent.reference.uid;
+        is_edited || machine.run.children.is_wanted(&call.child)
+    });
+    machine.memory.late_call.as_ref().map_or(Ok(()), |call| Err(late_call(machine, &call.child)))
+}
+
 fn decide(machine: &Machine<'_>, verdict: Verdict) -> Conclusion {
     use ErrorClass::{Conflict, OutcomeUnknown, TryAgain, Unavailable};
 
@@ -144,7 +159,7 @@ fn decide(machine: &Machine<'_>, verdict: Verdict) -> Conclusion {
     let call = run.failed_call.as_ref();
     let is_transient =
         call.is_some_and(|call| matches!(call.class, Conflict | OutcomeUnknown | Unavailable | TryAgain));
-    Conclusion::of(ReconcileFacts {
+    let mut conclusion = Conclusion::of(ReconcileFacts {
         returned: run.end.clone().filter(|_| verdict == Verdict::Done).ok_or(verdict),
         failed_call: call.map(|call| call.message.clone()),
         is_transient: is_transient || machine.traffic.is_last_request_transient,
@@ -152,5 +167,27 @@ fn decide(machine: &Machine<'_>, verdict: Verdict) -> Conclusion {
         is_namespace_terminating: call.is_some_and(|call| call.is_namespace_terminating),
         awaits_rollout: run.awaits_rollout(),
         was_refused_a_slot: run.was_refused_a_slot(),
-    })
+    });
+    revise_message(machine, &mut conclusion);
+    conclusion
+}
+
+/// Removes the values of Secrets from the reconciler's words, and adds the way back from a loss if those have replaced it.
+fn revise_message(machine: &Machine<'_>, conclusion: &mut Conclusion) {
+    let secrets = &machine.traffic.secrets;
+    match conclusion {
+        Conclusion::Retrying(verdict) | Conclusion::Failed(verdict) => {
+            let Some(message) = message_mut(verdict) else { return };
+            secrets.redact(message);
+            if let Some(loss) = machine.run.children.lost.values().next().filter(|loss| !message.contains(*loss)) {
+                *message = format!("{loss}; {message}");
+            }
+        }
+        Conclusion::Waiting(why, _) => {
+            let mut message = why.message().into();
+            secrets.redact(&mut message);
+            *why = Readiness::in_progress(why.reason(), message);
+        }
+        Conclusion::Complete(_) | Conclusion::AwaitingRollout(_) | Conclusion::Paused(_) => {}
+    }
 }

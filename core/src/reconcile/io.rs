@@ -53,6 +53,8 @@ pub enum Notice {
     ChildChanged { effect: ChildEffect, kind: String, key: Key, reason: String },
     /// A child is written again and again.
     ChildRewritten { kind: usize, key: Key, rival: Option<String> },
+    /// This field of the status was changed, among others. Pass it to `Echoes`.
+    StatusChanged(String),
     /// The status is written again and again.
     StatusRewritten { rival: String },
     /// The server has refused an apply of the status with this error, so only patches write it.
@@ -94,6 +96,8 @@ pub enum ChildEffect {
 pub enum Limitation {
     /// The server drops status fields.
     DroppedFields,
+    /// Another manager owns the `Ready` of a parent.
+    ForeignReady,
     /// The server refuses the migration of `managedFields`.
     Migration,
     /// The cache of this kind has no owner references.

@@ -11,6 +11,7 @@ use crate::object::{Key, Version};
 use crate::operator::children::{ApplyRequest, ConfirmedParent, Parent};
 use crate::operator::field_mask::FieldMask;
 use crate::operator::readiness::Clocks;
+use crate::redact::secrets::FetchedSecrets;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -68,6 +69,8 @@ pub struct Traffic {
     pub parent_version: Option<Version>,
     /// The last request met a conflict, or got no usable response.
     pub is_last_request_transient: bool,
+    /// Their values must not reach a message.
+    pub secrets: FetchedSecrets,
 }
 
 /// A reconcile during one step.
@@ -132,6 +135,12 @@ impl<'a> Machine<'a> {
             self.caches.kinds().filter(|(index, kind)| is_chosen(*index, *kind) && kind.is_schema_due(self.clocks.now));
         let due: Vec<usize> = due.map(|(index, _)| index).collect();
         if due.is_empty() { state } else { self.send(Request::ReadSchemas(due), state) }
+    }
+
+    /// Requests a warning Event, unless the parent has had the same one recently.
+    pub(super) fn warn<S>(&mut self, reason: &'static str, message: String, state: S) -> S {
+        let is_due = !self.run.is_plan && self.memory.warnings.admit(self.clocks.now, &message);
+        if is_due { self.send(Request::Warn { reason, action: "Reconcile", message }, state) } else { state }
     }
 
     /// The response to the last request. It is empty if a state was entered without one.

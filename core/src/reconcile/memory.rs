@@ -1,12 +1,13 @@
 //! [`ParentMemory`]: what a controller remembers about one parent between reconciles. It is lost in a restart.
 
 use super::caches::{Cached, ChildRef};
+use super::warnings::Warnings;
 use crate::controller::Verdict;
 use crate::controller::outcome::describe_failure;
 use crate::object::{Uid, Version};
 use crate::operator::children::{ChildMemory, Churn, CreatedChildren};
 use crate::operator::status::{DroppedFields, ProgressDelay, StatedFields, StatusDigest, StatusFight, StatusReport};
-use crate::time::Time;
+use crate::time::{Duration, Time};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -26,8 +27,10 @@ pub struct ParentMemory {
     pub(super) unsaved: Option<Box<UnsavedReport>>,
     /// Status fields that the server has dropped at some time, until the cache shows them.
     pub(super) once_dropped: DroppedFields,
-    /// An Event says that the status cannot be written.
-    pub(super) has_warned: bool,
+    pub(super) warnings: Warnings,
+    pub(super) ready: ReadyOwner,
+    pub(super) late_call: Option<Box<LateCall>>,
+    retry: Retry,
     /// A reconcile has asked the rollout about the parent.
     pub(super) is_in_rollout: bool,
     /// A reconcile in this process has failed.
@@ -36,6 +39,31 @@ pub struct ParentMemory {
     pub(super) failing_since: Option<Time>,
     /// When this process first ran the cleanup.
     pub(super) cleanup_since: Option<Time>,
+}
+
+/// Whose `Ready` a parent has, if its kind may be another operator's.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) enum ReadyOwner {
+    #[default]
+    Unknown,
+    /// With a hash of what it says.
+    Ours(u64),
+    Foreign,
+}
+
+/// A call of `apply_child` that came after its reconciler had returned.
+pub(super) struct LateCall {
+    pub(super) child: ChildRef,
+    pub(super) parent_uid: String,
+    pub(super) generation: Option<i64>,
+}
+
+/// The next retry of a failing parent.
+#[derive(Default)]
+struct Retry {
+    /// How many delays have passed since it began to fail.
+    earlier: u32,
+    due: Time,
 }
 
 /// Status fields that a run has reported, but could not write.
@@ -117,8 +145,25 @@ impl ParentMemory {
         });
     }
 
+    /// The delay after a failed run, which `failures` have preceded in a row. `backoff` receives the number of earlier retries.
+    ///
+    /// A run that an event has brought forward is no retry, so the delay follows the time for which the parent has been failing.
+    pub fn retry_delay(
+        &mut self,
+        now: Time,
+        failures: u32,
+        backoff: impl FnOnce(u32) -> Option<Duration>,
+    ) -> Option<Duration> {
+        if failures == 0 || self.retry.due <= now {
+            let earlier = failures.min(self.retry.earlier.saturating_add(1));
+            self.retry = Retry { earlier, due: now + backoff(earlier)? };
+        }
+        Some(self.retry.due.since(now))
+    }
+
     /// Lets every delayed write go ahead. For the test kit.
     pub fn skip_delays(&mut self) {
+        self.retry.due = Time::ZERO;
         self.status_fight.skip_delay();
         self.progress_delay.skip();
         for writes in self.children.iter_mut().filter_map(|child| child.memory.writes.as_mut()) {

@@ -17,6 +17,7 @@ mod caches;
 mod children;
 mod conclude;
 mod failure;
+mod foreign;
 mod io;
 mod machine;
 mod memory;
@@ -30,6 +31,7 @@ mod rollout;
 mod rules;
 mod state;
 mod status;
+mod warnings;
 
 pub use apply::ApplyChild;
 pub use begin::{Begin, Begun, Function};

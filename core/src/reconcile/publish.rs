@@ -2,19 +2,22 @@
 //!
 //! ```text
 //! Writing ─ refused ─► WritingRefusal ─┬─ accepted ─► SavingField, for each one
-//!                                      └─ refused ──► Warning
+//!    │                                 └─ refused ──► Warning
+//!    └─ a failure that no `Ready` shows ────────────► Warning
 //! ```
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
-use super::io::{Notice, Request};
+use super::io::Notice;
 use super::machine::{Machine, Outcome, Procedure};
+use super::memory::ReadyOwner;
 use super::report::WriteReport;
 use super::state::Task;
 use crate::controller::Verdict;
 use crate::controller::ending::{Conclusion, failure_cause};
 use crate::object::Condition;
 use crate::operator::Readiness;
+use crate::operator::readiness::RECONCILE_FAILED;
 use crate::operator::status::{ProgressDelay, StatusReport};
 use alloc::boxed::Box;
 use alloc::format;
@@ -29,6 +32,8 @@ pub(super) struct Publish<'a> {
     verdict: Verdict,
     /// The reconcile was done until its status could not be written.
     was_done: bool,
+    /// The failure of the reconcile or of a child.
+    fault: Option<String>,
     state: State<'a>,
 }
 
@@ -49,6 +54,11 @@ impl<'a> Publish<'a> {
         conclusion: &Conclusion,
         children: Option<Readiness>,
     ) -> Self {
+        let fault = if let Conclusion::Failed(verdict) = conclusion {
+            Some(failure_cause(verdict))
+        } else {
+            children.as_ref().filter(|children| children.is_failed()).map(Readiness::to_string)
+        };
         let mut ready = conclusion.ready(children);
         if let Some(ready) = &mut ready {
             let delay = mem::take(&mut machine.memory.progress_delay);
@@ -56,15 +66,20 @@ impl<'a> Publish<'a> {
                 withhold_progress(machine, cached, delay, ready);
             }
         }
-        let report = &machine.run.report;
-        let is_empty = ready.is_none() && report.is_empty() && machine.run.turn.condition.is_none();
-        let state =
-            if is_empty { State::Done } else { State::Writing(WriteReport::new(cached, report.clone(), ready)) };
+        let mut write = WriteReport::new(cached, machine.run.report.clone(), ready);
+        write.is_waiting = matches!(conclusion, Conclusion::Waiting(..));
+        let state = State::Writing(write);
         let verdict = conclusion.verdict();
-        Publish { cached, was_done: verdict == Verdict::Done, verdict, state }
+        Publish { cached, was_done: verdict == Verdict::Done, verdict, fault, state }
     }
 
-    fn not_written(&mut self, failure: &Failure) -> State<'a> {
+    /// Records the fault as an Event, if no `Ready` shows it.
+    fn report_fault(&mut self, machine: &mut Machine<'_>) -> State<'a> {
+        let fault = self.fault.take().filter(|_| !shows_ready(machine));
+        fault.map_or(State::Done, |fault| machine.warn(RECONCILE_FAILED, fault, State::Warning))
+    }
+
+    fn not_written(&mut self, machine: &mut Machine<'_>, failure: &Failure) -> State<'a> {
         self.verdict = Verdict::Retry(match &self.verdict {
             Verdict::Retry(cause) | Verdict::RetryAfter(cause, _) | Verdict::GiveUp(cause) => {
                 format!("{cause}; and its status cannot be written: {failure}")
@@ -72,8 +87,9 @@ impl<'a> Publish<'a> {
             Verdict::Done | Verdict::RequeueAfter(_) => format!("cannot write the status: {failure}"),
             Verdict::Panicked(_) | Verdict::CutShort(_) | Verdict::Unanswered => return State::Done,
         });
+        self.fault = Some(failure_cause(&self.verdict));
         if !failure.is(ErrorClass::Rejected) {
-            return State::Done;
+            return self.report_fault(machine);
         }
         let ready = Conclusion::Failed(self.verdict.clone()).ready(None);
         State::WritingRefusal(WriteReport::new(self.cached, StatusReport::default(), ready))
@@ -84,11 +100,11 @@ impl<'a> Publish<'a> {
             return State::SavingField(WriteReport::new(self.cached, machine.run.report.only(&name), None), names);
         }
         machine.run.is_report_refused = true;
-        // A retry would report the same.
-        if self.was_done && machine.run.report.has_unsaved_fields() {
+        // A retry would report the same. Without `Ready`, nothing has shown that the server accepts any status.
+        if self.was_done && shows_ready(machine) && machine.run.report.has_unsaved_fields() {
             self.verdict = Verdict::GiveUp(failure_cause(&self.verdict));
         }
-        State::Done
+        self.report_fault(machine)
     }
 
     /// Fails a run that would count as done, if the server has dropped a field. A retry would be dropped too.
@@ -106,23 +122,13 @@ impl Procedure for Publish<'_> {
         loop {
             self.state = match &mut self.state {
                 State::Writing(write) => match ready!(write.advance(machine)) {
-                    Ok(_) => {
-                        machine.memory.has_warned = false;
-                        State::Done
-                    }
-                    Err(failure) => self.not_written(&failure),
+                    Ok(_) => self.report_fault(machine),
+                    Err(failure) => self.not_written(machine, &failure),
                 },
                 State::WritingRefusal(write) => match ready!(write.advance(machine)) {
                     Ok(_) => self.save_field(machine, machine.run.report.unsaved_names().into_iter()),
-                    Err(_) if mem::replace(&mut machine.memory.has_warned, true) => State::Done,
                     // Otherwise nothing would show that the stored `Ready` is outdated.
-                    Err(_) => {
-                        let message = failure_cause(&self.verdict);
-                        machine.send(
-                            Request::Warn { reason: "StatusNotWritten", action: "Reconcile", message },
-                            State::Warning,
-                        )
-                    }
+                    Err(_) => machine.warn("StatusNotWritten", failure_cause(&self.verdict), State::Warning),
                 },
                 State::SavingField(write, names) => match ready!(write.advance(machine)) {
                     Err(failure) if !failure.is(ErrorClass::Rejected) => State::Done,
@@ -136,6 +142,10 @@ impl Procedure for Publish<'_> {
             };
         }
     }
+}
+
+fn shows_ready(machine: &Machine<'_>) -> bool {
+    machine.rules.writes_ready() && machine.memory.ready != ReadyOwner::Foreign
 }
 
 /// Keeps the stored message in `ready` if only a child's progress has changed, and schedules the run that writes it.

@@ -1,6 +1,6 @@
 //! [`WriteReport`] writes what a reconciler has reported, and [`SetStatus`] is one call of `set_status`.
 
-use super::caches::Cached;
+use super::caches::{Cached, ChildRef};
 use super::failure::Failure;
 use super::io::Notice;
 use super::machine::{Machine, Outcome, Procedure};
@@ -10,10 +10,14 @@ use super::status::WriteStatus;
 use crate::controller::Verdict;
 use crate::controller::ending::Conclusion;
 use crate::object::Condition;
+use crate::operator::children::Note;
+use crate::operator::ready_notes::ReadyNotes;
 use crate::operator::rollout::HELD;
-use crate::operator::status::{StatusReport, StatusUpdate};
+use crate::operator::status::{ProgressDelay, StatusReport, StatusUpdate};
 use crate::time::Duration;
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem;
 use core::task::{Poll, ready};
@@ -25,6 +29,8 @@ pub struct WriteReport<'a> {
     cached: &'a dyn Cached,
     report: StatusReport,
     ready: Option<Condition>,
+    /// `ready` is that of `End::waiting`.
+    pub(super) is_waiting: bool,
     /// `None` before each write.
     write: Option<WriteStatus>,
     is_second_write: bool,
@@ -33,7 +39,15 @@ pub struct WriteReport<'a> {
 
 impl<'a> WriteReport<'a> {
     pub(super) fn new(cached: &'a dyn Cached, report: StatusReport, ready: Option<Condition>) -> Box<Self> {
-        Box::new(WriteReport { cached, report, ready, write: None, is_second_write: false, has_changed: false })
+        Box::new(WriteReport {
+            cached,
+            report,
+            ready,
+            is_waiting: false,
+            write: None,
+            is_second_write: false,
+            has_changed: false,
+        })
     }
 
     /// Reports that the reconcile is past its deadline. It cannot be cancelled, so it ends later.
@@ -42,14 +56,49 @@ impl<'a> WriteReport<'a> {
         *WriteReport::new(cached, machine.run.report.clone(), ready)
     }
 
-    fn update(&self, machine: &Machine<'_>) -> StatusUpdate {
-        let ready = self.ready.clone().map(|ready| self.report.dropped().override_ready(ready));
-        let mut update = self.report.update(machine.parent, machine.rules.ready_type(), ready);
-        update.writes_generation = self.ready.is_some() && machine.rules.writes_generation;
+    fn start(&self, machine: &mut Machine<'_>) -> Result<Option<WriteStatus>, Failure> {
+        let conditions = self.conditions(machine)?;
+        let has_ready = !conditions.is_empty();
+        if !has_ready && self.report.is_empty() && machine.run.turn.condition.is_none() {
+            return Ok(None);
+        }
+        let ready_type = machine.rules.policy.ready_type.as_deref().unwrap_or_default();
+        let mut update = self.report.update(machine.parent, ready_type, conditions);
+        update.writes_generation = has_ready && machine.rules.writes_generation;
         if let Some(condition) = &machine.run.turn.condition {
             update.renew(condition.clone());
         }
-        update
+        WriteStatus::start(machine, update, self.cached)
+    }
+
+    /// `Ready` and its notes, if they are written.
+    fn conditions(&self, machine: &Machine<'_>) -> Result<Vec<Condition>, Failure> {
+        let Some(ready) = self.ready.clone().filter(|_| machine.rules.writes_ready()) else { return Ok(Vec::new()) };
+        let ready_type = machine.rules.ready_type();
+        let ready = self.report.dropped().override_ready(ready);
+        let objection = self.report.objection(ready_type).filter(|_| ready.is_true());
+        let notes = ReadyNotes {
+            // Only a rollout reads it.
+            is_waiting: (self.is_waiting || objection.is_some()) && machine.caches.fleet().is_some(),
+            lost: self.lost_children(machine)?,
+        };
+        let ready = Condition { type_: ready_type.into(), ..objection.cloned().unwrap_or(ready) };
+        let notes = notes.beside(&ready);
+        Ok([ready, notes].into())
+    }
+
+    /// A child stays lost until it is applied, or a complete reconcile does not want it.
+    fn lost_children(&self, machine: &Machine<'_>) -> Result<BTreeSet<String>, Failure> {
+        let children = &machine.run.children;
+        let is_complete = machine.run.has_pruned() && children.leftover.is_none() && children.skipped.is_empty();
+        if is_complete {
+            return Ok(BTreeSet::new());
+        }
+        let mut lost = ReadyNotes::read(&self.cached.masked(ProgressDelay::FIELDS)?, machine.rules.ready_type()).lost;
+        let note = |id: &ChildRef| Note::name(machine.parent, machine.caches.resource(id), &id.key);
+        lost.retain(|lost| children.applied.iter().all(|child| note(&child.id) != *lost));
+        lost.extend(children.lost.keys().cloned());
+        Ok(lost)
     }
 }
 
@@ -58,9 +107,9 @@ impl Procedure for WriteReport<'_> {
     const IS_ESSENTIAL: bool = false;
 
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<bool> {
-        while machine.rules.writes_ready() {
+        loop {
             if self.write.is_none() {
-                self.write = WriteStatus::start(machine, self.update(machine), self.cached)?;
+                self.write = self.start(machine)?;
             }
             let written = ready!(self.write.advance(machine))?;
             self.has_changed |= written.has_changed;

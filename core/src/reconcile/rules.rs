@@ -1,6 +1,7 @@
 //! [`Rules`]: how the reconciles of one controller differ from those of another.
 
 use crate::object::Resource;
+use crate::operator::children::is_built_in_group;
 use crate::time::Duration;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -10,6 +11,8 @@ use alloc::vec::Vec;
 pub struct Policy {
     /// The type of the condition that the library writes; `None` if it writes none.
     pub ready_type: Option<String>,
+    /// That condition is certainly this controller's, because the user has named it or has declared the parents' CRD.
+    pub owns_condition: bool,
     /// The kinds that may be pruned although they hold data.
     pub prunable: Vec<Resource>,
     /// The finalizer that the cleanup belongs to.
@@ -58,9 +61,14 @@ impl Rules {
         }
     }
 
-    /// True if each reconcile ends with a write of the condition `Ready`.
+    /// True if each reconcile ends with a write of the condition `Ready`. That of a built-in kind is the cluster's.
     pub fn writes_ready(&self) -> bool {
-        self.policy.ready_type.is_some()
+        self.policy.ready_type.is_some() && (self.policy.owns_condition || !is_built_in_group(&self.parents.group))
+    }
+
+    /// True if the parents may be another operator's, whose `Ready` then stays as it is.
+    pub(super) fn yields_ready(&self) -> bool {
+        self.writes_ready() && !self.policy.owns_condition
     }
 
     /// The type of the condition that says whether a parent is ready.

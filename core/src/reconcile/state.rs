@@ -8,6 +8,7 @@ use crate::controller::outcome::describe_failure;
 use crate::controller::{End, Verdict};
 use crate::object::{Condition, DynamicObject, Key, Obj, Resource};
 use crate::operator::Readiness;
+use crate::operator::children::Refusal;
 use crate::operator::status::StatusReport;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -129,7 +130,6 @@ impl Reconcile {
     ) -> Result<R, Failure> {
         let result = match caches.map(Caches::rules).filter(|rules| rules.concludes) {
             None => Err("the controller was not started with Controller::reconcile; use set_status".into()),
-            Some(rules) if !rules.writes_ready() => Err("the controller has without_status".into()),
             Some(_) if self.has_ended => Err("the reconcile has ended".into()),
             Some(_) => access(&mut self.report),
         };
@@ -191,7 +191,7 @@ impl Reconcile {
     /// Records the failure of a call, and returns it.
     pub(super) fn fail(&mut self, failure: Failure) -> Failure {
         let message = failure.to_string();
-        let is_namespace_terminating = message.contains("because it is being terminated");
+        let is_namespace_terminating = failure.refusal() == Refusal::NamespaceTerminating;
         self.record(FailedCall { message, class: failure.class(), is_namespace_terminating });
         failure
     }

@@ -7,19 +7,21 @@
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
+use super::foreign::{ready_owner, statement};
 use super::io::{Limitation, Notice, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
-use super::memory::StatusRecord;
+use super::memory::{ReadyOwner, StatusRecord};
 use crate::object::{Uid, Version};
 use crate::operator::children::{PatchFormat, Refusal, Rival};
-use crate::operator::json::text;
+use crate::operator::json::{items, members, text};
 use crate::operator::plan::stored_version;
+use crate::operator::ready_notes::{ReadyNotes, condition};
 use crate::operator::status::{DroppedFields, MigrationStep, ParentMigration, StatedFields, StatusDigest, StatusFight};
 use crate::operator::status::{StatusSource, StatusStep, StatusTurn, StatusUpdate, StatusWrite};
 use crate::wire::rfc3339;
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::ToString;
+use alloc::string::{String, ToString};
 use core::mem;
 use core::task::{Poll, ready};
 use serde_json::Value;
@@ -104,6 +106,7 @@ impl WriteStatus {
             has_migrated: last.is_some_and(|last| last.has_migrated),
             has_met_dropped_version: false,
         };
+        this.yield_foreign_ready(machine);
         let is_migration_due = this.is_migration_due(machine);
         if !may_be_stale && !is_migration_due && this.write.is_settled(&this.live) {
             this.remember_settled(machine, digest);
@@ -124,6 +127,7 @@ impl WriteStatus {
         self.source = StatusSource::Read;
         self.has_met_dropped_version = false;
         self.rival = None;
+        self.yield_foreign_ready(machine);
         match machine.memory.status_fight.turn(machine.clocks.now, &self.write, &self.live) {
             StatusTurn::Write => {}
             StatusTurn::Repair(rival) => self.rival = Some(rival),
@@ -134,6 +138,27 @@ impl WriteStatus {
             }
         }
         if self.is_migration_due(machine) { self.start_migration(machine) } else { self.next(machine) }
+    }
+
+    /// Takes `Ready` out of the write if `live` shows that it is another operator's.
+    fn yield_foreign_ready(&mut self, machine: &mut Machine<'_>) {
+        let Some(next) = self.yielding_statement(machine) else { return };
+        let last = if let ReadyOwner::Ours(last) = machine.memory.ready { last } else { next };
+        let Some(owner) = ready_owner(&self.live, &machine.parent.manager, [last, next]) else { return };
+        let message = format!(
+            "{} {}: its condition Ready belongs to {owner:?}, so it stays as it is, and failures are Events. If the kind is \
+             yours, pass it to Operator::crd; otherwise call condition_type or without_status. This is reported once",
+            machine.rules.parents, machine.parent.key
+        );
+        machine.notify(Notice::Limited(Limitation::ForeignReady, message));
+        machine.memory.ready = ReadyOwner::Foreign;
+        self.write.leave("Ready");
+        self.write.leave(&ReadyNotes::condition_type("Ready"));
+    }
+
+    /// What the write says in a `Ready` that it would leave to another operator.
+    fn yielding_statement(&self, machine: &Machine<'_>) -> Option<u64> {
+        self.write.condition("Ready").filter(|_| machine.rules.yields_ready()).map(statement)
     }
 
     /// Sends at most one patch of the status, and one successful claim before and after it.
@@ -192,7 +217,10 @@ impl WriteStatus {
                 self.next(machine)
             }
             (state, Ok(live)) => {
-                self.has_changed |= live["status"] != self.live["status"];
+                if live["status"] != self.live["status"] {
+                    self.has_changed = true;
+                    machine.notify(Notice::StatusChanged(changed_field(&self.live, &live)));
+                }
                 self.live = live;
                 if matches!(state, State::Claiming) {
                     return Ok(self.after_claim(machine));
@@ -250,6 +278,7 @@ impl WriteStatus {
     fn remember_settled(&mut self, machine: &mut Machine<'_>, digest: Option<StatusDigest>) {
         self.fields = self.write.stated_fields().or(self.fields.take());
         machine.memory.status_fight.stated(&self.write);
+        machine.memory.ready = self.yielding_statement(machine).map_or(machine.memory.ready, ReadyOwner::Ours);
         let record = self.remember(machine);
         record.fingerprint = Some(self.fingerprint);
         record.digest = digest;
@@ -300,5 +329,18 @@ impl Procedure for WriteStatus {
             }
         }
         Poll::Ready(Ok(Written { has_changed: self.has_changed, dropped }))
+    }
+}
+
+/// Names one part of the status that differs between two states of a parent.
+fn changed_field(before: &Value, after: &Value) -> String {
+    let mut fields = members(&after["status"]).filter(|(name, _)| *name != "conditions");
+    if let Some((name, _)) = fields.find(|(name, value)| before["status"][name] != **value) {
+        return format!("status.{name}");
+    }
+    let mut conditions = items(&after["status"]["conditions"]).iter();
+    match conditions.find(|changed| condition(before, text(&changed["type"])) != *changed) {
+        Some(changed) => format!("the message or state of the condition {}", text(&changed["type"])),
+        None => "the status".into(),
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! serde and the API server quote the value that they reject. [`redact`] keeps the field and what was expected.
 
+pub(crate) mod secrets;
+
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

@@ -27,6 +27,10 @@ async fn reconcile(db: Obj<Db>, cx: Context<Db>) -> Result<End, ReconcileError> 
             cx.apply_child(&db, generated_password()).await?;
             Child::new(claim())
         }
+        Some("reworded") => {
+            cx.apply_child(&db, generated_password()).await.map_err(|_| "no credentials")?;
+            return Ok(End::complete());
+        }
         Some("paused") => return Ok(End::paused()),
         _ => return Ok(End::complete()),
     };
@@ -203,6 +207,28 @@ mod live {
         until("the note", || notes(&site).len() == 1);
         set_note(&site, Some("renew"));
         until("a new password", || !site.get("secrets", "password").is_null());
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn loss_outlasts_a_reworded_error_a_pause_and_a_replacement() {
+        let site = Site::live("reworded-loss");
+        let running = site.run(&operator(&site));
+        site.create("db", json!({"child": "reworded"}));
+        site.await_ready("db", "True Ready");
+        site.cluster.delete("secrets", &site.key("password")).unwrap();
+        site.await_ready("db", "=renew`; no credentials");
+        site.edit("db", json!({"child": "paused"}));
+        site.await_ready("db", "Unknown Paused");
+        running.stop().unwrap();
+
+        replace(&site, "reworded");
+        let _running = site.run(&operator(&site));
+        await_loss(&site, "secrets", "password");
+        until("the note", || notes(&site).len() == 1);
+        set_note(&site, Some("renew"));
+        site.await_ready("db", "True Ready");
+        assert_eq!(condition(&site.get("dbs", "db"), "ReadyNotes"), Value::Null);
     }
 
     #[test]

@@ -99,3 +99,63 @@ fn reported_field_that_the_parents_type_lacks_fails_the_reconcile() {
     site.create("db", json!({}));
     site.await_ready("db", "the parent's type has no field status.members");
 }
+
+mod live {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn late_apply_child_is_named_until_it_is_awaited() {
+        let site = Site::live("late-call");
+        let running = site.run(&site.operator().controller(|dbs: Controller<Db>| {
+            declare(dbs).reconcile(|db, cx| async move {
+                let awaits = db.metadata().label("awaits").is_some();
+                let task = tokio::spawn(async move {
+                    tokio::time::sleep(Duration::from_millis(200)).await;
+                    cx.apply_child(&db, config_map("late", "1")).await
+                });
+                if awaits {
+                    task.await??;
+                }
+                Ok(End::complete())
+            })
+        }));
+        site.create("db", json!({}));
+        site.await_ready("db", "False ReconcileFailed: cannot apply ConfigMap late-call/late: the reconcile has ended");
+        assert_eq!(site.cluster.wait_idle(running.factory()).unwrap().problems.len(), 1);
+        assert!(site.ready("db").starts_with("False"));
+
+        site.cluster.patch("dbs", &site.key("db"), &json!({"metadata": {"labels": {"awaits": "yes"}}})).unwrap();
+        site.await_ready("db", "True Ready");
+        assert_eq!(site.get("configmaps", "late")["data"]["value"], "1");
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
+    fn value_of_a_fetched_secret_reaches_no_status_event_or_log() {
+        log::capture_warnings();
+        let site = Site::live("leaked-secret");
+        site.create_secret("login");
+        let config = json!({"stringData": {"config": r#"{"port": "0pen-sesame"}"#}});
+        site.cluster.patch("secrets", &site.key("login"), &config).unwrap();
+        let _running = site.run(&site.operator().controller(|dbs: Controller<Db>| {
+            declare(dbs).reconcile(|db, cx| async move {
+                let login = cx.fetch::<Secret>(&Key::new(db.key().namespace(), "login")).await?.unwrap();
+                let error =
+                    serde_json::from_slice::<BTreeMap<String, u16>>(&login.data.unwrap()["config"].0).unwrap_err();
+                let message = format!("bad login: {error}");
+                cx.events().warning(&db, "BadLogin", "Parse", &message);
+                cx.report_condition(Condition::new("Login", false, "BadLogin", &message))?;
+                if db.spec["waits"] == true { Ok(End::waiting("BadLogin", message)) } else { Err(message.into()) }
+            })
+        }));
+        let redacted = r#"bad login: invalid type: string "<redacted>", expected u16"#;
+        for waits in [false, true] {
+            site.create("leaky", json!({"waits": waits}));
+            site.await_ready("leaky", redacted);
+            assert!(!site.get("dbs", "leaky").to_string().contains("sesame"));
+        }
+        until("the Event", || site.events("leaky").concat().contains(redacted));
+        assert!(log::count("bad login") > 0 && log::count("sesame") == 0);
+    }
+}

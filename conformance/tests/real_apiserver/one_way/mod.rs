@@ -3,10 +3,12 @@
 mod copies;
 mod endings;
 mod finalizers;
+mod foreign;
 mod histories;
 mod log;
 mod losses;
 mod mistakes;
+mod pace;
 mod pruning;
 mod refusals;
 mod requests;
@@ -188,6 +190,14 @@ impl Site {
         let mut objects = self.cluster.list(resource).unwrap();
         objects.retain(|object| object["metadata"]["namespace"] == self.namespace);
         objects
+    }
+
+    /// The Events about the object `name` in any namespace, as `reason: note`.
+    pub(crate) fn events(&self, name: &str) -> Vec<String> {
+        let events = self.cluster.list("events.events.k8s.io").unwrap();
+        let ours =
+            events.iter().filter(|it| it["regarding"]["name"] == name && it["reportingController"] == "db-operator");
+        ours.map(|event| ["reason", "note"].map(|member| event[member].as_str().unwrap()).join(": ")).collect()
     }
 
     /// The condition `Ready` as `status reason: message`, if it and `observedGeneration` are current.

@@ -1,7 +1,7 @@
 //! [`Echoes`]: keeps a failed reconcile's own writes to its parent from cutting its backoff short.
 //!
 //! The *echo* of a write is its watch event. A reconciler that writes an error with a varying text to its status would otherwise
-//! run again at once, for ever. The echo of a reconcile that has succeeded does run the key.
+//! run again at once, for ever. The echo of a reconcile that has succeeded does run the key, at the [`StatusPace`].
 //!
 //! ```text
 //! update ─► key is running ─► kept until the run ends ─► succeeded ─► enqueue
@@ -12,6 +12,8 @@
 //! An update is kept because it can arrive before the response to its write. It is compared by both of its versions, because it
 //! can stand for several writes.
 
+mod pace;
+
 use super::dispatch::{Controller, Run};
 use super::outcome::Verdict;
 use crate::object::{Key, Version};
@@ -21,6 +23,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem;
+use pace::StatusPace;
 use serde::Deserialize;
 use xxhash_rust::xxh64::xxh64;
 
@@ -72,7 +75,7 @@ impl ParentWrite {
     }
 }
 
-/// The keys that are running, or whose last run has failed after a write to the parent.
+/// The keys that are running, or whose last run has changed the status, or has failed after a write to the parent.
 #[derive(Default)]
 pub struct Echoes(BTreeMap<Key, History>);
 
@@ -82,11 +85,12 @@ struct History {
     kept: Option<Vec<(Time, ParentUpdate)>>,
     /// Of the current or last run.
     writes: Vec<ParentWrite>,
-    /// Of the failed run before it. A retry can start before their echoes arrive.
+    /// Of the run before it. A retry can start before their echoes arrive.
     earlier_writes: Vec<ParentWrite>,
     /// The failed runs in a row that have changed the parent.
     changing_failures: usize,
     has_given_up: bool,
+    pace: StatusPace,
 }
 
 impl Echoes {
@@ -101,13 +105,21 @@ impl Echoes {
     pub fn written(&mut self, key: &Key, mut write: ParentWrite) {
         let Some(history) = self.0.get_mut(key).filter(|history| history.writes.len() < MAX_PER_RUN) else { return };
         let earlier = &history.earlier_writes;
-        let is_new = !earlier.is_empty() && earlier.iter().all(|earlier| earlier.body_hash != write.body_hash);
+        let is_retry = !earlier.is_empty() && history.pace.delay.is_none();
+        let is_new = is_retry && earlier.iter().all(|earlier| earlier.body_hash != write.body_hash);
         write.authorship = match &write.precondition {
             Some(version) if *version != write.result => Authorship::Proven,
             None if is_new => Authorship::Likely,
             Some(_) | None => Authorship::Unknown,
         };
         history.writes.push(write);
+    }
+
+    /// The current run of `key` has changed this field of its parent's status.
+    pub fn status_changed(&mut self, key: &Key, field: String) {
+        if let Some(history) = self.0.get_mut(key) {
+            history.pace.changed_field = Some(field);
+        }
     }
 
     /// Enqueues `key` for an update of its parent, now or when its run ends, unless that is the echo of a failed run.
@@ -120,14 +132,27 @@ impl Echoes {
     }
 
     /// Handles the updates that arrived during `run`, and may delay its retry. Call it before [`Controller::finished`].
-    pub fn run_ended(&mut self, now: Time, controller: &mut Controller, run: &mut Run, verdict: &Verdict) {
-        let Some((key, mut history)) = self.0.remove_entry(run.key()) else { return };
-        if matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_)) {
+    ///
+    /// Returns a status field, once, if it keeps the parent from coming to rest.
+    pub fn run_ended(
+        &mut self,
+        now: Time,
+        controller: &mut Controller,
+        run: &mut Run,
+        verdict: &Verdict,
+    ) -> Option<String> {
+        let (key, mut history) = self.0.remove_entry(run.key())?;
+        let has_failed = !matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
+        if has_failed && history.pace.delay.is_some() {
+            history.earlier_writes.clear();
+        }
+        let restless_field = history.pace.run_ended(run.started(), verdict);
+        if !has_failed && history.pace.delay.is_none() {
             history.writes.clear();
             history.earlier_writes.clear();
         }
         history.has_given_up = matches!(verdict, Verdict::GiveUp(_));
-        if history.writes.iter().any(|write| write.authorship != Authorship::Unknown) {
+        if has_failed && history.writes.iter().any(|write| write.authorship != Authorship::Unknown) {
             run.delay_retry(DELAYS[history.changing_failures]);
             history.changing_failures = (history.changing_failures + 1).min(DELAYS.len() - 1);
         } else {
@@ -139,6 +164,7 @@ impl Echoes {
         if !history.writes.is_empty() || !history.earlier_writes.is_empty() {
             self.0.insert(key, history);
         }
+        restless_field
     }
 
     /// Forgets the writes of `key`. Call it when its parent is deleted or was listed again, because a restored server reuses
@@ -152,8 +178,22 @@ impl Echoes {
 
 impl History {
     /// Enqueues or drops an update that has arrived at `at`.
-    fn dispatch(&self, now: Time, at: Time, controller: &mut Controller, key: Key, update: &ParentUpdate) {
-        match self.authorship(update) {
+    fn dispatch(&mut self, now: Time, at: Time, controller: &mut Controller, key: Key, update: &ParentUpdate) {
+        let mut authorship = self.authorship(update);
+        if update.changes_generation {
+            self.pace.runs = 0;
+        }
+        if let Some(delay) = self.pace.delay {
+            if authorship == Authorship::Proven {
+                self.pace.due = Some(now + delay);
+                if !delay.is_zero() {
+                    return super::dispatch::enqueue_after(controller, now, key, delay);
+                }
+            }
+            // The run has succeeded, so no retry would see the update.
+            authorship = Authorship::Unknown;
+        }
+        match authorship {
             Authorship::Unknown => _ = controller.enqueue_past_event(now, at, key, Priority::Normal, update.source),
             // No retry would see the change, should it be another client's after all.
             Authorship::Likely if self.has_given_up => {
@@ -163,7 +203,7 @@ impl History {
         }
     }
 
-    /// Whether the writes of the failed runs account for all of `update`.
+    /// Whether the writes of the last two runs account for all of `update`.
     fn authorship(&self, update: &ParentUpdate) -> Authorship {
         let mut version = &update.new;
         for write in self.earlier_writes.iter().chain(&self.writes).rev() {

@@ -12,7 +12,7 @@ use serde_json::Value;
 pub(crate) const NOTE_PREFIX: &str = "informer-note-";
 
 /// An administrator allows a new child by setting its note to this. A removal does not, because `kubectl replace` removes notes.
-pub(super) const PERMISSION: &str = "renew";
+pub(crate) const PERMISSION: &str = "renew";
 
 /// Spaces separate the fields of a note. Compact JSON has them only in strings, where this means the same.
 const ESCAPED_SPACE: &str = r"\u0020";

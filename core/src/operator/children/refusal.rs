@@ -31,6 +31,8 @@ pub enum Refusal {
     },
     /// Authorization, a quota or another check has refused the request, with this HTTP status.
     Rejected(u16),
+    /// The namespace is being deleted, so nothing can be created in it.
+    NamespaceTerminating,
     /// An entry of `managedFields` names an API version that the CRD no longer has.
     DroppedVersion,
     /// Any other failure, such as a timeout. It says nothing about the object.
@@ -53,6 +55,7 @@ impl Refusal {
                 causes if causes.is_empty() => Refusal::Rejected(code),
                 causes => Refusal::Invalid(causes),
             },
+            403 if has_cause(body, "NamespaceTerminating") => Refusal::NamespaceTerminating,
             400 | 403 | 404 | 413 | 422 => Refusal::Rejected(code),
             500 if message.contains(UNKNOWN_VERSION) => Refusal::DroppedVersion,
             _ => Refusal::Failed,
@@ -66,6 +69,7 @@ impl Refusal {
             | Refusal::AlreadyExists
             | Refusal::Conflict
             | Refusal::Rejected(_)
+            | Refusal::NamespaceTerminating
             | Refusal::DroppedVersion
             | Refusal::Failed => &[],
         }
@@ -73,7 +77,10 @@ impl Refusal {
 
     /// True if the server has judged the request, so that the same request would be refused again.
     pub(super) fn is_judgement(&self) -> bool {
-        matches!(self, Refusal::Invalid(_) | Refusal::Denied { .. } | Refusal::Rejected(_))
+        matches!(
+            self,
+            Refusal::Invalid(_) | Refusal::Denied { .. } | Refusal::Rejected(_) | Refusal::NamespaceTerminating
+        )
     }
 
     /// True if admission, authorization or a quota has refused the request with this HTTP status.
@@ -90,6 +97,11 @@ impl Refusal {
     pub(super) fn has_cause_like(&self, cause: &Cause) -> bool {
         self.causes().iter().any(|own| own.reason == cause.reason && own.members() == cause.members())
     }
+}
+
+fn has_cause(response: &[u8], reason: &str) -> bool {
+    let status: Value = serde_json::from_slice(response).unwrap_or_default();
+    items(&status["details"]["causes"]).iter().any(|cause| cause["reason"] == reason)
 }
 
 /// The server puts these words before a webhook's message, whatever the webhook has sent.

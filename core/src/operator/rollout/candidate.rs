@@ -8,6 +8,7 @@ use crate::operator::children::{content_hash, is_built_in_group, is_workload};
 use crate::operator::field_mask::FieldMask;
 use crate::operator::json::{items, text};
 use crate::operator::readiness::{NOT_APPLIED, RECONCILE_FAILED};
+use crate::operator::ready_notes::ReadyNotes;
 use crate::wire::rfc3339_seconds;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -54,6 +55,7 @@ pub struct Candidate {
     annotation: String,
     pub(super) is_canary: bool,
     ready: Value,
+    is_noted_as_waiting: bool,
     /// The controller has a kind of children that may run Pods, and one that certainly does.
     may_have_workloads: bool,
     needs_workload: bool,
@@ -106,6 +108,7 @@ impl Candidate {
             generation: metadata["generation"].as_i64(),
             annotation: text(&metadata["annotations"][ROLLOUT_ANNOTATION]).into(),
             is_canary: metadata["labels"][ROLLOUT_ANNOTATION] == "canary",
+            is_noted_as_waiting: ReadyNotes::read(parent, ready_type).is_waiting,
             ready: ready.cloned().unwrap_or_default(),
             ..Candidate::default()
         }
@@ -174,14 +177,19 @@ impl Candidate {
 
     /// True if its status is not ready for a reason other than a failure or its children, as after `End::waiting`.
     pub(super) fn was_waiting(&self) -> bool {
+        let are_children_ready = self.children.iter().all(|child| child.is_ready);
+        are_children_ready && (self.is_noted_as_waiting || self.was_waiting_without_notes())
+    }
+
+    /// Release 2aa2b9c has stored only the message.
+    fn was_waiting_without_notes(&self) -> bool {
         // The readiness of children starts with a child's kind and name, as in `StatefulSet db: `.
         let subject = text(&self.ready["message"]).split_once(": ").map_or("", |(subject, _)| subject);
         let (kind, name) = subject.split_once(' ').unwrap_or_default();
         let is_named = |id: &str| id.split('/').next() == Some(kind) && id.rsplit('/').next() == Some(name);
         let names_child = self.children.iter().any(|child| is_named(&child.id));
         let has_failed = [RECONCILE_FAILED, NOT_APPLIED].contains(&text(&self.ready["reason"]));
-        let are_children_ready = self.children.iter().all(|child| child.is_ready);
-        self.ready["status"] == "False" && !has_failed && !names_child && are_children_ready
+        self.ready["status"] == "False" && !has_failed && !names_child
     }
 
     /// True if its status shows a failed reconcile of an earlier process.

@@ -38,6 +38,11 @@ impl ConditionChanges {
         self.renewed = Some(json!(condition.observed_generation(generation)));
     }
 
+    pub(super) fn leave(&mut self, type_: &str) {
+        self.wanted.retain(|wanted| wanted["type"] != type_);
+        self.removed_types.retain(|removed| removed != type_);
+    }
+
     pub(super) fn fingerprint(&self) -> u64 {
         hash(&json!([self.wanted, self.removed_types]))
     }

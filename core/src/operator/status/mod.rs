@@ -229,6 +229,17 @@ impl StatusWrite {
         }
     }
 
+    /// The wanted condition of this type.
+    pub(crate) fn condition(&self, type_: &str) -> Option<&Value> {
+        self.update.conditions.stated().find(|(name, _)| *name == type_).map(|(_, wanted)| wanted)
+    }
+
+    /// Leaves the condition of this type and `observedGeneration` as they are.
+    pub(crate) fn leave(&mut self, type_: &str) {
+        self.update.conditions.leave(type_);
+        self.update.writes_generation = false;
+    }
+
     /// What to pass to the next call if this one succeeds. `None` if it writes only conditions.
     pub fn stated_fields(&self) -> Option<StatedFields> {
         let fields = self.update.states_all_fields().then_some(&self.update.fields)?;

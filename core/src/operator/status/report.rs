@@ -131,18 +131,15 @@ impl StatusReport {
         self.patch(patch.into());
     }
 
-    /// The write of this report, and of the condition `ready` under the type `ready_type`.
-    ///
-    /// The reconciler can report that condition too, but only to say that the parent is not ready.
-    pub fn update(&self, parent: &Parent, ready_type: &str, ready: Option<Condition>) -> StatusUpdate {
-        let (own, mut conditions): (Vec<_>, Vec<_>) =
-            self.conditions.iter().cloned().partition(|condition| condition.type_ == ready_type);
-        let objection = own.into_iter().find(|own| !own.is_true() && !own.is_absent);
-        if let Some(ready) = ready {
-            let ready = objection.filter(|_| ready.is_true()).unwrap_or(ready);
-            conditions.push(Condition { type_: ready_type.into(), ..ready });
-        }
-        StatusUpdate::partial(difference(&self.stored, &self.wanted), conditions, parent)
+    /// The reconciler can report the condition `ready_type` too, but only to say that the parent is not ready.
+    pub fn objection(&self, ready_type: &str) -> Option<&Condition> {
+        self.conditions.iter().find(|own| own.type_ == ready_type && !own.is_true() && !own.is_absent)
+    }
+
+    /// The write of this report, with the library's conditions in place of the reported one of `ready_type`.
+    pub fn update(&self, parent: &Parent, ready_type: &str, library: Vec<Condition>) -> StatusUpdate {
+        let reported = self.conditions.iter().filter(|condition| condition.type_ != ready_type).cloned();
+        StatusUpdate::partial(difference(&self.stored, &self.wanted), reported.chain(library).collect(), parent)
     }
 
     fn start(&mut self, status: &Value) {

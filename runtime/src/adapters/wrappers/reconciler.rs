@@ -65,6 +65,16 @@ macro_rules! __reconciler {
             ///
             /// # Status
             ///
+            /// The `Ready` and `observedGeneration` of a built-in kind stay as they are. So do those of a custom kind that
+            /// [`Operator::crd`](crate::Operator::crd) does not declare, while another field manager owns the parent's `Ready`. A failure is
+            /// then the warning Event `ReconcileFailed`, and `cx.report` still works.
+            ///
+            /// A change of the status runs the reconciler again. After 20 such runs in a row that have each changed it again, the next
+            /// waits for 100 ms. That doubles up to a minute, or up to a longer `requeue_after`, and a warning names the field.
+            ///
+            /// Values of four bytes or more in the Secrets of `cx.fetch` are removed from errors, conditions, Events, and reported strings
+            /// that contain a space. Your own log lines and the panic hook's output stay as they are.
+            ///
             /// A status type of your own works in place of `ParentStatus`. It sees as much of the stored status as fits:
             ///
             /// - The [default of the CRD](crate::Operator::crd) is no status. Neither is one that lacks a required field, and has none of
@@ -142,15 +152,19 @@ macro_rules! __reconciler {
                     self
                 }
 
-                /// Renames the condition `Ready`, for a second controller of the same parents. That also leaves
-                /// `status.observedGeneration` to the main one.
+                /// Renames the condition `Ready`, for a second controller of the same parents, or for a kind that is not yours. That
+                /// also leaves `status.observedGeneration` to the main controller.
                 pub fn condition_type(mut self, name: &str) -> Self {
                     self.policy.ready_type = Some(name.into());
+                    self.policy.owns_condition = true;
                     self.controller = self.controller.without_observed_generation();
                     self
                 }
 
-                /// Writes no status. Use it if the parents have none, or if every replica reconciles them, as an agent does.
+                /// Writes neither `Ready` nor `observedGeneration`, and records a failure as a warning Event. Use it if the parents have
+                /// no status or are another operator's, or if every replica reconciles them, as an agent does.
+                ///
+                /// `cx.report` still works, if you declare the need to `patch` the subresource `status`.
                 pub fn without_status(mut self) -> Self {
                     self.policy.ready_type = None;
                     self
@@ -178,7 +192,7 @@ macro_rules! __reconciler {
             /// Creates the controller of an operator.
             pub(crate) fn placed<T: Object>(parents: crate::Informer<T>, placement: &__private::Placement) -> Controller<T> {
                 let mut controller = Controller::new(parents).field_manager(&placement.name);
-                controller.builder = __private::in_namespaces(controller.builder, placement.namespaces.clone());
+                controller.builder = __private::placed(controller.builder, placement);
                 controller
             }
         }

@@ -60,7 +60,11 @@ impl Event {
         let identity = object.metadata().identity().unwrap_or_default();
         let (api_version, kind) = object.api_version_and_kind();
         let [namespace, name, uid] = [identity.namespace, identity.name, identity.uid].map(String::from);
-        Event::about(Regarding { api_version, kind, namespace, name, uid }, type_, reason, action, note)
+        let mut note = note.into();
+        if let Some(scope) = super::scope::current() {
+            scope.redact(&mut note);
+        }
+        Event::about(Regarding { api_version, kind, namespace, name, uid }, type_, reason, action, &note)
     }
 
     /// A warning about the object that `owner` names.

@@ -35,6 +35,9 @@ pub trait RequestScope: Send + Sync {
     fn skips_deletion_of(&self, _resource: &Resource, _key: KeyRef<'_>) -> bool {
         false
     }
+    /// Removes from the note of an Event what must not be published.
+    #[doc(hidden)]
+    fn redact(&self, _note: &mut String) {}
     /// If the calls belong to a plan, their writes become dry runs, and are recorded here.
     fn plan(&self) -> Option<PlanEntry> {
         None

@@ -149,6 +149,12 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
+    /// Notes whether the parents are of a kind whose CRD their `Operator` declares.
+    pub(crate) fn with_own_kinds(mut self, kinds: &[Resource]) -> Self {
+        self.settings.has_own_kind = kinds.contains(self.primary.resource());
+        self
+    }
+
     /// Notes that the reconciler is not called for an object that is being deleted.
     pub fn skips_deletions(mut self) -> Self {
         self.settings.skips_deletions = true;
@@ -253,7 +259,8 @@ impl<T: Object> ControllerBuilder<T> {
     }
 
     /// Makes the library end each reconcile, and turns on what has not been set.
-    pub(crate) fn with_policy(mut self, policy: Policy) -> Self {
+    pub(crate) fn with_policy(mut self, mut policy: Policy) -> Self {
+        policy.owns_condition |= self.settings.has_own_kind;
         self.settings.own_writes_timeout.get_or_insert(OWN_WRITES_TIMEOUT);
         self.settings.deadline.get_or_insert(RECONCILER_DEADLINE);
         // Its status has to say why it is not reconciled.

@@ -2,6 +2,7 @@
 
 use super::context::Context;
 use super::scope::ReconcileScope;
+use crate::api::RequestScope;
 use crate::error::Error;
 use crate::observe::ChildChange;
 use crate::reconcile::session::Session;
@@ -30,7 +31,7 @@ pub fn apply_child<T: Object>(
 ) -> Pending<'static, AppliedChild> {
     cx.block_pruning();
     let is_alive = |latest: Obj<T>| latest.uid() == parent.uid() && !latest.metadata().is_terminating();
-    start_apply(session(cx, parent, client), child, cx.get(&parent.key()).is_some_and(is_alive))
+    start_apply(session_at_any_time(cx, parent, client), child, cx.get(&parent.key()).is_some_and(is_alive))
 }
 
 /// Implements `ContextExt::may_roll_out`. Nothing can be pruned until it succeeds.
@@ -73,10 +74,19 @@ pub fn set_status<T: Object + Serialize>(
         .get(&parent.key())
         .filter(|cached| cached.uid() == parent.uid() && parent.version().is_before(&cached.version()));
     let cached = Box::new(newer.unwrap_or_else(|| parent.clone()));
+    let conditions = conditions.into_iter().map(|condition| cx.redacted(condition)).collect();
     start_set_status(session(cx, parent, client), &fields, conditions, cached)
 }
 
 fn session<T: Object>(cx: &Context<T>, parent: &Obj<T>, client: Arc<dyn SendRequest>) -> Result<Session, Error> {
+    session_at_any_time(cx, parent, client)?.in_time()
+}
+
+fn session_at_any_time<T: Object>(
+    cx: &Context<T>,
+    parent: &Obj<T>,
+    client: Arc<dyn SendRequest>,
+) -> Result<Session, Error> {
     match cx.reconcile() {
         Some(scope) if parent.key() == scope.run.key.borrowed() => {
             Session::new(scope.state(), &scope.run, parent, client)
@@ -89,6 +99,9 @@ fn session<T: Object>(cx: &Context<T>, parent: &Obj<T>, client: Arc<dyn SendRequ
 // A future is compiled in the crate that boxes it. These functions are not generic, so that this is not the user's crate.
 
 fn start_apply(session: Result<Session, Error>, child: Child, is_parent_alive: bool) -> Pending<'static, AppliedChild> {
+    // If the library has reported the reconcile as complete, the machine has to learn of a late call.
+    let session =
+        session.and_then(|session| if session.state.rules.concludes { Ok(session) } else { session.in_time() });
     Box::pin(async move { session?.apply(child, is_parent_alive).await })
 }
 
@@ -157,7 +170,10 @@ fn report_edit(
     let parse = |json: serde_json::Result<Vec<u8>>| serde_json::from_slice(&json?);
     let states = parse(before).and_then(|before| Ok((before, parse(serde_json::to_vec(after))?)));
     report(scope, |report| {
-        let (before, after) = states.map_err(|error| error.to_string())?;
+        let (before, mut after) = states.map_err(|error| error.to_string())?;
+        if let Some(scope) = scope {
+            scope.run.traffic.lock().secrets.redact_edit(&before, &mut after);
+        }
         report.edit(&before, &after)
     })
 }
@@ -214,6 +230,13 @@ impl<T> Context<T> {
         }
     }
 
+    fn redacted(&self, mut condition: Condition) -> Condition {
+        if let Some(scope) = &self.scope {
+            scope.redact(&mut condition.message);
+        }
+        condition
+    }
+
     fn reconcile(&self) -> Option<&ReconcileScope> {
         self.scope.as_deref()
     }
@@ -250,7 +273,7 @@ impl<T: Object> Context<T> {
     /// If the controller was not started with `Controller::reconcile`.
     pub fn report_condition(&self, condition: Condition) -> Result<(), Error> {
         report(self.reconcile(), |report| {
-            report.add_condition(condition);
+            report.add_condition(self.redacted(condition));
             Ok(())
         })
     }

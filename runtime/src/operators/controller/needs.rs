@@ -67,7 +67,8 @@ impl ControllerCore {
             }
             let rules = &state.rules;
             controller.status = match rules.policy.ready_type {
-                Some(_) => StatusUse::Always,
+                Some(_) if rules.writes_ready() => StatusUse::Always,
+                Some(_) => StatusUse::Possible,
                 None if state.field_manager.is_some() && !rules.concludes => StatusUse::Possible,
                 None => StatusUse::Never,
             };

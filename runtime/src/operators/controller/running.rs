@@ -478,8 +478,8 @@ impl ControllerCore {
             self.panics.record(PanicSite { resource, key: Some(run.key().clone()), handler: None }, text);
         }
         let backoff = Backoff { retry_after, keeps_requested_delay: self.is_for_kube };
-        backoff.apply(&mut run, &verdict, |key, failures| guard::call(|| self.limiter.backoff(key, failures)).ok());
         let now = self.clock.now();
+        backoff.apply(&mut run, &verdict, |key, failures| self.retry_delay(now, key, failures));
         let trigger = run.source();
         let operator = self.scope.operator.upgrade().inspect(|state| state.finish_reads(run.key(), &verdict));
         let mut state = self.state.lock();
@@ -488,7 +488,7 @@ impl ControllerCore {
         }
         let ControllerState { echoes, machine, .. } = &mut *state;
         let timer = next_timer(machine);
-        echoes.run_ended(now, machine, &mut run, &verdict);
+        let restless_field = echoes.run_ended(now, machine, &mut run, &verdict);
         let has_new_timer = timer != next_timer(machine);
         let mut finished = machine.finished(now, run, verdict);
         state.failing.record(&finished, trigger);
@@ -509,9 +509,25 @@ impl ControllerCore {
                 self.fill_rollout_slots(fleet);
             }
         }
+        if let Some(field) = restless_field {
+            self.observe(&Observed::Ignored(&format!(
+                "controller {}: each reconcile of {} changes {field}, which runs it again, so those runs are delayed; keep the \
+                 current time out of the status, and use requeue_after for many steps",
+                self.name, finished.key
+            )));
+        }
         finished.controller = Arc::clone(&self.name);
         self.observe(&Observed::Reconcile(&finished));
         finished
+    }
+
+    /// The events of its children run an operator's parent at any rate. A plain controller counts every failure, as in client-go.
+    fn retry_delay(&self, now: Time, key: &Key, failures: u32) -> Option<Duration> {
+        let backoff = |failures| guard::call(|| self.limiter.backoff(key, failures)).ok();
+        match self.scope.operator.upgrade().filter(|state| state.rules.concludes || self.has_children) {
+            Some(state) => state.memory(key).lock().retry_delay(now, failures, backoff),
+            None => backoff(failures),
+        }
     }
 
     /// When the run times out, if it has a deadline.
@@ -582,6 +598,10 @@ impl Host for ControllerCore {
 
     fn observe(&self, observed: &Observed<'_>) {
         ControllerCore::observe(self, observed);
+    }
+
+    fn status_changed(&self, key: &Key, field: String) {
+        self.state.lock().echoes.status_changed(key, field);
     }
 
     fn enqueue_after(&self, key: Key, delay: Duration) {

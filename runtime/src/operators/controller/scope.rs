@@ -18,7 +18,7 @@ use crate::reconcile::run::RunState;
 use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
-use informer_core::__private::controller::{HoldReason, ParentWrite};
+use informer_core::__private::controller::{HoldReason, ParentWrite, message_mut};
 use informer_core::controller::Verdict;
 use informer_core::{Key, KeyRef, Resource};
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -65,7 +65,12 @@ impl ReconcileScope {
 
     /// Replaces the verdict with a retry if the reconcile read an unsynced cache, or was cancelled in a controller that
     /// can lead again. Its writes were refused, so its result cannot be trusted. A panic is kept.
-    pub(super) fn override_verdict(&self, verdict: Verdict) -> Verdict {
+    ///
+    /// It also removes the values of fetched Secrets.
+    pub(super) fn override_verdict(&self, mut verdict: Verdict) -> Verdict {
+        if let Some(message) = message_mut(&mut verdict) {
+            self.redact(message);
+        }
         if matches!(verdict, Verdict::Panicked(_)) {
             verdict
         } else if let Some(subject) = self.early_read.get() {
@@ -132,6 +137,10 @@ impl RequestScope for ReconcileScope {
             let write = ParentWrite::new(body, version.clone());
             controller.state.lock().echoes.written(&self.run.key, write);
         }
+    }
+
+    fn redact(&self, message: &mut String) {
+        self.run.traffic.lock().secrets.redact(message);
     }
 
     fn plan(&self) -> Option<PlanEntry> {

@@ -79,6 +79,8 @@ pub struct Placement {
     pub name: String,
     /// `None` means all.
     pub namespaces: Option<BTreeSet<String>>,
+    /// The kinds of parents whose CRDs are the operator's.
+    pub own_parents: Vec<Resource>,
     /// A sharded controller runs whole.
     pub ignores_shards: bool,
 }
@@ -138,8 +140,7 @@ impl Program {
         for definition in self.definitions.iter().cloned() {
             let mut definition =
                 definition.map_err(|why| Error::InvalidSpec(format!("invalid argument of Operator::crd: {why}")))?;
-            let spec = &definition["spec"];
-            let is_defined = |kind: &Resource| spec["group"] == *kind.group && spec["names"]["plural"] == *kind.plural;
+            let is_defined = |kind: &Resource| defines(&definition, kind);
             if self.parents.iter().any(is_defined) {
                 let raises_generation = observed_parents.iter().any(is_defined);
                 complete_definition(&mut definition, raises_generation);
@@ -190,7 +191,9 @@ impl Program {
             Watched::Named(names) => Some(names.clone()),
         };
         let namespaces = names.map(checked_names).transpose();
+        let is_own = |kind: &&Resource| self.definitions.iter().flatten().any(|definition| defines(definition, kind));
         Ok(Placement {
+            own_parents: self.parents.iter().filter(is_own).cloned().collect(),
             name: self.name.clone(),
             namespaces: namespaces.map_err(|error| ManagerError::InvalidOptions(error.to_string()))?,
             ignores_shards: self.ignores_shards,
@@ -209,4 +212,8 @@ pub trait AnyOperator: Clone + 'static {
     fn connect(config: Config) -> Result<<Self::Manager as AnyManager>::Client, Error>;
     /// Calls `Operator::manager`.
     fn build(&self, client: <Self::Manager as AnyManager>::Client) -> Result<Self::Manager, ManagerError>;
+}
+
+fn defines(definition: &Value, kind: &Resource) -> bool {
+    definition["spec"]["group"] == *kind.group && definition["spec"]["names"]["plural"] == *kind.plural
 }

@@ -18,6 +18,8 @@ pub(crate) trait Host: Send + Sync {
     fn observe(&self, observed: &Observed<'_>);
     /// Runs `key` after `delay` at the latest, whatever its current reconcile returns.
     fn enqueue_after(&self, key: Key, delay: Duration);
+    /// The current run of `key` has changed this field of its parent's status.
+    fn status_changed(&self, key: &Key, field: String);
 
     fn clocks(&self) -> Clocks {
         Clocks { now: self.now(), unix: system_wall_clock() }

@@ -31,9 +31,6 @@ impl Session {
         client: Arc<dyn SendRequest>,
     ) -> Result<Self, Error> {
         let refused = |why: &str| Session::refused(&run.key, why);
-        if run.has_ended() {
-            return Err(refused("the reconcile has ended"));
-        }
         let Some((manager, state)) = state.and_then(|state| Some((state.field_manager.clone()?, state))) else {
             return Err(refused("call Controller::field_manager"));
         };
@@ -46,7 +43,12 @@ impl Session {
 
     /// The session of the library's own part of a reconcile.
     pub(crate) fn of(state: &Arc<OperatorState>, active: &ActiveRun) -> Result<Self, Error> {
-        Session::new(Some(Arc::clone(state)), &active.run, &*active.parent, Arc::clone(&active.client))
+        Session::new(Some(Arc::clone(state)), &active.run, &*active.parent, Arc::clone(&active.client))?.in_time()
+    }
+
+    /// Fails if the reconcile has ended.
+    pub(crate) fn in_time(self) -> Result<Self, Error> {
+        if self.run.has_ended() { Err(Session::refused(&self.run.key, "the reconcile has ended")) } else { Ok(self) }
     }
 
     pub(crate) fn refused(parent: &dyn std::fmt::Display, why: &str) -> Error {

@@ -6,9 +6,8 @@
 
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, Creation, Setting, State};
 use crate::operator::children::created::Past;
-use crate::operator::children::note::{Note, Notes, PERMISSION};
-use crate::operator::json::{items, text};
-use alloc::format;
+use crate::operator::children::note::{Note, Notes};
+use crate::operator::ready_notes::ReadyNotes;
 use alloc::string::String;
 use serde_json::Value;
 
@@ -25,7 +24,7 @@ impl Apply<'_> {
             Creation::Forbidden => {
                 // The controller's predicates may ignore the change of a note.
                 self.events.push(ApplyEvent::NameNotWatched);
-                Some(ApplyStep::Fail(ApplyFailure::Lost { permission: self.permission() }))
+                Some(ApplyStep::Fail(ApplyFailure::Lost { note: self.note_name() }))
             }
         }
     }
@@ -75,16 +74,9 @@ impl Apply<'_> {
         self.events.push(ApplyEvent::HasExisted { name: self.note_name(), text });
     }
 
-    /// True if a condition asks for the permission. Unlike the note, it outlasts a replacement of the parent that no operator sees.
+    /// Unlike the note, the status outlasts a replacement of the parent that no operator sees.
     fn is_reported_lost(&self, parent: &Value) -> bool {
-        let permission = self.permission();
-        let conditions = items(&parent["status"]["conditions"]);
-        self.is_irreplaceable() && conditions.iter().any(|condition| text(&condition["message"]).contains(&permission))
-    }
-
-    /// The annotation that allows a new child, as `NAME=VALUE`.
-    fn permission(&self) -> String {
-        format!("{}={PERMISSION}", self.note_name())
+        self.is_irreplaceable() && ReadyNotes::records_loss(parent, &self.note_name())
     }
 
     fn is_noted_in(&self, notes: &Notes) -> bool {

@@ -132,9 +132,9 @@ pub enum ApplyFailure {
     NameTaken(String),
     /// An object of this name is being deleted. The child can be created once it is gone.
     Terminating,
-    /// The child has had data and is missing. It is created again once the parent has this annotation, given as `NAME=VALUE`.
+    /// The child has had data and is missing. It is created again once the annotation of this name allows that.
     #[allow(missing_docs)]
-    Lost { permission: String },
+    Lost { note: String },
     /// The server has a newer parent, or none.
     ParentChanged,
     /// Something else has changed, or has to.

@@ -87,7 +87,7 @@ pub(super) fn difference(old: &Value, new: &Value) -> Map<String, Value> {
 }
 
 /// Applies a JSON merge patch.
-pub(super) fn merge(target: &mut Value, patch: &Value) {
+pub(crate) fn merge(target: &mut Value, patch: &Value) {
     if !patch.is_object() {
         return target.clone_from(patch);
     }

@@ -21,6 +21,8 @@ mod foreign;
 mod io;
 mod machine;
 mod memory;
+#[cfg(test)]
+mod model;
 mod prune;
 mod publish;
 mod readiness;

@@ -28,6 +28,8 @@ pub trait Caches: Sync {
     fn kind_count(&self) -> usize;
     /// `None` without a rollout.
     fn fleet(&self) -> Option<&dyn FleetCache>;
+    /// True once the `Ready` of a parent was reported as another operator's.
+    fn has_foreign_parents(&self) -> bool;
     /// Grows whenever a kind of children is installed or removed.
     fn install_changes(&self) -> u64;
     /// How often the parents were listed. A restored server reuses versions, and makes an informer list again.

@@ -179,9 +179,12 @@ fn revise_message(machine: &Machine<'_>, conclusion: &mut Conclusion) {
         Conclusion::Retrying(verdict) | Conclusion::Failed(verdict) => {
             let Some(message) = message_mut(verdict) else { return };
             secrets.redact(message);
-            if let Some(loss) = machine.run.children.lost.values().next().filter(|loss| !message.contains(*loss)) {
-                *message = format!("{loss}; {message}");
-            }
+            let Some(loss) = machine.run.children.lost.values().next() else { return };
+            // A value may equal a name in the command.
+            let mut quoted = loss.clone();
+            secrets.redact(&mut quoted);
+            *message =
+                if message.contains(&quoted) { message.replace(&quoted, loss) } else { format!("{loss}; {message}") };
         }
         Conclusion::Waiting(why, _) => {
             let mut message = why.message().into();

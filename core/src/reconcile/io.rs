@@ -1,6 +1,7 @@
 //! The requests and notices that come out of the machine, and the responses that go in.
 
 use super::failure::Failure;
+use crate::controller::echoes::StatusChange;
 use crate::object::{DecodeError, DynamicObject, Key, Obj, Object, Resource};
 use crate::operator::children::{ApplyRequest, Deletion, PatchFormat, PlannedWrite};
 use crate::operator::field_mask::FieldMask;
@@ -53,8 +54,8 @@ pub enum Notice {
     ChildChanged { effect: ChildEffect, kind: String, key: Key, reason: String },
     /// A child is written again and again.
     ChildRewritten { kind: usize, key: Key, rival: Option<String> },
-    /// This field of the status was changed, among others. Pass it to `Echoes`.
-    StatusChanged(String),
+    /// The status was changed. Pass it to `Echoes`.
+    StatusChanged(StatusChange),
     /// The status is written again and again.
     StatusRewritten { rival: String },
     /// The server has refused an apply of the status with this error, so only patches write it.

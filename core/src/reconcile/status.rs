@@ -11,6 +11,7 @@ use super::foreign::{ready_owner, statement};
 use super::io::{Limitation, Notice, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::memory::{ReadyOwner, StatusRecord};
+use crate::controller::echoes::StatusChange;
 use crate::object::{Uid, Version};
 use crate::operator::children::{PatchFormat, Refusal, Rival};
 use crate::operator::json::{items, members, text};
@@ -22,6 +23,7 @@ use crate::wire::rfc3339;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use core::mem;
 use core::task::{Poll, ready};
 use serde_json::Value;
@@ -144,9 +146,12 @@ impl WriteStatus {
     fn yield_foreign_ready(&mut self, machine: &mut Machine<'_>) {
         let Some(next) = self.yielding_statement(machine) else { return };
         let last = if let ReadyOwner::Ours(last) = machine.memory.ready { last } else { next };
-        let Some(owner) = ready_owner(&self.live, &machine.parent.manager, [last, next]) else { return };
+        // The operator of the other parents may not have seen this one yet.
+        let is_reserved = machine.caches.has_foreign_parents() && condition(&self.live, "Ready").is_null();
+        let owner = ready_owner(&self.live, &machine.parent.manager, [last, next]);
+        let Some(owner) = owner.or(is_reserved.then_some("another operator")) else { return };
         let message = format!(
-            "{} {}: its condition Ready belongs to {owner:?}, so it stays as it is, and failures are Events. If the kind is \
+            "{} {}: its condition Ready belongs to {owner:?}, so it stays, new objects get none, and failures are Events. If the kind is \
              yours, pass it to Operator::crd; otherwise call condition_type or without_status. This is reported once",
             machine.rules.parents, machine.parent.key
         );
@@ -219,7 +224,7 @@ impl WriteStatus {
             (state, Ok(live)) => {
                 if live["status"] != self.live["status"] {
                     self.has_changed = true;
-                    machine.notify(Notice::StatusChanged(changed_field(&self.live, &live)));
+                    machine.notify(Notice::StatusChanged(status_change(&self.live, &live)));
                 }
                 self.live = live;
                 if matches!(state, State::Claiming) {
@@ -332,15 +337,23 @@ impl Procedure for WriteStatus {
     }
 }
 
-/// Names one part of the status that differs between two states of a parent.
-fn changed_field(before: &Value, after: &Value) -> String {
-    let mut fields = members(&after["status"]).filter(|(name, _)| *name != "conditions");
-    if let Some((name, _)) = fields.find(|(name, value)| before["status"][name] != **value) {
-        return format!("status.{name}");
+/// Describes one part of the status that differs between two states of a parent, by preference a time.
+fn status_change(before: &Value, after: &Value) -> StatusChange {
+    let describe = |field: String, value: &Value| {
+        let digits = value.to_string().bytes().filter(u8::is_ascii_digit).count();
+        StatusChange { field, may_be_clock: digits >= "235959".len() }
+    };
+    let mut changes = Vec::new();
+    for new in items(&after["status"]["conditions"]).iter().filter(|new| condition(before, text(&new["type"])) != *new)
+    {
+        changes
+            .push(describe(format!("the message or state of the condition {}", text(&new["type"])), &new["message"]));
     }
-    let mut conditions = items(&after["status"]["conditions"]).iter();
-    match conditions.find(|changed| condition(before, text(&changed["type"])) != *changed) {
-        Some(changed) => format!("the message or state of the condition {}", text(&changed["type"])),
-        None => "the status".into(),
+    for (name, new) in
+        members(&after["status"]).filter(|(name, new)| *name != "conditions" && before["status"][name] != **new)
+    {
+        changes.push(describe(format!("status.{name}"), new));
     }
+    let change = changes.into_iter().max_by_key(|change| change.may_be_clock);
+    change.unwrap_or_else(|| describe("the status".into(), &Value::Null))
 }

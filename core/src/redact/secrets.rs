@@ -12,7 +12,7 @@ use serde_json::Value;
 /// A shorter value, such as `1` or `on`, is a setting, and is in many messages by chance.
 const MIN_BYTES: usize = 4;
 
-/// The Secrets that one reconcile has fetched, as JSON.
+/// The Secrets that one reconcile has read, as JSON.
 #[derive(Clone, Default)]
 pub struct FetchedSecrets(Vec<Arc<[u8]>>);
 
@@ -45,12 +45,12 @@ impl FetchedSecrets {
         *message = without_values(message, &pieces.into());
     }
 
-    /// Redacts the messages that an edit has put in status fields. A string without a space stays, because it may be an id or
+    /// Redacts the decode errors that an edit has put in status fields. Any other string stays, because it may have an id or
     /// a host name that the reconciler reads back.
     pub fn redact_edit(&self, before: &Value, after: &mut Value) {
         match after {
             _ if self.0.is_empty() || before == after => {}
-            Value::String(text) if text.contains(' ') => self.redact(text),
+            Value::String(text) if text.contains(", expected ") => self.redact(text),
             Value::Array(items) => {
                 for (index, item) in items.iter_mut().enumerate() {
                     self.redact_edit(&before[index], item);
@@ -95,9 +95,9 @@ mod tests {
     }
 
     #[test]
-    fn only_new_messages_in_status_fields_are_redacted() {
-        let mut fields = json!({"old": "a hunter2", "user": "hunter2", "errors": ["a hunter2"]});
-        secrets().redact_edit(&json!({"old": "a hunter2"}), &mut fields);
-        assert_eq!(fields, json!({"old": "a hunter2", "user": "hunter2", "errors": ["a <redacted>"]}));
+    fn only_decode_errors_in_status_fields_are_redacted() {
+        let mut fields = json!({"login": "host=db user=hunter2", "errors": ["hunter2, expected u8"]});
+        secrets().redact_edit(&Value::Null, &mut fields);
+        assert_eq!(fields, json!({"login": "host=db user=hunter2", "errors": ["<redacted>, expected u8"]}));
     }
 }

@@ -54,8 +54,10 @@ mod live {
         let site = Site::live("foreign-secrets");
         site.create_secret("secret-healthy");
         site.create_secret("secret-failing");
+        site.cluster.patch("secrets", &site.key("secret-failing"), &json!({"stringData": {"a": "inventory"}})).unwrap();
         let running = site.run(&site.operator().controller(|secrets: Controller<Secret>| secrets.reconcile(reconcile)));
-        assert_one_event(&site, &running, "secret-failing");
+        assert_eq!(site.cluster.wait_idle(running.factory()).unwrap().problems.len(), 1);
+        assert_eq!(site.events("secret-failing"), ["ReconcileFailed: the <redacted> is down"]);
     }
 
     #[test]
@@ -66,21 +68,27 @@ mod live {
         let declare = |dbs: Controller<Db>| dbs.reconcile(reconcile);
         let owner = site.operator().controller(declare);
         site.run(&owner).stop().unwrap();
+        let guest = Operator::new("db-operator", "1").namespaces([&site.namespace]).controller(declare);
+        let guest = guest.options(|options| options.leader_election(LeaderElection::new("guest")));
+        let running = site.run(&guest);
+        site.create("db-unclaimed", json!({}));
+        site.await_ready("db-unclaimed", "True Ready");
+        running.stop().unwrap();
         for (name, status) in [("db-failing", "True"), ("db-reporting", "False")] {
             site.create(name, json!({}));
             site.cluster.patch("dbs", &site.key(name), &json!({"status": {"conditions": [ready(status)]}})).unwrap();
         }
-        site.create("db-unclaimed", json!({}));
 
-        let guest = Operator::new("db-operator", "1").namespaces([&site.namespace]).controller(declare);
-        let running = site.run(&guest.options(|options| options.leader_election(LeaderElection::new("guest"))));
+        let running = site.run(&guest);
         assert_one_event(&site, &running, "db-failing");
         assert_eq!(condition(&site.get("dbs", "db-failing"), "Ready"), ready("True"));
         let reporting = site.get("dbs", "db-reporting");
         assert_eq!(condition(&reporting, "Ready"), ready("False"));
         assert_eq!(condition(&reporting, "Registered")["status"], "True");
         assert_ne!(reporting["status"]["observedGeneration"], 1);
-        site.await_ready("db-unclaimed", "True Ready");
+        site.create("db-new", json!({}));
+        site.cluster.wait_idle(running.factory()).unwrap();
+        assert_eq!(condition(&site.get("dbs", "db-new"), "Ready"), Value::Null);
         assert_eq!(log::count("its condition Ready belongs to"), 1);
         running.stop().unwrap();
 

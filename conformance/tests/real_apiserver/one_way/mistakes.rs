@@ -13,6 +13,10 @@ async fn reconcile(db: Obj<Db>, cx: Context<Db>) -> Result<End, ReconcileError> 
     match db.spec["forgets"].as_str() {
         Some("password") => {}
         Some("create_only") => _ = cx.apply_child(&db, generated_password()).await?,
+        Some("secrecy") => {
+            let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}, "stringData": {"p": "hunter2"}});
+            return Err(format!("login with {}", cx.apply_child(&db, secret).await?.parse::<Value>()?["data"]).into());
+        }
         _ => _ = cx.apply_child(&db, Child::new(generated_password()).create_only()).await?,
     }
     Ok(End::complete())
@@ -98,6 +102,14 @@ fn reported_field_that_the_parents_type_lacks_fails_the_reconcile() {
     }));
     site.create("db", json!({}));
     site.await_ready("db", "the parent's type has no field status.members");
+}
+
+#[test]
+fn value_of_a_parsed_secret_is_not_in_ready() {
+    let site = Site::simulated();
+    let _running = start(&site);
+    site.create("db", json!({"forgets": "secrecy"}));
+    site.await_ready("db", r#"login with {"p":"<redacted>"}"#);
 }
 
 mod live {

@@ -14,6 +14,8 @@
 
 mod pace;
 
+pub use pace::StatusChange;
+
 use super::dispatch::{Controller, Run};
 use super::outcome::Verdict;
 use crate::object::{Key, Version};
@@ -115,10 +117,10 @@ impl Echoes {
         history.writes.push(write);
     }
 
-    /// The current run of `key` has changed this field of its parent's status.
-    pub fn status_changed(&mut self, key: &Key, field: String) {
+    /// The current run of `key` has changed its parent's status.
+    pub fn status_changed(&mut self, key: &Key, change: StatusChange) {
         if let Some(history) = self.0.get_mut(key) {
-            history.pace.changed_field = Some(field);
+            history.pace.change = Some(change);
         }
     }
 

@@ -3,7 +3,7 @@
 //! | Stored | Decoded |
 //! |---|---|
 //! | Only the CRD's default | No status |
-//! | A status that does not fit, and has none of the type's fields apart from `observedGeneration` | No status |
+//! | A status that does not fit, and has nothing for the type but `Ready`, `observedGeneration` and empty values | No status |
 //! | A value that does not fit, such as a newer enum variant | As if it were missing |
 //! | No value for a required field | A stand-in: an empty value, or an enum's first variant |
 //!
@@ -73,7 +73,9 @@ fn with_fitting_status(json: &[u8], probe: Probe) -> Option<String> {
     let mut bare = parent.clone();
     let status = bare.as_object_mut()?.remove("status")?;
     let mut names = status.as_object()?.keys().map(String::as_str).filter(|name| *name != "observedGeneration");
-    let is_unread = misfit.status_fields.is_some_and(|fields| !names.clone().any(|name| fields.contains(&name)));
+    let is_unread = misfit
+        .status_fields
+        .is_some_and(|fields| !names.clone().any(|name| fields.contains(&name) && is_needed(name, &status[name])));
     if is_unread && probe(&bare).is_ok() {
         return Some(bare.to_string());
     }
@@ -82,6 +84,13 @@ fn with_fitting_status(json: &[u8], probe: Probe) -> Option<String> {
         // Any other member may be the id of something that a reconciler without it would create again.
         None => names.all(|name| name == "conditions").then(|| bare.to_string()),
     }
+}
+
+/// False for what a failed first reconcile and the CRD's defaults leave. A reconciler may take any status for a finished setup.
+fn is_needed(name: &str, value: &Value) -> bool {
+    let is_ready = |condition: &Value| condition["type"] == "Ready" || condition["type"] == "ReadyNotes";
+    let has_only_ready = name == "conditions" && value.as_array().is_some_and(|all| all.iter().all(is_ready));
+    !has_only_ready && !stand_ins().contains(value)
 }
 
 /// Edits `document` below the pointer `root`, until `probe` finds no misfit there. `None` if that fails.

@@ -112,3 +112,22 @@ fn error_stays_if_it_is_in_the_spec_or_an_id_would_be_hidden() {
     assert_eq!(seen_in::<With<u8>>(parent), "spec: invalid type: string, expected u8");
     assert_eq!(seen::<With<SocketAddr>>(json!({"id": "a"})), "status: missing field `value`");
 }
+
+#[test]
+fn failed_first_reconcile_leaves_no_status_for_a_type_with_required_fields() {
+    #[derive(serde::Deserialize)]
+    #[allow(dead_code)]
+    struct Provisioned {
+        id: String,
+        volumes: Vec<String>,
+        conditions: Vec<Value>,
+    }
+
+    let has_status = |volumes: Value, condition: &str| {
+        let parent =
+            json!({"status": {"observedGeneration": 1, "volumes": volumes, "conditions": [{"type": condition}]}});
+        with_fitting_status(parent.to_string().as_bytes(), probe::<BTreeMap<String, Provisioned>>).unwrap() != "{}"
+    };
+    assert!(!has_status(json!([]), "Ready"));
+    assert!(has_status(json!(["v-1"]), "Ready") && has_status(json!([]), "RolledOut"));
+}

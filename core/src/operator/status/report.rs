@@ -7,7 +7,7 @@ use super::dropped::is_zero;
 use super::{DroppedFields, RESERVED, StatusUpdate};
 use crate::object::Condition;
 use crate::operator::children::Parent;
-use crate::operator::json::{difference, members, merge, normalize, remove};
+use crate::operator::json::{difference, items, members, merge, normalize, remove};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::{Map, Value};
@@ -39,6 +39,9 @@ impl StatusReport {
         let mut patch = difference(before, after);
         if RESERVED.iter().any(|name| patch.contains_key(*name)) {
             return Err("the library writes observedGeneration, and conditions go to report_condition".into());
+        }
+        for (name, value) in &mut patch {
+            keep_stored_items(value, &before[name], &self.wanted[name]);
         }
         let is_missing = |name: &str| self.wanted[name].is_null() && !RESERVED.contains(&name);
         patch.extend(
@@ -157,6 +160,22 @@ impl StatusReport {
     fn patch(&mut self, patch: Value) {
         merge(&mut self.wanted, &patch);
         normalize(&mut self.wanted);
+    }
+}
+
+/// A patch replaces a whole list. Its unchanged items keep what a newer release has stored, and the reconciler has not `seen`.
+fn keep_stored_items(patch: &mut Value, seen: &Value, stored: &Value) {
+    for (name, member) in patch.as_object_mut().into_iter().flatten() {
+        keep_stored_items(member, &seen[name], &stored[name]);
+    }
+    let Some(list) = patch.as_array_mut().filter(|_| seen != stored && items(seen).len() == items(stored).len()) else {
+        return;
+    };
+    let mut unused: Vec<_> = items(seen).iter().zip(items(stored)).collect();
+    for item in list {
+        if let Some(index) = unused.iter().position(|(seen, _)| *seen == item) {
+            *item = unused.remove(index).1.clone();
+        }
     }
 }
 

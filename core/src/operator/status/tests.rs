@@ -169,3 +169,15 @@ fn status_fields_must_be_an_object_without_conditions() {
         assert!(StatusUpdate::new(&fields, vec![], None, "c").is_err());
     }
 }
+
+#[test]
+fn edit_of_a_list_keeps_the_newer_values_in_its_other_items() {
+    let volumes = |phases: &[(&str, &str)]| json!({"volumes": phases});
+    let mut status = volumes(&[("a", "Running"), ("b", "Migrating")]);
+    let mut report = StatusReport::default();
+    report.fields(&status, json!({}));
+    let seen = volumes(&[("a", "Running"), ("b", "Pending")]);
+    report.edit(&seen, &volumes(&[("b", "Pending"), ("c", "Pending")])).unwrap();
+    report.restore_unsaved(&mut status);
+    assert_eq!(status, volumes(&[("b", "Migrating"), ("c", "Pending")]));
+}

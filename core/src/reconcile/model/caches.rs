@@ -49,6 +49,9 @@ impl Caches for Snapshot {
     fn fleet(&self) -> Option<&dyn FleetCache> {
         None
     }
+    fn has_foreign_parents(&self) -> bool {
+        false
+    }
     fn install_changes(&self) -> u64 {
         0
     }

@@ -51,7 +51,7 @@ impl Driver<'_> {
         let phase = parent["status"]["phase"].as_u64().unwrap_or(0) + 1;
         self.report(parent, "phase", phase.min(spec["phases"].as_u64().unwrap_or(1)).into());
         if spec["clock"] == true {
-            self.report(parent, "checked", format!("{:?}", self.world.now).into());
+            self.report(parent, "checked", format!("{:09}", self.world.now.since(Time::ZERO).as_millis()).into());
         }
         let has_applied = self.apply_children(spec)?;
         if self.world.is_outside_down || (!has_applied && self.world.rng.below(2) == 0) {
@@ -147,8 +147,8 @@ impl Driver<'_> {
         for notice in self.run.take_notices() {
             if let Notice::RunAfter(delay) = notice {
                 enqueue_after(&mut leader.controller, now, key(PARENT), delay);
-            } else if let Notice::StatusChanged(field) = notice {
-                leader.echoes.status_changed(&key(PARENT), field);
+            } else if let Notice::StatusChanged(change) = notice {
+                leader.echoes.status_changed(&key(PARENT), change);
             }
         }
         result

@@ -94,8 +94,8 @@ fn status_with_the_current_time_slows_down_to_its_interval() {
 
 #[test]
 fn phases_advance_without_a_delay() {
-    let mut world = World::new(0, json!({"phases": 20}));
-    world.run_for(SECOND / 4);
-    assert_eq!(world.parent()["status"]["phase"], 20);
+    let mut world = World::new(0, json!({"phases": 100}));
+    world.run_for(SECOND);
+    assert_eq!(world.parent()["status"]["phase"], 100);
     assert_eq!(world.warnings, [""; 0]);
 }

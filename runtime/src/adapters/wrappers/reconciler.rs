@@ -66,21 +66,23 @@ macro_rules! __reconciler {
             /// # Status
             ///
             /// The `Ready` and `observedGeneration` of a built-in kind stay as they are. So do those of a custom kind that
-            /// [`Operator::crd`](crate::Operator::crd) does not declare, while another field manager owns the parent's `Ready`. A failure is
+            /// [`Operator::crd`](crate::Operator::crd) does not declare, while another field manager owns the parent's `Ready`. Once that
+            /// was seen, new parents get none either. A failure is
             /// then the warning Event `ReconcileFailed`, and `cx.report` still works.
             ///
-            /// A change of the status runs the reconciler again. After 20 such runs in a row that have each changed it again, the next
-            /// waits for 100 ms. That doubles up to a minute, or up to a longer `requeue_after`, and a warning names the field.
+            /// A change of the status runs the reconciler again. After 100 such runs in a row that have each changed it again, or 20 if the
+            /// value has six digits as a time does, the next waits for 100 ms.
+            /// That doubles up to a minute, or up to a longer `requeue_after`, and a warning names the field.
             ///
-            /// Values of four bytes or more in the Secrets of `cx.fetch` are removed from errors, conditions, Events, and reported strings
-            /// that contain a space. Your own log lines and the panic hook's output stay as they are.
+            /// Values of four bytes or more in a Secret that is fetched, parsed as a child, or the parent are removed from errors, conditions,
+            /// Events, and decode errors in reported fields. Other fields, your own log lines and the panic hook's output stay as they are.
             ///
             /// A status type of your own works in place of `ParentStatus`. It sees as much of the stored status as fits:
             ///
-            /// - The [default of the CRD](crate::Operator::crd) is no status. Neither is one that lacks a required field, and has none of
-            ///   the type's fields apart from `observedGeneration`.
+            /// - The [default of the CRD](crate::Operator::crd) is no status. Neither is one that lacks a required field, and has nothing
+            ///   for the type but `Ready`, `observedGeneration` and empty values. A rollout's condition makes it one, so test a field instead.
             /// - A value that does not fit, such as an enum variant of a newer release, counts as missing. It stays stored until the
-            ///   reconciler changes that field, or the list that contains it.
+            ///   reconciler changes that field, or the item of a list that contains it.
             /// - A missing required field is empty, zero, or the first variant of its enum. If its type accepts no such value, and other
             ///   fields of yours are stored, the parent is not reconciled, and `Ready` names the field. An `Option` avoids that.
             ///

@@ -32,13 +32,12 @@ enum Start {
 pub fn fetch<T, K: Object>(cx: &Context<T>, key: &Key, client: Arc<dyn SendRequest>) -> Pending<'static, Option<K>> {
     let resource = K::resource();
     let key = if resource.namespaced { key.clone() } else { Key::new("", key.name()) };
-    let is_secret = resource.group.is_empty() && resource.plural == "secrets";
     let json = finish(start(cx, &resource, &key), resource, key.clone(), client);
     let scope = cx.scope.clone();
     Box::pin(async move {
         let object = json.await.and_then(|json| {
-            if let Some((scope, json)) = scope.as_ref().zip(json.as_ref()).filter(|_| is_secret) {
-                scope.run.traffic.lock().secrets.add(json);
+            if let Some(scope) = &scope {
+                scope.run.hands_out(&K::resource(), || json.clone());
             }
             let object = json.map(|json| decode_json(&json)).transpose();
             object.map_err(|error| Error::Context(format!("cannot decode {key}: {error}")))

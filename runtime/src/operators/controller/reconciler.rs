@@ -83,6 +83,9 @@ fn activate(
 ) -> Result<Session, Error> {
     let active = ActiveRun { run: Arc::clone(&scope.run), client, parent };
     let session = Session::of(&scope.state().ok_or(Error::Stopped)?, &active)?;
+    scope.run.hands_out(&session.state.rules.parents, || {
+        Some(active.parent.to_json().ok()?.to_string().into_bytes().into())
+    });
     session.state.records.lock().entry(scope.run.key.clone()).or_default().active = Some(active);
     Ok(session)
 }

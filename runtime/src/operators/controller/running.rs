@@ -24,7 +24,8 @@ use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
 use informer_core::__private::controller::{
-    Admission, Backoff, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate, cancel_delay, enqueue_after,
+    Admission, Backoff, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate, StatusChange, cancel_delay,
+    enqueue_after,
 };
 use informer_core::Key;
 use informer_core::controller::{Controller, Counts, Finished, Run, Verdict};
@@ -600,8 +601,8 @@ impl Host for ControllerCore {
         ControllerCore::observe(self, observed);
     }
 
-    fn status_changed(&self, key: &Key, field: String) {
-        self.state.lock().echoes.status_changed(key, field);
+    fn status_changed(&self, key: &Key, change: StatusChange) {
+        self.state.lock().echoes.status_changed(key, change);
     }
 
     fn enqueue_after(&self, key: Key, delay: Duration) {

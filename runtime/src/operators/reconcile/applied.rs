@@ -1,8 +1,9 @@
 //! [`AppliedChild`]: the result of `cx.apply_child`.
 
+use super::run::RunState;
 use super::tracker::{ONLY_METADATA, Tracker};
 use crate::error::Error;
-use crate::sync::Arc;
+use crate::sync::{Arc, Weak};
 use informer_core::__private::decode::decode_json;
 use informer_core::__private::reconcile::{ChildContent, ChildState};
 use informer_core::controller::Readiness;
@@ -15,6 +16,7 @@ use std::fmt;
 /// A cached object has only the fields that its informer's type keeps.
 pub struct AppliedChild {
     pub(super) child: Arc<ChildState>,
+    pub(super) run: Weak<RunState>,
     pub(super) tracker: Arc<Tracker>,
 }
 
@@ -28,7 +30,11 @@ impl AppliedChild {
     /// If the object does not fit `K`, or the child's informer caches only metadata. The message names the field, but
     /// not its value.
     pub fn parse<K: DeserializeOwned>(&self) -> Result<K, Error> {
-        decode_json(&self.json()?).map_err(|error| Error::Context(format!("cannot decode the child: {error}")))
+        let json = self.json()?;
+        if let Some(run) = self.run.upgrade() {
+            run.hands_out(&self.tracker.resource, || Some((*json).into()));
+        }
+        decode_json(&json).map_err(|error| Error::Context(format!("cannot decode the child: {error}")))
     }
 
     fn json(&self) -> Result<Cow<'_, [u8]>, Error> {

@@ -4,6 +4,7 @@ use crate::api::Operation;
 use crate::clock::system_wall_clock;
 use crate::error::Error;
 use crate::observe::Observed;
+use informer_core::__private::controller::StatusChange;
 use informer_core::__private::readiness::Clocks;
 use informer_core::Key;
 use informer_core::time::{Duration, Time};
@@ -18,8 +19,8 @@ pub(crate) trait Host: Send + Sync {
     fn observe(&self, observed: &Observed<'_>);
     /// Runs `key` after `delay` at the latest, whatever its current reconcile returns.
     fn enqueue_after(&self, key: Key, delay: Duration);
-    /// The current run of `key` has changed this field of its parent's status.
-    fn status_changed(&self, key: &Key, field: String);
+    /// The current run of `key` has changed its parent's status.
+    fn status_changed(&self, key: &Key, change: StatusChange);
 
     fn clocks(&self) -> Clocks {
         Clocks { now: self.now(), unix: system_wall_clock() }

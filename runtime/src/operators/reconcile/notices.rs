@@ -27,7 +27,7 @@ pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run
             let kind = &state.kinds[kind].resource.kind;
             host.observe(&Observed::ChildRewritten { controller, key, kind, child: &child, rival: rival.as_deref() });
         }
-        Notice::StatusChanged(field) => host.status_changed(key, field),
+        Notice::StatusChanged(change) => host.status_changed(key, change),
         Notice::StatusRewritten { rival } => {
             host.observe(&Observed::StatusRewritten { controller, key, rival: &rival })
         }

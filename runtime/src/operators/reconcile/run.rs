@@ -8,7 +8,7 @@ use crate::sync::{Arc, Mutex};
 use informer_core::__private::children::Parent;
 use informer_core::__private::reconcile::{Cached, Caches, Reconcile, Traffic};
 use informer_core::object::OwnerError;
-use informer_core::{Key, Obj, Object, Version};
+use informer_core::{Key, Obj, Object, Resource, Version};
 use serde::Serialize;
 
 /// One reconcile. A context can keep it after it has ended.
@@ -40,6 +40,14 @@ impl RunState {
             changes: Mutex::default(),
             described: Mutex::default(),
             has_ended: AtomicBool::new(false),
+        }
+    }
+
+    /// The reconciler receives an object of `resource`. If that is a Secret, its values are kept out of messages.
+    pub(crate) fn hands_out(&self, resource: &Resource, json: impl FnOnce() -> Option<Arc<[u8]>>) {
+        let is_secret = resource.group.is_empty() && resource.plural == "secrets";
+        if let Some(json) = is_secret.then(json).flatten() {
+            self.traffic.lock().secrets.add(&json);
         }
     }
 

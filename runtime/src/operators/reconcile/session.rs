@@ -92,6 +92,10 @@ impl Session {
     pub(crate) async fn apply(&self, child: Child, is_parent_alive: bool) -> Result<AppliedChild, Error> {
         let Session { state, parent, .. } = self;
         let child = self.drive(|machine| ApplyChild::start(machine, &**state, parent, child, is_parent_alive)).await?;
-        Ok(AppliedChild { tracker: Arc::clone(&state.kinds[child.id.kind].tracker), child })
+        Ok(AppliedChild {
+            tracker: Arc::clone(&state.kinds[child.id.kind].tracker),
+            run: Arc::downgrade(&self.run),
+            child,
+        })
     }
 }

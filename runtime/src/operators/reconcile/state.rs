@@ -202,6 +202,10 @@ impl Caches for OperatorState {
         Some(self.fleet.as_ref()?)
     }
 
+    fn has_foreign_parents(&self) -> bool {
+        self.limitations.lock().contains(&Limitation::ForeignReady)
+    }
+
     fn install_changes(&self) -> u64 {
         self.kinds.iter().map(|kind| kind.cache.status().install_changes.load(Ordering::SeqCst)).sum()
     }

@@ -12,6 +12,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
 
+/// The resource of Pods.
+pub const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
+
 /// Something for the driver to send. A `kind` is an index among the controller's kinds of children.
 #[allow(missing_docs)]
 pub enum Request {
@@ -31,8 +34,8 @@ pub enum Request {
     AddFinalizer { parent: Obj<DynamicObject>, name: String, note: Option<String> },
     /// Removes these finalizers from any version of the parent.
     RemoveFinalizers { parent: Obj<DynamicObject>, names: Vec<String> },
-    /// Lists Pods by their labels.
-    ListPods { namespace: String, selector: String },
+    /// Lists objects in one response. An empty selector matches all. A list that may be stale is cheap, but proves nothing.
+    List { resource: Resource, namespace: String, labels: String, fields: String, may_be_stale: bool },
     /// Deletes a Pod.
     DeletePod(Key, Deletion),
     /// Reads the schemas of these kinds into their caches. It does not fail.

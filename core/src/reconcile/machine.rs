@@ -153,6 +153,14 @@ impl<'a> Machine<'a> {
         Poll::Ready(decode_masked(&ready!(self.response())?, FieldMask::ALL))
     }
 
+    /// The object or list in the response, or `None` if an optional permission is missing. The manager warns about that.
+    pub(super) fn object_if_permitted(&mut self) -> Outcome<Option<Value>> {
+        Poll::Ready(match ready!(self.object()) {
+            Err(failure) if failure.response().is_some_and(|(status, _)| status.code == 403) => Ok(None),
+            result => result.map(Some),
+        })
+    }
+
     /// The object in the response, or `None` if there is none with this uid.
     pub(super) fn object_with_uid(&mut self, uid: &str) -> Outcome<Option<Value>> {
         Poll::Ready(match ready!(self.object()) {

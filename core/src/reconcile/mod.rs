@@ -38,7 +38,7 @@ pub use begin::{Begin, Begun, Function};
 pub use caches::{Cached, Caches, ChildCache, ChildContent, ChildRef, ChildState, FleetCache, KeyAndObject, Unwanted};
 pub use conclude::Conclude;
 pub use failure::{DriverError, ErrorClass, Failure};
-pub use io::{ChildEffect, Limitation, Notice, Request, Response, decode_masked, dynamic};
+pub use io::{ChildEffect, Limitation, Notice, PODS, Request, Response, decode_masked, dynamic};
 pub use machine::{Inputs, Machine, Procedure, Step, Traffic};
 pub use memory::{ChildRecord, ParentMemory};
 pub use prune::Prune;

@@ -2,7 +2,7 @@
 
 use super::caches::{ChildRef, ChildState};
 use super::failure::{ErrorClass, Failure};
-use super::io::{ChildEffect, Request};
+use super::io::{ChildEffect, PODS, Request};
 use super::machine::{Machine, Outcome, Procedure};
 use super::state::Admission;
 use crate::object::Key;
@@ -96,8 +96,9 @@ impl ReplaceStuckPod {
         if !is_allowed || !is_stateful_set || machine.run.is_plan || machine.parent.is_terminating {
             return Ok(None);
         }
-        let Some(selector) = stuck_pod_selector(&*child.object()?) else { return Ok(None) };
-        let list = Request::ListPods { namespace: child.id.key.namespace().into(), selector };
+        let Some(labels) = stuck_pod_selector(&*child.object()?) else { return Ok(None) };
+        let namespace = child.id.key.namespace().into();
+        let list = Request::List { resource: PODS, namespace, labels, fields: String::new(), may_be_stale: false };
         Ok(Some(ReplaceStuckPod { set: child.id.clone(), state: machine.send(list, PodState::Listing) }))
     }
 }

@@ -152,6 +152,11 @@ impl Needs {
         }
     }
 
+    /// Adds verbs that the library can do without, in the namespaces of `children`. A role that lacks them gets a warning.
+    fn add_optional(&mut self, resource: &Resource, verbs: &[&str], children: &KindUse, declaration: String) {
+        self.add_verbs(resource, "", verbs, &children.namespaces, &Reason { severity: Warning, declaration });
+    }
+
     fn add_watch(&mut self, kind: &KindUse, reason: &Reason) {
         self.add_on(kind, "", &["list", "watch"], reason);
         self.watched.push(KindUse { resource: kind.resource.clone(), namespaces: Vec::new(), ..*kind });

@@ -45,6 +45,18 @@ impl Verbs {
         Ok(Operation { request: request.with_page(options, token).accepting::<T>(), decode: ApiRequest::read_list })
     }
 
+    /// If the list `may_be_stale`, the server takes it from its cache.
+    pub(crate) fn list_unpaged<T: Object>(
+        &self,
+        namespace: &str,
+        options: &ListOptions,
+        may_be_stale: bool,
+    ) -> Built<ObjectList<T>> {
+        let request = ApiRequest::collection(Verb::List, &self.resource, namespace)?.with_selectors(options)?;
+        let request = request.with_query("resourceVersion", if may_be_stale { "0" } else { "" });
+        Ok(Operation { request, decode: ApiRequest::read_list })
+    }
+
     pub fn create<T: Object>(&self, namespace: &str, object: &(impl Serialize + ?Sized)) -> Built<T> {
         Ok(self.write(ApiRequest::create(&self.resource, namespace, object)?))
     }

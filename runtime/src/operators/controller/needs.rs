@@ -4,9 +4,9 @@ use super::barrier::missing_kind_code;
 use super::running::ControllerCore;
 use crate::factory::FactoryCore;
 use crate::informer::AnyCache;
-use crate::reconcile::requests::PODS;
 use crate::sync::Arc;
 use informer_core::__private::needs::{ControllerUse, KindUse, Needs, StatusUse};
+use informer_core::__private::reconcile::PODS;
 use informer_core::operator::Need;
 use std::collections::BTreeSet;
 

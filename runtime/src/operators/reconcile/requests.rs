@@ -12,15 +12,13 @@ use crate::api::finalizer::FinalizerEdit;
 use crate::api::{DeleteOptions, FieldValidation, ListOptions, Operation, PatchType, PropagationPolicy};
 use crate::error::Error;
 use informer_core::__private::children::{ApplyRequest, Deletion, Dependents, Parent, PatchFormat, Purpose};
-use informer_core::__private::reconcile::Request;
+use informer_core::__private::reconcile::{PODS, Request};
 use informer_core::__private::rollout::CREATION_NOTE;
 use informer_core::__private::status::status_manager;
 use informer_core::wire::Verb;
 use informer_core::{DynamicObject, Escaped, Key, Resource};
 use serde::Deserialize;
 use serde_json::Value;
-
-pub(crate) const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
 
 /// The response that stands for an object which is gone.
 const GONE: &[u8] = b"null";
@@ -74,9 +72,10 @@ impl Sender<'_> {
                 }
                 Ok(Vec::new())
             }
-            Request::ListPods { namespace, selector } => {
-                let options = ListOptions::default().labels(selector.parse()?);
-                self.call(self.verbs(&PODS).list::<DynamicObject>(&namespace, &options, None)?).await
+            Request::List { resource, namespace, labels, fields, may_be_stale } => {
+                let options = ListOptions::default().labels(labels.parse()?).fields(fields.parse()?);
+                self.call(self.verbs(&resource).list_unpaged::<DynamicObject>(&namespace, &options, may_be_stale)?)
+                    .await
             }
             Request::DeletePod(pod, deletion) => self.delete(self.verbs(&PODS), &pod, &deletion).await,
             Request::ReadSchemas(kinds) => {

@@ -32,6 +32,7 @@ mod leader_task;
 mod namespaces;
 mod needs;
 mod network;
+mod node;
 mod one_way;
 mod operator;
 mod optional;

@@ -1,0 +1,5 @@
+//! Operators under a real kubelet, with PostgreSQL. `peers/node/test` runs these tests, in parallel on one node.
+
+mod namespace;
+mod postgres;
+mod restarts;

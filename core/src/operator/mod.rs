@@ -10,6 +10,7 @@ pub(crate) mod json;
 pub(crate) mod needs;
 mod openapi;
 pub(crate) mod plan;
+pub(crate) mod pods;
 mod quantity;
 pub(crate) mod readiness;
 pub(crate) mod ready_notes;

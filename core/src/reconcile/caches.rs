@@ -7,6 +7,7 @@ use crate::object::{DecodeError, DynamicObject, Key, KeyRef, Meta, Obj, Object, 
 use crate::operator::Readiness;
 use crate::operator::children::{ImmutableField, Parent};
 use crate::operator::field_mask::FieldMask;
+use crate::operator::pods::SharedPace;
 use crate::operator::rollout::{ParentCache, RolloutRules, RolloutState, Slots};
 use crate::time::Time;
 use alloc::borrow::Cow;
@@ -28,6 +29,8 @@ pub trait Caches: Sync {
     fn kind_count(&self) -> usize;
     /// `None` without a rollout.
     fn fleet(&self) -> Option<&dyn FleetCache>;
+    /// The rate limit of diagnoses. `None` turns them off.
+    fn pace(&self) -> Option<&dyn SharedPace>;
     /// Grows whenever a kind of children is installed or removed.
     fn install_changes(&self) -> u64;
     /// How often the parents were listed. A restored server reuses versions, and makes an informer list again.

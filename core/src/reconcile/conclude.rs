@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! Complete ──────────────────► Pruning ───┐
-//! AwaitingRollout ───────────► Restoring ─┼─► Publishing ─► verdict
+//! AwaitingRollout ───────────► Restoring ─┼─► Diagnosing ─► Publishing ─► verdict
 //! Waiting, Paused or Failed ─► Ending ────┘
 //! a cleanup that is complete or given up ─► Warning ─► RemovingFinalizers ─► done
 //! ```
@@ -11,6 +11,7 @@
 
 use super::apply::late_call;
 use super::caches::Cached;
+use super::diagnose::Diagnose;
 use super::failure::{ErrorClass, Failure};
 use super::io::{Notice, Request};
 use super::machine::{Machine, Outcome, Procedure};
@@ -45,6 +46,8 @@ enum State<'a> {
     /// Holds the parent whose finalizers are removed next.
     Warning(Obj<DynamicObject>),
     RemovingFinalizers,
+    /// Holds the readiness of the children.
+    Diagnosing(Option<Diagnose>, Option<Readiness>),
     Publishing(Publish<'a>),
     Done(Verdict),
 }
@@ -88,7 +91,7 @@ impl<'a> Conclude<'a> {
         })
     }
 
-    /// Starts the write of the status, given the result of what has preceded it.
+    /// Starts the diagnosis and the write of the status, given the result of what has preceded them.
     fn publish(&mut self, machine: &mut Machine<'_>, result: Result<(), Failure>) -> State<'a> {
         let children = result.and_then(|()| self.conclusion.needs_children().then(|| machine.readiness()).transpose());
         let children = children.unwrap_or_else(|failure| {
@@ -110,7 +113,7 @@ impl<'a> Conclude<'a> {
                 machine.memory.failing_since = failing_since.or(Some(machine.clocks.now));
             }
         }
-        State::Publishing(Publish::start(machine, self.cached, &self.conclusion, children))
+        State::Diagnosing(Diagnose::start(machine, self.cached, &self.conclusion, children.as_ref()), children)
     }
 }
 
@@ -134,6 +137,12 @@ impl Procedure for Conclude<'_> {
                     Ok(_) => return Poll::Ready(Ok(Verdict::Done)),
                     Err(failure) => Err(failure),
                 },
+                State::Diagnosing(diagnose, children) => {
+                    let cause = ready!(diagnose.advance(machine)).unwrap_or_default();
+                    let publish = Publish::start(machine, self.cached, &self.conclusion, children.take(), cause);
+                    self.state = State::Publishing(publish);
+                    continue;
+                }
                 State::Publishing(publish) => return publish.advance(machine),
                 State::Done(verdict) => return Poll::Ready(Ok(verdict.clone())),
             };
@@ -165,6 +174,7 @@ fn decide(machine: &Machine<'_>, verdict: Verdict) -> Conclusion {
         is_transient: is_transient || machine.traffic.is_last_request_transient,
         failing_for: machine.memory.failing_since.map(|since| machine.clocks.now.since(since)).unwrap_or_default(),
         is_namespace_terminating: call.is_some_and(|call| call.is_namespace_terminating),
+        awaits_deletion: call.is_some_and(|call| call.awaits_deletion),
         awaits_rollout: run.awaits_rollout(),
         was_refused_a_slot: run.was_refused_a_slot(),
     });

@@ -12,9 +12,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
 
-/// The resource of Pods.
-pub const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
-
 /// Something for the driver to send. A `kind` is an index among the controller's kinds of children.
 #[allow(missing_docs)]
 pub enum Request {

@@ -6,6 +6,7 @@ use crate::controller::Verdict;
 use crate::controller::outcome::describe_failure;
 use crate::object::{Uid, Version};
 use crate::operator::children::{ChildMemory, Churn, CreatedChildren};
+use crate::operator::pods::Inquiry;
 use crate::operator::status::{DroppedFields, ProgressDelay, StatedFields, StatusDigest, StatusFight, StatusReport};
 use crate::time::{Duration, Time};
 use alloc::boxed::Box;
@@ -103,6 +104,10 @@ pub struct ChildRecord {
     pub(super) spared: Option<Box<Spared>>,
     /// The last state of the object, from its deletion until the child is applied or pruned.
     pub(super) deleted: Option<Box<dyn Cached>>,
+    /// Set once a workload has been unready.
+    pub(super) inquiry: Option<Box<Inquiry>>,
+    /// A hash of the workloads' versions at which one of their Pods needed this unwanted child.
+    pub(super) needed_at: Option<u64>,
 }
 
 /// An object that the parent controls, but that pruning has found not to be a child.
@@ -185,7 +190,16 @@ impl ParentMemory {
 impl ChildRecord {
     fn new(id: ChildRef) -> Self {
         let memory = ChildMemory::default();
-        ChildRecord { id, memory, churn: Churn::default(), is_used: true, spared: None, deleted: None }
+        ChildRecord {
+            id,
+            memory,
+            churn: Churn::default(),
+            is_used: true,
+            spared: None,
+            deleted: None,
+            inquiry: None,
+            needed_at: None,
+        }
     }
 
     /// The child's state in words.

@@ -1,7 +1,7 @@
 //! The state machine of a reconcile: the reconciler's calls, responses and the time go in, and requests come out.
 //!
 //! ```text
-//! Begin ─┬─► reconciler ─► ApplyChild, SetStatus, MayRollOut ─┬─► Conclude ─► Prune ─► Publish ─► verdict
+//! Begin ─┬─► reconciler ─► ApplyChild, SetStatus, MayRollOut ─┬─► Conclude ─► Prune ─► Diagnose ─► Publish ─► verdict
 //!        └─► cleanup ────► Prune (delete_children) ───────────┘      └─► remove the finalizer
 //! ```
 //!
@@ -16,11 +16,13 @@ mod begin;
 mod caches;
 mod children;
 mod conclude;
+mod diagnose;
 mod failure;
 mod foreign;
 mod io;
 mod machine;
 mod memory;
+mod pod_inputs;
 mod prune;
 mod publish;
 mod readiness;
@@ -33,12 +35,13 @@ mod state;
 mod status;
 mod warnings;
 
+pub use crate::operator::pods::{PODS, Pace, Permit, SharedPace};
 pub use apply::ApplyChild;
 pub use begin::{Begin, Begun, Function};
 pub use caches::{Cached, Caches, ChildCache, ChildContent, ChildRef, ChildState, FleetCache, KeyAndObject, Unwanted};
 pub use conclude::Conclude;
 pub use failure::{DriverError, ErrorClass, Failure};
-pub use io::{ChildEffect, Limitation, Notice, PODS, Request, Response, decode_masked, dynamic};
+pub use io::{ChildEffect, Limitation, Notice, Request, Response, decode_masked, dynamic};
 pub use machine::{Inputs, Machine, Procedure, Step, Traffic};
 pub use memory::{ChildRecord, ParentMemory};
 pub use prune::Prune;

@@ -1,9 +1,9 @@
 //! [`Prune`]: deletes the children that a reconcile does not want.
 //!
 //! ```text
-//! Examining ─► Gating ─► ConfirmingParent ─► Deleting, Patching ─► RemovingNotes ─► Ending
-//!                                              ▲ └─ conflict ─► Rereading ─┐
-//!                                              └───────────────────────────┘
+//! Examining ─► Gating ─► ListingPods ─► ConfirmingParent ─► Deleting, Patching ─► RemovingNotes ─► Ending
+//!                                                             ▲ └─ conflict ─► Rereading ─┐
+//!                                                             └───────────────────────────┘
 //! ```
 
 use super::caches::{ChildRef, Unwanted};
@@ -12,6 +12,7 @@ use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::memory::Spared;
+use super::pod_inputs::KeepPodInputs;
 use super::retention::{PruneCandidate, retain};
 use super::rollout::AskRollout;
 use crate::object::Key;
@@ -41,6 +42,7 @@ enum State {
     /// Reads the candidate with this index, of which the cache does not show enough.
     Examining(usize),
     Gating(Option<AskRollout>),
+    ListingPods(KeepPodInputs),
     ConfirmingParent,
     Deleting {
         reason: String,
@@ -107,7 +109,7 @@ impl Prune {
             (None, None) => Ok(State::Ending(None)),
             (None, Some(id)) => {
                 let kind = &machine.caches.resource(id).kind;
-                Err(Failure::TryAgain(format!("waiting for {kind} {}, which is being deleted", id.key)))
+                Err(machine.run.await_deletion(format!("waiting for {kind} {}, which is being deleted", id.key)))
             }
         }
     }
@@ -176,6 +178,10 @@ impl Procedure for Prune {
                 State::Gating(rollout) => {
                     ready!(rollout.advance(machine))?;
                     retain(machine, &mut self.candidates)?;
+                    State::ListingPods(KeepPodInputs::start(machine, &mut self.candidates)?)
+                }
+                State::ListingPods(inputs) => {
+                    ready!(inputs.advance(machine, &mut self.candidates))?;
                     self.settle(machine)?
                 }
                 State::ConfirmingParent => {

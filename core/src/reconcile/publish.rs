@@ -7,6 +7,7 @@
 //! ```
 
 use super::caches::Cached;
+use super::diagnose::name_cause;
 use super::failure::{ErrorClass, Failure};
 use super::io::Notice;
 use super::machine::{Machine, Outcome, Procedure};
@@ -53,6 +54,7 @@ impl<'a> Publish<'a> {
         cached: &'a dyn Cached,
         conclusion: &Conclusion,
         children: Option<Readiness>,
+        pod_problem: Option<String>,
     ) -> Self {
         let fault = if let Conclusion::Failed(verdict) = conclusion {
             Some(failure_cause(verdict))
@@ -61,6 +63,9 @@ impl<'a> Publish<'a> {
         };
         let mut ready = conclusion.ready(children);
         if let Some(ready) = &mut ready {
+            if let Some(cause) = pod_problem {
+                name_cause(ready, conclusion, cause);
+            }
             let delay = mem::take(&mut machine.memory.progress_delay);
             if conclusion.needs_children() && machine.rules.writes_ready() && ProgressDelay::applies_to(ready) {
                 withhold_progress(machine, cached, delay, ready);

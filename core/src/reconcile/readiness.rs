@@ -66,7 +66,7 @@ impl Reconcile {
     }
 
     /// The cached objects that `select` returns, sorted by kind and key, except those that were applied.
-    fn not_applied(
+    pub(super) fn not_applied(
         &self,
         caches: &dyn Caches,
         select: impl Fn(&dyn ChildCache) -> Result<Vec<KeyAndObject>, Failure>,

@@ -2,12 +2,13 @@
 
 use super::caches::{ChildRef, ChildState};
 use super::failure::{ErrorClass, Failure};
-use super::io::{ChildEffect, PODS, Request};
+use super::io::{ChildEffect, Request};
 use super::machine::{Machine, Outcome, Procedure};
 use super::state::Admission;
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, Deletion, PatchFormat, Proof, Purpose, restoration};
 use crate::operator::json::{items, text};
+use crate::operator::pods::PODS;
 use crate::operator::rollout::{StuckPod, child_id, stuck_pod_selector};
 use alloc::collections::VecDeque;
 use alloc::string::String;
@@ -96,7 +97,11 @@ impl ReplaceStuckPod {
         if !is_allowed || !is_stateful_set || machine.run.is_plan || machine.parent.is_terminating {
             return Ok(None);
         }
-        let Some(labels) = stuck_pod_selector(&*child.object()?) else { return Ok(None) };
+        let set = child.object()?;
+        // Otherwise each timer of the diagnosis would cause a list outside its rate limit.
+        let inquiry = machine.memory.child(&child.id).inquiry.as_ref();
+        let is_watched = inquiry.is_some_and(|it| it.watches_for_stuck_pod(machine.clocks.now, &set["metadata"]));
+        let Some(labels) = stuck_pod_selector(&set).filter(|_| !is_watched) else { return Ok(None) };
         let namespace = child.id.key.namespace().into();
         let list = Request::List { resource: PODS, namespace, labels, fields: String::new(), may_be_stale: false };
         Ok(Some(ReplaceStuckPod { set: child.id.clone(), state: machine.send(list, PodState::Listing) }))

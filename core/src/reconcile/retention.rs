@@ -67,7 +67,7 @@ pub(super) fn retain(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneC
 }
 
 /// The applied and skipped children that run Pods.
-fn workloads(machine: &Machine<'_>) -> Vec<Arc<ChildState>> {
+pub(super) fn workloads(machine: &Machine<'_>) -> Vec<Arc<ChildState>> {
     let children = &machine.run.children;
     let skipped = children.skipped.iter().filter_map(|id| machine.caches.cached_child(id)).map(Arc::new);
     let all = children.applied.iter().cloned().chain(skipped);

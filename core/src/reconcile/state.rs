@@ -52,6 +52,8 @@ pub(super) struct FailedCall {
     pub(super) message: String,
     pub(super) class: ErrorClass,
     pub(super) is_namespace_terminating: bool,
+    /// It is a call of `delete_children`, and a child is still being deleted.
+    pub(super) awaits_deletion: bool,
 }
 
 /// A reconcile's part in the rollout.
@@ -138,7 +140,12 @@ impl Reconcile {
 
     /// Makes the reconcile fail because an input could not be read, even if the reconciler goes on.
     pub fn read_failed(&mut self, error: &dyn DriverError) {
-        self.record(FailedCall { message: error.to_string(), class: error.class(), is_namespace_terminating: false });
+        self.record(FailedCall {
+            message: error.to_string(),
+            class: error.class(),
+            is_namespace_terminating: false,
+            awaits_deletion: false,
+        });
     }
 
     /// The reconciler or the cleanup has returned `end`.
@@ -192,7 +199,19 @@ impl Reconcile {
     pub(super) fn fail(&mut self, failure: Failure) -> Failure {
         let message = failure.to_string();
         let is_namespace_terminating = failure.refusal() == Refusal::NamespaceTerminating;
-        self.record(FailedCall { message, class: failure.class(), is_namespace_terminating });
+        self.record(FailedCall { message, class: failure.class(), is_namespace_terminating, awaits_deletion: false });
+        failure
+    }
+
+    /// Records that `delete_children` has to wait for a child, and returns its error.
+    pub(super) fn await_deletion(&mut self, message: String) -> Failure {
+        let failure = Failure::TryAgain(message.clone());
+        self.record(FailedCall {
+            message,
+            class: failure.class(),
+            is_namespace_terminating: false,
+            awaits_deletion: true,
+        });
         failure
     }
 

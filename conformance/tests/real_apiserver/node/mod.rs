@@ -1,5 +1,6 @@
 //! Operators under a real kubelet, with PostgreSQL. `peers/node/test` runs these tests, in parallel on one node.
 
 mod namespace;
+mod pods;
 mod postgres;
 mod restarts;

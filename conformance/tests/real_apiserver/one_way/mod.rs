@@ -5,7 +5,7 @@ mod endings;
 mod finalizers;
 mod foreign;
 mod histories;
-mod log;
+pub(crate) mod log;
 mod losses;
 mod mistakes;
 mod pace;

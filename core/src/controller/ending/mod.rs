@@ -1,7 +1,7 @@
 //! [`Conclusion`]: what the library does when a reconciler that returns an [`End`] has ended.
 //!
 //! ```text
-//! error, panic, timeout, or a failed call ─┬─ the namespace is being deleted ─► Waiting
+//! error, panic, timeout, or a failed call ─┬─ the namespace, or a child in a cleanup, is being deleted ─► Waiting
 //!                                          ├─ a recent conflict or lost response ─► Retrying     Ready stays
 //!                                          └─► Failed
 //! the rollout has no slot for the parent ─► AwaitingRollout
@@ -44,6 +44,8 @@ pub(crate) struct ReconcileFacts {
     pub failing_for: Duration,
     /// The server has refused a child because its namespace is being deleted.
     pub is_namespace_terminating: bool,
+    /// The failed call is `delete_children`, which waits for a child.
+    pub awaits_deletion: bool,
     /// The rollout has not admitted the parent.
     pub awaits_rollout: bool,
     /// A call has failed for that reason. The reconciler may have wrapped the error, or panicked on it.
@@ -78,6 +80,9 @@ impl Conclusion {
             (Err(Verdict::Retry(_)), _) | (Ok(_), Some(_)) if facts.is_namespace_terminating => {
                 let message = "no child can be created while its namespace is being deleted";
                 return Conclusion::Waiting(Readiness::in_progress("NamespaceTerminating", message), WAITING_INTERVAL);
+            }
+            (Err(Verdict::Retry(_)) | Ok(_), Some(message)) if facts.awaits_deletion => {
+                return Conclusion::Waiting(Readiness::in_progress("Terminating", message), WAITING_INTERVAL);
             }
             (Err(Verdict::Retry(error)), _) | (Ok(_), Some(error)) => {
                 let is_tolerated = facts.is_transient && facts.failing_for < TRANSIENT_FAILURE_TIME;

@@ -9,6 +9,7 @@ fn facts(returned: Result<End, Verdict>) -> ReconcileFacts {
         is_transient: false,
         failing_for: Duration::ZERO,
         is_namespace_terminating: false,
+        awaits_deletion: false,
         awaits_rollout: false,
         was_refused_a_slot: false,
     }
@@ -43,6 +44,7 @@ fn only_a_complete_reconcile_without_a_failed_call_prunes_or_looks_ready() {
                 is_transient,
                 failing_for: if is_old { TRANSIENT_FAILURE_TIME } else { Duration::ZERO },
                 is_namespace_terminating,
+                awaits_deletion: false,
                 awaits_rollout,
                 was_refused_a_slot: false,
             });
@@ -57,6 +59,16 @@ fn only_a_complete_reconcile_without_a_failed_call_prunes_or_looks_ready() {
             }
         }
     }
+}
+
+#[test]
+fn cleanup_that_awaits_a_child_waits_even_if_it_wraps_or_ignores_the_error() {
+    let awaiting =
+        |returned| ReconcileFacts { failed_call: Some("a child".into()), awaits_deletion: true, ..facts(returned) };
+    for returned in [Ok(End::complete()), Err(Verdict::Retry("wrapped".into()))] {
+        assert_eq!(ready(awaiting(returned)).unwrap(), "False Terminating: a child");
+    }
+    assert!(ready(awaiting(Err(Verdict::Panicked("boom".into())))).unwrap().starts_with("False ReconcileFailed"));
 }
 
 #[test]

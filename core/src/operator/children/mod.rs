@@ -70,4 +70,5 @@ pub use parent::Parent;
 pub use refusal::Refusal;
 pub(crate) use restore::restoration;
 pub(crate) use retention::{Retention, is_workload, requires};
+pub(crate) use selector::pod_selector;
 pub(crate) use step::Stored;

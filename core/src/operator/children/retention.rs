@@ -54,7 +54,7 @@ pub(crate) fn is_workload(resource: &Resource) -> bool {
 pub(crate) fn requires(workload: &Value, resource: &Resource, name: &str) -> bool {
     let holders: &[&str] = match &*resource.plural {
         "configmaps" => &["configMap", "configMapRef", "configMapKeyRef"],
-        "secrets" => &["secret", "secretRef", "secretKeyRef"],
+        "secrets" => &["secret", "secretRef", "secretKeyRef", "imagePullSecrets", "nodePublishSecretRef", "azureFile"],
         _ => &["serviceAccountName"],
     };
     refers(&workload["spec"], holders, name)
@@ -67,7 +67,8 @@ fn refers(value: &Value, holders: &[&str], name: &str) -> bool {
     };
     items(value).iter().any(|item| refers(item, holders, name))
         || members(value).any(|(member, value)| {
-            (holders.contains(&member.as_str()) && is_required(value)) || refers(value, holders, name)
+            let is_named = || is_required(value) || items(value).iter().any(is_required);
+            (holders.contains(&member.as_str()) && is_named()) || refers(value, holders, name)
         })
 }
 
@@ -80,7 +81,11 @@ mod tests {
     fn workload_requires_what_its_pods_refer_to_unless_that_is_optional() {
         let pod = json!({
             "serviceAccountName": "account",
+            "imagePullSecrets": [{"name": "registry"}],
             "volumes": [
+                {"csi": {"nodePublishSecretRef": {"name": "csi"}}},
+                {"azureFile": {"secretName": "azure"}},
+                {"rbd": {"secretRef": {"name": "ceph"}}},
                 {"name": "volume", "secret": {"secretName": "tls"}},
                 {"projected": {"sources": [{"configMap": {"name": "settings"}}]}},
                 {"configMap": {"name": "extras", "optional": true}},
@@ -90,10 +95,12 @@ mod tests {
         let workload = json!({"spec": {"template": {"spec": pod}}});
         let required = |plural| {
             let resource = Resource::namespaced("", "v1", plural, "");
-            let names = ["account", "volume", "tls", "settings", "extras", "password"].into_iter();
+            let names =
+                ["account", "volume", "tls", "settings", "extras", "password", "registry", "csi", "azure", "ceph"]
+                    .into_iter();
             names.filter(|name| requires(&workload, &resource, name)).collect::<alloc::vec::Vec<_>>()
         };
-        assert_eq!(required("secrets"), ["tls", "password"]);
+        assert_eq!(required("secrets"), ["tls", "password", "registry", "csi", "azure", "ceph"]);
         assert_eq!(required("configmaps"), ["settings"]);
         assert_eq!(required("serviceaccounts"), ["account"]);
     }

@@ -1,7 +1,26 @@
-//! Whether a workload that is recreated around its Pods will adopt them.
+//! Which Pods a workload selects, and whether it will adopt them if it is recreated.
 
 use crate::operator::json::{items, members, text};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
 use serde_json::Value;
+
+/// The label selector of a workload's Pods of all templates, if it has one.
+pub(crate) fn pod_selector(workload: &Value) -> Option<String> {
+    let selector = &workload["spec"]["selector"];
+    let labels = required_labels(selector).map(|(name, value)| format!("{name}={}", text(value)));
+    let expressions = items(&selector["matchExpressions"]).iter().map(|requirement| {
+        let key = text(&requirement["key"]);
+        let values = Vec::from_iter(items(&requirement["values"]).iter().map(text)).join(",");
+        match text(&requirement["operator"]) {
+            "Exists" => key.into(),
+            "DoesNotExist" => format!("!{key}"),
+            operator => format!("{key} {} ({values})", operator.to_ascii_lowercase()),
+        }
+    });
+    Some(Vec::from_iter(labels.chain(expressions)).join(",")).filter(|terms| !terms.is_empty())
+}
 
 /// Why a new object with this `selector` may leave Pods of `live` without an owner, if it may.
 pub(super) fn stranded_pods(selector: &Value, live: &Value) -> Option<&'static str> {
@@ -36,10 +55,13 @@ fn matches(selector: &Value, labels: &Value) -> bool {
             _ => false,
         }
     };
-    // Some kinds have a plain map of labels as their selector.
-    let mut required =
-        members(&selector["matchLabels"]).chain(members(selector).filter(|(_, value)| value.is_string()));
-    required.all(|(name, value)| labels[name] == *value) && items(&selector["matchExpressions"]).iter().all(holds)
+    required_labels(selector).all(|(name, value)| labels[name] == *value)
+        && items(&selector["matchExpressions"]).iter().all(holds)
+}
+
+/// Some kinds have a plain map of labels as their selector.
+fn required_labels(selector: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    members(&selector["matchLabels"]).chain(members(selector).filter(|(_, value)| value.is_string()))
 }
 
 fn has_outdated_pods(live: &Value) -> bool {

@@ -3,6 +3,7 @@
 use super::Severity::{NotReady, Warning};
 use super::{KindUse, Need, Needs, Reason, Severity};
 use crate::object::{Key, Resource};
+use crate::operator::pods;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
@@ -65,6 +66,14 @@ impl Needs {
             // An apply of a new object takes both `patch` and `create`.
             self.add_on(kind, "", &["create", "patch", "delete"], &because(writes, &does));
             self.add_on(kind, "", &["get"], &because(Warning, &does));
+        }
+        for kind in
+            controller.children.iter().filter(|kind| controller.has_reconciler && pods::has_pods(&kind.resource))
+        {
+            for resource in [pods::PODS, pods::EVENTS] {
+                let why = format!("the controller {} reports why Pods do not start", controller.name);
+                self.add_optional(&resource, &["list"], kind, why);
+            }
         }
         for kind in &controller.fetched {
             let does = format!("fetches {}", kind.resource);

@@ -40,6 +40,9 @@ pub const RECONCILE_FAILED: &str = "ReconcileFailed";
 pub(crate) const NOT_APPLIED: &str = "NotApplied";
 /// The reason of a parent's `Ready` for each ordinary stage of a workload, so that a new stage changes only the message.
 pub(crate) const IN_PROGRESS: &str = "InProgress";
+/// The reason for a child whose status is older than its spec.
+pub(crate) const NOT_OBSERVED: &str = "NotObserved";
+const NOT_OBSERVED_MESSAGE: &str = "its controller has not seen the latest spec";
 
 /// Whether a child, or all children of a parent, are ready, in progress or failed, and why.
 ///
@@ -160,7 +163,11 @@ impl Readiness {
     }
 
     /// The condition `Ready` that the library writes for these children.
-    pub(crate) fn into_parent_condition(self) -> Condition {
+    pub(crate) fn into_parent_condition(mut self) -> Condition {
+        // Later stages are written with a delay, so the words for the first one have to stay true.
+        if self.reason == NOT_OBSERVED {
+            self.message = self.message.replace(NOT_OBSERVED_MESSAGE, "its latest spec is not in effect yet");
+        }
         if self.is_stage { Readiness { reason: IN_PROGRESS.into(), ..self }.into() } else { self.into() }
     }
 

@@ -1,6 +1,6 @@
 //! Reads the parts of a status that many kinds share: generations, conditions and counts of Pods.
 
-use super::Readiness;
+use super::{NOT_OBSERVED, NOT_OBSERVED_MESSAGE, Readiness};
 use crate::operator::json::{items, text};
 use alloc::format;
 use alloc::string::String;
@@ -28,7 +28,7 @@ pub(super) fn find<'a>(conditions: &'a [Value], name: &str) -> Option<&'a Value>
 }
 
 pub(super) fn not_observed() -> Readiness {
-    Readiness::stage("NotObserved", "its controller has not seen the latest spec")
+    Readiness::stage(NOT_OBSERVED, NOT_OBSERVED_MESSAGE)
 }
 
 pub(super) fn condition<'a>(object: &'a Value, name: &str) -> &'a Value {

@@ -37,7 +37,7 @@ pub use restored::{is_restored_child_of, restored_index_query, restored_index_va
 pub use settings::{Rollout, RolloutRules};
 pub use slots::{ParentCache, Slots};
 pub use state::{RolloutPhase, RolloutState};
-pub(crate) use stuck_pod::{StuckPod, stuck_pod_selector};
+pub(crate) use stuck_pod::{StuckPod, blocking_pods, stuck_pod_selector};
 
 /// With the annotation, an administrator holds or releases one parent. With the label, it marks a canary.
 pub const ROLLOUT_ANNOTATION: &str = "informer-rollout";

@@ -24,6 +24,7 @@ use crate::informer::decode_pool::DecodePool;
 use crate::informer::driver::Drive;
 use crate::informer::manual::{FedSpec, Feeder};
 use crate::informer::namespaces::{NamespaceSet, Namespaces, SetKind, checked_names};
+use crate::informer::pace::DiagnosisPace;
 use crate::informer::rollbacks::SharedRollbacks;
 use crate::informer::source::Source;
 use crate::informer::{FactoryShared, Health, InformerHandle, InformerSpec, Status};
@@ -84,11 +85,13 @@ impl FactoryCore {
         let wake = Arc::new(Signal::new());
         let rollbacks = options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.rollbacks)).unwrap_or_default();
         rollbacks.subscribe(&wake);
+        let clock = options.async_runtime.map_or_else(Clock::start, |tasks| Clock::reading(tasks.now));
+        let pace = options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.pace));
         let core = FactoryCore {
             config,
             shared: Arc::new(FactoryShared {
                 server,
-                clock: options.async_runtime.map_or_else(Clock::start, |tasks| Clock::reading(tasks.now)),
+                clock,
                 wake,
                 changed: Arc::new(Signal::new()),
                 observer: options.observer,
@@ -104,6 +107,7 @@ impl FactoryCore {
                 decode_pool: Arc::new(new_pool(decode_threads, Arc::clone(&wait_group))),
                 discovery: Default::default(),
                 rollbacks,
+                pace: pace.unwrap_or_else(|| Arc::new(DiagnosisPace::new(clock))),
             }),
             parent_shared: options.parent_shared,
             gate: options.gate,
@@ -163,6 +167,10 @@ impl FactoryCore {
 
     pub(crate) fn rollbacks(&self) -> &Arc<SharedRollbacks> {
         &self.shared.rollbacks
+    }
+
+    pub(crate) fn pace(&self) -> &Arc<DiagnosisPace> {
+        &self.shared.pace
     }
 
     pub(crate) fn observer(&self) -> Option<Observer> {

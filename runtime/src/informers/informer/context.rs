@@ -2,6 +2,7 @@
 
 use super::defaults::InformerDefaults;
 use super::discovery_cache::SharedDiscovery;
+use super::pace::DiagnosisPace;
 use super::rollbacks::SharedRollbacks;
 use crate::clock::{Clock, WallClock};
 use crate::handler::RunningHandlers;
@@ -34,6 +35,7 @@ pub(crate) struct FactoryShared {
     pub(crate) discovery: std::sync::Arc<SharedDiscovery>,
     /// The factory of a shard has that of its manager's factory.
     pub(crate) rollbacks: Arc<SharedRollbacks>,
+    pub(crate) pace: Arc<DiagnosisPace>,
 }
 
 impl FactoryShared {

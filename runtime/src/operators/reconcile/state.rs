@@ -8,10 +8,12 @@ use super::run::ActiveRun;
 use super::tracker::Owner;
 use crate::error::Error;
 use crate::informer::AnyCache;
+use crate::informer::pace::DiagnosisPace;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
 use informer_core::__private::controller::Dependencies;
 use informer_core::__private::readiness::ReadinessRule;
+use informer_core::__private::reconcile::SharedPace;
 use informer_core::__private::reconcile::{Caches, ChildCache, ChildRef, FleetCache, Limitation, ParentMemory, Rules};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
@@ -41,6 +43,7 @@ pub(crate) struct OperatorState {
     pub(crate) kinds: Vec<ChildKind>,
     pub(crate) fleet: Option<Fleet>,
     pub(crate) reads: Vec<Arc<ReadSource>>,
+    pub(crate) pace: Arc<DiagnosisPace>,
     pub(crate) records_runs: bool,
     /// No other lock is taken under it.
     pub(crate) records: Mutex<HashMap<Key, KeyRecord>>,
@@ -200,6 +203,11 @@ impl Caches for OperatorState {
 
     fn fleet(&self) -> Option<&dyn FleetCache> {
         Some(self.fleet.as_ref()?)
+    }
+
+    /// In the explorer, a timer would run the parent and so hide a missing watch.
+    fn pace(&self) -> Option<&dyn SharedPace> {
+        if self.kinds.iter().any(|kind| (kind.tracker.is_explored)()) { None } else { Some(&*self.pace) }
     }
 
     fn install_changes(&self) -> u64 {

@@ -6,7 +6,10 @@ use super::*;
 fn set(update: &str) -> Value {
     json!({
         "metadata": {"uid": "set", "generation": 2},
-        "spec": {"template": {"metadata": {"labels": {"app": "db", "tier": "data"}}}},
+        "spec": {
+            "selector": {"matchLabels": {"app": "db"}, "matchExpressions": [{"key": "tier", "operator": "In", "values": ["a", "b"]}]},
+            "template": {"metadata": {"labels": {"app": "db", "tier": "a", "release": update}}},
+        },
         "status": {
             "observedGeneration": 2, "currentRevision": "good", "updateRevision": update, "replicas": 3, "readyReplicas": 2,
             "updatedReplicas": 2,
@@ -37,7 +40,7 @@ fn stuck<'a>(set: &Value, pods: &'a [Value]) -> Option<&'a str> {
 
 #[test]
 fn last_unready_pod_of_a_superseded_template_is_stuck() {
-    assert_eq!(stuck_pod_selector(&set("good")).unwrap(), "app=db,tier=data");
+    assert_eq!(stuck_pod_selector(&set("good")).unwrap(), "app=db,tier in (a,b)");
     let pods = [pod(0, "bad", "False", 0), pod(1, "bad", "False", 60), pod(2, "bad", "True", 5)];
     assert_eq!(stuck(&set("good"), &pods), Some("db-1"));
     assert_eq!(stuck(&set("bad"), &pods), None);

@@ -40,7 +40,7 @@ pub(crate) async fn run(client: &Client, workload: &Workload, command: &[String]
     }
     workload::verify(client, count).await?;
     // There is no kubelet.
-    let stage = if controller_manager.is_some() { "0 of 2 Pods are available" } else { "has not seen the latest spec" };
+    let stage = if controller_manager.is_some() { "0 of 2 Pods are available" } else { "latest spec" };
     workload::verify_readiness(client, stage).await?;
 
     let mut rest = None;

@@ -328,6 +328,7 @@ impl Settings {
             field_manager: self.field_manager.take(),
             rules,
             host: OnceLock::new(),
+            pace: Arc::clone(factory.pace()),
             limitations: Mutex::default(),
             own_namespace: factory.config().namespace.clone(),
             event_source: Arc::clone(event_source),

@@ -5,7 +5,7 @@
 use crate::api::RequestReport;
 use crate::guard;
 use crate::sync::{Mutex, OnceLock};
-use informer_core::__private::needs::{Access, Needs, Permission};
+use informer_core::__private::needs::{Access, Needs, Permission, Severity};
 use informer_core::Escaped;
 use std::collections::BTreeSet;
 
@@ -49,6 +49,16 @@ impl Audit {
             let mut undeclared = self.undeclared.lock();
             if undeclared.len() < MAX_ENTRIES {
                 undeclared.insert(permission);
+            }
+        }
+    }
+
+    /// The startup check has logged that these are `denied`. The library does without an optional list or watch, so its 403
+    /// needs no second warning.
+    pub(crate) fn checked(&self, needs: &Needs, denied: &BTreeSet<Permission>) {
+        for (Permission { access, .. }, reason) in needs.permissions().filter(|(it, _)| denied.contains(it)) {
+            if reason.severity == Severity::Warning && matches!(&*access.verb, "list" | "watch") {
+                self.logged.lock().insert(Forbidden { access: access.clone(), is_declared: true });
             }
         }
     }

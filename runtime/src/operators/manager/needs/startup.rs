@@ -89,6 +89,7 @@ impl StartupCheck {
                 if let Some(elector) = manager.elector() {
                     elector.set_yielding(findings.first_error().is_some());
                 }
+                manager.0.hooks.audit.checked(&needs, &findings.denied);
                 self.publish(findings);
                 manager.factory().changed().notify();
                 if !self.has_failed() {

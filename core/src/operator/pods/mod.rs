@@ -1,0 +1,21 @@
+//! Why the Pods of a workload do not start, and when to ask the server about that.
+//!
+//! ```text
+//! Inquiry is due ─► Pace admits it ─┬─► Pods ───► causes ─► the one to report
+//!                                   └─► Events ─► its detail, if no status shows that
+//! ```
+
+mod cause;
+mod containers;
+mod events;
+mod inquiry;
+mod pace;
+mod symptoms;
+#[cfg(test)]
+mod tests;
+mod workload;
+
+pub(crate) use inquiry::Inquiry;
+pub use pace::{Pace, Permit, SharedPace};
+pub use workload::PODS;
+pub(crate) use workload::{EVENTS, Workload, has_pods};

@@ -1,0 +1,54 @@
+//! [`Pace`]: limits the requests of all diagnoses to five a second, and serves them in order.
+
+use crate::time::{Duration, Time};
+
+const PER_SECOND: usize = 5;
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Slightly more than the limit needs, because reconciles do not start exactly on time.
+const SPACING: Duration = Duration::from_millis(210);
+
+/// After a stall, all turns are overdue. They are given out again, so that not every parent retries each second.
+const TURN_LIFETIME: Duration = Duration::from_secs(5);
+
+/// The rate limit of one operator.
+#[derive(Default)]
+pub struct Pace {
+    next_turn: Time,
+    /// One second after each of the latest requests, oldest first.
+    free_at: [Time; PER_SECOND],
+}
+
+/// Whether a request may be sent.
+pub enum Permit {
+    /// Send it now.
+    Granted,
+    /// Its turn comes after this delay.
+    Queued(Duration),
+    /// It keeps its turn. Try again after this delay.
+    Busy(Duration),
+}
+
+/// A [`Pace`] with its lock and its clock.
+pub trait SharedPace {
+    /// Calls [`Pace::request`].
+    fn request(&self, since_turn: Option<Duration>) -> Permit;
+}
+
+impl Pace {
+    /// Decides about one request. `since_turn` is `None` unless it was queued.
+    pub fn request(&mut self, now: Time, since_turn: Option<Duration>) -> Permit {
+        if self.free_at[0] <= now && (since_turn.is_some() || self.next_turn <= now) {
+            self.free_at[0] = now + SECOND;
+            self.free_at.rotate_left(1);
+            self.next_turn = self.next_turn.max(now + SPACING);
+            return Permit::Granted;
+        }
+        if since_turn.is_some_and(|late| late < TURN_LIFETIME) {
+            return Permit::Busy(self.free_at[0].since(now));
+        }
+        let turn = self.next_turn.max(self.free_at[0]);
+        self.next_turn = turn + SPACING;
+        Permit::Queued(turn.since(now))
+    }
+}

@@ -47,7 +47,7 @@ fn stated_and_waived_verbs_change_the_roles_of_their_namespaces() {
     assert_eq!(namespaces, ["a", "b", "ops", "shared"]);
     for role in &roles[..2] {
         for rule in [
-            "[pods], verbs: [get]",
+            "[pods], verbs: [get, list]",
             "[pods/eviction], verbs: [create]",
             "[deployments], verbs: [get, list, watch, create, patch]",
         ] {
@@ -68,7 +68,7 @@ fn sharded_controller_declares_its_kinds_without_a_shard() {
     let text = rules(&sites.base().without_leader_election().sharded(Sharding::new("sites", 4), sites.spec(), declare));
     for rule in [
         "[deployments], verbs: [get, list",
-        "[pods], verbs: [get]",
+        "[pods], verbs: [get, list]",
         "[leases], verbs: [get, list, create, update, delete]",
     ] {
         assert!(text.contains(rule), "{text}");

@@ -152,7 +152,6 @@ fn ready_and_an_event_name_each_cause() {
         let ready = await_ready(&namespace, name, expected);
         wait_for("the Event", || warnings(&namespace, name).concat().contains(expected));
         let warnings = warnings(&namespace, name);
-        println!("{ready}\n  {warnings:?}");
         assert!(!(ready + &warnings.concat()).contains("hunter2"));
     }
     replica.stop();

@@ -67,6 +67,30 @@ fn data_and_configuration_in_use_are_kept() {
 }
 
 #[test]
+fn input_of_a_running_pod_is_kept_without_polling_unless_pods_may_not_be_listed() {
+    let site = Site::simulated();
+    let running = site.run(&site.operator().controller(|dbs| declare(dbs).reconcile(reconcile)));
+    let keeps_input_after = |edit| {
+        site.edit("db", edit);
+        site.await_ready("db", "True Ready");
+        site.cluster.wait_idle(running.factory()).unwrap();
+        !site.get("configmaps", "db").is_null()
+    };
+    site.create("db", json!({}));
+    site.await_ready("db", "True Ready");
+    let metadata = json!({"name": "db-0", "namespace": site.namespace, "labels": {"db": "db"}});
+    let spec = &stateful_set("db", "db", "db")["spec"]["template"]["spec"];
+    site.cluster
+        .apply(&json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}).to_string())
+        .unwrap();
+    assert!(keeps_input_after(json!({"config": "renamed"})));
+
+    site.cluster.inject(Fault::fail(403).method("GET").resource("pods").always());
+    assert!(keeps_input_after(json!({"unrelated": true})), "it has listed although the workload is the same");
+    assert!(!keeps_input_after(json!({"image": "next"})));
+}
+
+#[test]
 fn leftover_is_reported_only_once_its_replacement_is_ready() {
     let site = Site::simulated();
     let _running = site.run(&site.operator().controller(|dbs| {

@@ -52,6 +52,7 @@ fn roles_have_the_verbs_of_children_status_and_election() {
     let mut needs = needs_of(&controller(&[""]));
     needs.add_election(&Key::new("ops", "lock"));
     let expected = [
+        r#": {apiGroups: [""], resources: [events], verbs: [list]}"#,
         r#": {apiGroups: [""], resources: [pods], verbs: [get, list, watch, create, patch, delete]}"#,
         ": {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}",
         ": {apiGroups: [example.com], resources: [sites], verbs: [get, list, watch, patch]}",

@@ -18,7 +18,7 @@ const FIRST_DELAY: Duration = Duration::from_secs(10);
 /// A new status may mean a new Pod. By then it is past the waits of an ordinary start.
 const DELAY_AFTER_CHANGE: Duration = Duration::from_secs(25);
 /// With the queue of 1,000 workloads, this is below five minutes.
-const MAX_DELAY_WITHOUT_CAUSE: Duration = Duration::from_secs(80);
+const MAX_DELAY_WITHOUT_CAUSE: Duration = Duration::from_secs(70);
 const MAX_DELAY: Duration = Duration::from_secs(240);
 
 #[derive(Default)]

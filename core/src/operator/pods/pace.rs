@@ -6,7 +6,7 @@ const PER_SECOND: usize = 5;
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Slightly more than the limit needs, because reconciles do not start exactly on time.
-const SPACING: Duration = Duration::from_millis(210);
+const SPACING: Duration = Duration::from_millis(225);
 
 /// After a stall, all turns are overdue. They are given out again, so that not every parent retries each second.
 const TURN_LIFETIME: Duration = Duration::from_secs(5);

@@ -59,8 +59,9 @@ fn pod_causes(pod: &Value, now: u64) -> Vec<Cause> {
     let mut statuses =
         ["initContainerStatuses", "containerStatuses"].into_iter().flat_map(|it| items(&pod["status"][it]));
     Vec::from_iter(if scheduled["status"] == "False" {
-        let why = text(&scheduled["message"]).split(" preemption: ").next().unwrap_or_default();
-        Some(cause(&format!("cannot be scheduled{}", with_claims(pod))).with_detail(why))
+        // The later sentences are about preemption.
+        let why = text(&scheduled["message"]).split(". ").next().unwrap_or_default();
+        Some(cause(&format!("cannot be scheduled{}", with_claims(pod))).with_detail(why.trim_end_matches('.')))
     } else if pod["spec"]["nodeName"].is_null() {
         // The scheduler reports nothing while it waits for a provisioner.
         let is_stalled =

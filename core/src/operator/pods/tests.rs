@@ -115,10 +115,10 @@ fn ordinary_start_has_no_cause() {
 #[test]
 fn message_stays_until_the_cause_changes() {
     let next = |earlier: &str, why| look(earlier, 20, &set(), &[unschedulable(why)], &[]);
-    let first = next("", "0/1 nodes are available: 1 Insufficient cpu. preemption: 0/1 nodes are available");
-    assert_eq!(first, "Pod a-0 cannot be scheduled: 0/1 nodes are available: 1 Insufficient cpu.");
+    let first = next("", "0/1 nodes are available: 1 Insufficient cpu. no new claims to deallocate, preemption:");
+    assert_eq!(first, "Pod a-0 cannot be scheduled: 0/1 nodes are available: 1 Insufficient cpu");
     assert_eq!(next(&first, "0/2 nodes are available: 2 Insufficient cpu."), first);
-    assert!(next(&first, "0/1 nodes are available: 1 Insufficient memory.").ends_with("memory."));
+    assert!(next(&first, "0/1 nodes are available: 1 Insufficient memory.").ends_with("memory"));
     assert_eq!(look(&first, 30, &set(), &[pod(&json!({}), &running())], &[]), "");
 }
 

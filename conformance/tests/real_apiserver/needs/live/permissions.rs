@@ -61,7 +61,8 @@ fn remove_each_verb(operator: &Operator, namespace: &str) -> BTreeSet<String> {
 #[test]
 #[ignore = "needs a live cluster and kubectl"]
 fn each_printed_verb_is_reported_by_name_when_it_is_removed() {
-    let of_both = ["create events", "patch events", "get deployments", "list leases", "watch leases"];
+    let of_both =
+        ["create events", "list events", "list pods", "patch events", "get deployments", "list leases", "watch leases"];
     let expected = |more: &[&str]| BTreeSet::from_iter(of_both.iter().chain(more).map(ToString::to_string));
     let warnings = remove_each_verb(&Sites::new("verbs").operator(), "verbs-readme");
     assert_eq!(warnings, expected(&["patch sites", "update sites/finalizers"]));

@@ -320,7 +320,7 @@ fn notes_have_a_stable_format_and_are_not_copied_to_children() {
         let noted = parent_with(json!({"annotations": annotations, "namespace": "restored"}));
         assert_eq!(noted.notes.get(&noted, &KINDS[1], &crate::object::Key::new("restored", "c")), Some(note.clone()));
         assert_eq!(noted.notes.prunable().count(), usize::from(!text.contains(" keep ")));
-        assert_eq!(Notes::of(&metadata(&json!({"annotations": annotations})), "other").prunable().count(), 0);
+        assert_eq!(note::Notes::of(&metadata(&json!({"annotations": annotations})), "other").prunable().count(), 0);
 
         let copying = |annotations: Value| {
             let template = json!({"metadata": {"annotations": annotations}});

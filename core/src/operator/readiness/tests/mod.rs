@@ -3,6 +3,7 @@ mod fixtures;
 mod schema;
 mod settling;
 
+use super::memory::Judgement;
 use super::*;
 use crate::operator::json::text;
 use alloc::string::ToString;

@@ -261,6 +261,7 @@ impl Reconcile {
             failed_call: self.failure.map(|_| "error".into()),
             is_transient: self.failure == Some(Failure::Transient),
             failing_for: Duration::ZERO,
+            awaits_deletion: false,
             is_namespace_terminating: false,
             awaits_rollout: self.refusal.is_some(),
             was_refused_a_slot: self.refusal.is_some(),

@@ -1,7 +1,7 @@
 //! The state machine of a reconcile: the reconciler's calls, responses and the time go in, and requests come out.
 //!
 //! ```text
-//! Begin ─┬─► reconciler ─► ApplyChild, SetStatus, MayRollOut ─┬─► Conclude ─► Prune ─► Publish ─► verdict
+//! Begin ─┬─► reconciler ─► ApplyChild, SetStatus, MayRollOut ─┬─► Conclude ─► Prune ─► Diagnose ─► Publish ─► verdict
 //!        └─► cleanup ────► Prune (delete_children) ───────────┘      └─► remove the finalizer
 //! ```
 //!
@@ -16,6 +16,7 @@ mod begin;
 mod caches;
 mod children;
 mod conclude;
+mod diagnose;
 mod failure;
 mod foreign;
 mod io;
@@ -23,6 +24,7 @@ mod machine;
 mod memory;
 #[cfg(test)]
 mod model;
+mod pod_inputs;
 mod prune;
 mod publish;
 mod readiness;
@@ -35,6 +37,7 @@ mod state;
 mod status;
 mod warnings;
 
+pub use crate::operator::pods::{PODS, Pace, Permit, SharedPace};
 pub use apply::ApplyChild;
 pub use begin::{Begin, Begun, Function};
 pub use caches::{Cached, Caches, ChildCache, ChildContent, ChildRef, ChildState, FleetCache, KeyAndObject, Unwanted};

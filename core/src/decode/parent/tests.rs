@@ -57,14 +57,14 @@ fn default_status_is_absent_until_it_is_written() {
 }
 
 #[test]
-fn status_of_the_library_is_absent_unless_the_type_has_conditions() {
+fn status_of_the_library_is_absent_unless_the_type_can_hold_its_rollout() {
     #[derive(Deserialize, Serialize)]
     #[serde(deny_unknown_fields)]
     struct Status<U> {
         url: U,
         conditions: Vec<Condition>,
     }
-    let conditions = [Condition::new("Ready", false, "Waiting", "")];
+    let conditions = [Condition::new("RolledOut", false, "Waiting", "")];
     let status = json!({"observedGeneration": 1, "conditions": conditions});
     assert_eq!(seen::<With<u8>>(status.clone()), Value::Null);
     assert_eq!(seen::<Status<String>>(status.clone()), json!({"url": "", "conditions": conditions}));

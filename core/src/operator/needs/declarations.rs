@@ -3,6 +3,7 @@
 use super::Severity::{NotReady, Warning};
 use super::{KindUse, Need, Needs, Reason, Severity};
 use crate::object::{Key, Resource};
+use crate::operator::pods;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
@@ -65,6 +66,14 @@ impl Needs {
             // An apply of a new object takes both `patch` and `create`.
             self.add_on(kind, "", &["create", "patch", "delete"], &because(writes, &does));
             self.add_on(kind, "", &["get"], &because(Warning, &does));
+        }
+        for kind in
+            controller.children.iter().filter(|kind| controller.has_reconciler && pods::has_pods(&kind.resource))
+        {
+            for resource in [pods::PODS, pods::EVENTS] {
+                let why = format!("the controller {} reports why Pods do not start", controller.name);
+                self.add_optional(&resource, &["list"], kind, why);
+            }
         }
         for kind in &controller.fetched {
             let does = format!("fetches {}", kind.resource);
@@ -150,6 +159,11 @@ impl Needs {
             let own = [self.own_namespace.clone()];
             self.add_verbs(&EVENTS, "", &["create"], &own, &because(Warning, "has a cleanup deadline"));
         }
+    }
+
+    /// Adds verbs that the library can do without, in the namespaces of `children`. A role that lacks them gets a warning.
+    fn add_optional(&mut self, resource: &Resource, verbs: &[&str], children: &KindUse, declaration: String) {
+        self.add_verbs(resource, "", verbs, &children.namespaces, &Reason { severity: Warning, declaration });
     }
 
     fn add_watch(&mut self, kind: &KindUse, reason: &Reason) {

@@ -5,7 +5,7 @@ use crate::object::{DynamicObject, Key, Obj, Object, Resource};
 use crate::operator::Readiness;
 use crate::operator::children::{ImmutableField, Parent};
 use crate::reconcile::{Cached, Caches, ChildCache, ChildState, Failure, FleetCache, KeyAndObject};
-use crate::reconcile::{Policy, Rules, Unwanted, dynamic};
+use crate::reconcile::{Policy, Rules, SharedPace, Unwanted, dynamic};
 use crate::time::Time;
 use serde_json::Value;
 use std::prelude::rust_2024::*;
@@ -51,6 +51,9 @@ impl Caches for Snapshot {
     }
     fn has_foreign_parents(&self) -> bool {
         false
+    }
+    fn pace(&self) -> Option<&dyn SharedPace> {
+        None
     }
     fn install_changes(&self) -> u64 {
         0

@@ -205,6 +205,7 @@ impl Cluster {
     ///
     /// The existing Pods are marked before this returns. A thread then calls the rule for each Pod about ten times a second,
     /// until the server stops or a later call replaces the rule. After 20 s without a change, that slows to once a second.
+    /// A back-off takes up to three such calls to show, and [`wait_idle`](Self::wait_idle) waits for them.
     /// Pods that have succeeded or failed stay so, and deleted Pods end at once.
     /// The rule must not use or own a clone of this `Cluster`.
     ///

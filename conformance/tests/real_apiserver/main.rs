@@ -3,7 +3,7 @@
 //! ```text
 //! peers/apiserver/build
 //! export KUBEBUILDER_ASSETS=$(peers/apiserver/build --where | cut -d' ' -f2-)
-//! cargo test --test real_apiserver -- --ignored --skip ::slow_ --skip soak:: --test-threads 1
+//! cargo test --test real_apiserver -- --ignored --skip ::slow_ --skip soak:: --skip node:: --test-threads 1
 //! ```
 //!
 //! The tests that need the server are ignored by default, and fail if they are run without it. Those named `slow_…` take

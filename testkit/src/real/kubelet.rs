@@ -5,7 +5,7 @@ use super::lock;
 use crate::error::Error;
 use crate::objects::{Refusal, key_of, path};
 use crate::panics;
-use crate::pod_state::{PodState, has_outdated_image};
+use crate::pod_state::PodState;
 use informer_core::Resource;
 use informer_core::wire::rfc3339;
 use informer_sim::HttpRequest;
@@ -119,18 +119,14 @@ fn next_request(pod: &Value, rule: &mut Rule) -> Option<HttpRequest> {
         let options = json!({"gracePeriodSeconds": 0, "preconditions": {"uid": metadata["uid"]}});
         return Some(HttpRequest::new("DELETE", &path).body(options.to_string()));
     }
-    let current = PodState::of(pod);
-    if current.is_final() {
+    if PodState::of(pod).is_final() {
         return None;
     }
     // A finalizer holds this Pod, and its containers have been killed.
     let wanted = if metadata["deletionTimestamp"].is_string() { PodState::Failed } else { rule(pod) };
-    if wanted == current && !has_outdated_image(pod) {
-        return None;
-    }
     let now = rfc3339(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs());
-    let patch =
-        json!({"metadata": {"resourceVersion": metadata["resourceVersion"]}, "status": wanted.status(pod, &now)});
+    let status = wanted.next_status(pod, &now)?;
+    let patch = json!({"metadata": {"resourceVersion": metadata["resourceVersion"]}, "status": status});
     let request = HttpRequest::new("PATCH", &format!("{path}/status?fieldManager=kubelet"));
     Some(request.header("content-type", "application/merge-patch+json").body(patch.to_string()))
 }

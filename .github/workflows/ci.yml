@@ -39,4 +39,5 @@ jobs:
         with:
           # The builds of a long run would push those of the default run out of the cache.
           save-if: ${{ github.event_name == 'push' }}
+      # These runners have cgroup v2, so the steps for a real node are reported as skipped.
       - run: .ci/run "$MODE"

@@ -15,6 +15,7 @@ pub(crate) mod readiness;
 pub(crate) mod ready_notes;
 pub(crate) mod rollout;
 pub(crate) mod status;
+pub(crate) mod volumes;
 
 pub use children::{Child, IntoChild};
 pub use needs::{CheckReport, Need};

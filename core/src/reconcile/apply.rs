@@ -1,17 +1,19 @@
 //! [`ApplyChild`]: one call of `apply_child`. It runs an [`Apply`], and lets the rollout decide about each of its writes.
 //!
 //! ```text
-//! Gating ◄─► Sending
-//!    └─► ReplacingPod ─► ReadingSchema ─► done
+//! Guarding ─► Gating ─► Sending, and again for each step
+//!                └─► ReplacingPod ─► ReadingSchema ─► done
 //! ```
 
 use super::caches::{Cached, Caches, ChildCache, ChildContent, ChildRef, ChildState};
+use super::claims::GuardClaims;
 use super::failure::Failure;
 use super::io::{ChildEffect, Limitation, Notice, Response};
 use super::machine::{Machine, Outcome, Procedure};
 use super::memory::LateCall;
 use super::repairs::ReplaceStuckPod;
 use super::rollout::AskRollout;
+use super::volumes::note_generation;
 use crate::operator::children::{Alteration, Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest};
 use crate::operator::children::{ApplyResponse, ApplyStep, CacheEntry, Child, ChildObject, Desired, Parent};
 use crate::operator::children::{PERMISSION, PatchFormat, Purpose, Setting};
@@ -47,6 +49,8 @@ pub struct ApplyChild<'a> {
 }
 
 enum State {
+    /// The claims of a StatefulSet are read before this step.
+    Guarding(Box<GuardClaims>, Box<ApplyStep>),
     /// The rollout decides about the next step.
     Gating(Box<Gate>),
     Sending(Sent),
@@ -97,6 +101,7 @@ impl<'a> ApplyChild<'a> {
         let parent_resource = &caches.rules().parents;
         let setting = Setting { parent, parent_resource, resource, mode, lists: kind.lists(), created };
         let record = machine.memory.child(&id);
+        record.is_disposable = desired.has_disposable_claims();
         let deleted = record.deleted.take();
         let cached = kind.get(&id.key);
         let entry = match (cached.as_deref().map(Cached::identity), &deleted) {
@@ -109,8 +114,14 @@ impl<'a> ApplyChild<'a> {
         let step = apply.start(machine.clocks.now, entry);
         let state = State::Sending(Sent::Other);
         let mut call = ApplyChild { id, kind, apply, state, cached, deleted, last_failure: None, apply_failure: None };
-        call.state = call.gate(machine, step)?;
+        call.state = call.guard(machine, step)?;
         Ok(call)
+    }
+
+    /// Reads the claims before the rollout is asked, so that a write which is withheld takes no slot.
+    fn guard(&mut self, machine: &mut Machine<'_>, mut step: ApplyStep) -> Result<State, Failure> {
+        let claims = self.protect_data(machine, &mut step);
+        if claims.is_empty() { self.gate(machine, step) } else { Ok(State::Guarding(claims.into(), step.into())) }
     }
 
     /// Asks the rollout about `step` if it is a write, and otherwise takes it.
@@ -131,6 +142,20 @@ impl<'a> ApplyChild<'a> {
         let event = RolloutEvent::Write(ChildWrite { id, hash: self.apply.hash(), alteration });
         let rollout = AskRollout::require_slot(machine, event).inspect_err(|_| self.keep_deleted(machine))?;
         Ok(State::Gating(Box::new(Gate { rollout, step, events, creation })))
+    }
+
+    /// Dates a Secret that `step` generates, and returns the guard of a step that may remove Pods.
+    fn protect_data(&self, machine: &Machine<'_>, step: &mut ApplyStep) -> GuardClaims {
+        match step {
+            ApplyStep::Send(ApplyRequest::Patch { purpose: Purpose::Write | Purpose::Repair, body, .. }) => {
+                if let Some(parent_created) = self.apply.generates_secret_for() {
+                    note_generation(machine, parent_created, body);
+                }
+            }
+            ApplyStep::Send(ApplyRequest::Delete(_)) => {}
+            ApplyStep::Send(_) | ApplyStep::Done(_) | ApplyStep::Fail(_) => return GuardClaims::default(),
+        }
+        GuardClaims::before_write(machine, &self.id, self.apply.stored(), self.apply.desired().initial())
     }
 
     /// Nothing was written, so the last state of a deleted child is still needed.
@@ -193,7 +218,7 @@ impl<'a> ApplyChild<'a> {
 
     fn resume(&mut self, machine: &mut Machine<'_>, response: ApplyResponse) -> Result<State, Failure> {
         let step = self.apply.resume(machine.clocks.now, response);
-        self.gate(machine, step)
+        self.guard(machine, step)
     }
 
     fn handle(&self, machine: &mut Machine<'_>, event: ApplyEvent) {
@@ -317,6 +342,12 @@ impl Procedure for ApplyChild<'_> {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Self::Output> {
         loop {
             self.state = match &mut self.state {
+                State::Guarding(claims, step) => {
+                    let result = ready!(claims.advance(machine));
+                    let step = mem::replace(&mut **step, ApplyStep::Fail(ApplyFailure::Request));
+                    result.inspect_err(|_| self.keep_deleted(machine))?;
+                    self.gate(machine, step)?
+                }
                 State::Gating(gate) => {
                     let result = ready!(gate.rollout.advance(machine));
                     let step = mem::replace(&mut gate.step, ApplyStep::Fail(ApplyFailure::Request));

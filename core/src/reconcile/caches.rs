@@ -8,6 +8,7 @@ use crate::operator::Readiness;
 use crate::operator::children::{ImmutableField, Parent};
 use crate::operator::field_mask::FieldMask;
 use crate::operator::rollout::{ParentCache, RolloutRules, RolloutState, Slots};
+use crate::operator::volumes::Claim;
 use crate::time::Time;
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -34,6 +35,10 @@ pub trait Caches: Sync {
     fn parent_lists(&self) -> u64;
     /// True if the parents are of an optional kind that is not installed.
     fn are_parents_absent(&self) -> bool;
+    /// The claims beside the kind with this index, if the rules [watch them](Rules::watches_claims_of).
+    fn claims(&self, _kind: usize) -> Option<&dyn ClaimCache> {
+        None
+    }
 }
 
 impl dyn Caches + '_ {
@@ -98,6 +103,14 @@ pub trait ChildCache: Send + Sync {
     fn is_schema_wanted(&self) -> bool;
     /// The immutable fields in the schema that was read last.
     fn immutable_fields(&self) -> Option<Vec<ImmutableField>>;
+}
+
+/// The cache of claims. Nothing waits for it, and it stays empty without the permission.
+pub trait ClaimCache {
+    /// Returns a claim that has a volume, and runs `parent` when the claim of this name changes.
+    fn get(&self, parent: &Key, claim: &Key) -> Option<Claim>;
+    /// True until the first list of this namespace has arrived or was refused.
+    fn is_loading(&self, namespace: &str) -> bool;
 }
 
 /// The parents of a rollout.

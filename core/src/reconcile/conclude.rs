@@ -59,6 +59,9 @@ impl<'a> Conclude<'a> {
             (_, Conclusion::Complete(_)) => {
                 check_late_call(machine).and_then(|()| Prune::unwanted_children(machine)).map(State::Pruning)
             }
+            (_, Conclusion::AwaitingRollout(_)) if machine.run.deleted_claim.is_some() => {
+                AskRollout::end(machine, RolloutEnding::Paused).map(State::Ending)
+            }
             (_, Conclusion::AwaitingRollout(_)) => RestoreChildren::start(machine).map(State::Restoring),
             (_, Conclusion::Waiting(..)) => AskRollout::end(machine, RolloutEnding::Waiting).map(State::Ending),
             (_, Conclusion::Paused(_)) => AskRollout::end(machine, RolloutEnding::Paused).map(State::Ending),
@@ -78,7 +81,7 @@ impl<'a> Conclude<'a> {
         Ok(match self.conclusion.after_cleanup(deadline, deleted_for.unwrap_or_default(), tried_for) {
             AfterCleanup::RemoveFinalizer => State::Warning(parent),
             AfterCleanup::GiveUp(message) => {
-                let warning = Request::Warn { reason: "CleanupAbandoned", action: "Cleanup", message };
+                let warning = Request::Warn { reason: "CleanupAbandoned".into(), action: "Cleanup", message };
                 machine.send(warning, State::Warning(parent))
             }
             AfterCleanup::Wait(left) => {

@@ -41,7 +41,7 @@ pub enum Request {
     /// Reads the schemas of these kinds into their caches. It does not fail.
     ReadSchemas(Vec<usize>),
     /// Logs a warning, and records it as an Event of the parent. It does not fail.
-    Warn { reason: &'static str, action: &'static str, message: String },
+    Warn { reason: String, action: &'static str, message: String },
 }
 
 /// The response body.

@@ -138,9 +138,13 @@ impl<'a> Machine<'a> {
     }
 
     /// Requests a warning Event, unless the parent has had the same one recently.
-    pub(super) fn warn<S>(&mut self, reason: &'static str, message: String, state: S) -> S {
+    pub(super) fn warn<S>(&mut self, reason: &str, message: String, state: S) -> S {
         let is_due = !self.run.is_plan && self.memory.warnings.admit(self.clocks.now, &message);
-        if is_due { self.send(Request::Warn { reason, action: "Reconcile", message }, state) } else { state }
+        if is_due {
+            self.send(Request::Warn { reason: reason.into(), action: "Reconcile", message }, state)
+        } else {
+            state
+        }
     }
 
     /// The response to the last request. It is empty if a state was entered without one.

@@ -98,6 +98,8 @@ pub struct ChildRecord {
     /// What its applies have found out.
     pub memory: ChildMemory,
     pub(super) churn: Churn,
+    /// It was last applied as a StatefulSet whose volumes may be lost.
+    pub(super) is_disposable: bool,
     /// The current reconcile has used the record.
     is_used: bool,
     pub(super) spared: Option<Box<Spared>>,
@@ -185,7 +187,15 @@ impl ParentMemory {
 impl ChildRecord {
     fn new(id: ChildRef) -> Self {
         let memory = ChildMemory::default();
-        ChildRecord { id, memory, churn: Churn::default(), is_used: true, spared: None, deleted: None }
+        ChildRecord {
+            id,
+            memory,
+            churn: Churn::default(),
+            is_disposable: false,
+            is_used: true,
+            spared: None,
+            deleted: None,
+        }
     }
 
     /// The child's state in words.

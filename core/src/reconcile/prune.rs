@@ -1,13 +1,14 @@
 //! [`Prune`]: deletes the children that a reconcile does not want.
 //!
 //! ```text
-//! Examining ─► Gating ─► ConfirmingParent ─► Deleting, Patching ─► RemovingNotes ─► Ending
-//!                                              ▲ └─ conflict ─► Rereading ─┐
-//!                                              └───────────────────────────┘
+//! Examining ─► Gating ─► FindingVolumes ─► ConfirmingParent ─► Deleting, Patching ─► RemovingNotes ─► Ending
+//!                                                                ▲ └─ conflict ─► Rereading ─┐
+//!                                                                └───────────────────────────┘
 //! ```
 
 use super::caches::{ChildRef, Unwanted};
 use super::children::{Pruning, is_same_resource};
+use super::claims::FindVolumes;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
@@ -18,6 +19,7 @@ use crate::object::Key;
 use crate::operator::children::{ApplyRequest, ConfirmedParent, Deletion, Leftover, Note};
 use crate::operator::children::{PatchFormat, Proof, Purpose, Stored};
 use crate::operator::rollout::RolloutEvent;
+use alloc::boxed::Box;
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::format;
 use alloc::string::String;
@@ -41,6 +43,7 @@ enum State {
     /// Reads the candidate with this index, of which the cache does not show enough.
     Examining(usize),
     Gating(Option<AskRollout>),
+    FindingVolumes(Box<FindVolumes>),
     ConfirmingParent,
     Deleting {
         reason: String,
@@ -175,6 +178,13 @@ impl Procedure for Prune {
                 }
                 State::Gating(rollout) => {
                     ready!(rollout.advance(machine))?;
+                    State::FindingVolumes(FindVolumes::new(machine, &self.candidates).into())
+                }
+                State::FindingVolumes(search) => {
+                    let owners = ready!(search.advance(machine))?;
+                    for candidate in &mut self.candidates {
+                        candidate.owns_volumes = owners.contains(&candidate.uid);
+                    }
                     retain(machine, &mut self.candidates)?;
                     self.settle(machine)?
                 }
@@ -220,7 +230,8 @@ fn candidates(machine: &mut Machine<'_>) -> Result<VecDeque<PruneCandidate>, Fai
             if record.spared.as_ref().is_some_and(|spared| spared.uid == uid) && !parent.is_terminating {
                 continue;
             }
-            let mut candidate = PruneCandidate { id, uid, stored: Stored::Missing, decision: Leftover::Read };
+            let mut candidate =
+                PruneCandidate { id, uid, stored: Stored::Missing, decision: Leftover::Read, owns_volumes: false };
             if let Some(cached) = cached {
                 candidate.stored = Stored::Cached(cached.to_json()?);
                 candidate.decision = parent.leftover(&candidate.stored, record.memory.was_applied(&candidate.uid));

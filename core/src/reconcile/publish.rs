@@ -13,6 +13,7 @@ use super::machine::{Machine, Outcome, Procedure};
 use super::memory::ReadyOwner;
 use super::report::WriteReport;
 use super::state::Task;
+use super::volumes::Volumes;
 use crate::controller::Verdict;
 use crate::controller::ending::{Conclusion, failure_cause};
 use crate::object::Condition;
@@ -22,7 +23,7 @@ use crate::operator::status::{ProgressDelay, StatusReport};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
-use alloc::vec::IntoIter;
+use alloc::vec::{IntoIter, Vec};
 use core::mem;
 use core::task::{Poll, ready};
 
@@ -34,6 +35,8 @@ pub(super) struct Publish<'a> {
     was_done: bool,
     /// The failure of the reconcile or of a child.
     fault: Option<String>,
+    /// The findings about data that are still to be recorded as Events.
+    warnings: Vec<Readiness>,
     state: State<'a>,
 }
 
@@ -43,6 +46,7 @@ enum State<'a> {
     WritingRefusal(Box<WriteReport<'a>>),
     /// The fields are written one by one, so that a refused value does not take an id with it. Holds the later ones.
     SavingField(Box<WriteReport<'a>>, IntoIter<String>),
+    WarningOfData,
     Warning,
     Done,
 }
@@ -66,15 +70,25 @@ impl<'a> Publish<'a> {
                 withhold_progress(machine, cached, delay, ready);
             }
         }
-        let mut write = WriteReport::new(cached, machine.run.report.clone(), ready);
+        let has_failed = matches!(conclusion, Conclusion::Failed(_) | Conclusion::Retrying(_));
+        let data = Volumes::report(machine, cached, has_failed);
+        if shows_ready(machine) && !machine.run.is_plan {
+            for condition in data.conditions {
+                machine.run.report.add_condition(condition);
+            }
+        }
+        let mut write = WriteReport::new(cached, machine.run.report.clone(), data.obstacle.or(ready));
         write.is_waiting = matches!(conclusion, Conclusion::Waiting(..));
         let state = State::Writing(write);
         let verdict = conclusion.verdict();
-        Publish { cached, was_done: verdict == Verdict::Done, verdict, fault, state }
+        Publish { cached, was_done: verdict == Verdict::Done, verdict, fault, warnings: data.warnings, state }
     }
 
-    /// Records the fault as an Event, if no `Ready` shows it.
+    /// Records the findings about data as Events, and the fault if no `Ready` shows it.
     fn report_fault(&mut self, machine: &mut Machine<'_>) -> State<'a> {
+        if let Some(warning) = self.warnings.pop() {
+            return machine.warn(warning.reason(), warning.message().into(), State::WarningOfData);
+        }
         let fault = self.fault.take().filter(|_| !shows_ready(machine));
         fault.map_or(State::Done, |fault| machine.warn(RECONCILE_FAILED, fault, State::Warning))
     }
@@ -137,6 +151,7 @@ impl Procedure for Publish<'_> {
                         self.save_field(machine, names)
                     }
                 },
+                State::WarningOfData => ready!(machine.response()).map(|_| self.report_fault(machine))?,
                 State::Warning => ready!(machine.response()).map(|_| State::Done)?,
                 State::Done => return Poll::Ready(Ok(self.finish(machine))),
             };

@@ -1,6 +1,7 @@
 //! The repairs that belong to a rollout: a waiting parent's deleted child, and a StatefulSet's stuck Pod.
 
 use super::caches::{ChildRef, ChildState};
+use super::claims::GuardClaims;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, PODS, Request};
 use super::machine::{Machine, Outcome, Procedure};
@@ -83,6 +84,7 @@ pub(super) struct ReplaceStuckPod {
 enum PodState {
     Listing,
     ReadingSet { pods: Value },
+    Guarding { claims: GuardClaims, pod: Value, proof: StuckPod },
     ConfirmingParent { pod: Value, proof: StuckPod },
     Deleting { key: Key, reason: String },
 }
@@ -108,7 +110,7 @@ impl Procedure for ReplaceStuckPod {
 
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
         loop {
-            self.state = match &self.state {
+            self.state = match &mut self.state {
                 PodState::Listing => {
                     let pods = ready!(machine.object())?;
                     machine.send_for_child(&self.set, ApplyRequest::GetChild, PodState::ReadingSet { pods })
@@ -119,7 +121,11 @@ impl Procedure for ReplaceStuckPod {
                         result => result?,
                     };
                     let Some((pod, proof)) = StuckPod::find(&set, items(&pods["items"])) else { break };
-                    machine.send(Request::GetParent, PodState::ConfirmingParent { pod: pod.clone(), proof })
+                    PodState::Guarding { claims: GuardClaims::new(machine, &self.set, &set), pod: pod.clone(), proof }
+                }
+                PodState::Guarding { claims, pod, proof } => {
+                    ready!(claims.advance(machine))?;
+                    machine.send(Request::GetParent, PodState::ConfirmingParent { pod: pod.take(), proof: *proof })
                 }
                 PodState::ConfirmingParent { pod, proof } => {
                     let deletion = Deletion::new(pod, Proof::Stuck(*proof), ready!(machine.confirmed_parent())?);

@@ -1,7 +1,6 @@
 //! Keeps the unwanted children that hold data, or that Pods may still use.
 
 use super::caches::{ChildRef, ChildState};
-use super::children::is_same_resource;
 use super::failure::Failure;
 use super::io::Notice;
 use super::machine::Machine;
@@ -18,6 +17,8 @@ pub(super) struct PruneCandidate {
     pub(super) uid: String,
     pub(super) stored: Stored,
     pub(super) decision: Leftover,
+    /// It is a custom resource that owns a claim, or a StatefulSet with claims.
+    pub(super) owns_volumes: bool,
 }
 
 impl PruneCandidate {
@@ -34,8 +35,8 @@ pub(super) fn retain(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneC
     }
     let holds_data = |candidate: &PruneCandidate| {
         let resource = caches.resource(&candidate.id);
-        Retention::of_child(resource, candidate.stored.object()) == Retention::HoldsData
-            && !rules.policy.prunable.iter().any(|allowed| is_same_resource(allowed, resource))
+        (candidate.owns_volumes || Retention::of_child(resource, candidate.stored.object()) == Retention::HoldsData)
+            && !rules.policy.may_prune(resource)
     };
     // Data that stays may need the configuration, such as its password.
     // A plan deletes nothing, so it would wait for ever for a workload that it prunes.

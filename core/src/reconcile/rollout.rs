@@ -11,6 +11,7 @@ use super::failure::{ErrorClass, Failure};
 use super::io::{Notice, Request, decode_masked};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::state::Admission;
+use super::volumes::Volumes;
 use crate::object::Version;
 use crate::operator::children::PatchFormat;
 use crate::operator::json::text;
@@ -89,7 +90,7 @@ impl AskRollout {
             return Ok(None);
         }
         let ending = RolloutEnding::Complete {
-            readiness: machine.readiness()?,
+            readiness: Volumes::of(machine).replaced_password(machine).map_or_else(|| machine.readiness(), Ok)?,
             has_skipped: machine.run.children.only_skipped().next().is_some(),
             is_untouched: machine.run.turn.is_untouched && machine.run.children.leftover.is_none(),
         };
@@ -294,6 +295,7 @@ fn decide(
 ) -> Result<Decision, Failure> {
     let parent = machine.parent;
     let mut candidate = candidate(machine, fleet, object);
+    candidate.has_deleted_claim = Volumes::of(machine).deleted_claim(machine).is_some();
     if source == ReadFrom::Server || !fleet.rules().is_current(&candidate) {
         describe(machine, &mut candidate)?;
     }

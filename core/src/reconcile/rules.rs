@@ -2,6 +2,7 @@
 
 use crate::object::Resource;
 use crate::operator::children::is_built_in_group;
+use crate::operator::volumes::is_stateful_set;
 use crate::time::Duration;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -24,6 +25,10 @@ pub struct Policy {
 }
 
 impl Policy {
+    pub(super) fn may_prune(&self, resource: &Resource) -> bool {
+        self.prunable.iter().any(|allowed| allowed.group == resource.group && allowed.plural == resource.plural)
+    }
+
     /// The controller's finalizers, current and retired.
     pub fn finalizers(&self) -> impl Iterator<Item = &String> {
         self.finalizer.iter().chain(&self.retired_finalizers)
@@ -59,6 +64,11 @@ impl Rules {
             gates_every_change: is_reconciler,
             writes_generation,
         }
+    }
+
+    /// True if a controller with this kind of children needs a cache of claims.
+    pub fn watches_claims_of(&self, children: &Resource) -> bool {
+        self.protects_data && is_stateful_set(children)
     }
 
     /// True if each reconcile ends with a write of the condition `Ready`. That of a built-in kind is the cluster's.

@@ -27,6 +27,8 @@ pub struct Reconcile {
     pub(super) is_report_refused: bool,
     /// The first call about children or inputs that has failed.
     pub(super) failed_call: Option<FailedCall>,
+    /// A fresh read has found a claim that is being deleted. This is the message with its rescue.
+    pub(super) deleted_claim: Option<String>,
     /// What the user's function has returned.
     pub(super) end: Option<End>,
     pub(super) has_ended: bool,

@@ -65,10 +65,7 @@ pub struct Probe {
 
 /// Asks every informer for its progress.
 pub fn probe_informers(factory: &FactoryCore) -> Vec<Probe> {
-    // A shard's caches include those of its manager.
-    let own = factory.registry().statuses();
-    let mut caches = factory.registry().caches();
-    caches.retain(|cache| own.iter().any(|status| std::ptr::eq(&**status, cache.status())));
+    let caches = factory.registry().own_caches();
     let probes = caches.into_iter().map(|cache| Probe { reply: cache.status().probes.request(), cache }).collect();
     factory.wake().notify();
     probes
@@ -84,6 +81,12 @@ impl Probe {
     pub fn result(&self) -> Option<Progress> {
         if self.cache.status().stopped.load(Ordering::Acquire) {
             return Some(Progress { resource: None, version: String::new(), delivered: false, installed: None });
+        }
+        // An auxiliary informer is awaited only until it has listed or was refused.
+        let status = self.cache.status();
+        if status.is_auxiliary && (status.is_refused() || !status.synced.load(Ordering::Acquire)) {
+            let delivered = status.is_refused();
+            return Some(Progress { resource: None, version: String::new(), delivered, installed: None });
         }
         self.reply.get().cloned()
     }

@@ -304,6 +304,7 @@ impl<'a> Baseline<'a> {
         for (object_id, group) in self.runs[0].iter().flat_map(|outcome| &outcome.state) {
             let is_servers = |path: &str| matches!(path, "metadata.creationTimestamp" | "metadata.deletionTimestamp");
             let times = group.iter().flatten().filter(|(path, value)| value.contains(TIME) && !is_servers(path));
+            let times = times.filter(|(path, _)| !path.starts_with("metadata.annotations.informer-note-"));
             // The server writes the conditions of a CRD.
             for (path, _) in times.filter(|_| !object_id.starts_with("customresourcedefinitions.")) {
                 reasons.insert((object_id, path), "has a time, which is not compared");

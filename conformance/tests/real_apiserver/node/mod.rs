@@ -1,5 +1,6 @@
 //! Operators under a real kubelet, with PostgreSQL. `peers/node/test` runs these tests, in parallel on one node.
 
+mod claims;
 mod namespace;
 mod postgres;
 mod restarts;

@@ -20,11 +20,15 @@ impl Write for Log {
     }
 }
 
-pub(super) fn capture_warnings() {
+pub(crate) fn capture_warnings() {
     static START: Once = Once::new();
     START.call_once(|| tracing_subscriber::fmt().with_max_level(LevelFilter::WARN).with_writer(|| Log).init());
 }
 
-pub(super) fn count(warning: &str) -> usize {
+pub(crate) fn count(warning: &str) -> usize {
     LOG.lock().unwrap().matches(warning).count()
+}
+
+pub(crate) fn lines_with(words: &[&str]) -> Vec<String> {
+    LOG.lock().unwrap().lines().filter(|line| words.iter().all(|word| line.contains(word))).map(String::from).collect()
 }

@@ -1,11 +1,12 @@
 //! An `Operator` of databases, on the simulator and on the live cluster.
 
+pub(crate) mod claims;
 mod copies;
 mod endings;
 mod finalizers;
 mod foreign;
 mod histories;
-mod log;
+pub(crate) mod log;
 mod losses;
 mod mistakes;
 mod pace;

@@ -152,7 +152,8 @@ impl Child {
     /// The old object's contents and dependents are lost, so it cannot be combined with [`keep`](Self::keep) or
     /// [`outlive_parent`](Self::outlive_parent).
     ///
-    /// The dependents are deleted, including a StatefulSet's claims if its retention policy says so.
+    /// The dependents are deleted, including a StatefulSet's claims if its retention policy says so. Such a StatefulSet counts as
+    /// disposable, so a deleted or replaced claim of it is neither guarded nor reported.
     ///
     /// # When the child is deleted
     ///

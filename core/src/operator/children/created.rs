@@ -48,6 +48,11 @@ impl CreatedChildren {
         self.notes.keys().map(String::as_str)
     }
 
+    /// The names of the Secrets.
+    pub(crate) fn secrets(&self) -> impl Iterator<Item = &str> {
+        self.notes.values().filter_map(|text| text.split(' ').nth(4)?.strip_prefix("Secret/"))
+    }
+
     /// Forgets the children that are no longer wanted, so that they may be created again later.
     pub(crate) fn retain(&mut self, is_wanted: impl Fn(&str) -> bool) {
         self.notes.retain(|name, _| is_wanted(name));

@@ -196,6 +196,12 @@ impl Desired {
         self.options.create_only || self.options.run_once || !self.options.released.is_empty()
     }
 
+    /// True for a StatefulSet whose claims the reconciler allows the library to delete, by recreating it.
+    pub(crate) fn has_disposable_claims(&self) -> bool {
+        self.recreation() == Some(Dependents::Delete)
+            && self.initial()["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete"
+    }
+
     /// How to delete the child for a change of an immutable field; `None` if it may not be deleted.
     pub(super) fn recreation(&self) -> Option<Dependents> {
         self.options.recreate.filter(|_| !self.options.create_only)

@@ -3,6 +3,8 @@
 use super::Severity::{NotReady, Warning};
 use super::{KindUse, Need, Needs, Reason, Severity};
 use crate::object::{Key, Resource};
+use crate::operator::children::is_built_in_group;
+use crate::operator::volumes::{CLAIMS, STATEFUL_SETS, is_stateful_set};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
@@ -71,6 +73,9 @@ impl Needs {
             self.add_watch(kind, &because(NotReady, &does));
             self.add_on(kind, "", &["get"], &because(Warning, &does));
         }
+        for kind in controller.children.iter().filter(|_| controller.has_reconciler) {
+            self.add_volume_checks(&controller.name, kind);
+        }
         for kind in &controller.sources {
             self.add_watch(kind, &because(NotReady, &format!("watches {}", kind.resource)));
         }
@@ -104,6 +109,16 @@ impl Needs {
         self.add_verbs(&LEASES, "", &["get", "list", "create", "update"], &namespace, &because(NotReady));
         // Without it, the Leases of former replicas pile up.
         self.add_verbs(&LEASES, "", &["delete"], &namespace, &because(Warning));
+    }
+
+    fn add_volume_checks(&mut self, controller: &str, children: &KindUse) {
+        let why = format!("the controller {controller} protects the volumes of its {}", children.resource);
+        if is_stateful_set(&children.resource) {
+            self.add_optional(&CLAIMS, &["list", "watch"], children, why);
+        } else if !is_built_in_group(&children.resource.group) {
+            self.add_optional(&CLAIMS, &["list"], children, why.clone());
+            self.add_optional(&STATEFUL_SETS, &["list"], children, why);
+        }
     }
 
     fn add_parents(

@@ -145,6 +145,10 @@ macro_rules! __reconciler {
                 ///
                 /// Otherwise a PersistentVolumeClaim, PersistentVolume, StatefulSet, Namespace, CustomResourceDefinition or
                 /// create-only Secret or ConfigMap that is no longer applied stays, and its parent is not ready until someone deletes it.
+                /// So does a custom resource that owns a claim, or a StatefulSet with claim templates.
+                ///
+                /// Only the group and plural of `U` count. For a kind that you manage as `DynamicObject`, name it with
+                /// `impl_object!` on a struct that has only `metadata`.
                 pub fn may_prune<U: Object>(mut self) -> Self {
                     const { assert!(!U::DYNAMIC, "this type has no resource of its own") };
                     let resource: Resource = U::resource();

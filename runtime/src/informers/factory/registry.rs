@@ -98,6 +98,11 @@ impl InformerRegistry {
             checked_names(names)?;
         }
         let mut spec = shared.defaults.apply(spec);
+        if spec.is_auxiliary {
+            // The default selectors are meant for the user's objects.
+            spec.config.reflector.label_selector = None;
+            spec.config.reflector.field_selector = None;
+        }
         spec.config.accept = spec.codec.accept();
         let options = options(&spec);
         self.get_or_create(spec, options, shared, hold, |driver, _| Box::new(driver))
@@ -168,7 +173,9 @@ impl InformerRegistry {
         let known_as = scope.clone();
         let member = informers.get_or_insert::<T>(scope, options, || {
             let mut spec = unused_spec.take().expect("the closure runs at most once");
-            let status = Arc::new(Status::new(&subject, spec.config.fed));
+            let mut status = Status::new(&subject, spec.config.fed);
+            status.is_auxiliary = spec.is_auxiliary;
+            let status = Arc::new(status);
             let inner =
                 Arc::new(Inner::new(&spec, known_as, Arc::clone(&status), shared, Arc::<Self>::downgrade(self)));
             let saved = spec.saved.take();
@@ -256,15 +263,21 @@ impl InformerRegistry {
         unstarted.into_iter().map(|one| one.drive).collect()
     }
 
-    /// The statuses of the registered informers, ordered by scope.
+    /// The statuses of the registered informers, ordered by scope, without the auxiliary ones.
     pub(crate) fn statuses(&self) -> Vec<Arc<Status>> {
-        self.members.lock().informers.iter().map(|(_, member)| Arc::clone(&member.status)).collect()
+        let members = self.members.lock();
+        members.informers.iter().map(|(_, member)| &member.status).filter(|it| !it.is_auxiliary).cloned().collect()
+    }
+
+    /// The caches of this factory alone, including the auxiliary ones.
+    pub(crate) fn own_caches(&self) -> Vec<Arc<dyn AnyCache>> {
+        self.members.lock().informers.iter().map(|(_, member)| Arc::clone(&member.cache)).collect()
     }
 
     /// The caches that this factory's reconcilers can be expected to read.
     pub(crate) fn caches(&self) -> Vec<Arc<dyn AnyCache>> {
         let mut caches = self.parent.upgrade().map(|parent| parent.caches()).unwrap_or_default();
-        caches.extend(self.members.lock().informers.iter().map(|(_, member)| Arc::clone(&member.cache)));
+        caches.extend(self.own_caches().into_iter().filter(|cache| !cache.status().is_auxiliary));
         caches
     }
 

@@ -368,6 +368,10 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
             Notice::Synced => status.synced.store(true, Ordering::Release),
             _ => {}
         }
+        // The manager reports a missing optional permission once, and the retries would repeat that for ever.
+        if status.is_auxiliary && !matches!(notice, Notice::Failure(failure) if failure.code != 403) {
+            return;
+        }
         if let Some(span) = &self.span {
             span.notice(notice);
         }

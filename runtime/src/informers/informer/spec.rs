@@ -36,6 +36,8 @@ pub struct InformerSpec<T> {
     pub(crate) mutations: Option<MutationCheck<T>>,
     /// Set for a multi-namespace informer.
     pub(crate) namespaces: Option<SetKind>,
+    /// See [`Status::is_auxiliary`](super::Status::is_auxiliary).
+    pub(crate) is_auxiliary: bool,
     pub(super) explicit: Explicit,
     /// A transform is a function pointer or captures values, so its type does not identify it.
     opaque_transform: bool,
@@ -96,6 +98,7 @@ impl<T: 'static> InformerSpec<T> {
             schema: None,
             mutations: None,
             namespaces: None,
+            is_auxiliary: false,
             explicit: Explicit::default(),
             opaque_transform: false,
             ignored: Vec::new(),
@@ -318,6 +321,7 @@ impl<T: 'static> InformerSpec<T> {
         let transform = Quiet::new(transform);
         let transforms = format!("{} {} {:?};", self.transform, type_name::<F>(), TypeId::of::<F>());
         InformerSpec {
+            is_auxiliary: self.is_auxiliary,
             codec: self.codec.map(move |object| {
                 let transform = &*transform;
                 transform(object)

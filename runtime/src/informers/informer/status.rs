@@ -15,6 +15,8 @@ pub(crate) struct Status {
     pub(crate) subject: Arc<str>,
     /// The informer is manually populated.
     pub(crate) is_manual: bool,
+    /// The library has added it, and can do without it. Nothing waits for it, and it is no part of the factory's health.
+    pub(crate) is_auxiliary: bool,
     /// It reads from a custom source, and not from the API server.
     pub(crate) has_custom_source: AtomicBool,
     pub(crate) started: AtomicBool,
@@ -97,6 +99,7 @@ impl Status {
         Status {
             subject: subject.into(),
             is_manual,
+            is_auxiliary: false,
             has_custom_source: AtomicBool::new(false),
             started: AtomicBool::new(false),
             synced: AtomicBool::new(false),

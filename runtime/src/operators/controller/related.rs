@@ -36,12 +36,19 @@ impl Related<'_> {
     /// Returns the informer of `spec` in the controller's namespaces, unless `spec` has its own. All shards share it.
     #[track_caller]
     pub(super) fn informer<T: Send + Sync + 'static>(&self, spec: InformerSpec<T>) -> InformerHandle<T> {
+        or_panic(self.try_informer(spec))
+    }
+
+    pub(super) fn try_informer<T: Send + Sync + 'static>(
+        &self,
+        spec: InformerSpec<T>,
+    ) -> Result<InformerHandle<T>, Error> {
         let extent = if spec.lacks_namespace() { self.extent() } else { Extent::Default };
         match extent {
-            Extent::Default => self.shared(spec),
-            Extent::Single(namespace) => self.shared(spec.namespace(namespace)),
-            Extent::Fixed(namespaces) => self.shared(confine(spec, namespaces)),
-            Extent::Fallback { parents, name } => or_panic(self.factory.informer_with_fallback(spec, parents, name)),
+            Extent::Default => self.factory.shared_informer(spec),
+            Extent::Single(namespace) => self.factory.shared_informer(spec.namespace(namespace)),
+            Extent::Fixed(namespaces) => self.factory.shared_informer(confine(spec, namespaces)),
+            Extent::Fallback { parents, name } => self.factory.informer_with_fallback(spec, parents, name),
         }
     }
 

@@ -71,6 +71,8 @@ pub(super) struct Gate {
     sources: Vec<SourceHandler>,
     /// Sources that were added to the running controller. They do not delay the start.
     pub(super) added: BTreeMap<u64, AddedSource>,
+    /// The handlers on auxiliary informers. They neither delay the start nor end the controller.
+    pub(super) auxiliary: Vec<Registration>,
     opened: bool,
     reported: bool,
     /// When a check first found it [stalled](Gate::is_stalled).
@@ -115,7 +117,7 @@ impl Gate {
     }
 
     pub(super) fn registrations(&self) -> Vec<Registration> {
-        self.sources.iter().map(|source| source.registration.clone()).collect()
+        self.sources.iter().map(|source| &source.registration).chain(&self.auxiliary).cloned().collect()
     }
 
     pub(super) fn added_caches(&self) -> Vec<Arc<dyn AnyCache>> {

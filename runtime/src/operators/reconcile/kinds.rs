@@ -1,5 +1,6 @@
 //! [`ChildKind`]: the cache of one kind of children, without its object type.
 
+use super::claims::Claims;
 use super::tracker::Tracker;
 use crate::clock::random_seed;
 use crate::error::Error;
@@ -34,6 +35,8 @@ pub(crate) struct ChildKind {
     pub(crate) cache: Arc<dyn AnyCache>,
     /// The keys to reconcile when an object changes that has no owner reference to them.
     pub(crate) waiting: Arc<Mutex<Dependencies>>,
+    /// Set for the StatefulSets of a `Reconciler`.
+    pub(crate) claims: Option<Claims>,
     pub(super) tracker: Arc<Tracker>,
     pub(super) objects: Box<dyn Objects>,
     is_metadata_only: bool,
@@ -71,6 +74,7 @@ pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) ->
         resource: resource.clone(),
         cache: informer.0.clone(),
         waiting: Arc::new(Mutex::new(Dependencies::new(random_seed()))),
+        claims: None,
         tracker: Arc::new(Tracker { resource, memory: Mutex::default(), is_explored, owner: OnceLock::new() }),
         objects: Box::new(informer.clone()),
         is_metadata_only: K::is_metadata_only(),

@@ -85,7 +85,7 @@ impl Sender<'_> {
                 Ok(Vec::new())
             }
             Request::Warn { reason, action, message } => {
-                self.warn(reason, action, &message).await;
+                self.warn(&reason, action, &message).await;
                 Ok(Vec::new())
             }
         }

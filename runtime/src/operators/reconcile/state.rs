@@ -12,7 +12,9 @@ use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
 use informer_core::__private::controller::Dependencies;
 use informer_core::__private::readiness::ReadinessRule;
-use informer_core::__private::reconcile::{Caches, ChildCache, ChildRef, FleetCache, Limitation, ParentMemory, Rules};
+use informer_core::__private::reconcile::{
+    Caches, ChildCache, ChildRef, ClaimCache, FleetCache, Limitation, ParentMemory, Rules,
+};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Resource};
@@ -120,6 +122,9 @@ impl OperatorState {
         }
         for kind in &self.kinds {
             remove(&mut kind.waiting.lock());
+            if let Some(claims) = &kind.claims {
+                claims.reads.remove_reads(key, &remove);
+            }
         }
     }
 
@@ -200,6 +205,10 @@ impl Caches for OperatorState {
 
     fn fleet(&self) -> Option<&dyn FleetCache> {
         Some(self.fleet.as_ref()?)
+    }
+
+    fn claims(&self, kind: usize) -> Option<&dyn ClaimCache> {
+        Some(self.kinds[kind].claims.as_ref()?)
     }
 
     fn install_changes(&self) -> u64 {

@@ -8,6 +8,7 @@ use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep,
 use crate::operator::children::created::Past;
 use crate::operator::children::note::{Note, Notes};
 use crate::operator::ready_notes::ReadyNotes;
+use crate::wire::rfc3339_seconds;
 use alloc::string::String;
 use serde_json::Value;
 
@@ -38,12 +39,18 @@ impl Apply<'_> {
         let is_lost = self.has_existed() || self.is_noted_in(&notes) || self.is_reported_lost(parent);
         if !is_lost || notes.permits_creation(&self.note_name()) {
             self.creation = Creation::Allowed;
+            self.parent_created = parent["metadata"]["creationTimestamp"].as_str().and_then(rfc3339_seconds);
             return self.decide();
         }
         self.creation = Creation::Forbidden;
         self.remember_existence();
         // The child may only be missing from the cache.
         self.read()
+    }
+
+    /// The Unix time of the parent's creation, if the next apply creates a Secret that cannot be generated again.
+    pub(crate) fn generates_secret_for(&self) -> Option<u64> {
+        self.parent_created.filter(|_| self.stored().is_null() && self.desired.is_secret() && self.is_irreplaceable())
     }
 
     /// True if the child cannot be replaced, and the parent is known to have had it.

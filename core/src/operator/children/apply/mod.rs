@@ -93,6 +93,8 @@ pub struct Apply<'a> {
     job: JobHistory,
     templates: TemplateHashes,
     creation: Creation,
+    /// The Unix time of the parent's creation, once that of the child is allowed.
+    parent_created: Option<u64>,
     /// The values in the parent's note about the child.
     noted: Option<Carried>,
     effort: Effort,
@@ -234,6 +236,7 @@ impl<'a> Apply<'a> {
             known: Known::default(),
             job: JobHistory::Unknown,
             creation: Creation::Unchecked,
+            parent_created: None,
             noted,
             effort: Effort::default(),
             rehearsal: None,
@@ -292,6 +295,11 @@ impl<'a> Apply<'a> {
     /// The child that is applied.
     pub fn desired(&self) -> &Desired {
         &self.desired
+    }
+
+    /// The child as it was last seen, or null.
+    pub(crate) fn stored(&self) -> &Value {
+        self.stored.object()
     }
 
     /// The hash by which a rollout recognizes the desired contents. Call it after [`start`](Self::start).

@@ -13,11 +13,16 @@ impl Case<'_> {
         if matches!(event, RolloutEvent::MayRollOut) && self.only_skips_a_child() {
             return allowed;
         }
-        if let Some(phase) = self.phase_without_new_slot() {
+        // A released parent would otherwise be admitted and give up again in each reconcile.
+        let may_enter = |phase: &RolloutPhase| !self.parent.has_deleted_claim || !phase.is_changing();
+        if let Some(phase) = self.phase_without_new_slot().filter(may_enter) {
             return self.go_on(phase);
         }
         if matches!(event, RolloutEvent::Write(write) if self.is_repair(write)) {
             return allowed;
+        }
+        if self.parent.has_deleted_claim {
+            return self.end_without_slot();
         }
         let notes = self.waiting_notes(event);
         let is_ready = self.is_ready(&notes);

@@ -22,6 +22,13 @@ impl Case<'_> {
         }
     }
 
+    /// The parent waits for an administrator, and says nothing about the revision, so the others go on.
+    pub(super) fn end_without_slot(&mut self) -> Decision {
+        self.slots.dequeue(self.key);
+        self.slots.set_holding(self.key, None);
+        if self.changing().is_some() { self.give_up_slot(false) } else { self.end(&RolloutEnding::Paused) }
+    }
+
     /// The parent has completed this revision.
     fn end_at_revision(&mut self, ending: &RolloutEnding) -> Decision {
         if self.relapses(ending) {

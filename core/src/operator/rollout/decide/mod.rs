@@ -41,6 +41,7 @@ impl RolloutRules {
     ) -> Decision {
         let mut case = Case { rules: self, key, parent, slots, cache, now };
         let decision = match event {
+            RolloutEvent::End(_) if parent.has_deleted_claim => case.end_without_slot(),
             RolloutEvent::End(ending) => case.end(ending),
             RolloutEvent::MayRollOut | RolloutEvent::Write(_) | RolloutEvent::Prune => case.request(event),
         };

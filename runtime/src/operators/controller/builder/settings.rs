@@ -17,6 +17,7 @@ use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
 use crate::informer::{AnyCache, InformerHandle, InformerSpec};
 use crate::observe::Observed;
+use crate::reconcile::claims::Claims;
 use crate::reconcile::fleet::Fleet;
 use crate::reconcile::kinds::{ChildKind, child_kind};
 use crate::reconcile::read_source::{ReadSource, Stamp};
@@ -207,6 +208,12 @@ impl Settings {
         sources.insert(0, source);
         let signal = Arc::new(Signal::new());
         let caches = sources.iter().map(|source| Arc::clone(&source.cache)).collect();
+        for claims in operator.iter().flat_map(|state| &state.kinds).filter_map(|kind| kind.claims.as_ref()) {
+            let reads = Arc::clone(&claims.reads);
+            let source = PlannedSource::new(&claims.informer, |informer, sink| reads.attach(informer, sink));
+            // The name of its resource would say that the reconciler runs for the claims that it reads itself.
+            sources.push(PlannedSource { name: "claims".into(), ..source });
+        }
         let state = ControllerState::new(
             Controller::new(self.controller_config(workers)),
             Admission::new(self.own_writes_timeout.unwrap_or_default()),
@@ -317,6 +324,9 @@ impl Settings {
             return None;
         }
         let rules = Rules::new(primary.scope().resource.clone(), self.policy.take(), self.writes_generation);
+        for kind in self.kinds.iter_mut().filter(|kind| rules.watches_claims_of(&kind.resource)) {
+            kind.claims = claims_beside(factory, &kind.cache);
+        }
         let primary = Arc::downgrade(primary);
         let running = factory.controllers().into_iter().filter(|other| !other.is_stopping());
         let mut others = running.filter_map(|other| other.scope.operator.upgrade());
@@ -358,19 +368,37 @@ impl PlannedSource {
     }
 }
 
+/// Watches the claims in the namespaces of `sets`. `None` unless those come from the server of `factory`.
+fn claims_beside(factory: &FactoryCore, sets: &Arc<dyn AnyCache>) -> Option<Claims> {
+    if sets.kind_use().is_none() || !factory.registry().caches().iter().any(|own| Arc::ptr_eq(own, sets)) {
+        return None;
+    }
+    let mut spec = InformerSpec::new();
+    spec.is_auxiliary = true;
+    let informer = Related { factory, primary: Arc::clone(sets), namespaces: None }.try_informer(spec).ok()?;
+    Some(Claims { reads: ReadSource::new(&informer), informer })
+}
+
 /// Attaches the sources, of which the first is the primary one, and returns their handler loops.
 fn attach_sources(core: &Arc<ControllerCore>, planned: Vec<PlannedSource>) -> Vec<Box<dyn HandlerLoop>> {
     let mut sources = Vec::new();
+    let mut auxiliary = Vec::new();
     let mut loops = Vec::new();
     for (planned, trigger) in planned.into_iter().zip(PRIMARY..) {
         let sink = Sink { core: Arc::clone(core), trigger, added: None, waiting: None };
         let (source, handler) = (planned.attach)(sink);
-        sources.push(source);
+        if planned.cache.status().is_auxiliary {
+            auxiliary.push(source.registration().clone());
+        } else {
+            sources.push(source);
+        }
         loops.push(handler);
     }
     for source in &sources {
         source.registration().add_listener(Arc::clone(&core.signal));
     }
-    *core.gate.lock() = Gate::new(sources);
+    let mut gate = Gate::new(sources);
+    gate.auxiliary = auxiliary;
+    *core.gate.lock() = gate;
     loops
 }

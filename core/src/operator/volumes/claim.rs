@@ -1,0 +1,110 @@
+//! [`Claim`]: what is kept of a PersistentVolumeClaim, and which claims belong to a child.
+
+use crate::escape::ShellWord;
+use crate::object::{Key, Resource};
+use crate::operator::field_mask::FieldMask;
+use crate::operator::json::{items, text};
+use crate::wire::rfc3339_seconds;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde_json::Value;
+
+/// The resource of claims.
+pub const CLAIMS: Resource = Resource::namespaced("", "v1", "persistentvolumeclaims", "PersistentVolumeClaim");
+pub(crate) const STATEFUL_SETS: Resource = Resource::namespaced("apps", "v1", "statefulsets", "StatefulSet");
+
+/// Bounds the claims that are checked for one StatefulSet, and those that are recorded for one parent.
+pub(super) const MAX_CLAIMS: usize = 512;
+
+const TIMESTAMPS: FieldMask =
+    FieldMask(&[("creationTimestamp", FieldMask::ALL), ("deletionTimestamp", FieldMask::ALL)]);
+
+/// What the rules read of a StatefulSet.
+pub(crate) const SET_FIELDS: FieldMask = FieldMask(&[("metadata", TIMESTAMPS), ("spec", FieldMask::ALL)]);
+
+/// Keeps the volume when its claim goes, and reserves it for the next claim of the same name.
+const RESERVATION: &str = r#"{"spec":{"persistentVolumeReclaimPolicy":"Retain","claimRef":{"uid":null}}}"#;
+
+/// A claim that has a volume.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Claim {
+    pub(crate) volume: String,
+    /// In seconds since the Unix epoch.
+    pub(crate) created: u64,
+    pub(crate) is_terminating: bool,
+}
+
+impl Claim {
+    /// What [`read`](Self::read) needs.
+    pub const FIELDS: FieldMask = FieldMask(&[
+        ("metadata", TIMESTAMPS),
+        ("spec", FieldMask(&[("volumeName", FieldMask::ALL)])),
+        ("status", FieldMask(&[("phase", FieldMask::ALL)])),
+    ]);
+
+    /// `None` for a claim that was never bound. One that is being rescued has the phase `Lost`, and still counts.
+    pub fn read(claim: &Value) -> Option<Self> {
+        let volume = claim["spec"]["volumeName"].as_str().filter(|_| claim["status"]["phase"] != "Pending")?;
+        Some(Claim {
+            volume: volume.into(),
+            created: rfc3339_seconds(text(&claim["metadata"]["creationTimestamp"]))?,
+            is_terminating: claim["metadata"]["deletionTimestamp"].is_string(),
+        })
+    }
+}
+
+/// The name of a claim, and of the StatefulSet and Pod that use it.
+#[derive(Clone, Debug)]
+pub(crate) struct ClaimUse {
+    pub(crate) key: Key,
+    set: String,
+    pod: String,
+}
+
+pub(crate) fn is_stateful_set(resource: &Resource) -> bool {
+    resource.group == STATEFUL_SETS.group && resource.plural == STATEFUL_SETS.plural
+}
+
+/// The claims of the Pods that a StatefulSet wants. They are found by name, because a restored claim may have no labels.
+pub(crate) fn claims_of(key: &Key, set: &Value) -> Vec<ClaimUse> {
+    let spec = &set["spec"];
+    let first = spec["ordinals"]["start"].as_u64().unwrap_or(0);
+    let ordinals = first..first.saturating_add(spec["replicas"].as_u64().unwrap_or(1));
+    let claims = ordinals.take(MAX_CLAIMS).flat_map(|ordinal| {
+        items(&spec["volumeClaimTemplates"]).iter().map(move |template| {
+            let pod = format!("{}-{ordinal}", key.name());
+            let name = format!("{}-{pod}", text(&template["metadata"]["name"]));
+            ClaimUse { key: Key::new(key.namespace(), &name), set: key.name().into(), pod }
+        })
+    });
+    claims.take(MAX_CLAIMS).collect()
+}
+
+/// Explains how to save the volumes of the first Pod that has a deleted claim. `None` if there is no such Pod.
+pub(crate) fn rescue<'a>(claims: impl IntoIterator<Item = &'a (ClaimUse, Claim)>) -> Option<String> {
+    let deleted: Vec<_> = claims.into_iter().filter(|(_, claim)| claim.is_terminating).collect();
+    let (ClaimUse { key, set, pod }, _) = deleted.first()?;
+    // The Pod takes all of its deleted claims with it.
+    let of_pod = deleted.iter().filter(|(other, _)| other.pod == *pod);
+    let volumes: Vec<String> = of_pod.map(|(_, claim)| format!("{}", ShellWord(&claim.volume))).collect();
+    let others = if volumes.len() < deleted.len() { ". Once that Pod is ready, rescue the next one" } else { "" };
+    Some(format!(
+        "StatefulSet {set}: the claim {} is being deleted, so Pod {pod} loses its data when it is replaced. To keep the \
+         data, run `kubectl patch pv {} -p {}` and then `kubectl delete pod {} -n {}`. To discard it, only delete the \
+         Pod{others}",
+        key.name(),
+        volumes.join(" "),
+        ShellWord(RESERVATION),
+        ShellWord(pod),
+        ShellWord(key.namespace()),
+    ))
+}
+
+/// True if the object with this uid owns a claim, or a StatefulSet with claim templates, in a `list` of `resource`.
+pub(crate) fn owns_volumes(uid: &str, resource: &Resource, list: &Value) -> bool {
+    items(&list["items"]).iter().any(|object| {
+        let has_volumes = !is_stateful_set(resource) || !items(&object["spec"]["volumeClaimTemplates"]).is_empty();
+        has_volumes && items(&object["metadata"]["ownerReferences"]).iter().any(|owner| owner["uid"] == uid)
+    })
+}

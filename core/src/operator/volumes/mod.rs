@@ -1,0 +1,15 @@
+//! Decides whether the data of a StatefulSet is in danger: a claim is being deleted, has another volume, or is older than its
+//! password.
+//!
+//! Each finding needs a claim that exists, so a cache that is empty or incomplete raises no alarm.
+
+mod claim;
+mod generated;
+mod record;
+#[cfg(test)]
+mod tests;
+
+pub use claim::{CLAIMS, Claim};
+pub(crate) use claim::{ClaimUse, SET_FIELDS, STATEFUL_SETS, claims_of, is_stateful_set, owns_volumes, rescue};
+pub(crate) use generated::{GENERATED, Generated, NewSecret, SECRET_FIELDS};
+pub(crate) use record::{ACCEPTED, RECORD_FIELDS, VolumeRecord};

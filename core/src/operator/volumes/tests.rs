@@ -1,0 +1,66 @@
+use super::*;
+use crate::object::Key;
+use alloc::format;
+use alloc::vec::Vec;
+use serde_json::{Value, json};
+
+fn key() -> Key {
+    Key::new("shop", "db")
+}
+
+fn set(replicas: u32, templates: &[&str]) -> Value {
+    let templates = Vec::from_iter(templates.iter().map(|name| json!({"metadata": {"name": name}})));
+    json!({"spec": {"replicas": replicas, "volumeClaimTemplates": templates}})
+}
+
+fn claims(set: &Value, is_terminating: bool) -> Vec<(ClaimUse, Claim)> {
+    let bound = |(index, name)| (name, Claim { volume: format!("pv-{index}"), created: 0, is_terminating });
+    claims_of(&key(), set).into_iter().enumerate().map(bound).collect()
+}
+
+#[test]
+fn rescue_keeps_every_volume_of_the_pod_that_it_deletes() {
+    let mut set = set(2, &["data", "wal"]);
+    set["spec"]["ordinals"]["start"] = 5.into();
+    let message = rescue(&claims(&set, true)).unwrap();
+    assert!(message.contains("patch pv pv-0 pv-1 -p '{") && message.contains("delete pod db-5 -n shop"), "{message}");
+    assert!(message.ends_with("rescue the next one"), "{message}");
+    assert_eq!(rescue(&claims(&set, false)), None);
+}
+
+#[test]
+fn volume_record_has_format_1() {
+    let mut record = VolumeRecord::parse("", "uid");
+    record.observe(&key(), &set(1, &["data"]), &claims(&set(1, &["data"]), false));
+    let message = record.message().unwrap();
+    assert_eq!(message, "GOLDEN");
+    assert_eq!(VolumeRecord::parse(&format!("{message} later"), "uid").message(), record.message());
+    assert_eq!(VolumeRecord::parse(&message, "restored").message(), None);
+    assert_eq!(VolumeRecord::parse(&message.replacen('1', "2", 1), "uid").message(), None);
+}
+
+#[test]
+fn volume_record_fits_a_condition() {
+    let huge = set(u32::MAX, &["data", "wal"]);
+    let mut record = VolumeRecord::parse("", "uid");
+    record.observe(&key(), &huge, &claims(&huge, false));
+    assert_eq!(record.message().unwrap().len(), 13_834);
+}
+
+#[test]
+fn generated_secret_is_judged_by_its_note_and_not_by_its_restore() {
+    let note = Generated { at: 600, parent_created: 300, predecessors: ["old".into()].into() }.text();
+    assert_eq!(note, "1 1970-01-01T00:10:00Z 1970-01-01T00:05:00Z old");
+    let mut secret =
+        json!({"metadata": {"creationTimestamp": "2026-01-01T00:00:00Z", "annotations": {GENERATED: note}}});
+    let judge = |secret: &Value, created, is_old_required| {
+        NewSecret::judge(secret, &Claim { volume: "pv".into(), created, is_terminating: false }, |_| is_old_required)
+    };
+    assert_eq!(judge(&secret, 601, false), None);
+    assert_eq!(judge(&secret, 599, true), None);
+    assert_eq!(judge(&secret, 300, true), Some(NewSecret::Added));
+    assert_eq!(judge(&secret, 299, true), Some(NewSecret::InheritsClaim));
+    assert_eq!(judge(&secret, 599, false), Some(NewSecret::Replaces("old".into())));
+    secret["metadata"]["ownerReferences"] = json!([{"controller": true}]);
+    assert_eq!(judge(&secret, 299, false), Some(NewSecret::Added));
+}

@@ -1,9 +1,10 @@
 //! [`Prune`]: deletes the children that a reconcile does not want.
 //!
 //! ```text
-//! Examining ─► Gating ─► FindingVolumes ─► ConfirmingParent ─► Deleting, Patching ─► RemovingNotes ─► Ending
-//!                                                                ▲ └─ conflict ─► Rereading ─┐
-//!                                                                └───────────────────────────┘
+//! Examining ─► Gating ─► FindingVolumes ─► ListingPods
+//!    ─► ConfirmingParent ─► Deleting, Patching ─► RemovingNotes ─► Ending
+//!                             ▲ └─ conflict ─► Rereading ─┐
+//!                             └───────────────────────────┘
 //! ```
 
 use super::caches::{ChildRef, Unwanted};
@@ -13,6 +14,7 @@ use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::memory::Spared;
+use super::pod_inputs::KeepPodInputs;
 use super::retention::{PruneCandidate, retain};
 use super::rollout::AskRollout;
 use crate::object::Key;
@@ -44,6 +46,7 @@ enum State {
     Examining(usize),
     Gating(Option<AskRollout>),
     FindingVolumes(Box<FindVolumes>),
+    ListingPods(KeepPodInputs),
     ConfirmingParent,
     Deleting {
         reason: String,
@@ -110,7 +113,7 @@ impl Prune {
             (None, None) => Ok(State::Ending(None)),
             (None, Some(id)) => {
                 let kind = &machine.caches.resource(id).kind;
-                Err(Failure::TryAgain(format!("waiting for {kind} {}, which is being deleted", id.key)))
+                Err(machine.run.await_deletion(format!("waiting for {kind} {}, which is being deleted", id.key)))
             }
         }
     }
@@ -186,6 +189,10 @@ impl Procedure for Prune {
                         candidate.owns_volumes = owners.contains(&candidate.uid);
                     }
                     retain(machine, &mut self.candidates)?;
+                    State::ListingPods(KeepPodInputs::start(machine, &mut self.candidates)?)
+                }
+                State::ListingPods(inputs) => {
+                    ready!(inputs.advance(machine, &mut self.candidates))?;
                     self.settle(machine)?
                 }
                 State::ConfirmingParent => {

@@ -2,5 +2,6 @@
 
 mod claims;
 mod namespace;
+mod pods;
 mod postgres;
 mod restarts;

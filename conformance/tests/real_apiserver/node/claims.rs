@@ -11,6 +11,8 @@ use serde_json::{Value, json};
 use std::process::Command;
 
 /// The database `NAME` gets the Secret `NAME{suffix}-password`. The oracle reads the one without a suffix.
+///
+/// Only the releases after the first replace stuck Pods.
 fn release(namespace: &Namespace, version: &'static str, image: &'static str, suffix: &'static str) -> Operator {
     namespace.operator(version).controller(move |dbs: Controller<Db>| {
         let rollout = Rollout::new(version).max_parents(1);

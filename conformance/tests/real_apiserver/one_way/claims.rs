@@ -45,15 +45,10 @@ struct Shop {
 }
 
 impl Shop {
-    fn empty() -> Shop {
-        let mut shop = Shop { site: Site::simulated(), running: None };
-        shop.release("v1");
-        shop
-    }
-
     /// It has the ready database `a`, on the volume `first`.
     fn with(spec: Value) -> Shop {
-        let shop = Shop::empty();
+        let mut shop = Shop { site: Site::simulated(), running: None };
+        shop.release("v1");
         shop.site.create("a", spec);
         shop.bind("data-a-0", "first", PAST);
         shop.assert_silent();
@@ -325,8 +320,7 @@ fn only_a_set_that_is_recreated_with_its_claims_is_disposable() {
 #[test]
 fn new_secret_that_is_no_password_gets_a_warning_at_most() {
     let shop = Shop::with(json!({"secret": "session"}));
-    shop.site.edit("a", json!({"secret": "token"}));
-    shop.settle();
+    shop.edit(json!({"secret": "token"}));
     shop.site.cluster.delete("secrets", "shop/session").unwrap();
     shop.assert_reasons("Ready", Some("NewSecret"));
     shop.accept_secret("token");
@@ -335,11 +329,10 @@ fn new_secret_that_is_no_password_gets_a_warning_at_most() {
 
 #[test]
 fn new_password_beside_an_inherited_claim_outlasts_a_crash_and_a_new_parent() {
-    let mut shop = Shop::empty();
-    shop.bind("data-a-0", "first", PAST);
-    // The write that follows the Secret's, and all later ones.
-    shop.site.cluster.inject(Fault::fail(503).method("PATCH").resource("dbs").nth(2).always());
-    shop.site.create("a", json!({"secret": "password"}));
+    let mut shop = Shop::with(json!({"end": "empty"}));
+    // The Secret is stored, and nothing about it reaches the parent.
+    shop.site.cluster.inject(Fault::fail(503).method("PATCH").resource("dbs").always());
+    shop.site.edit("a", json!({"secret": "password", "end": null}));
     until("the Secret", || !shop.site.get("secrets", "password").is_null());
     shop.stop();
     shop.site.cluster.clear_faults();
@@ -352,6 +345,23 @@ fn new_password_beside_an_inherited_claim_outlasts_a_crash_and_a_new_parent() {
     shop.assert_reasons("NewPassword", Some("NewPassword"));
     shop.accept_secret("password");
     shop.assert_reasons("Ready", None);
+}
+
+#[test]
+fn explorer_finds_no_fault_in_the_protection_of_claims() {
+    const DB: &str = "{apiVersion: example.com/v1, kind: Db, metadata: {name: a}, spec: {secret: password}}";
+    const CLAIM: &str =
+        "{apiVersion: v1, kind: PersistentVolumeClaim, spec: {volumeName: first}, status: {phase: Bound},
+        metadata: {name: data-a-0, finalizers: [example.com/pod]}}";
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let _entered = runtime.enter();
+    let declare = |dbs| declare(dbs).manages_kind::<Secret>().reconcile(|db, cx| reconcile(db, cx, "v1"));
+    let explorer =
+        informer_testkit::Explorer::operator(&Operator::new("db-operator", "1").crd(crd()).controller(declare))
+            .step("create", |cluster| cluster.apply(DB))
+            .step("bind", |cluster| cluster.apply(CLAIM))
+            .step("delete the claim", |cluster| cluster.delete(CLAIMS, "data-a-0"));
+    explorer.skip("failed-read").skip("conflict").skip("long-crash").run().unwrap().assert_clean();
 }
 
 /// Names the kind of another operator, which the controller manages as `DynamicObject`.
@@ -399,7 +409,7 @@ fn custom_child_that_owns_volumes_is_pruned_only_if_that_is_allowed() {
     site.cluster.wait_idle(running.factory()).unwrap();
     let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}});
     let mut set = stateful_set("set", "v1", "set");
-    set["spec"]["volumeClaimTemplates"] = json!([claim]);
+    set["spec"]["volumeClaimTemplates"] = json!([{"metadata": {"name": "data"}}]);
     for (engine, object) in [("claim", claim), ("set", set), ("stateless", stateful_set("stateless", "v1", "set"))] {
         site.cluster.apply(&owned_by(&site.get("engines", engine), object).to_string()).unwrap();
     }

@@ -63,12 +63,12 @@ impl VolumeRecord {
     pub(crate) fn observe(&mut self, key: &Key, object: &Value, claims: &[(ClaimUse, Claim)]) {
         let set = short_hash(key.as_str());
         let spec = &object["spec"];
-        let is_only_stopped =
-            spec["replicas"] == 0 && spec["persistentVolumeClaimRetentionPolicy"]["whenScaled"] != "Delete";
+        let deletes_claims = spec["persistentVolumeClaimRetentionPolicy"]["whenScaled"] == "Delete";
+        let is_only_stopped = spec["replicas"] == 0 && !deletes_claims;
         let wanted: BTreeSet<u32> = claims_of(key, object).iter().map(|it| short_hash(it.key.as_str())).collect();
         self.by_claim.retain(|claim, entry| entry.set != set || is_only_stopped || wanted.contains(claim));
-        // A deleted claim that is not recorded yet may be left from a scale-down, or from an earlier parent.
-        for (name, claim) in claims.iter().filter(|(_, claim)| !claim.is_terminating) {
+        // A deleted claim that is not recorded yet may be left from a scale-down.
+        for (name, claim) in claims.iter().filter(|(_, claim)| !(claim.is_terminating && deletes_claims)) {
             if self.by_claim.len() < MAX_CLAIMS {
                 let entry = Entry { set, volume: short_hash(&claim.volume) };
                 self.by_claim.entry(short_hash(name.key.as_str())).or_insert(entry);

@@ -33,7 +33,7 @@ fn volume_record_has_format_1() {
     let mut record = VolumeRecord::parse("", "uid");
     record.observe(&key(), &set(1, &["data"]), &claims(&set(1, &["data"]), false));
     let message = record.message().unwrap();
-    assert_eq!(message, "GOLDEN");
+    assert_eq!(message, "1 1a40c977 7529136a/8a1ca627=84983a2b");
     assert_eq!(VolumeRecord::parse(&format!("{message} later"), "uid").message(), record.message());
     assert_eq!(VolumeRecord::parse(&message, "restored").message(), None);
     assert_eq!(VolumeRecord::parse(&message.replacen('1', "2", 1), "uid").message(), None);

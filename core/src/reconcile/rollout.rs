@@ -158,6 +158,10 @@ impl AskRollout {
         let Some(state) = &self.decision.write else { return Ok(State::Decided) };
         let patch = state.patch(&live, fleet.rules().condition_type(), machine.clocks.unix.as_secs());
         live["status"]["conditions"] = patch["status"]["conditions"].clone();
+        // They do not show this write yet, so the status of a new parent would count as its CRD's default, and be dropped.
+        if let Some(metadata) = live["metadata"].as_object_mut() {
+            metadata.remove("managedFields");
+        }
         if !fleet.can_cache(&live, state) {
             return self.not_written(machine, not_kept(machine, "the parent's type"));
         }

@@ -63,6 +63,19 @@ fn new_parent_costs_two_writes_and_an_edit_one() {
     assert_complete(&site, "a");
 }
 
+#[test]
+fn new_parent_without_a_finalizer_costs_two_writes() {
+    let site = Site::simulated();
+    let running =
+        site.run(&site.operator().controller(|dbs| declare(dbs).rollout(Rollout::new("v1")).reconcile(reconcile)));
+    let writes = count(&site, "PATCH", || {
+        site.create("a", json!({"replicas": 1}));
+        site.cluster.wait_idle(running.factory()).unwrap();
+    });
+    assert_eq!(writes, 2);
+    assert_complete(&site, "a");
+}
+
 fn edit_is_reported_while_the_parent_cannot_be_read(site: &Site) {
     let _running = site.run(&operator(site));
     site.create("a", json!({"replicas": 1}));

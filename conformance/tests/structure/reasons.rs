@@ -37,9 +37,8 @@ fn computed(source: &str, argument: &str) -> Vec<String> {
         }
         "obstacle_reason" => names_in("let (obstacle_reason, ", "let command"),
         // These pass on a reason that was given elsewhere.
-        "reason" | "&reason" | "reason.into()" | "warning.reason()" | "&self.reason" | "&readiness.reason" => {
-            Vec::new()
-        }
+        "reason" | "&reason" | "reason.into()" | "warning.reason()" | "why.reason()" | "&self.reason"
+        | "&readiness.reason" => Vec::new(),
         _ if argument.starts_with(r#"{"type": "string""#) => Vec::new(), // the schema of a condition
         _ => panic!("this test does not know which reasons `{argument}` can be"),
     }

@@ -11,6 +11,7 @@ use super::failure::{ErrorClass, Failure};
 use super::io::{Notice, Request, decode_masked};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::state::Admission;
+use super::volumes::Volumes;
 use crate::object::Version;
 use crate::operator::children::PatchFormat;
 use crate::operator::json::text;
@@ -89,7 +90,7 @@ impl AskRollout {
             return Ok(None);
         }
         let ending = RolloutEnding::Complete {
-            readiness: machine.readiness()?,
+            readiness: Volumes::of(machine).replaced_password(machine).map_or_else(|| machine.readiness(), Ok)?,
             has_skipped: machine.run.children.only_skipped().next().is_some(),
             is_untouched: machine.run.turn.is_untouched && machine.run.children.leftover.is_none(),
         };
@@ -157,6 +158,10 @@ impl AskRollout {
         let Some(state) = &self.decision.write else { return Ok(State::Decided) };
         let patch = state.patch(&live, fleet.rules().condition_type(), machine.clocks.unix.as_secs());
         live["status"]["conditions"] = patch["status"]["conditions"].clone();
+        // They do not show this write yet, so the status of a new parent would count as its CRD's default, and be dropped.
+        if let Some(metadata) = live["metadata"].as_object_mut() {
+            metadata.remove("managedFields");
+        }
         if !fleet.can_cache(&live, state) {
             return self.not_written(machine, not_kept(machine, "the parent's type"));
         }
@@ -294,6 +299,7 @@ fn decide(
 ) -> Result<Decision, Failure> {
     let parent = machine.parent;
     let mut candidate = candidate(machine, fleet, object);
+    candidate.has_deleted_claim = Volumes::of(machine).deleted_claim(machine).is_some();
     if source == ReadFrom::Server || !fleet.rules().is_current(&candidate) {
         describe(machine, &mut candidate)?;
     }

@@ -28,3 +28,7 @@ pub(crate) fn capture_warnings() {
 pub(crate) fn count(warning: &str) -> usize {
     LOG.lock().unwrap().matches(warning).count()
 }
+
+pub(crate) fn lines_with(words: &[&str]) -> Vec<String> {
+    LOG.lock().unwrap().lines().filter(|line| words.iter().all(|word| line.contains(word))).map(String::from).collect()
+}

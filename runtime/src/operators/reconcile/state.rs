@@ -14,7 +14,9 @@ use crate::sync::{Arc, Mutex, OnceLock, Weak};
 use informer_core::__private::controller::Dependencies;
 use informer_core::__private::readiness::ReadinessRule;
 use informer_core::__private::reconcile::SharedPace;
-use informer_core::__private::reconcile::{Caches, ChildCache, ChildRef, FleetCache, Limitation, ParentMemory, Rules};
+use informer_core::__private::reconcile::{
+    Caches, ChildCache, ChildRef, ClaimCache, FleetCache, Limitation, ParentMemory, Rules,
+};
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::{Duration, Time};
 use informer_core::{Key, Resource};
@@ -123,6 +125,9 @@ impl OperatorState {
         }
         for kind in &self.kinds {
             remove(&mut kind.waiting.lock());
+            if let Some(claims) = &kind.claims {
+                claims.reads.remove_reads(key, &remove);
+            }
         }
     }
 
@@ -207,6 +212,10 @@ impl Caches for OperatorState {
 
     fn has_foreign_parents(&self) -> bool {
         self.limitations.lock().contains(&Limitation::ForeignReady)
+    }
+
+    fn claims(&self, kind: usize) -> Option<&dyn ClaimCache> {
+        Some(self.kinds[kind].claims.as_ref()?)
     }
 
     /// In the explorer, a timer would run the parent and so hide a missing watch.

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! Complete ──────────────────► Pruning ───┐
-//! AwaitingRollout ───────────► Restoring ─┼─► Diagnosing ─► Publishing ─► verdict
+//! AwaitingRollout ───────────► Restoring ─┼─► ReadingRecord ─► Diagnosing ─► Publishing ─► verdict
 //! Waiting, Paused or Failed ─► Ending ────┘
 //! a cleanup that is complete or given up ─► Warning ─► RemovingFinalizers ─► done
 //! ```
@@ -20,6 +20,7 @@ use super::publish::Publish;
 use super::repairs::RestoreChildren;
 use super::rollout::AskRollout;
 use super::state::Task;
+use super::volumes::Volumes;
 use crate::controller::Verdict;
 use crate::controller::ending::{AfterCleanup, Conclusion, ReconcileFacts};
 use crate::controller::outcome::message_mut;
@@ -46,7 +47,8 @@ enum State<'a> {
     /// Holds the parent whose finalizers are removed next.
     Warning(Obj<DynamicObject>),
     RemovingFinalizers,
-    /// Holds the readiness of the children.
+    /// These two hold the readiness of the children.
+    ReadingRecord(Option<Readiness>),
     Diagnosing(Option<Diagnose>, Option<Readiness>),
     Publishing(Publish<'a>),
     Done(Verdict),
@@ -116,6 +118,13 @@ impl<'a> Conclude<'a> {
                 machine.memory.failing_since = failing_since.or(Some(machine.clocks.now));
             }
         }
+        if Volumes::needs_stored_record(machine, self.cached) {
+            return machine.send(Request::ReadParent, State::ReadingRecord(children));
+        }
+        self.diagnose(machine, children)
+    }
+
+    fn diagnose(&self, machine: &mut Machine<'_>, children: Option<Readiness>) -> State<'a> {
         State::Diagnosing(Diagnose::start(machine, self.cached, &self.conclusion, children.as_ref()), children)
     }
 }
@@ -140,6 +149,13 @@ impl Procedure for Conclude<'_> {
                     Ok(_) => return Poll::Ready(Ok(Verdict::Done)),
                     Err(failure) => Err(failure),
                 },
+                State::ReadingRecord(children) => {
+                    let mut parent = ready!(machine.stored_parent())?.unwrap_or_default();
+                    machine.memory.hidden_conditions = Some(parent["status"]["conditions"].take().into());
+                    let children = children.take();
+                    self.state = self.diagnose(machine, children);
+                    continue;
+                }
                 State::Diagnosing(diagnose, children) => {
                     let cause = ready!(diagnose.advance(machine)).unwrap_or_default();
                     let publish = Publish::start(machine, self.cached, &self.conclusion, children.take(), cause);

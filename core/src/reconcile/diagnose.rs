@@ -7,6 +7,7 @@
 use super::caches::{Cached, ChildRef, ChildState};
 use super::io::{Notice, Request};
 use super::machine::{Machine, Outcome, Procedure};
+use super::volumes::Volumes;
 use crate::controller::ending::Conclusion;
 use crate::object::Condition;
 use crate::operator::Readiness;
@@ -53,6 +54,10 @@ impl Diagnose {
         }
         let unready =
             if children.is_some_and(Readiness::is_ready) { VecDeque::new() } else { unready_workloads(machine) };
+        // A cause may advise deleting a Pod, which must not precede the rescue of its volume.
+        if !unready.is_empty() && Volumes::of(machine).deleted_claim(machine).is_some() {
+            return None;
+        }
         for record in &mut machine.memory.children {
             if let Some(inquiry) = &mut record.inquiry
                 && unready.iter().all(|child| child.id != record.id)

@@ -139,7 +139,7 @@ impl<'a> Machine<'a> {
 
     /// Requests a warning Event, unless the parent has had the same one recently.
     pub(super) fn warn<S>(&mut self, reason: &str, message: String, state: S) -> S {
-        let is_due = !self.run.is_plan && self.memory.warnings.admit(self.clocks.now, &message);
+        let is_due = !self.run.is_plan && self.memory.warnings.admit(self.clocks.now, reason, &message);
         if is_due {
             self.send(Request::Warn { reason: reason.into(), action: "Reconcile", message }, state)
         } else {

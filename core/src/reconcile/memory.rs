@@ -12,6 +12,7 @@ use crate::time::{Duration, Time};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
+use serde_json::Value;
 
 /// Bounds the deleted children that are kept for a parent whose reconciler does not prune.
 const MAX_DELETED: usize = 32;
@@ -23,6 +24,8 @@ pub struct ParentMemory {
     pub(super) children: Vec<ChildRecord>,
     pub(super) created: CreatedChildren,
     pub(super) status: Option<StatusRecord>,
+    /// The conditions on the server, if they hold records and the cached type does not show them.
+    pub(super) hidden_conditions: Option<Box<Value>>,
     pub(super) status_fight: StatusFight,
     pub(super) progress_delay: ProgressDelay,
     pub(super) unsaved: Option<Box<UnsavedReport>>,

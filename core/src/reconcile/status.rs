@@ -265,6 +265,9 @@ impl WriteStatus {
 
     /// Returns the fields that the server has dropped.
     fn stored(&mut self, machine: &mut Machine<'_>) -> DroppedFields {
+        if let Some(conditions) = &mut machine.memory.hidden_conditions {
+            (**conditions).clone_from(&self.live["status"]["conditions"]);
+        }
         let dropped = self.write.dropped_fields(&self.live, &machine.rules.parents);
         if dropped.is_empty() || !machine.rules.concludes {
             self.remember_settled(machine, Some(StatusDigest::of(&self.live)));

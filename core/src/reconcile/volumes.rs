@@ -16,7 +16,7 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const SECRETS: Resource = Resource::namespaced("", "v1", "secrets", "Secret");
 
@@ -80,13 +80,22 @@ impl Volumes {
         self.new_secret(machine).filter(|(why, _)| matches!(why, NewSecret::Replaces(_))).map(|(_, finding)| finding)
     }
 
+    /// True if only the server can show which volumes the parent has had, because its type has no conditions.
+    pub(super) fn needs_stored_record(machine: &Machine<'_>, cached: &dyn Cached) -> bool {
+        let has_record = watches_claims(machine) && machine.rules.writes_ready();
+        has_record && with_conditions(machine, cached).is_none() && Volumes::of(machine).claims().next().is_some()
+    }
+
     /// Decides what to write and to record. A deleted claim hides the reconciler's own failure, and a new password does not.
     pub(super) fn report(machine: &mut Machine<'_>, cached: &dyn Cached, has_failed: bool) -> DataReport {
         if !watches_claims(machine) || machine.parent.is_terminating {
             return DataReport::default();
         }
         let volumes = Volumes::of(machine);
-        let parent = cached.masked(RECORD_FIELDS).unwrap_or_default();
+        let parent = with_conditions(machine, cached);
+        // The claims may have arrived too late for a read of the record. Their events run the parent again.
+        let is_record_known = parent.is_some();
+        let parent = parent.unwrap_or_default();
         let ready_type = machine.rules.ready_type();
         let report_type = format!("{}DataIntact", ready_type.strip_suffix("Ready").unwrap_or(ready_type));
         let record_type = format!("{report_type}Notes");
@@ -117,7 +126,7 @@ impl Volumes {
                 Some(wanted) => Some(Condition { type_, ..wanted }),
                 None => condition(&parent, &type_).is_object().then(|| Condition::absent(&type_)),
             });
-        DataReport { obstacle, conditions: conditions.collect(), warnings }
+        DataReport { obstacle, conditions: conditions.filter(|_| is_record_known).collect(), warnings }
     }
 
     /// The `stored` record, with the claims that have come and gone.
@@ -194,6 +203,15 @@ pub(super) fn note_generation(machine: &Machine<'_>, parent_created: u64, secret
 pub(super) fn protecting_cache<'a>(machine: &Machine<'a>, id: &ChildRef) -> Option<&'a dyn ClaimCache> {
     let is_disposable = || machine.memory.children.iter().any(|child| child.is_disposable && child.id == *id);
     machine.caches.claims(id.kind).filter(|_| !machine.parent.is_terminating && !is_disposable())
+}
+
+/// What the rules read of the parent, or `None` if its conditions are not known.
+fn with_conditions(machine: &Machine<'_>, cached: &dyn Cached) -> Option<Value> {
+    let mut parent = cached.masked(RECORD_FIELDS).ok()?;
+    if parent["status"]["conditions"][0].is_null() {
+        parent["status"] = json!({"conditions": machine.memory.hidden_conditions.as_ref()?});
+    }
+    Some(parent)
 }
 
 fn watches_claims(machine: &Machine<'_>) -> bool {

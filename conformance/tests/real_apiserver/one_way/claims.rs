@@ -255,6 +255,27 @@ fn resynced_replica_is_reported_until_that_volume_is_accepted() {
 }
 
 #[test]
+fn replaced_volume_is_reported_although_the_parents_type_has_no_conditions() {
+    #[derive(Deserialize, Serialize)]
+    struct Bare {
+        metadata: Metadata,
+    }
+    impl_object!(Bare, Resource::namespaced("example.com", "v1", "dbs", "Db"));
+
+    let mut shop = Shop::with(json!({}));
+    shop.stop();
+    shop.bind("data-a-0", "second", FUTURE);
+    shop.running = Some(shop.site.run(&shop.site.operator().controller(|dbs: Controller<Bare>| {
+        dbs.manages_kind::<StatefulSet>().reconcile(|_, _| async { Ok(End::paused()) })
+    })));
+    shop.assert_reasons("Paused", Some("VolumeReplaced"));
+    shop.accept_volumes();
+    shop.assert_reasons("Paused", None);
+    shop.bind("data-a-0", "third", FUTURE);
+    shop.assert_reasons("Paused", Some("VolumeReplaced"));
+}
+
+#[test]
 fn migration_or_restore_under_a_stopped_parent_is_reported() {
     let shop = Shop::with(json!({}));
     shop.edit(json!({"replicas": 0}));

@@ -54,7 +54,7 @@ enum State {
     /// The rollout decides about the next step.
     Gating(Box<Gate>),
     Sending(Sent),
-    ReplacingPod(Arc<ChildState>, Option<ReplaceStuckPod>),
+    ReplacingPod(Arc<ChildState>, Box<Option<ReplaceStuckPod>>),
     ReadingSchema(Arc<ChildState>),
 }
 
@@ -274,7 +274,7 @@ impl<'a> ApplyChild<'a> {
         }
         machine.run.children.applied.push(Arc::clone(&child));
         let replacement = ReplaceStuckPod::start(machine, &child)?;
-        Ok(State::ReplacingPod(child, replacement))
+        Ok(State::ReplacingPod(child, replacement.into()))
     }
 
     /// True if the cache shows no owner for a state that has one on the server.

@@ -149,7 +149,7 @@ impl<'a> ApplyChild<'a> {
         match step {
             ApplyStep::Send(ApplyRequest::Patch { purpose: Purpose::Write | Purpose::Repair, body, .. }) => {
                 if let Some(parent_created) = self.apply.generates_secret_for() {
-                    note_generation(machine, parent_created, body);
+                    note_generation(machine, parent_created, self.apply.is_renewal, body);
                 }
             }
             ApplyStep::Send(ApplyRequest::Delete(_)) => {}

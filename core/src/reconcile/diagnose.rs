@@ -59,9 +59,7 @@ impl Diagnose {
             return None;
         }
         for record in &mut machine.memory.children {
-            if let Some(inquiry) = &mut record.inquiry
-                && unready.iter().all(|child| child.id != record.id)
-            {
+            if let Some(inquiry) = record.inquiry.as_mut().filter(|_| unready.iter().all(|it| it.id != record.id)) {
                 inquiry.ready();
             }
         }

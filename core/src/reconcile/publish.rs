@@ -82,6 +82,10 @@ impl<'a> Publish<'a> {
                 machine.run.report.add_condition(condition);
             }
         }
+        if let (Some(ready), Some(finding)) = (ready.as_mut().filter(|ready| ready.is_true()), data.finding) {
+            ready.reason = finding.reason;
+            ready.message = finding.message;
+        }
         let mut write = WriteReport::new(cached, machine.run.report.clone(), data.obstacle.or(ready));
         write.is_waiting = matches!(conclusion, Conclusion::Waiting(..));
         let state = State::Writing(write);

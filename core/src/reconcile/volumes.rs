@@ -42,6 +42,8 @@ pub(super) struct DataReport {
     /// It replaces `Ready`.
     pub(super) obstacle: Option<Condition>,
     pub(super) conditions: Vec<Condition>,
+    /// A true `Ready` gets its reason and message, so that `kubectl get` shows it.
+    pub(super) finding: Option<Condition>,
     /// Each one is an Event.
     pub(super) warnings: Vec<Readiness>,
 }
@@ -122,11 +124,11 @@ impl Volumes {
         }
         let record = record.message().map(|message| Condition::new(&record_type, true, "Recorded", message));
         let conditions =
-            [(report_type, finding), (record_type, record)].into_iter().filter_map(|(type_, wanted)| match wanted {
+            [(report_type, finding.clone()), (record_type, record)].into_iter().filter_map(|(type_, wanted)| match wanted {
                 Some(wanted) => Some(Condition { type_, ..wanted }),
                 None => condition(&parent, &type_).is_object().then(|| Condition::absent(&type_)),
             });
-        DataReport { obstacle, conditions: conditions.filter(|_| is_record_known).collect(), warnings }
+        DataReport { obstacle, conditions: conditions.filter(|_| is_record_known).collect(), finding, warnings }
     }
 
     /// The `stored` record, with the claims that have come and gone.
@@ -180,7 +182,7 @@ impl Set {
 }
 
 /// Adds the annotation [`GENERATED`] to the body that creates a create-only Secret.
-pub(super) fn note_generation(machine: &Machine<'_>, parent_created: u64, secret: &mut Value) {
+pub(super) fn note_generation(machine: &Machine<'_>, parent_created: u64, is_renewal: bool, secret: &mut Value) {
     if watches_claims(machine) {
         let predecessors = machine.memory.created.secrets().filter(|name| secret["metadata"]["name"] != *name);
         let volumes = Volumes::of(machine);
@@ -193,7 +195,8 @@ pub(super) fn note_generation(machine: &Machine<'_>, parent_created: u64, secret
             .any(|child| child.was_changed && protecting_cache(machine, &child.id).is_some());
         let is_unwanted = |name: &str| machine.run.children.wanted().all(|id| id.key.name() != name);
         let predecessors = predecessors.filter(|name| volumes.requires(name) || (has_changed_set && is_unwanted(name)));
-        let predecessors = predecessors.map(String::from).collect();
+        let lost = is_renewal.then(|| text(&secret["metadata"]["name"]));
+        let predecessors = lost.into_iter().chain(predecessors).map(String::from).collect();
         let generated = Generated { at: machine.clocks.unix.as_secs(), parent_created, predecessors };
         secret["metadata"]["annotations"][GENERATED] = generated.text().into();
     }

@@ -144,6 +144,18 @@ fn empty_volume_is_reported_after_an_outage_and_a_replace() {
 
 #[test]
 #[ignore = "needs a real node"]
+fn renewed_password_is_not_ready() {
+    let namespace = Namespace::new("renewed-password");
+    let _replica = namespace.run(&first_release(&namespace));
+    create(&namespace, &["orders"]);
+    namespace.kubectl("delete secrets --all");
+    run_commands(&await_reason(&namespace, "orders", "Ready", "ReconcileFailed"));
+    await_reason(&namespace, "orders", "Ready", "NewPassword");
+    await_error(&namespace, "password authentication failed");
+}
+
+#[test]
+#[ignore = "needs a real node"]
 fn new_password_is_not_ready_until_the_old_one_is_back() {
     let namespace = Namespace::new("new-password");
     let _replica = namespace.run(&first_release(&namespace));

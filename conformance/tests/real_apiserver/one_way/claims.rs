@@ -115,6 +115,7 @@ impl Shop {
         self.settle();
         let reasons = json!([self.reason("a", "Ready"), self.reason("a", "DataIntact")]);
         assert_eq!(reasons, json!([ready, data]), "{}", self.site.get("dbs", "a"));
+        assert_eq!(self.site.ready("a").starts_with("True"), ["Ready", "VolumeReplaced", "NewSecret"].contains(&ready));
     }
 
     #[track_caller]
@@ -246,7 +247,7 @@ fn resynced_replica_is_reported_until_that_volume_is_accepted() {
         shop.stop();
         shop.bind("data-a-1", volume, FUTURE);
         shop.release(volume);
-        shop.assert_reasons("Ready", Some("VolumeReplaced"));
+        shop.assert_reasons("VolumeReplaced", Some("VolumeReplaced"));
         assert_eq!([shop.image("a"), shop.reason("a", "RolledOut")], [volume, "Complete"]);
         shop.accept_volumes();
         shop.assert_reasons("Ready", None);
@@ -282,7 +283,7 @@ fn migration_or_restore_under_a_stopped_parent_is_reported() {
     shop.bind("data-a-0", "copy", FUTURE);
     shop.assert_silent();
     shop.edit(json!({"replicas": 1}));
-    shop.assert_reasons("Ready", Some("VolumeReplaced"));
+    shop.assert_reasons("VolumeReplaced", Some("VolumeReplaced"));
 }
 
 #[test]
@@ -303,7 +304,7 @@ fn recreation_is_silent_and_keeps_the_record() {
     shop.assert_silent();
     assert!(shop.site.get("statefulsets", "a")["spec"].to_string().contains("2Gi"));
     shop.bind("data-a-0", "second", FUTURE);
-    shop.assert_reasons("Ready", Some("VolumeReplaced"));
+    shop.assert_reasons("VolumeReplaced", Some("VolumeReplaced"));
 }
 
 #[test]
@@ -343,7 +344,7 @@ fn new_secret_that_is_no_password_gets_a_warning_at_most() {
     let shop = Shop::with(json!({"secret": "session"}));
     shop.edit(json!({"secret": "token"}));
     shop.site.cluster.delete("secrets", "shop/session").unwrap();
-    shop.assert_reasons("Ready", Some("NewSecret"));
+    shop.assert_reasons("NewSecret", Some("NewSecret"));
     shop.accept_secret("token");
     shop.assert_reasons("Ready", None);
 }

@@ -91,8 +91,8 @@ pub(crate) fn rescue<'a>(claims: impl IntoIterator<Item = &'a (ClaimUse, Claim)>
     let others = if volumes.len() < deleted.len() { ". Once that Pod is ready, rescue the next one" } else { "" };
     Some(format!(
         "StatefulSet {set}: the claim {} is being deleted, so Pod {pod} loses its data when it is replaced. To keep the \
-         data, run `kubectl patch pv {} -p {}` and then `kubectl delete pod {} -n {}`. To discard it, only delete the \
-         Pod{others}",
+         data, run `kubectl patch pv {} -p {}` and then `kubectl delete pod {} -n {}`. Deleting the Pod or its owners \
+         first discards it{others}",
         key.name(),
         volumes.join(" "),
         ShellWord(RESERVATION),

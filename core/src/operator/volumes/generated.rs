@@ -23,6 +23,7 @@ pub(crate) const SECRET_FIELDS: FieldMask = FieldMask(&[(
     FieldMask(&[
         ("annotations", FieldMask(&[(GENERATED, FieldMask::ALL)])),
         ("creationTimestamp", FieldMask::ALL),
+        ("name", FieldMask::ALL),
         ("ownerReferences", FieldMask::ALL),
     ]),
 )]);
@@ -37,7 +38,7 @@ const MAX_PREDECESSORS: usize = 16;
 pub(crate) struct Generated {
     pub(crate) at: u64,
     pub(crate) parent_created: u64,
-    /// The create-only Secrets that the parent's StatefulSets required then.
+    /// The create-only Secrets that the parent's StatefulSets required then, and its own name if it was renewed.
     pub(crate) predecessors: Vec<String>,
 }
 
@@ -64,7 +65,7 @@ impl Generated {
 pub(crate) enum NewSecret {
     /// It outlives its parent, and has taken the place of this Secret.
     Replaces(String),
-    /// It outlives its parent, and the claim is from before that parent.
+    /// It outlives its parent, and the claim has had another Secret: an earlier parent's, or one that was lost.
     InheritsClaim,
     /// Nothing suggests that the data depends on it.
     Added,
@@ -77,10 +78,12 @@ impl NewSecret {
         let claim_age = generated.at.checked_sub(claim.created)?;
         let owners = items(&secret["metadata"]["ownerReferences"]);
         let outlives_parent = owners.iter().all(|owner| owner["controller"] != true);
+        let is_renewal = generated.predecessors.iter().any(|name| secret["metadata"]["name"] == **name);
+        let is_inherited = is_renewal || claim.created < generated.parent_created;
         match generated.predecessors.into_iter().find(|name| !is_required(name)) {
             Some(old) if outlives_parent => Some(NewSecret::Replaces(old)),
-            None if outlives_parent && claim.created < generated.parent_created => Some(NewSecret::InheritsClaim),
-            Some(_) | None => (claim_age > SAME_CREATION_SECONDS).then_some(NewSecret::Added),
+            None if outlives_parent && is_inherited => Some(NewSecret::InheritsClaim),
+            Some(_) | None => (is_renewal || claim_age > SAME_CREATION_SECONDS).then_some(NewSecret::Added),
         }
     }
 

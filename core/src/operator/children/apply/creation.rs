@@ -37,7 +37,8 @@ impl Apply<'_> {
         }
         let notes = Notes::of_json(parent, &self.setting.parent.manager);
         let is_lost = self.has_existed() || self.is_noted_in(&notes) || self.is_reported_lost(parent);
-        if !is_lost || notes.permits_creation(&self.note_name()) {
+        self.is_renewal = notes.permits_creation(&self.note_name());
+        if !is_lost || self.is_renewal {
             self.creation = Creation::Allowed;
             self.parent_created = parent["metadata"]["creationTimestamp"].as_str().and_then(rfc3339_seconds);
             return self.decide();

@@ -95,6 +95,8 @@ pub struct Apply<'a> {
     creation: Creation,
     /// The Unix time of the parent's creation, once that of the child is allowed.
     parent_created: Option<u64>,
+    /// The child is created in place of a lost one.
+    pub(crate) is_renewal: bool,
     /// The values in the parent's note about the child.
     noted: Option<Carried>,
     effort: Effort,
@@ -237,6 +239,7 @@ impl<'a> Apply<'a> {
             job: JobHistory::Unknown,
             creation: Creation::Unchecked,
             parent_created: None,
+            is_renewal: false,
             noted,
             effort: Effort::default(),
             rehearsal: None,

@@ -5,7 +5,7 @@
 
 use super::json::{items, text};
 use crate::object::Condition;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;
@@ -13,12 +13,14 @@ use serde_json::Value;
 const FORMAT: &str = "1";
 const WAITING: &str = "waiting";
 const LOST: &str = "lost:";
+const READ: &str = "read:";
 
 /// Release 2aa2b9c looks for a note's name with this ending in every condition, so a loss outlasts a rollback.
 const LOST_ENDING: &str = "=renew";
 
-/// Keeps the message far below the 32 KiB that a standard condition may have.
+/// These two keep the message far below the 32 KiB that a standard condition may have.
 const MAX_LOST: usize = 64;
+const MAX_INPUTS: usize = 32;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ReadyNotes {
@@ -26,6 +28,8 @@ pub(crate) struct ReadyNotes {
     pub(crate) is_waiting: bool,
     /// The children that have had data and are missing, by the names of their notes.
     pub(crate) lost: BTreeSet<String>,
+    /// Under a rollout, the version of each input that the children were last made from.
+    pub(crate) inputs: BTreeMap<String, String>,
 }
 
 impl ReadyNotes {
@@ -55,6 +59,7 @@ impl ReadyNotes {
         }
         let mut message = if self.is_waiting { format!("{FORMAT} {WAITING}") } else { FORMAT.into() };
         message.extend(self.lost.iter().take(MAX_LOST).map(|note| format!(" {LOST}{note}{LOST_ENDING}")));
+        message.extend(self.inputs.iter().take(MAX_INPUTS).map(|(id, version)| format!(" {READ}{id}={version}")));
         Condition { type_: condition_type, message, ..ready.clone() }
     }
 
@@ -68,7 +73,9 @@ impl ReadyNotes {
             return ReadyNotes::default();
         }
         let lost = words.clone().filter_map(|word| word.strip_prefix(LOST)?.strip_suffix(LOST_ENDING));
-        ReadyNotes { lost: lost.map(String::from).collect(), is_waiting: words.any(|word| word == WAITING) }
+        let inputs = words.clone().filter_map(|word| word.strip_prefix(READ)?.rsplit_once('='));
+        let inputs = inputs.map(|(id, version)| (id.into(), version.into())).collect();
+        ReadyNotes { lost: lost.map(String::from).collect(), inputs, is_waiting: words.any(|word| word == WAITING) }
     }
 }
 
@@ -89,9 +96,10 @@ mod tests {
 
     #[test]
     fn ready_notes_have_format_1() {
-        let notes = ReadyNotes { is_waiting: true, lost: ["informer-note-0a".into()].into() };
+        let inputs = [("secrets/shop/tls".into(), "17".into())].into();
+        let notes = ReadyNotes { is_waiting: true, lost: ["informer-note-0a".into()].into(), inputs };
         let message = notes.beside(&Condition::new("Ready", false, "NoBucket", "")).message;
-        assert_eq!(message, "1 waiting lost:informer-note-0a=renew");
+        assert_eq!(message, "1 waiting lost:informer-note-0a=renew read:secrets/shop/tls=17");
         assert_eq!(ReadyNotes::read(&parent("NoBucket", &format!("{message} later")), "Ready"), notes);
         assert_eq!(ReadyNotes::read(&parent("Ready", &message), "Ready"), ReadyNotes { is_waiting: false, ..notes });
         assert_eq!(ReadyNotes::read(&parent("NoBucket", "2 waiting"), "Ready"), ReadyNotes::default());

@@ -13,6 +13,7 @@ use super::machine::{Machine, Outcome, Procedure};
 use super::memory::LateCall;
 use super::repairs::ReplaceStuckPod;
 use super::rollout::AskRollout;
+use super::rollout_reports::warn_of_unstaged_change;
 use super::volumes::note_generation;
 use crate::operator::children::{Alteration, Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest};
 use crate::operator::children::{ApplyResponse, ApplyStep, CacheEntry, Child, ChildObject, Desired, Parent};
@@ -225,6 +226,11 @@ impl<'a> ApplyChild<'a> {
         let key = &self.id.key;
         let kind = &self.kind.resource().kind;
         let name = || ObjectName::new(self.kind.resource(), key.clone());
+        let is_planned_change =
+            matches!(event, ApplyEvent::Planned(_)) && self.apply.alteration() == Alteration::Change;
+        if is_planned_change || event == ApplyEvent::Writing(Alteration::Change) {
+            warn_of_unstaged_change(machine, &self.id);
+        }
         match event {
             ApplyEvent::Writing(_) => machine.run.turn.is_untouched = false,
             ApplyEvent::Adopted(reason) => machine.child_changed(ChildEffect::Adopted, kind, key, reason),

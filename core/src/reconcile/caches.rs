@@ -30,6 +30,10 @@ pub trait Caches: Sync {
     fn kind_count(&self) -> usize;
     /// `None` without a rollout.
     fn fleet(&self) -> Option<&dyn FleetCache>;
+    /// The [version](super::input_version) of an object that the controller can read. `parent` runs when that changes.
+    fn watch_input(&self, _parent: &Key, _resource: &str, _key: &Key) -> Option<String> {
+        None
+    }
     /// True once the `Ready` of a parent was reported as another operator's.
     fn has_foreign_parents(&self) -> bool;
     /// The rate limit of diagnoses. `None` turns them off.

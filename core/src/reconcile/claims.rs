@@ -40,10 +40,8 @@ impl GuardClaims {
         let has_templates = stored["spec"]["volumeClaimTemplates"].is_array();
         let mut guard = GuardClaims::new(machine, id, if has_templates { stored } else { desired });
         // A new StatefulSet can restart only Pods that it adopts, whose claims are old enough to be cached.
-        if let Some(cache) = protecting_cache(machine, id)
-            && stored.is_null()
-            && !cache.is_loading(id.key.namespace())
-        {
+        let cache = protecting_cache(machine, id).filter(|cache| !cache.is_loading(id.key.namespace()));
+        if let Some(cache) = cache.filter(|_| stored.is_null()) {
             guard.unread.retain(|claim| cache.get(&machine.parent.key, &claim.key).is_some());
         }
         guard

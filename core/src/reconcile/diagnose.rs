@@ -7,6 +7,7 @@
 use super::caches::{Cached, ChildRef, ChildState};
 use super::io::{Notice, Request};
 use super::machine::{Machine, Outcome, Procedure};
+use super::rollout_reports::BLOCKED;
 use super::volumes::Volumes;
 use crate::controller::ending::Conclusion;
 use crate::object::Condition;
@@ -14,7 +15,7 @@ use crate::operator::Readiness;
 use crate::operator::children::pod_selector;
 use crate::operator::json::{items, text};
 use crate::operator::pods::{EVENTS, Inquiry, PODS, Workload, has_pods};
-use crate::operator::readiness::{IN_PROGRESS, NOT_OBSERVED};
+use crate::operator::readiness::{IN_PROGRESS, NOT_OBSERVED, POD_PROBLEM};
 use crate::operator::ready_notes::condition;
 use crate::operator::status::ProgressDelay;
 use crate::time::Duration;
@@ -24,8 +25,6 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
-
-const POD_PROBLEM: &str = "PodProblem";
 
 /// Its result is the cause, after the workload's kind and name.
 pub(super) struct Diagnose {
@@ -116,7 +115,7 @@ pub(super) fn name_cause(ready: &mut Condition, conclusion: &Conclusion, cause: 
 fn stored_cause(machine: &Machine<'_>, parent: &dyn Cached, id: &ChildRef) -> Option<String> {
     let parent = parent.masked(ProgressDelay::FIELDS).ok()?;
     let ready = condition(&parent, machine.rules.ready_type());
-    let message = text(&ready["message"]);
+    let message = text(&ready["message"]).split(&format!("; {BLOCKED}: ")).next()?;
     let cause =
         if ready["reason"] == POD_PROBLEM { message } else { message.split_once(&format!("; {POD_PROBLEM}: "))?.1 };
     cause.strip_prefix(&subject(machine, id)).map(String::from)

@@ -74,6 +74,8 @@ pub enum Notice {
     RolloutChanged(RolloutState),
     /// A plan has this write.
     Planned(ObjectName, PlannedWrite),
+    /// A plan shows this warning under the change of that object.
+    PlanWarning(ObjectName, String),
     /// A plan is incomplete, for this reason.
     PlanIncomplete(String),
     /// A plan shows the parent as paused.
@@ -99,6 +101,8 @@ pub enum Limitation {
     DroppedFields,
     /// Another manager owns the `Ready` of a parent.
     ForeignReady,
+    /// A release changes workloads, and has the revision of its predecessor.
+    UnchangedRevision,
     /// The server refuses the migration of `managedFields`.
     Migration,
     /// The cache of this kind has no owner references.

@@ -190,8 +190,12 @@ impl<'a> Machine<'a> {
 
     /// How an administrator names the parent, as in `databases.example.com orders -n shop`.
     pub(super) fn kubectl_name(&self) -> String {
-        let name = format!("{} {}", self.rules.parents, ShellWord(self.parent.key.name()));
-        match self.parent.key.namespace() {
+        self.kubectl_name_of(&self.parent.key)
+    }
+
+    pub(super) fn kubectl_name_of(&self, parent: &Key) -> String {
+        let name = format!("{} {}", self.rules.parents, ShellWord(parent.name()));
+        match parent.namespace() {
             "" => name,
             namespace => format!("{name} -n {namespace}"),
         }

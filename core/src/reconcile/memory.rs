@@ -39,6 +39,8 @@ pub struct ParentMemory {
     pub(super) is_in_rollout: bool,
     /// A reconcile in this process has failed.
     pub(super) has_failed: bool,
+    /// One has ended without a failure.
+    pub(super) has_succeeded: bool,
     /// The end of the first of the latest failed runs in a row.
     pub(super) failing_since: Option<Time>,
     /// When this process first ran the cleanup.
@@ -147,6 +149,7 @@ impl ParentMemory {
     /// Records the end of a reconcile, and forgets the children that are gone.
     pub fn finished(&mut self, verdict: &Verdict, is_cached: impl Fn(&ChildRef) -> bool) {
         self.has_failed |= describe_failure(verdict).is_some();
+        self.has_succeeded |= describe_failure(verdict).is_none();
         self.children.retain_mut(|child| {
             core::mem::take(&mut child.is_used)
                 || child.memory.outlasts_object()

@@ -13,6 +13,7 @@ use super::io::Notice;
 use super::machine::{Machine, Outcome, Procedure};
 use super::memory::ReadyOwner;
 use super::report::WriteReport;
+use super::rollout_reports::name_blockers;
 use super::state::Task;
 use super::volumes::Volumes;
 use crate::controller::Verdict;
@@ -36,7 +37,7 @@ pub(super) struct Publish<'a> {
     was_done: bool,
     /// The failure of the reconcile or of a child.
     fault: Option<String>,
-    /// The findings about data that are still to be recorded as Events.
+    /// The findings that are still to be recorded as Events.
     warnings: Vec<Readiness>,
     state: State<'a>,
 }
@@ -66,25 +67,26 @@ impl<'a> Publish<'a> {
             children.as_ref().filter(|children| children.is_failed()).map(Readiness::to_string)
         };
         let mut ready = conclusion.ready(children);
+        let has_failed = matches!(conclusion, Conclusion::Failed(_) | Conclusion::Retrying(_));
+        let mut data = Volumes::report(machine, cached, has_failed);
         if let Some(ready) = &mut ready {
             if let Some(cause) = pod_problem {
                 name_cause(ready, conclusion, cause);
             }
+            if let Some(finding) = data.finding.filter(|_| ready.is_true()) {
+                ready.reason = finding.reason;
+                ready.message = finding.message;
+            }
+            data.warnings.extend(name_blockers(machine, ready));
             let delay = mem::take(&mut machine.memory.progress_delay);
             if conclusion.needs_children() && machine.rules.writes_ready() && ProgressDelay::applies_to(ready) {
                 withhold_progress(machine, cached, delay, ready);
             }
         }
-        let has_failed = matches!(conclusion, Conclusion::Failed(_) | Conclusion::Retrying(_));
-        let data = Volumes::report(machine, cached, has_failed);
         if shows_ready(machine) && !machine.run.is_plan {
             for condition in data.conditions {
                 machine.run.report.add_condition(condition);
             }
-        }
-        if let (Some(ready), Some(finding)) = (ready.as_mut().filter(|ready| ready.is_true()), data.finding) {
-            ready.reason = finding.reason;
-            ready.message = finding.message;
         }
         let mut write = WriteReport::new(cached, machine.run.report.clone(), data.obstacle.or(ready));
         write.is_waiting = matches!(conclusion, Conclusion::Waiting(..));
@@ -93,7 +95,7 @@ impl<'a> Publish<'a> {
         Publish { cached, was_done: verdict == Verdict::Done, verdict, fault, warnings: data.warnings, state }
     }
 
-    /// Records the findings about data as Events, and the fault if no `Ready` shows it.
+    /// Records the findings as Events, and the fault if no `Ready` shows it.
     fn report_fault(&mut self, machine: &mut Machine<'_>) -> State<'a> {
         if let Some(warning) = self.warnings.pop() {
             return machine.warn(warning.reason(), warning.message().into(), State::WarningOfData);

@@ -2,6 +2,7 @@
 
 use super::caches::{Cached, ChildRef};
 use super::failure::Failure;
+use super::inputs::input_record;
 use super::io::Notice;
 use super::machine::{Machine, Outcome, Procedure};
 use super::memory::UnsavedReport;
@@ -81,6 +82,7 @@ impl<'a> WriteReport<'a> {
             // Only a rollout reads it.
             is_waiting: (self.is_waiting || objection.is_some()) && machine.caches.fleet().is_some(),
             lost: self.lost_children(machine)?,
+            inputs: input_record(machine, self.cached)?,
         };
         let ready = Condition { type_: ready_type.into(), ..objection.cloned().unwrap_or(ready) };
         let notes = notes.beside(&ready);

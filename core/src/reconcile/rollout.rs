@@ -4,19 +4,20 @@
 //! decide from the cache ─┬─ nothing to write now ──────────────────► Decided
 //!                        └─► Reading ─► decide again ─► Writing ───► Decided
 //!                               ▲──────────── conflict ────┘
+//! either decision may first need ReadingPods, which goes on to Reading
 //! ```
 
 use super::caches::{ChildContent, ChildRef, FleetCache};
 use super::failure::{ErrorClass, Failure};
+use super::inputs::changed_inputs;
 use super::io::{Notice, Request, decode_masked};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
+use super::restarts::ReadRestarts;
 use super::state::Admission;
 use super::volumes::Volumes;
-use crate::object::Version;
 use crate::operator::children::PatchFormat;
-use crate::operator::json::text;
 use crate::operator::rollout::{Candidate, Decision, RolloutEnding, RolloutEvent, RolloutPhase, RolloutState};
-use crate::operator::rollout::{ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, StoredChild, child_id};
+use crate::operator::rollout::{Census, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, Restarts, StoredChild, child_id};
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -59,9 +60,11 @@ pub struct AskRollout {
     decision: Box<Decision>,
     state: State,
     conflicts: u32,
+    restarts: Restarts,
 }
 
 enum State {
+    ReadingPods(Box<ReadRestarts>),
     Reading,
     /// Holds the stored state.
     Writing(Option<Box<RolloutState>>),
@@ -118,11 +121,11 @@ impl AskRollout {
             }
             return Ok(None);
         }
-        let decision = Box::new(decide(machine, fleet, &cached, &event, ReadFrom::Cache)?);
+        let decision = Box::new(decide(machine, fleet, &cached, &event, Restarts::NotRead, ReadFrom::Cache)?);
         // If an earlier reconcile has left the parent without a state, its type or CRD may drop it, which a write reports.
         let is_known = || rules.state(&cached).is_some() || machine.run.turn.parent.is_some();
         let state = match &decision.write {
-            None => State::Decided,
+            None => without_write(machine, fleet, &decision)?,
             // The decisions until the next write of the status are made as if the state were stored.
             Some(state) if decision.may_write_later && machine.rules.writes_ready() && is_known() => {
                 let mut patch = state.patch(&cached, rules.condition_type(), machine.clocks.unix.as_secs());
@@ -133,7 +136,7 @@ impl AskRollout {
             }
             Some(_) => machine.send(Request::ReadParent, State::Reading),
         };
-        Ok(Some(AskRollout { event, cached, decision, state, conflicts: 0 }))
+        Ok(Some(AskRollout { event, cached, decision, state, conflicts: 0, restarts: Restarts::NotRead }))
     }
 
     fn parent_read(&mut self, machine: &mut Machine<'_>, live: Option<Value>) -> Result<State, Failure> {
@@ -154,8 +157,8 @@ impl AskRollout {
         if is_cached && stored != fleet.rules().state(&self.cached) {
             return Err(not_kept(machine, "the parent's type and its informer's transform"));
         }
-        *self.decision = decide(machine, fleet, &live, &self.event, ReadFrom::Server)?;
-        let Some(state) = &self.decision.write else { return Ok(State::Decided) };
+        *self.decision = decide(machine, fleet, &live, &self.event, self.restarts, ReadFrom::Server)?;
+        let Some(state) = &self.decision.write else { return without_write(machine, fleet, &self.decision) };
         let patch = state.patch(&live, fleet.rules().condition_type(), machine.clocks.unix.as_secs());
         live["status"]["conditions"] = patch["status"]["conditions"].clone();
         // They do not show this write yet, so the status of a new parent would count as its CRD's default, and be dropped.
@@ -208,9 +211,9 @@ impl AskRollout {
         let decision = mem::take(&mut *self.decision);
         let run = &mut *machine.run;
         let is_question = matches!(self.event, RolloutEvent::MayRollOut);
+        run.notices.extend(decision.recheck.map(Notice::RunAfter));
         if matches!(self.event, RolloutEvent::End(_)) {
             run.turn.stall = decision.obstacle;
-            run.notices.extend(decision.recheck.map(Notice::RunAfter));
             return Ok(false);
         }
         if decision.is_admitted {
@@ -233,6 +236,10 @@ impl Procedure for AskRollout {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<bool> {
         loop {
             self.state = match &mut self.state {
+                State::ReadingPods(restarts) => {
+                    self.restarts = ready!(restarts.advance(machine))?;
+                    machine.send(Request::ReadParent, State::Reading)
+                }
                 State::Reading => {
                     let live = ready!(machine.stored_parent())?;
                     self.parent_read(machine, live)?
@@ -247,6 +254,13 @@ impl Procedure for AskRollout {
             };
         }
     }
+}
+
+fn without_write(machine: &Machine<'_>, fleet: &dyn FleetCache, decision: &Decision) -> Result<State, Failure> {
+    Ok(match &*decision.read_pods_of {
+        [] => State::Decided,
+        parents => State::ReadingPods(ReadRestarts::new(machine, fleet, parents)?.into()),
+    })
 }
 
 /// The creation note to store with the finalizer, if the parent is new. Without it, its state is written before its first child.
@@ -295,20 +309,24 @@ fn decide(
     fleet: &dyn FleetCache,
     object: &Value,
     event: &RolloutEvent,
+    restarts: Restarts,
     source: ReadFrom,
 ) -> Result<Decision, Failure> {
     let parent = machine.parent;
     let mut candidate = candidate(machine, fleet, object);
     candidate.has_deleted_claim = Volumes::of(machine).deleted_claim(machine).is_some();
+    candidate.has_lost_child = !machine.run.children.lost.is_empty();
+    candidate.changed_inputs = changed_inputs(machine, object);
+    candidate.restarts = restarts;
     if source == ReadFrom::Server || !fleet.rules().is_current(&candidate) {
         describe(machine, &mut candidate)?;
     }
     let mut decision = Decision::default();
     fleet.with_slots(&mut |slots, cache| {
-        decision = fleet.rules().decide(machine.clocks.unix, &parent.key, &candidate, event, slots, cache);
-        if decision.takes_slot && decision.write.is_some() && source == ReadFrom::Server {
-            let version = Version::new(text(&object["metadata"]["resourceVersion"]));
-            slots.reserve(&parent.key, &parent.reference.uid, version);
+        let rules = fleet.rules();
+        decision = Census { rules, cache, now: machine.clocks.unix }.decide(&parent.key, &candidate, event, slots);
+        if let Some(state) = decision.write.as_ref().filter(|_| decision.takes_slot && source == ReadFrom::Server) {
+            slots.reserve(rules, &parent.key, &candidate, state);
         }
     });
     Ok(decision)

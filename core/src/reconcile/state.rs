@@ -10,6 +10,7 @@ use crate::object::{Condition, DynamicObject, Key, Obj, Resource};
 use crate::operator::Readiness;
 use crate::operator::children::Refusal;
 use crate::operator::status::StatusReport;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -74,6 +75,8 @@ pub(super) struct Turn {
     pub(super) condition: Option<Condition>,
     /// Why the parent keeps its slot although its children are ready.
     pub(super) stall: Option<Readiness>,
+    /// The version of each input that the reconciler has read.
+    pub(super) inputs: BTreeMap<String, String>,
 }
 
 /// What the rollout has said to a reconcile.

@@ -124,9 +124,11 @@ impl Volumes {
         }
         let record = record.message().map(|message| Condition::new(&record_type, true, "Recorded", message));
         let conditions =
-            [(report_type, finding.clone()), (record_type, record)].into_iter().filter_map(|(type_, wanted)| match wanted {
-                Some(wanted) => Some(Condition { type_, ..wanted }),
-                None => condition(&parent, &type_).is_object().then(|| Condition::absent(&type_)),
+            [(report_type, finding.clone()), (record_type, record)].into_iter().filter_map(|(type_, wanted)| {
+                match wanted {
+                    Some(wanted) => Some(Condition { type_, ..wanted }),
+                    None => condition(&parent, &type_).is_object().then(|| Condition::absent(&type_)),
+                }
             });
         DataReport { obstacle, conditions: conditions.filter(|_| is_record_known).collect(), finding, warnings }
     }

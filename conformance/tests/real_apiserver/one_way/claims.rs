@@ -155,8 +155,8 @@ fn deleted_claim_is_reported_however_the_reconcile_ends() {
         shop.settle();
         let expected = "ClaimDeleted: StatefulSet a: the claim data-a-0 is being deleted, so Pod a-0 loses its data when it \
             is replaced. To keep the data, run `kubectl patch pv first -p '{\"spec\":{\"persistentVolumeReclaimPolicy\":\
-            \"Retain\",\"claimRef\":{\"uid\":null}}}'` and then `kubectl delete pod a-0 -n shop`. To discard it, only delete \
-            the Pod";
+            \"Retain\",\"claimRef\":{\"uid\":null}}}'` and then `kubectl delete pod a-0 -n shop`. Deleting the Pod or its \
+            owners first discards it";
         assert_eq!(shop.site.ready("a"), format!("False {expected}"));
         assert_eq!(shop.site.events("a"), [expected]);
     }

@@ -10,6 +10,7 @@ mod containers;
 mod events;
 mod inquiry;
 mod pace;
+mod restarts;
 mod symptoms;
 #[cfg(test)]
 mod tests;
@@ -17,5 +18,6 @@ mod workload;
 
 pub(crate) use inquiry::Inquiry;
 pub use pace::{Pace, Permit, SharedPace};
+pub(crate) use restarts::last_restart;
 pub use workload::PODS;
 pub(crate) use workload::{EVENTS, Workload, has_pods};

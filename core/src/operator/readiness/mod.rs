@@ -40,6 +40,8 @@ pub const RECONCILE_FAILED: &str = "ReconcileFailed";
 pub(crate) const NOT_APPLIED: &str = "NotApplied";
 /// The reason of a parent's `Ready` for each ordinary stage of a workload, so that a new stage changes only the message.
 pub(crate) const IN_PROGRESS: &str = "InProgress";
+/// The reason that replaces it once the cause is known.
+pub(crate) const POD_PROBLEM: &str = "PodProblem";
 /// The reason for a child whose status is older than its spec.
 pub(crate) const NOT_OBSERVED: &str = "NotObserved";
 const NOT_OBSERVED_MESSAGE: &str = "its controller has not seen the latest spec";

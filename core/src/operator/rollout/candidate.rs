@@ -2,25 +2,23 @@
 
 use super::ROLLOUT_ANNOTATION;
 use super::creation::{CREATION_NOTE, created_at};
-use super::state::{RolloutState, UNKNOWN_REVISION};
+use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
 use crate::object::Resource;
 use crate::operator::children::{content_hash, is_built_in_group, is_workload};
 use crate::operator::field_mask::FieldMask;
 use crate::operator::json::{items, text};
-use crate::operator::readiness::{NOT_APPLIED, RECONCILE_FAILED};
+use crate::operator::readiness::{IN_PROGRESS, NOT_APPLIED, POD_PROBLEM, RECONCILE_FAILED};
 use crate::operator::ready_notes::ReadyNotes;
 use crate::wire::rfc3339_seconds;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
 
-/// The reason of `Ready` for a fault that cannot be repaired before the parent's turn.
-pub(super) const AWAITING_REPAIR: &str = "AwaitingRepair";
-
 const METADATA_FIELDS: FieldMask = FieldMask(&[
     ("annotations", FieldMask(&[(ROLLOUT_ANNOTATION, FieldMask::ALL), (CREATION_NOTE, FieldMask::ALL)])),
     ("labels", FieldMask(&[(ROLLOUT_ANNOTATION, FieldMask::ALL)])),
     ("generation", FieldMask::ALL),
+    ("resourceVersion", FieldMask::ALL),
     ("uid", FieldMask::ALL),
 ]);
 
@@ -49,6 +47,12 @@ pub struct Candidate {
     pub has_failed_here: bool,
     /// How the administrator names it, as in `databases.example.com orders -n shop`.
     pub kubectl_name: String,
+    /// This reconcile has found a child missing that cannot be created again.
+    pub(crate) has_lost_child: bool,
+    pub(crate) changed_inputs: Vec<ChangedInput>,
+    pub(crate) restarts: Restarts,
+    pub(super) uid: String,
+    pub(super) version: String,
     pub(super) generation: Option<i64>,
     /// The revision in its [creation note](super::creation), as long as it has no state.
     pub(super) created_at: Option<String>,
@@ -61,6 +65,25 @@ pub struct Candidate {
     /// The controller has a kind of children that may run Pods, and one that certainly does.
     may_have_workloads: bool,
     needs_workload: bool,
+}
+
+/// An object that has changed since a reconcile last acted on it.
+#[derive(Clone, Debug)]
+pub(crate) struct ChangedInput {
+    pub(crate) id: String,
+    /// This reconcile has come far enough to read it.
+    pub(crate) was_read: bool,
+}
+
+/// What the Pods of a parent show. Of its workloads, the greatest value counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Restarts {
+    #[default]
+    NotRead,
+    /// They may not be listed, or are another operator's.
+    Hidden,
+    /// The Unix time at which a container last ended.
+    Last(Option<u64>),
 }
 
 /// One child of a [`Candidate`].
@@ -77,7 +100,9 @@ pub struct StoredChild {
     /// The hash in its annotation; `None` for a Job, which comes and goes by itself.
     pub(super) hash: Option<u64>,
     pub(super) is_workload: bool,
-    pub(super) is_scaled_to_zero: bool,
+    pub(super) has_pods: bool,
+    /// It is of a kind into which reconcilers copy what they read.
+    pub(super) takes_inputs: bool,
 }
 
 impl StoredChild {
@@ -90,7 +115,8 @@ impl StoredChild {
             is_orphan: false,
             hash: (resource.kind != "Job").then(|| content_hash(object).unwrap_or_default()),
             is_workload: keeps_running(resource),
-            is_scaled_to_zero: object["spec"]["replicas"] == 0,
+            has_pods: keeps_running(resource) && object["spec"]["replicas"] != 0,
+            takes_inputs: is_workload(resource) || ["Secret", "ConfigMap"].contains(&&*resource.kind),
         }
     }
 }
@@ -107,6 +133,8 @@ impl Candidate {
             created_at: created_at(parent, condition_type).filter(|_| state.is_none()).map(String::from),
             state,
             is_condition_false: rolled_out.is_some_and(|condition| condition["status"] != "True"),
+            uid: text(&metadata["uid"]).into(),
+            version: text(&metadata["resourceVersion"]).into(),
             generation: metadata["generation"].as_i64(),
             annotation: text(&metadata["annotations"][ROLLOUT_ANNOTATION]).into(),
             is_canary: metadata["labels"][ROLLOUT_ANNOTATION] == "canary",
@@ -158,40 +186,58 @@ impl Candidate {
         self.needs_workload && !self.has_workload()
     }
 
+    pub(super) fn running_workloads(&self) -> u64 {
+        self.children.iter().map(|child| u64::from(child.has_pods)).sum()
+    }
+
     pub(super) fn has_pods(&self) -> bool {
-        self.children.iter().any(|child| child.is_workload && !child.is_scaled_to_zero)
+        self.running_workloads() > 0
     }
 
     pub(super) fn has_applied_pods(&self) -> bool {
-        self.children.iter().any(|child| child.is_applied && child.is_workload && !child.is_scaled_to_zero)
+        self.children.iter().any(|child| child.is_applied && child.has_pods)
     }
 
-    /// True if the readiness of its applied children says something about the revision: they run Pods, or it is meant to have none.
-    pub(super) fn has_tried_revision(&self) -> bool {
-        self.has_applied_pods() || !(self.has_workload() || self.needs_workload)
+    pub(super) fn has_applied_workloads(&self) -> bool {
+        self.has_workload() && self.children.iter().all(|child| child.is_applied || !child.is_workload)
+    }
+
+    pub(super) fn are_children_ready(&self) -> bool {
+        self.children.iter().all(|child| child.is_ready)
+    }
+
+    /// True if the readiness of its children can say something about a revision: they run Pods, or it is meant to have none.
+    pub(super) fn can_try_revision(&self) -> bool {
+        self.has_pods() || !(self.has_workload() || self.needs_workload)
     }
 
     /// The Unix time since which its stored condition `Ready` is true for the current generation.
-    pub(super) fn ready_since(&self) -> Option<u64> {
+    pub(crate) fn ready_since(&self) -> Option<u64> {
         let is_ready = self.ready["status"] == "True" && self.ready["observedGeneration"].as_i64() == self.generation;
-        is_ready.then(|| rfc3339_seconds(text(&self.ready["lastTransitionTime"])).unwrap_or(0))
+        self.steady_since().filter(|_| is_ready)
+    }
+
+    /// The Unix time since which `Ready` has not been false. A paused parent's is unknown, and a controller may write none.
+    pub(super) fn steady_since(&self) -> Option<u64> {
+        (self.ready["status"] != "False").then(|| self.ready_time())
+    }
+
+    /// The Unix time since which `Ready` is false. Before an admission, it may have been so only because something was withheld.
+    pub(super) fn unready_since(&self) -> Option<u64> {
+        let admission = self.state.as_ref().filter(|state| state.phase == RolloutPhase::Progressing);
+        (self.ready["status"] == "False").then(|| self.ready_time().max(admission.map_or(0, |state| state.since)))
+    }
+
+    fn ready_time(&self) -> u64 {
+        rfc3339_seconds(text(&self.ready["lastTransitionTime"])).unwrap_or(0)
     }
 
     /// True if its status is not ready for a reason other than a failure or its children, as after `End::waiting`.
     pub(super) fn was_waiting(&self) -> bool {
-        let are_children_ready = self.children.iter().all(|child| child.is_ready);
-        are_children_ready && (self.is_noted_as_waiting || self.was_waiting_without_notes())
-    }
-
-    /// Release 2aa2b9c has stored only the message.
-    fn was_waiting_without_notes(&self) -> bool {
-        // The readiness of children starts with a child's kind and name, as in `StatefulSet db: `.
-        let subject = text(&self.ready["message"]).split_once(": ").map_or("", |(subject, _)| subject);
-        let (kind, name) = subject.split_once(' ').unwrap_or_default();
-        let is_named = |id: &str| id.split('/').next() == Some(kind) && id.rsplit('/').next() == Some(name);
-        let names_child = self.children.iter().any(|child| is_named(&child.id));
-        let has_failed = [RECONCILE_FAILED, NOT_APPLIED].contains(&text(&self.ready["reason"]));
-        self.ready["status"] == "False" && !has_failed && !names_child
+        // Release 2aa2b9c has no notes.
+        let has_other_reason =
+            ![RECONCILE_FAILED, NOT_APPLIED, IN_PROGRESS, POD_PROBLEM].contains(&text(&self.ready["reason"]));
+        self.is_noted_as_waiting || (self.ready["status"] == "False" && has_other_reason && self.are_children_ready())
     }
 
     /// True if its status shows a failed reconcile of an earlier process.
@@ -204,6 +250,6 @@ impl Candidate {
     }
 }
 
-fn keeps_running(resource: &Resource) -> bool {
+pub(crate) fn keeps_running(resource: &Resource) -> bool {
     is_workload(resource) && resource.kind != "Job"
 }

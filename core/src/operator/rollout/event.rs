@@ -1,6 +1,7 @@
 //! [`RolloutEvent`] and [`Decision`]: the input and the result of a rollout's decision.
 
 use super::state::RolloutState;
+use crate::object::Key;
 use crate::operator::children::Alteration;
 use crate::operator::readiness::Readiness;
 use crate::time::Duration;
@@ -9,7 +10,7 @@ use alloc::vec::Vec;
 
 /// Something that happens in a reconcile.
 #[derive(Clone, Debug)]
-pub enum RolloutEvent {
+pub(crate) enum RolloutEvent {
     /// The reconciler calls `may_roll_out`.
     MayRollOut,
     /// A child is about to be written.
@@ -22,7 +23,7 @@ pub enum RolloutEvent {
 
 /// A write of a child.
 #[derive(Clone, Debug)]
-pub struct ChildWrite {
+pub(crate) struct ChildWrite {
     /// Its [`child_id`](super::child_id).
     pub id: String,
     /// The hash of what the reconciler wants.
@@ -51,9 +52,22 @@ pub enum RolloutEnding {
     Failed,
 }
 
-/// The result of [`RolloutRules::decide`](super::RolloutRules::decide).
+impl RolloutEnding {
+    pub(super) fn is_ready(&self) -> bool {
+        matches!(self, RolloutEnding::Complete { readiness, .. } if readiness.is_ready())
+    }
+
+    pub(super) fn is_failed(&self) -> bool {
+        matches!(self, RolloutEnding::Complete { readiness, .. } if readiness.is_failed())
+            || matches!(self, RolloutEnding::Failed)
+    }
+}
+
+/// The result of [`Census::decide`](super::Census::decide).
 #[derive(Clone, Debug, Default)]
-pub struct Decision {
+pub(crate) struct Decision {
+    /// Unless this is empty, nothing is decided yet. Read the restarts of these parents, and decide again.
+    pub read_pods_of: Vec<Key>,
     /// The state to write first, unless the parent has it.
     pub write: Option<RolloutState>,
     /// That write changes no later decision of this revision, so it may go with the reconcile's last write of the status.

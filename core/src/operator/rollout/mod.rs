@@ -8,10 +8,12 @@
 //!                  └─ release annotation ─► Released ─────── all children ready ─────┘  ▼ Progressing
 //! ```
 //!
-//! [`RolloutRules::decide`] is the whole decision. The state is a condition on the parent, and is written before any child,
-//! unless the parent stays complete. [`Slots`] has the order of the waiting parents, and covers the time until the cache has a written state.
+//! [`Census::decide`] is the whole decision, by the rules in `docs/upgrades.md`. The state is a condition on the parent, and is
+//! written before any child, unless the parent stays complete. Its notes say whose fault a failure would be, and [`Census`] counts
+//! those. [`Slots`] has the order of the waiting parents, and covers the time until the cache has a written state.
 
 mod candidate;
+mod census;
 mod creation;
 mod decide;
 mod event;
@@ -26,8 +28,9 @@ mod stuck_pod;
 #[cfg(test)]
 mod tests;
 
-pub use candidate::{Candidate, ROLLOUT_FIELDS};
-pub(crate) use candidate::{ROLLOUT_CHILD_FIELDS, StoredChild};
+pub use candidate::ROLLOUT_FIELDS;
+pub(crate) use candidate::{Candidate, ChangedInput, ROLLOUT_CHILD_FIELDS, Restarts, StoredChild, keeps_running};
+pub use census::{Census, ParentCache};
 pub use creation::CREATION_NOTE;
 pub(crate) use decide::HELD;
 pub use event::RolloutEnding;
@@ -35,7 +38,7 @@ pub(crate) use event::{ChildWrite, Decision, RolloutEvent};
 pub(crate) use notes::child_id;
 pub use restored::{is_restored_child_of, restored_index_query, restored_index_values};
 pub use settings::{Rollout, RolloutRules};
-pub use slots::{ParentCache, Slots};
+pub use slots::Slots;
 pub use state::{RolloutPhase, RolloutState};
 pub(crate) use stuck_pod::{StuckPod, blocking_pods, stuck_pod_selector};
 

@@ -13,6 +13,13 @@ const MAX_CHILDREN: usize = 64;
 
 const FORMAT: &str = "1";
 const BLOCKED: &str = "blocked:";
+const BEFORE: &str = "before:";
+const BLAMES: [(&str, Blame); 4] = [
+    ("healthy", Blame::Revision),
+    ("disrupted", Blame::Disruption),
+    ("broken", Blame::Earlier),
+    ("back", Blame::Withdrawn),
+];
 
 /// Names a child in the notes of a parent with this key.
 pub(crate) fn child_id(parent: &Key, resource: &Resource, child: &Key) -> String {
@@ -36,13 +43,74 @@ pub struct Notes {
     pub(super) was_failing: bool,
     /// It has had a slot, and gave that up because the reconciler skips a child.
     pub(super) has_skipped: bool,
-    /// It had Pods when it was admitted.
-    pub(super) was_running: bool,
-    /// It had completed the revision, and then failed.
-    pub(super) has_relapsed: bool,
+    /// It has not earned back its slot for an earlier revision.
+    pub(super) is_inherited: bool,
+    /// The Unix time since which a child of the waiting parent is not ready.
+    pub(super) unready_since: Option<u64>,
+    /// How many workloads of the waiting parent have had Pods.
+    pub(super) workloads: Option<u64>,
+    /// The revision that it had completed before its children last changed.
+    pub(super) before: Option<String>,
+    pub(super) trial: Trial,
     /// The first child that had to wait, with the hash that the reconciler wanted for it.
     pub(super) blocked: Option<(String, u64)>,
     pub(super) children: BTreeMap<String, Noted>,
+}
+
+/// What a parent's attempt at a revision says about that revision. Release 2aa2b9c stores only `was_running` and `has_relapsed`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Trial {
+    pub(super) blame: Blame,
+    /// Its success counts, because its tenant has not touched it since its admission.
+    pub(super) counts: bool,
+    /// It had Pods when it was admitted.
+    pub(super) was_running: bool,
+    /// It had crashed shortly before its admission.
+    pub(super) was_unsteady: bool,
+    pub(super) is_spare: bool,
+    pub(super) is_sentinel: bool,
+    /// It had completed the revision, and then failed.
+    pub(super) has_relapsed: bool,
+    /// It narrows the default limit.
+    pub(super) has_failed: bool,
+    /// The Unix time of the last restart that was seen after its relapse.
+    pub(super) crashed_at: Option<u64>,
+}
+
+/// The cause to assume if a parent is not ready after its admission.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Blame {
+    /// It was healthy and untouched.
+    Revision,
+    /// It had been unready for less than the repair timeout, as in a node drain.
+    Disruption,
+    /// It is in doubt.
+    #[default]
+    Unknown,
+    /// It had been unready for the repair timeout.
+    Earlier,
+    /// It goes back from a revision that has failed.
+    Withdrawn,
+}
+
+impl Trial {
+    /// Its tenant has done something that may break or fix it.
+    pub(super) fn touch(&mut self) {
+        self.counts = false;
+        self.doubt();
+    }
+
+    pub(super) fn doubt(&mut self) {
+        if matches!(self.blame, Blame::Revision | Blame::Disruption) {
+            self.blame = Blame::Unknown;
+        }
+    }
+}
+
+impl From<Trial> for Notes {
+    fn from(trial: Trial) -> Self {
+        Notes { trial, ..Notes::default() }
+    }
 }
 
 impl Notes {
@@ -53,40 +121,59 @@ impl Notes {
         if words.next() != Some(FORMAT) || words.next() != Some(target) {
             return notes;
         }
-        for word in words {
-            match word {
-                "failing" => notes.was_failing = true,
-                "skipped" => notes.has_skipped = true,
-                "running" => notes.was_running = true,
-                "relapsed" => notes.has_relapsed = true,
-                _ => {
-                    if let Some((id, Noted::Stored(hash))) = word.strip_prefix(BLOCKED).and_then(parse_child) {
-                        notes.blocked = Some((id.into(), hash));
-                    } else if let Some((id, noted)) = parse_child(word) {
-                        notes.add(id, noted);
-                    }
-                }
-            }
+        let has = |name: &str| words.clone().any(|word| word == name);
+        let value = |prefix: &str| words.clone().find_map(|word| word.strip_prefix(prefix));
+        for (name, flag) in notes.flags() {
+            *flag = has(name);
+        }
+        for (prefix, number) in notes.numbers() {
+            *number = value(prefix).and_then(|digits| digits.parse().ok());
+        }
+        notes.trial.blame = BLAMES.iter().find(|(name, _)| has(name)).map_or(Blame::Unknown, |(_, blame)| *blame);
+        notes.before = value(BEFORE).map(String::from);
+        if let Some((id, Noted::Stored(hash))) = value(BLOCKED).and_then(parse_child) {
+            notes.blocked = Some((id.into(), hash));
+        }
+        for (id, noted) in words.filter_map(parse_child) {
+            notes.add(id, noted);
         }
         notes
     }
 
     /// `None` if there is nothing to store.
-    pub(super) fn message(&self, target: &str) -> Option<String> {
-        let flags = [
-            ("failing", self.was_failing),
-            ("skipped", self.has_skipped),
-            ("running", self.was_running),
-            ("relapsed", self.has_relapsed),
-        ];
-        let mut words: Vec<String> =
-            flags.iter().filter(|(_, is_set)| *is_set).map(|(name, _)| (*name).into()).collect();
+    pub(super) fn message(mut self, target: &str) -> Option<String> {
+        let mut words = Vec::<String>::new();
+        words.extend(self.flags().into_iter().filter_map(|(name, flag)| flag.then(|| name.into())));
+        words
+            .extend(self.numbers().into_iter().filter_map(|(prefix, number)| number.map(|it| format!("{prefix}{it}"))));
+        words.extend(BLAMES.iter().filter(|(_, blame)| *blame == self.trial.blame).map(|(name, _)| (*name).into()));
+        words.extend(self.before.iter().map(|revision| format!("{BEFORE}{revision}")));
         words.extend(self.blocked.iter().map(|(id, hash)| format!("{BLOCKED}{id}={hash:016x}")));
         words.extend(self.children.iter().map(|(id, noted)| match noted {
             Noted::Stored(hash) => format!("{id}={hash:016x}"),
             Noted::Unchanged => format!("{id}=*"),
         }));
         (!words.is_empty()).then(|| format!("{FORMAT} {target} {}", words.join(" ")))
+    }
+
+    fn flags(&mut self) -> [(&'static str, &mut bool); 10] {
+        [
+            ("failing", &mut self.was_failing),
+            ("skipped", &mut self.has_skipped),
+            ("inherited", &mut self.is_inherited),
+            ("running", &mut self.trial.was_running),
+            ("relapsed", &mut self.trial.has_relapsed),
+            ("untouched", &mut self.trial.counts),
+            ("unsteady", &mut self.trial.was_unsteady),
+            ("spare", &mut self.trial.is_spare),
+            ("sentinel", &mut self.trial.is_sentinel),
+            ("failed", &mut self.trial.has_failed),
+        ]
+    }
+
+    fn numbers(&mut self) -> [(&'static str, &mut Option<u64>); 3] {
+        let Notes { unready_since, workloads, trial, .. } = self;
+        [("unready:", unready_since), ("workloads:", workloads), ("crashed:", &mut trial.crashed_at)]
     }
 
     /// True if a child of this kind is noted.

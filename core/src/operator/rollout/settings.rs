@@ -1,7 +1,9 @@
 //! [`Rollout`]: the user's settings, and [`RolloutRules`]: what follows from them alone.
 
+use super::ROLLOUT_ANNOTATION;
 use super::candidate::Candidate;
 use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
+use crate::escape::ShellWord;
 use crate::time::Duration;
 use alloc::format;
 use alloc::string::String;
@@ -11,7 +13,7 @@ use serde_json::Value;
 
 const MAX_REVISION_BYTES: usize = 128;
 
-/// Repairs are counted by the period in which they began, so one may count for this part of its timeout longer.
+/// States are counted by the period in which they began, so a repair timeout may last this part longer.
 const PERIODS_PER_TIMEOUT: u64 = 16;
 
 /// The operator's revision, and how many parents may change to it at once. Pass it to `Controller::rollout`.
@@ -49,15 +51,18 @@ impl Rollout {
 
     /// Sets how many parents may change at once, in each shard. With 0, an administrator releases each one.
     ///
-    /// By default a `Reconciler` starts with one. Each success adds one, up to a tenth of the parents, and a failure takes it back
-    /// to one. With `Controller::start`, the default is always one.
+    /// By default a `Reconciler` starts with one. Each success adds one, up to a tenth of the parents, and there is only one while a
+    /// parent is failing. With `Controller::start`, the default is always one.
     #[doc(alias = "maxUnavailable", alias = "slots")]
     pub fn max_parents(mut self, count: usize) -> Self {
         self.max_parents = Some(count);
         self
     }
 
-    /// Sets how long a parent that was already not ready counts towards the limit. The default is 10 minutes.
+    /// Sets how long a rollout waits before it draws a conclusion. The default is 10 minutes.
+    ///
+    /// A parent that has been unready for this long counts as already broken, and one that has run the revision for this long
+    /// proves it. Choose more than the time that a parent needs to restart.
     ///
     /// Without [`max_parents`](Self::max_parents), no further parent starts while one that was ready takes longer than this.
     pub fn repair_timeout(mut self, timeout: Duration) -> Self {
@@ -116,17 +121,17 @@ impl RolloutRules {
         self.settings.max_parents.or((!self.is_automatic).then_some(1))
     }
 
-    /// How long a parent that was not ready holds its slot.
+    /// The value of `Rollout::repair_timeout`.
     pub fn repair_timeout(&self) -> Duration {
         self.settings.repair_timeout
     }
 
-    /// The period of a repair that began at this Unix time.
+    /// The period of a state that began at this Unix time.
     pub fn repair_period(&self, since: u64) -> u64 {
         since / (self.repair_timeout().as_secs() / PERIODS_PER_TIMEOUT).max(1)
     }
 
-    /// The periods of the repairs that have not timed out. Their number does not depend on the timeout or on the fleet.
+    /// The periods within the last repair timeout. Their number does not depend on the timeout or on the fleet.
     pub fn recent_repair_periods(&self, now: Duration) -> RangeInclusive<u64> {
         let first = now.saturating_sub(self.repair_timeout()).as_secs().saturating_add(1);
         // An earlier leader's clock may have been ahead.
@@ -183,6 +188,12 @@ impl RolloutRules {
             Some(version)
         }
         version(self.revision()).zip(version(other)).is_some_and(|(own, other)| own < other)
+    }
+
+    /// The command that releases the parent which has this name for kubectl.
+    pub(crate) fn release_command(&self, parent: &str) -> String {
+        let annotation = ShellWord(format!("{ROLLOUT_ANNOTATION}=release:{}", self.revision()));
+        format!("kubectl annotate --overwrite {parent} {annotation}")
     }
 
     /// The creation note for the parent with this uid, if it is new and may go ahead.

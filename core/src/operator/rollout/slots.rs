@@ -1,12 +1,15 @@
-//! [`Slots`]: which parents count towards the limit of a rollout, and in which order the others get a slot.
+//! [`Slots`]: how many slots are free, and which waiting parents get them.
 
+use super::candidate::Candidate;
+use super::census::{Census, Role};
 use super::settings::RolloutRules;
-use super::state::RolloutPhase;
+use super::state::{RolloutPhase, RolloutState};
 use crate::object::{Key, Version};
 use crate::time::Duration;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::mem;
 
 /// How long the others wait for a parent that is expected to be reconciled. It may be held, or its reconcile may hang.
 const RECONCILE_WAIT: Duration = Duration::from_secs(30);
@@ -14,40 +17,29 @@ const RECONCILE_WAIT: Duration = Duration::from_secs(30);
 /// The default limit is at most this part of the parents.
 const LARGEST_SHARE: usize = 10;
 
-/// The cache of the parents. It contains every write of earlier leaders. Times are since the Unix epoch.
-pub trait ParentCache {
-    /// The version of the parent with this key and uid.
-    fn version(&self, key: &Key, uid: &str) -> Option<Version>;
-    /// How many parents are [counted](RolloutRules::counted_phase) in this phase.
-    fn count(&self, phase: RolloutPhase) -> usize;
-    /// How many of the `Repairing` ones were admitted less than the repair timeout before `now`.
-    fn recent_repairs(&self, now: Duration) -> usize;
-}
-
 /// The order in which waiting parents get a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
     Canary,
-    /// It has failed after an earlier revision, of which this one may be the correction.
-    Relapsed,
+    /// It has failed at an earlier revision, of which this one may be the correction.
+    Inherited,
     Edited,
     Ready,
-    /// Its children are not ready, so its result says little about the revision.
+    /// It has become unready recently, or its reconciles have failed, so its result says little about the revision.
+    Unready,
+    /// It has nothing to lose.
     Broken,
-    /// Its children are ready, but its reconciles failed before. It is likely to keep its slot.
+    /// In the older form, its children are ready but its reconciles have failed. It is likely to keep its slot for ever.
     Failing,
 }
 
-/// What a parent that holds a slot means for the others.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Holding {
-    /// Only other canaries may start.
-    pub(super) is_canary: bool,
-    /// It has failed, or is overdue, so the default limit is one.
-    pub(super) is_troubled: bool,
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Slot {
+    Regular,
+    Spare,
 }
 
-/// The slots of one controller, in one term of its leader.
+/// The waiting parents of one controller, in one term of its leader. A new leader's first reconciles fill it again.
 ///
 /// A slot is reserved before the write that records it. That write has the parent's version as a precondition, so once the cache
 /// has any later version, it shows whether the write has happened. Until then the reservation counts, even after a timeout.
@@ -57,19 +49,15 @@ pub struct Slots {
     /// The parents that have not been reconciled yet. One of them may rank first, or may have failed, so no slot is given out.
     unseen: BTreeSet<Key>,
     last_seen: Duration,
-    queue: BTreeSet<(Rank, Key)>,
+    /// The value is true for a parent that would be a witness.
+    queue: BTreeMap<(Rank, Key), bool>,
     ranks: BTreeMap<Key, Rank>,
     /// The waiting parents that were woken to take a slot, and when.
     invited: BTreeMap<Key, Duration>,
-    canaries: BTreeSet<Key>,
-    troubled: BTreeSet<Key>,
-    /// The generation with which each holder was admitted in this term.
-    admitted: BTreeMap<Key, Option<i64>>,
-    /// The generation with which each holder has become ready in this term.
-    ready: BTreeMap<Key, Option<i64>>,
-    /// Since the last failure.
-    successes: usize,
-    has_succeeded: bool,
+    /// The sentinels whose containers have restarted, and whether they were woken. No slot is given out until they have relapsed.
+    crashed: BTreeMap<Key, bool>,
+    /// The holders that the waiting parents were last woken to name.
+    announced: BTreeSet<Key>,
     /// How many entries of the queue were looked at.
     #[cfg(test)]
     pub(super) visits: core::cell::Cell<usize>,
@@ -82,15 +70,14 @@ struct Reservation {
     version: Version,
     /// Writes with that precondition that may still be applied.
     writes: u32,
+    roles: Vec<Role>,
 }
 
 impl Slots {
     /// Starts a term in which `parents` are going to be reconciled. A write of the last term may still be applied.
     pub fn begin_term(&mut self, now: Duration, parents: Vec<Key>) {
-        let reservations = core::mem::take(&mut self.reservations);
-        let troubled = self.troubled.iter().filter(|key| reservations.contains_key(*key)).cloned().collect();
-        let unseen = parents.into_iter().collect();
-        *self = Slots { reservations, troubled, unseen, last_seen: now, ..Slots::default() };
+        let reservations = mem::take(&mut self.reservations);
+        *self = Slots { reservations, unseen: parents.into_iter().collect(), last_seen: now, ..Slots::default() };
     }
 
     /// A reconcile has ended. Unless it was refused a slot, its parent loses its place.
@@ -98,28 +85,31 @@ impl Slots {
         self.see(now, key);
         self.invited.remove(key);
         if !is_waiting {
-            self.dequeue(key);
+            self.forget(key);
         }
     }
 
-    /// Removes a parent that is deleted, or is being deleted.
+    /// Removes a parent that wants no slot, or is deleted.
     pub fn forget(&mut self, key: &Key) {
         self.unseen.remove(key);
-        self.ready.remove(key);
-        self.dequeue(key);
-        self.set_holding(key, None);
+        self.invited.remove(key);
+        if let Some(rank) = self.ranks.remove(key) {
+            self.queue.remove(&(rank, key.clone()));
+        }
     }
 
-    /// Reserves a slot, even beyond the limit, for a write that has `version` as its precondition.
-    pub fn reserve(&mut self, key: &Key, uid: &str, version: Version) {
-        let earlier = self.reservations.get(key).filter(|earlier| earlier.uid == uid && earlier.version == version);
+    /// Reserves a slot, even beyond the limit, for the write of `state` to this version of `parent`.
+    pub(crate) fn reserve(&mut self, rules: &RolloutRules, key: &Key, parent: &Candidate, state: &RolloutState) {
+        let version = Version::new(&parent.version);
+        let earlier = self.reservations.get(key).filter(|it| it.uid == parent.uid && it.version == version);
         let writes = earlier.map_or(0, |earlier| earlier.writes).saturating_add(1);
-        self.dequeue(key);
-        self.reservations.insert(key.clone(), Reservation { uid: uid.into(), version, writes });
+        let roles = rules.roles(state, parent.is_canary);
+        self.forget(key);
+        self.reservations.insert(key.clone(), Reservation { uid: parent.uid.clone(), version, writes, roles });
     }
 
     /// The server has rejected the write for which a slot was last reserved.
-    pub fn cancel(&mut self, key: &Key) {
+    pub(crate) fn cancel(&mut self, key: &Key) {
         let Some(reservation) = self.reservations.get_mut(key) else { return };
         reservation.writes -= 1;
         if reservation.writes == 0 {
@@ -127,97 +117,94 @@ impl Slots {
         }
     }
 
-    /// Returns the waiting keys that can take a slot, and have not been woken for it. Call it after each change of the cache and
-    /// each reconcile, and at the [interval](RolloutRules::recheck_interval).
-    pub fn wake(&mut self, now: Duration, rules: &RolloutRules, cache: &dyn ParentCache) -> Vec<Key> {
-        let absent = self.invited.iter().filter(|(_, since)| now.saturating_sub(**since) >= RECONCILE_WAIT);
+    /// A container of this sentinel has restarted since it completed the revision.
+    pub(crate) fn report_crash(&mut self, key: Key) {
+        self.crashed.entry(key).or_default();
+    }
+
+    /// Returns the parents to reconcile. Call it after each change of the cache and each reconcile, and at the
+    /// [interval](RolloutRules::recheck_interval).
+    pub fn wake(&mut self, census: Census<'_>) -> Vec<Key> {
+        let absent = self.invited.iter().filter(|(_, since)| census.now.saturating_sub(**since) >= RECONCILE_WAIT);
         for key in absent.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
-            self.dequeue(&key);
+            self.forget(&key);
         }
         if self.queue.is_empty() {
             return Vec::new();
         }
-        let free = self.free(now, rules, cache);
-        let keys: Vec<Key> = self.next(free).filter(|key| !self.invited.contains_key(*key)).cloned().collect();
-        self.invited.extend(keys.iter().map(|key| (key.clone(), now)));
+        self.catch_up(census);
+        let next = self.next(census).into_iter().map(|(key, _)| key);
+        let mut keys: Vec<Key> = next.filter(|key| !self.invited.contains_key(*key)).cloned().collect();
+        self.invited.extend(keys.iter().map(|key| (key.clone(), census.now)));
+        for (key, is_woken) in self.crashed.iter_mut().filter(|(_, is_woken)| !**is_woken) {
+            *is_woken = true;
+            keys.push(key.clone());
+        }
+        let blockers = self.blockers(census);
+        if blockers != self.announced {
+            self.announced = blockers;
+            keys.extend(self.ranks.keys().cloned());
+        }
         keys
     }
 
     /// The number of slots.
-    pub fn limit(&self, rules: &RolloutRules, cache: &dyn ParentCache) -> usize {
-        rules.fixed_limit().unwrap_or_else(|| {
-            let parents: usize = RolloutPhase::ALL.into_iter().map(|phase| cache.count(phase)).sum();
-            if self.troubled.is_empty() { (1 + self.successes).min(parents / LARGEST_SHARE).max(1) } else { 1 }
+    pub fn limit(&self, census: Census<'_>) -> usize {
+        census.rules.fixed_limit().unwrap_or_else(|| {
+            let parents: usize = RolloutPhase::ALL.into_iter().map(|phase| census.cache.count(phase.name())).sum();
+            let is_troubled = self.recent(census, Role::Failed) > 0 || self.overdue(census) > 0;
+            if is_troubled { 1 } else { (1 + census.count(Role::Success)).min(parents / LARGEST_SHARE).max(1) }
         })
     }
 
-    /// Queues `key`, and returns true if it could take a slot now.
-    pub(super) fn request(
-        &mut self,
-        now: Duration,
-        key: &Key,
-        rank: Rank,
-        rules: &RolloutRules,
-        cache: &dyn ParentCache,
-    ) -> bool {
+    /// The overdue holders, if they have stopped the rollout.
+    pub(crate) fn blockers(&self, census: Census<'_>) -> BTreeSet<Key> {
+        let overdue = self.overdue(census);
+        let is_stopped = overdue > 0 && (overdue >= self.limit(census) || census.old(Role::Canary) > 0);
+        let roles = if is_stopped && census.rules.is_automatic { self.lasting_roles(census) } else { &[] };
+        roles.iter().flat_map(|role| census.old_keys(*role)).collect()
+    }
+
+    /// Whether `key` is the next parent to get a slot; `None` if it wants none.
+    pub(crate) fn is_first(&self, key: &Key) -> Option<bool> {
+        self.ranks.get(key).and(self.queue.keys().next()).map(|(_, first)| first == key)
+    }
+
+    /// Queues `key`, and returns the slot that it could take now.
+    pub(super) fn request(&mut self, census: Census<'_>, key: &Key, rank: Rank, is_witness: bool) -> Option<Slot> {
         if let Some(earlier) = self.ranks.insert(key.clone(), rank) {
             self.queue.remove(&(earlier, key.clone()));
         }
-        self.queue.insert((rank, key.clone()));
-        self.see(now, key);
-        // An earlier decision, whose write has not happened, may have made it a holder. It must not wait for itself.
-        self.canaries.remove(key);
-        let free = self.free(now, rules, cache);
-        self.reservations.contains_key(key) || self.next(free).any(|next| next == key)
-    }
-
-    /// Records what `key` means for the others; `None` if it holds no slot.
-    pub(super) fn set_holding(&mut self, key: &Key, holding: Option<Holding>) {
-        if holding.is_none() {
-            self.admitted.remove(key);
-        }
-        let Holding { is_canary, is_troubled } = holding.unwrap_or_default();
-        for (keys, is_member) in [(&mut self.canaries, is_canary), (&mut self.troubled, is_troubled)] {
-            if is_member {
-                keys.insert(key.clone());
-            } else {
-                keys.remove(key);
-            }
+        self.queue.insert((rank, key.clone()), is_witness);
+        self.see(census.now, key);
+        match self.reservations.get(key) {
+            Some(reservation) if reservation.roles.contains(&Role::Spare) => Some(Slot::Spare),
+            Some(_) => Some(Slot::Regular),
+            None => self.next(census).into_iter().find(|(next, _)| *next == key).map(|(_, slot)| slot),
         }
     }
 
-    pub(super) fn admit(&mut self, key: &Key, generation: Option<i64>) {
-        self.admitted.insert(key.clone(), generation);
+    /// True if a parent may be waiting for a slot, and not only for the end of a pause.
+    pub(super) fn is_wanted(&self) -> bool {
+        !self.queue.is_empty() || !self.unseen.is_empty()
     }
 
-    /// Counts a holder that has become ready, unless an edit may be the cause. Each admission counts once.
-    pub(super) fn succeed(&mut self, key: &Key, generation: Option<i64>) {
-        self.ready.insert(key.clone(), generation);
-        if self.admitted.remove(key) == Some(generation) {
-            self.successes += 1;
-            self.has_succeeded = true;
+    /// True if the others wait for a write to this version of a complete parent, even if it has recovered.
+    pub(super) fn awaits_relapse(&self, key: &Key, parent: &Candidate) -> bool {
+        self.crashed.contains_key(key)
+            || self.reservations.get(key).is_some_and(|reservation| reservation.version.as_str() == parent.version)
+    }
+
+    /// Drops what the cache shows by now. Call it before counting, so that a slot does not fall between the two.
+    pub(super) fn catch_up(&mut self, census: Census<'_>) {
+        if census.now.saturating_sub(self.last_seen) >= RECONCILE_WAIT {
+            self.unseen.clear();
         }
-    }
-
-    pub(super) fn fail(&mut self) {
-        self.successes = 0;
-        self.has_succeeded = false;
-    }
-
-    /// True if `key` has held a slot in this term, and has become ready with this generation.
-    pub(super) fn was_ready(&self, key: &Key, generation: Option<i64>) -> bool {
-        self.ready.get(key) == Some(&generation)
-    }
-
-    pub(super) fn is_troubled(&self, key: &Key) -> bool {
-        self.troubled.contains(key)
-    }
-
-    pub(super) fn dequeue(&mut self, key: &Key) {
-        self.invited.remove(key);
-        if let Some(rank) = self.ranks.remove(key) {
-            self.queue.remove(&(rank, key.clone()));
-        }
+        self.reservations.retain(|key, reservation| {
+            let cached = census.cache.version(key, &reservation.uid);
+            cached.is_some_and(|cached| cached == reservation.version || cached.is_before(&reservation.version))
+        });
+        self.crashed.retain(|key, _| census.keys(Role::Sentinel).contains(key));
     }
 
     fn see(&mut self, now: Duration, key: &Key) {
@@ -226,40 +213,48 @@ impl Slots {
         }
     }
 
-    /// The waiting parents that `free` slots go to.
-    fn next(&self, free: usize) -> impl Iterator<Item = &Key> {
-        let has_canary = !self.canaries.is_empty() || self.first_rank() == Some(Rank::Canary);
-        let queue = self.queue.iter();
+    /// The waiting parents that can take a slot now.
+    fn next(&self, census: Census<'_>) -> Vec<(&Key, Slot)> {
+        let limit = self.limit(census);
+        if limit == 0 || !self.unseen.is_empty() || !self.crashed.is_empty() {
+            return Vec::new();
+        }
+        let overdue = self.overdue(census);
+        let holders = self.recent(census, Role::Holder) + overdue;
+        let has_canary = self.first_rank() == Some(Rank::Canary)
+            || self.recent(census, Role::Canary) > 0
+            || (overdue > 0 && census.count(Role::Canary) > 0);
+        let queue = self.queue.keys().take(limit.saturating_sub(holders));
         #[cfg(test)]
         let queue = queue.inspect(|_| self.visits.set(self.visits.get() + 1));
-        queue.take(free).take_while(move |(rank, _)| *rank == Rank::Canary || !has_canary).map(|(_, key)| key)
+        let regular = queue.take_while(|(rank, _)| *rank == Rank::Canary || !has_canary);
+        let mut next = Vec::from_iter(regular.map(|(_, key)| (key, Slot::Regular)));
+        let are_all_doubtful = holders == overdue && !census.is_proven() && census.old(Role::Doubtful) == holders;
+        if next.is_empty() && are_all_doubtful && self.recent(census, Role::Spare) == 0 {
+            next.extend(self.queue.iter().find(|(_, is_witness)| **is_witness).map(|((_, key), _)| (key, Slot::Spare)));
+        }
+        next
+    }
+
+    /// The roles with which a holder keeps its slot after the repair timeout.
+    fn lasting_roles(&self, census: Census<'_>) -> &'static [Role] {
+        let risks_nothing = self.first_rank() >= Some(Rank::Broken) && census.count(Role::Blamed) == 0;
+        if risks_nothing || census.is_proven() {
+            &[Role::Blamed]
+        } else {
+            &[Role::Blamed, Role::Disrupted, Role::Doubtful]
+        }
+    }
+
+    fn overdue(&self, census: Census<'_>) -> usize {
+        self.lasting_roles(census).iter().map(|role| census.old(*role)).sum()
+    }
+
+    fn recent(&self, census: Census<'_>, role: Role) -> usize {
+        census.recent(role) + self.reservations.values().filter(|it| it.roles.contains(&role)).count()
     }
 
     fn first_rank(&self) -> Option<Rank> {
-        self.queue.first().map(|(rank, _)| *rank)
-    }
-
-    fn free(&mut self, now: Duration, rules: &RolloutRules, cache: &dyn ParentCache) -> usize {
-        if now.saturating_sub(self.last_seen) >= RECONCILE_WAIT {
-            self.unseen.clear();
-        }
-        if !self.unseen.is_empty() {
-            return 0;
-        }
-        // In this order: the cache can advance in between, and a slot must not fall between the two.
-        self.reservations.retain(|key, reservation| {
-            let cached = cache.version(key, &reservation.uid);
-            cached.is_some_and(|cached| cached == reservation.version || cached.is_before(&reservation.version))
-        });
-        let progressing = cache.count(RolloutPhase::Progressing);
-        // A parent may have been unready only for a moment, as in a node drain. So until the revision has worked once, a repair
-        // that takes long may be the revision's fault.
-        let has_healthy = progressing > 0 || self.first_rank().is_some_and(|rank| rank < Rank::Broken);
-        let repairs = if has_healthy && !self.has_succeeded {
-            cache.count(RolloutPhase::Repairing)
-        } else {
-            cache.recent_repairs(now)
-        };
-        self.limit(rules, cache).saturating_sub(self.reservations.len() + progressing + repairs)
+        self.queue.keys().next().map(|(rank, _)| *rank)
     }
 }

@@ -22,9 +22,9 @@ pub enum RolloutPhase {
     Waiting,
     /// An administrator holds it.
     Held,
-    /// The parent was ready when it was admitted, and holds a slot until it is ready again.
+    /// The parent was ready when it was admitted, or has relapsed.
     Progressing,
-    /// The parent was not ready when it was admitted, and holds a slot for a limited time.
+    /// The parent was not ready when it was admitted.
     Repairing,
     /// An administrator has admitted it, and it holds no slot.
     Released,
@@ -97,9 +97,14 @@ impl RolloutState {
         let (completed, target) = message.split_once(ARROW).unwrap_or((message, message));
         let notes = items(&parent["status"]["conditions"]).iter().find(|one| one["type"] == notes_type(condition_type));
         // Release 0.1.2 leaves the notes in place when it changes the phase.
-        let notes = notes.filter(|notes| notes["reason"] == phase.name());
+        let stored = notes.filter(|notes| notes["reason"] == phase.name()).unwrap_or(&Value::Null);
+        let mut notes = Notes::parse(text(&stored["message"]), target);
+        // Earlier releases also leave them in place when they apply an edit of a complete parent.
+        if stored["observedGeneration"] != condition["observedGeneration"] {
+            notes.trial.touch();
+        }
         Some(RolloutState {
-            notes: notes.map(|notes| Notes::parse(text(&notes["message"]), target)).unwrap_or_default(),
+            notes,
             phase,
             completed: completed.into(),
             target: target.into(),
@@ -110,16 +115,8 @@ impl RolloutState {
 
     /// The condition's message.
     pub fn message(&self) -> String {
-        match self.phase {
-            RolloutPhase::Complete => self.completed.clone(),
-            RolloutPhase::Waiting
-            | RolloutPhase::Held
-            | RolloutPhase::Progressing
-            | RolloutPhase::Repairing
-            | RolloutPhase::Released => {
-                format!("{}{ARROW}{}", self.completed, self.target)
-            }
-        }
+        let RolloutState { phase, completed, target, .. } = self;
+        if *phase == RolloutPhase::Complete { completed.clone() } else { format!("{completed}{ARROW}{target}") }
     }
 
     /// The condition of a complete parent, for a write that sets its generation and time.
@@ -141,7 +138,7 @@ impl RolloutState {
             "type": condition_type, "status": self.phase.status(), "reason": self.phase.name(), "message": self.message(),
             "observedGeneration": self.generation, "lastTransitionTime": time.map_or_else(|| rfc3339(now), String::from),
         });
-        let notes = self.notes.message(&self.target).map(|message| {
+        let notes = self.notes.clone().message(&self.target).map(|message| {
             let mut notes = condition.clone();
             notes["type"] = notes_type(condition_type).into();
             notes["message"] = message.into();

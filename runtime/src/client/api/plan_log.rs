@@ -38,7 +38,7 @@ impl PlanEntry {
     }
 
     /// Records a warning about a dry run of `object`, from which the values have been removed.
-    pub(super) fn record_warning(&self, object: &ObjectName, restricted: &str) {
+    pub(crate) fn record_warning(&self, object: &ObjectName, restricted: &str) {
         self.log.with(|planner| planner.warning(self.parent.as_ref(), object, restricted));
     }
 

@@ -106,7 +106,13 @@ impl<T> Context<T> {
         };
         let error = problem.map(|why| refused(&query, why));
         if !scope.run.has_ended() {
-            source.dependencies.lock().register(&scope.run.key, query);
+            source.dependencies.lock().register(&scope.run.key, query.clone());
+        }
+        if let (Query::Key(key), None) = (&query, &error)
+            && state.as_ref().is_some_and(|state| state.fleet.is_some())
+            && let Some(version) = (source.input_version)(key)
+        {
+            scope.run.machine.lock().read_input(&source.cache.scope().resource, key, version);
         }
         let (was_absent, result) = (source.cache.status().is_absent(), error.map_or_else(|| Ok(read()), Err)?);
         if was_absent || source.cache.status().is_absent() {

@@ -66,7 +66,7 @@ impl Fleet {
 impl ControllerCore {
     /// Enqueues a waiting parent for each free slot of the rollout.
     pub(super) fn fill_rollout_slots(&self, fleet: &Fleet) {
-        let keys = fleet.slots.lock().wake(system_wall_clock(), &fleet.rules, fleet);
+        let keys = fleet.slots.lock().wake(fleet.census());
         if !keys.is_empty() {
             self.enqueue_from(keys, Priority::Normal, PRIMARY);
         }
@@ -114,10 +114,10 @@ impl ControllerCore {
             let age = now.saturating_sub(Duration::from_secs(state.since));
             (key, state, age)
         };
-        let limit = fleet.slots.lock().limit(&fleet.rules, fleet);
+        let limit = fleet.slots.lock().limit(fleet.census());
         Some(RolloutStatus {
             summary: format!("{}, {limit} at a time", fleet.rules.revision()),
-            counts: RolloutPhase::ALL.map(|phase| (phase, fleet.count(phase))),
+            counts: RolloutPhase::ALL.map(|phase| (phase, fleet.count(phase.name()))),
             changing: phases.flat_map(|phase| fleet.states(phase.name())).map(with_age).collect(),
         })
     }

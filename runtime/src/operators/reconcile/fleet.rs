@@ -10,10 +10,9 @@ use crate::sync::{Arc, Mutex};
 use informer_core::__private::decode::decode_parent;
 use informer_core::__private::reconcile::{Cached, ChildCache, Failure, FleetCache};
 use informer_core::__private::rollout::{
-    Candidate, ParentCache, ROLLOUT_FIELDS, RolloutPhase, RolloutRules, RolloutState, Slots,
+    Census, ParentCache, ROLLOUT_FIELDS, RolloutPhase, RolloutRules, RolloutState, Slots,
 };
 use informer_core::object::Meta;
-use informer_core::time::Duration;
 use informer_core::{Key, Obj, Object, Resource, Version};
 use serde::Serialize;
 use serde_json::Value;
@@ -74,26 +73,17 @@ impl<T: Object + Serialize> Parents for Indexed<T> {
     }
 }
 
-/// The values of a parent in the index: its phase, and for a repair also the period in which it began.
-fn index_values(rules: &RolloutRules, parent: &dyn Cached) -> Vec<String> {
-    let parent = Candidate::new(&parent.masked(ROLLOUT_FIELDS).unwrap_or_default(), rules.condition_type(), "");
-    let phase = rules.counted_phase(&parent);
-    let repair = parent.state.filter(|_| phase == RolloutPhase::Repairing);
-    let period = repair.map(|state| repairs_in(rules.repair_period(state.since)));
-    [phase.name().to_string()].into_iter().chain(period).collect()
-}
-
-fn repairs_in(period: u64) -> String {
-    format!("Repairing/{period}")
-}
-
 impl Fleet {
     pub(crate) fn new<T: Object + Serialize>(informer: &InformerHandle<T>, rules: RolloutRules) -> Self {
         let name =
             format!("informer:rollout:{}:{}:{:?}", rules.condition_type(), rules.revision(), rules.repair_timeout());
         let indexing = rules.clone();
         let values = move |parent: &Obj<T>| {
-            if parent.metadata().is_terminating() { Vec::new() } else { index_values(&indexing, parent) }
+            if parent.metadata().is_terminating() {
+                Vec::new()
+            } else {
+                indexing.index_values(&parent.masked(ROLLOUT_FIELDS).unwrap_or_default())
+            }
         };
         // This fails if an earlier controller of the informer has added the same index.
         _ = informer.try_index(&name, values);
@@ -121,6 +111,10 @@ impl Fleet {
             self.slots.lock().begin_term(system_wall_clock(), parents);
             *current = Some(term);
         }
+    }
+
+    pub(crate) fn census(&self) -> Census<'_> {
+        Census { rules: &self.rules, cache: self, now: system_wall_clock() }
     }
 
     pub(crate) fn parent(&self, key: &Key) -> Option<Arc<dyn AnyParent>> {
@@ -199,14 +193,11 @@ impl ParentCache for Fleet {
         (cached_uid == informer_core::Uid::new(uid)).then(|| version.to_version())
     }
 
-    fn count(&self, phase: RolloutPhase) -> usize {
-        self.parents.count(phase.name())
+    fn count(&self, value: &str) -> usize {
+        self.parents.count(value)
     }
 
-    fn recent_repairs(&self, now: Duration) -> usize {
-        if self.count(RolloutPhase::Repairing) == 0 {
-            return 0;
-        }
-        self.rules.recent_repair_periods(now).map(|period| self.parents.count(&repairs_in(period))).sum()
+    fn keys(&self, value: &str) -> Vec<Key> {
+        self.parents.indexed(value).into_iter().map(|(key, _)| key).collect()
     }
 }

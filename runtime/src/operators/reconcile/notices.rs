@@ -68,6 +68,7 @@ pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run
             host.observe(&Observed::RolloutChanged { controller, key, reason, revisions: &state.message() });
         }
         Notice::Planned(child, write) => in_plan(&|plan| plan.record_write(&child, effect(&write))),
+        Notice::PlanWarning(child, warning) => in_plan(&|plan| plan.record_warning(&child, &warning)),
         Notice::PlanIncomplete(reason) => in_plan(&|plan| plan.mark_incomplete(&reason)),
         Notice::PlanPaused => in_plan(&PlanEntry::mark_paused),
         Notice::PlanHeld => in_plan(&PlanEntry::mark_rollout_held),

@@ -5,6 +5,7 @@ use crate::clock::random_seed;
 use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::{Arc, Mutex};
 use informer_core::__private::controller::{Dependencies, Query};
+use informer_core::__private::reconcile::input_version;
 use informer_core::object::DecodeError;
 use informer_core::{Key, LossyObjectMeta, Object, Resource, Version};
 use serde::Deserialize;
@@ -19,7 +20,11 @@ pub(crate) struct ReadSource {
     pub(crate) dependencies: Mutex<Dependencies>,
     /// Set if it was declared with `Controller::fetches`.
     pub(crate) fetched: Option<Fetched>,
+    pub(crate) input_version: Box<InputVersion>,
 }
+
+/// Returns the [`input_version`] of a cached object.
+type InputVersion = dyn Fn(&Key) -> Option<String> + Send + Sync;
 
 impl ReadSource {
     pub(crate) fn new<K: Object>(informer: &InformerHandle<K>) -> Arc<Self> {
@@ -31,7 +36,10 @@ impl ReadSource {
     }
 
     fn with<K: Object>(informer: &InformerHandle<K>, fetched: Option<Fetched>) -> Arc<Self> {
+        let lister = informer.lister();
+        let resource = informer.resource().clone();
         Arc::new(ReadSource {
+            input_version: Box::new(move |key| input_version(&resource, lister.get(key))),
             cache: informer.0.clone(),
             store: Arc::as_ptr(&informer.0.store).addr(),
             dependencies: Mutex::new(Dependencies::new(random_seed())),

@@ -11,7 +11,7 @@ use crate::informer::AnyCache;
 use crate::informer::pace::DiagnosisPace;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
-use informer_core::__private::controller::Dependencies;
+use informer_core::__private::controller::{Dependencies, Query};
 use informer_core::__private::readiness::ReadinessRule;
 use informer_core::__private::reconcile::SharedPace;
 use informer_core::__private::reconcile::{
@@ -208,6 +208,13 @@ impl Caches for OperatorState {
 
     fn fleet(&self) -> Option<&dyn FleetCache> {
         Some(self.fleet.as_ref()?)
+    }
+
+    fn watch_input(&self, parent: &Key, resource: &str, key: &Key) -> Option<String> {
+        let mut sources = self.reads.iter().filter(|source| source.cache.scope().resource.to_string() == resource);
+        let source = sources.find(|source| source.cache.covers(key.namespace()))?;
+        source.dependencies.lock().register(parent, Query::Key(key.clone()));
+        (source.input_version)(key)
     }
 
     fn has_foreign_parents(&self) -> bool {

@@ -72,7 +72,7 @@ impl Apply<'_> {
         self.send(state, ApplyRequest::Patch { format, purpose: Purpose::Write, body })
     }
 
-    fn alteration(&self) -> Alteration {
+    pub(crate) fn alteration(&self) -> Alteration {
         let live = self.stored.object();
         let is_applied =
             content_hash(live) == Some(self.desired.hash()) && self.desired.changed_secret_key(live).is_none();

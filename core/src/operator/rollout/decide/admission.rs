@@ -2,10 +2,24 @@
 
 use super::Case;
 use crate::operator::children::Alteration;
+use crate::operator::rollout::candidate::Restarts;
+use crate::operator::rollout::census::Role;
 use crate::operator::rollout::event::{ChildWrite, Decision, RolloutEvent};
-use crate::operator::rollout::notes::{Noted, Notes};
-use crate::operator::rollout::slots::Rank;
+use crate::operator::rollout::notes::{Blame, Noted, Notes, Trial};
+use crate::operator::rollout::slots::{Rank, Slot};
 use crate::operator::rollout::state::RolloutPhase;
+
+/// How many of the first parents to succeed are sentinels.
+pub(super) const SENTINELS: usize = 3;
+
+/// The children of a parent before its turn.
+#[derive(Clone, Copy, PartialEq)]
+enum Health {
+    Ready,
+    Unready,
+    /// They have been unready for the repair timeout. In the older form, any time serves.
+    Broken,
+}
 
 impl Case<'_> {
     pub(super) fn request(&mut self, event: &RolloutEvent) -> Decision {
@@ -25,44 +39,106 @@ impl Case<'_> {
             return self.end_without_slot();
         }
         let notes = self.waiting_notes(event);
-        let is_ready = self.is_ready(&notes);
-        // Only this revision can apply the edit, and a parent that is broken has nothing to lose.
-        let exceeds_limit = self.parent.has_pending_edit() && (!is_ready || !self.rules.is_automatic);
-        let rank = self.rank(is_ready, &notes);
         if self.parent.is_held() {
-            self.wait(RolloutPhase::Held, notes, event)
-        } else if exceeds_limit || self.slots.request(self.now, self.key, rank, self.rules, self.cache) {
-            self.take_slot(is_ready)
-        } else {
-            self.wait(RolloutPhase::Waiting, notes, event)
+            self.slots.forget(self.key);
+            return self.wait(notes, event);
+        }
+        let is_edited = self.parent.has_pending_edit() || self.withheld_input(&notes, event).is_some();
+        let (phase, trial) = self.begin_trial(&notes, is_edited);
+        let exceeds_limit = match self.rules.is_automatic {
+            true => {
+                self.goes_back(&notes) || (self.health(&notes) == Health::Broken && (is_edited || notes.is_inherited))
+            }
+            false => self.parent.has_pending_edit(),
+        };
+        if exceeds_limit {
+            return self.admit(phase, trial);
+        }
+        let is_witness = trial.blame == Blame::Revision && self.parent.can_try_revision();
+        let rank = self.rank(&notes, is_edited);
+        match self.slots.request(self.census, self.key, rank, is_witness) {
+            None => self.wait(notes, event),
+            Some(_) if self.rules.is_automatic && self.parent.restarts == Restarts::NotRead => {
+                let sentinels = self.census.keys(Role::Sentinel).into_iter().take(SENTINELS);
+                Decision { read_pods_of: sentinels.chain([self.key.clone()]).collect(), ..Decision::default() }
+            }
+            Some(slot) => self.admit(phase, Trial { is_spare: slot == Slot::Spare, ..trial }),
         }
     }
 
     /// The phase in which the parent goes ahead, if it needs no slot or has one.
     pub(super) fn phase_without_new_slot(&self) -> Option<RolloutPhase> {
-        let revision = self.rules.revision();
-        let state = self.parent.state.as_ref();
-        let is_rollback = self.parent.completed() == Some(revision);
-        // A parent that is still changing has been admitted only to the revision that it was changing to.
-        let is_admitted = is_rollback || state.is_some_and(|state| state.target == revision);
+        let is_rollback = self.parent.completed() == Some(self.rules.revision());
         match self.changing() {
             Some(_) if self.is_released() => Some(RolloutPhase::Released),
-            Some(phase) if is_admitted => Some(phase),
-            _ if is_rollback => Some(RolloutPhase::Complete),
+            Some(phase) if is_rollback || self.own_state().is_some() => Some(phase),
+            _ if is_rollback && !self.stored_notes().is_inherited => Some(RolloutPhase::Complete),
             _ if self.parent.is_held() => None,
-            Some(RolloutPhase::Progressing) if self.inherits_slot() => Some(RolloutPhase::Progressing),
+            Some(RolloutPhase::Progressing) if !self.rules.is_automatic => Some(RolloutPhase::Progressing),
             None if self.parent.is_new() => Some(RolloutPhase::Complete),
             _ if self.is_released() => Some(RolloutPhase::Released),
             _ => None,
         }
     }
 
-    /// True if its slot for an earlier revision is valid for this one, which may be the correction.
-    ///
-    /// There may be more such slots than this revision has earned: any number of parents can relapse, and the limit may have widened.
-    fn inherits_slot(&self) -> bool {
-        let has_relapsed = self.parent.state.as_ref().is_some_and(|state| state.notes.has_relapsed);
-        !self.rules.is_automatic || !(has_relapsed || self.is_ready(&Notes::default()))
+    /// The phase and the trial with which a parent takes a slot. `notes` are those with which it would wait.
+    pub(super) fn begin_trial(&self, notes: &Notes, is_edited: bool) -> (RolloutPhase, Trial) {
+        let health = self.health(notes);
+        let blame = match health {
+            _ if !self.rules.is_automatic => Blame::Unknown,
+            _ if self.goes_back(notes) => Blame::Withdrawn,
+            _ if notes.trial.blame == Blame::Revision && !is_edited => Blame::Revision,
+            Health::Broken => Blame::Earlier,
+            _ if is_edited || notes.is_inherited || notes.was_failing => Blame::Unknown,
+            Health::Unready => Blame::Disruption,
+            Health::Ready => Blame::Revision,
+        };
+        let trial = Trial {
+            blame,
+            counts: true,
+            // An edit may be meant to stop its Pods.
+            was_running: self.rules.is_automatic && self.parent.has_pods() && !is_edited,
+            was_unsteady: if notes.is_inherited { notes.trial.was_unsteady } else { self.is_unsteady() },
+            has_relapsed: notes.trial.has_relapsed && blame != Blame::Withdrawn,
+            ..Trial::default()
+        };
+        let was_healthy = health == Health::Ready || (notes.is_inherited && blame != Blame::Earlier);
+        (if was_healthy { RolloutPhase::Progressing } else { RolloutPhase::Repairing }, trial)
+    }
+
+    /// The trial of a parent that needs no new slot.
+    pub(super) fn continued_trial(&self, phase: RolloutPhase) -> Trial {
+        match self.own_state() {
+            Some(state) if state.phase == phase => state.notes.trial,
+            None if self.rules.is_automatic && phase.is_changing() && !self.is_released() => {
+                Trial { blame: Blame::Withdrawn, ..Trial::default() }
+            }
+            Some(_) | None => Trial::default(),
+        }
+    }
+
+    /// True if it has failed since it left this revision.
+    fn goes_back(&self, notes: &Notes) -> bool {
+        let has_failed = notes.is_inherited || notes.unready_since.is_some();
+        has_failed && self.stored_notes().before.as_deref() == Some(self.rules.revision())
+    }
+
+    fn health(&self, notes: &Notes) -> Health {
+        match notes.unready_since {
+            _ if self.is_ready(notes) => Health::Ready,
+            Some(since) if self.timeout_left(since).is_some() => Health::Unready,
+            Some(_) | None => Health::Broken,
+        }
+    }
+
+    /// True if it has crashed within the repair timeout, or may have.
+    fn is_unsteady(&self) -> bool {
+        let last_trouble = match self.parent.restarts {
+            Restarts::Last(time) => time,
+            Restarts::Hidden => self.parent.ready_since(),
+            Restarts::NotRead => None,
+        };
+        last_trouble.is_some_and(|time| self.timeout_left(time).is_some())
     }
 
     /// True if it has had its turn, and only skips a child. That child is decided about when it is applied.
@@ -80,37 +156,31 @@ impl Case<'_> {
         }
     }
 
-    fn rank(&self, is_ready: bool, notes: &Notes) -> Rank {
-        match is_ready {
-            false if notes.has_relapsed => Rank::Relapsed,
-            false => Rank::Broken,
-            true if self.parent.is_canary && !notes.was_failing => Rank::Canary,
-            true if self.parent.has_pending_edit() => Rank::Edited,
-            true if notes.was_failing => Rank::Failing,
-            true => Rank::Ready,
+    fn rank(&self, notes: &Notes, is_edited: bool) -> Rank {
+        match self.health(notes) {
+            _ if notes.is_inherited => Rank::Inherited,
+            Health::Broken => Rank::Broken,
+            Health::Unready => Rank::Unready,
+            Health::Ready if self.parent.is_canary && !notes.was_failing => Rank::Canary,
+            Health::Ready if is_edited && self.rules.is_automatic => Rank::Edited,
+            Health::Ready if !notes.was_failing => Rank::Ready,
+            Health::Ready if self.rules.is_automatic => Rank::Unready,
+            Health::Ready => Rank::Failing,
         }
     }
 
-    fn go_on(&mut self, phase: RolloutPhase) -> Decision {
-        let mut notes = if self.changing() == Some(phase) { self.notes() } else { Notes::default() };
-        if phase == RolloutPhase::Progressing {
+    fn go_on(&self, phase: RolloutPhase) -> Decision {
+        let mut trial = self.continued_trial(phase);
+        if self.parent.has_pending_edit() || !self.parent.changed_inputs.is_empty() {
+            trial.touch();
             // The edit with which it was admitted has left it its Pods, and a further one may take them away.
-            let is_same_target = self.parent.state.as_ref().is_some_and(|state| state.target == self.rules.revision());
-            let is_edited_again = is_same_target && self.parent.has_pending_edit();
-            notes.was_running |= self.rules.is_automatic && is_edited_again && self.parent.has_pods();
-        } else if !self.rules.is_current(self.parent) {
-            self.hold(phase, false);
+            let has_slot = phase == RolloutPhase::Progressing && trial.blame != Blame::Withdrawn;
+            trial.was_running |= self.rules.is_automatic && has_slot && self.parent.has_pods();
         }
-        Decision { is_allowed: true, is_admitted: true, ..self.enter(phase, notes) }
+        self.admit(phase, trial)
     }
 
-    fn take_slot(&mut self, is_ready: bool) -> Decision {
-        let phase = if is_ready { RolloutPhase::Progressing } else { RolloutPhase::Repairing };
-        self.hold(phase, false);
-        self.slots.admit(self.key, self.parent.generation);
-        // An edit may be meant to stop its Pods.
-        let was_running = self.rules.is_automatic && self.parent.has_pods() && !self.parent.has_pending_edit();
-        let decision = self.enter(phase, Notes { was_running, ..Notes::default() });
-        Decision { takes_slot: true, is_allowed: true, is_admitted: true, ..decision }
+    fn admit(&self, phase: RolloutPhase, trial: Trial) -> Decision {
+        Decision { is_allowed: true, is_admitted: true, ..self.enter(phase, trial.into()) }
     }
 }

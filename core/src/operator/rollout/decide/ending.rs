@@ -1,163 +1,185 @@
 //! Decides whether a parent completes, keeps its slot, gives it up or takes one again when its reconcile ends.
 
 use super::Case;
+use super::admission::SENTINELS;
 use crate::operator::readiness::Readiness;
+use crate::operator::rollout::candidate::Restarts;
+use crate::operator::rollout::census::Role;
 use crate::operator::rollout::event::{Decision, RolloutEnding, RolloutEvent};
-use crate::operator::rollout::notes::Notes;
+use crate::operator::rollout::notes::{Blame, Notes, Trial};
 use crate::operator::rollout::state::{RolloutPhase, UNKNOWN_REVISION};
 use crate::time::Duration;
 use alloc::format;
 
-/// How long a parent that has failed after its upgrade must be ready again. A Pod in a crash loop is ready for a moment each time.
+/// How long a parent that has relapsed must be ready again if no container has restarted, as after an eviction.
 const RELAPSE_TIME: Duration = Duration::from_secs(30);
 
 impl Case<'_> {
     pub(super) fn end(&mut self, ending: &RolloutEnding) -> Decision {
-        match self.changing() {
-            None if self.rules.is_current(self.parent) => self.end_at_revision(ending),
-            None => self.end_unchanged(ending),
-            // What an earlier revision has not repaired says nothing about this one.
-            Some(RolloutPhase::Repairing) if self.phase_without_new_slot().is_none() => self.end_unchanged(ending),
-            Some(_) => self.end_changing(ending),
+        match (self.changing(), self.phase_without_new_slot()) {
+            _ if self.rules.is_current(self.parent) => self.end_at_revision(ending),
+            (Some(_), Some(phase)) => self.end_changing(phase, self.continued_trial(phase), ending),
+            (Some(phase @ RolloutPhase::Progressing), None) if !self.rules.is_automatic => {
+                self.end_changing(phase, Trial::default(), ending)
+            }
+            (None, Some(RolloutPhase::Complete)) => self.enter(RolloutPhase::Complete, Notes::default()),
+            _ => self.end_unchanged(ending),
         }
     }
 
     /// The parent waits for an administrator, and says nothing about the revision, so the others go on.
     pub(super) fn end_without_slot(&mut self) -> Decision {
-        self.slots.dequeue(self.key);
-        self.slots.set_holding(self.key, None);
+        self.slots.forget(self.key);
         if self.changing().is_some() { self.give_up_slot(false) } else { self.end(&RolloutEnding::Paused) }
     }
 
+    /// True if its tenant has done something that may explain how the reconcile has ended.
+    fn is_touched(&self, ending: &RolloutEnding) -> bool {
+        let has_other_cause = match ending {
+            RolloutEnding::Complete { has_skipped, .. } => *has_skipped,
+            RolloutEnding::Waiting | RolloutEnding::Failed => !self.parent.changed_inputs.is_empty(),
+            RolloutEnding::Paused => true,
+        };
+        has_other_cause || self.parent.has_pending_edit() || self.parent.has_lost_child || self.is_released()
+    }
+
     /// The parent has completed this revision.
-    fn end_at_revision(&mut self, ending: &RolloutEnding) -> Decision {
-        if self.relapses(ending) {
-            self.slots.fail();
-            self.hold(RolloutPhase::Progressing, true);
-            let notes = Notes { has_relapsed: true, was_running: self.parent.has_pods(), ..Notes::default() };
-            return Decision { takes_slot: true, ..self.enter(RolloutPhase::Progressing, notes) };
+    fn end_at_revision(&self, ending: &RolloutEnding) -> Decision {
+        let mut trial = self.notes().trial;
+        let is_touched = self.is_touched(ending);
+        if is_touched {
+            trial.touch();
         }
-        self.hold(RolloutPhase::Complete, false);
-        match ending {
-            RolloutEnding::Complete { .. } => self.enter(RolloutPhase::Complete, Notes::default()),
-            RolloutEnding::Waiting | RolloutEnding::Paused | RolloutEnding::Failed => Decision::default(),
+        let was_ready = trial.counts || (self.parent.ready_since().is_some() && self.parent.changed_inputs.is_empty());
+        let has_failed = self.rules.is_automatic && was_ready && !is_touched && !ending.is_ready();
+        let others_wait = || self.census.cache.count(RolloutPhase::Waiting.name()) > 0;
+        if (has_failed && others_wait()) || self.slots.awaits_relapse(self.key, self.parent) {
+            self.relapse(trial, ending)
+        } else if matches!(ending, RolloutEnding::Complete { .. }) {
+            self.enter(RolloutPhase::Complete, trial.into())
+        } else {
+            self.enter_without_edit(RolloutPhase::Complete, trial)
         }
     }
 
-    /// True if a complete parent takes a slot again, because it has failed without an edit while others wait.
-    fn relapses(&self, ending: &RolloutEnding) -> bool {
-        let has_failed = match ending {
-            RolloutEnding::Complete { readiness, .. } => !readiness.is_ready(),
-            RolloutEnding::Waiting | RolloutEnding::Failed => true,
-            RolloutEnding::Paused => false,
-        };
-        // `Ready` is written after the completion, and that write may have failed.
-        let was_ready = self.parent.ready_since().is_some() || self.slots.was_ready(self.key, self.parent.generation);
-        // The write of a relapse is repeated even if the parent has recovered. Only a new version ends its reservation.
-        let is_due = (has_failed && was_ready) || self.slots.is_troubled(self.key);
-        let is_exempt = !self.rules.is_automatic || self.is_released() || self.parent.has_pending_edit();
-        is_due && !is_exempt && self.cache.count(RolloutPhase::Waiting) > 0
+    fn relapse(&self, mut trial: Trial, ending: &RolloutEnding) -> Decision {
+        if self.parent.restarts == Restarts::NotRead {
+            return self.read_own_pods();
+        }
+        trial.crashed_at = self.last_crash(self.census.now.as_secs()).filter(|time| self.timeout_left(*time).is_some());
+        let do_pods_run = self.parent.are_children_ready() && !ending.is_ready();
+        let is_long_ago = self.timeout_left(self.since()).is_none() && !self.slots.is_wanted();
+        if trial.was_unsteady || do_pods_run || is_long_ago {
+            trial.doubt();
+        }
+        trial.has_relapsed = true;
+        trial.has_failed = trial.crashed_at.is_some() || ending.is_failed() || !self.census.is_proven();
+        trial.was_running = self.parent.has_pods();
+        let recheck = Some(self.relapse_time());
+        Decision { recheck, ..self.enter_without_edit(RolloutPhase::Progressing, trial) }
     }
 
     /// The parent is at another revision, and this one has changed nothing that needs a slot.
     fn end_unchanged(&mut self, ending: &RolloutEnding) -> Decision {
-        let phase = match ending {
-            _ if self.phase_without_new_slot() == Some(RolloutPhase::Complete) => RolloutPhase::Complete,
-            RolloutEnding::Waiting | RolloutEnding::Failed => return Decision::default(),
-            _ if self.parent.is_held() => RolloutPhase::Held,
-            RolloutEnding::Complete { has_skipped: false, .. } => RolloutPhase::Complete,
-            RolloutEnding::Complete { has_skipped: true, .. } | RolloutEnding::Paused => RolloutPhase::Waiting,
-        };
-        self.hold(phase, false);
-        if phase == RolloutPhase::Complete {
-            return self.enter(phase, Notes::default());
+        let mut notes = self.waiting_notes(&RolloutEvent::Prune);
+        if self.is_touched(ending) {
+            notes.trial.touch();
         }
-        self.enter(phase, self.waiting_notes(&RolloutEvent::Prune))
+        let is_complete = matches!(ending, RolloutEnding::Complete { has_skipped: false, .. });
+        if self.parent.is_held() {
+            self.enter(RolloutPhase::Held, notes)
+        } else if notes.is_inherited && (is_complete || self.parent.has_applied_workloads()) {
+            // What has failed is what this revision wants.
+            let (phase, trial) = self.begin_trial(&notes, self.parent.has_pending_edit());
+            self.end_changing(phase, trial, ending)
+        } else if is_complete {
+            self.enter(RolloutPhase::Complete, Notes::default())
+        } else {
+            self.enter(RolloutPhase::Waiting, notes)
+        }
     }
 
-    /// The parent was admitted, to this revision or an earlier one.
-    fn end_changing(&mut self, ending: &RolloutEnding) -> Decision {
-        let notes = self.notes();
-        let (has_skipped, is_untouched) = match ending {
-            RolloutEnding::Failed => return self.keep_slot(&notes, true),
-            RolloutEnding::Waiting => return self.keep_slot(&notes, false),
-            RolloutEnding::Paused => return self.end_paused(&notes),
-            RolloutEnding::Complete { readiness, is_untouched: false, .. } if !readiness.is_ready() => {
-                return self.keep_slot(&notes, readiness.is_failed());
+    /// The parent was admitted.
+    fn end_changing(&mut self, phase: RolloutPhase, mut trial: Trial, ending: &RolloutEnding) -> Decision {
+        if self.is_touched(ending) {
+            trial.touch();
+        }
+        trial.has_failed = ending.is_failed() || (trial.has_failed && trial.has_relapsed);
+        let (is_ready, is_partial) = match ending {
+            RolloutEnding::Complete { has_skipped, is_untouched, .. } => {
+                trial.counts &= !is_untouched;
+                (*is_untouched || ending.is_ready(), *has_skipped)
             }
-            RolloutEnding::Complete { has_skipped, is_untouched, .. } => (*has_skipped, *is_untouched),
+            RolloutEnding::Paused => (self.parent.are_children_ready() && !self.parent.lacks_workload(), true),
+            RolloutEnding::Waiting | RolloutEnding::Failed => (false, true),
         };
+        if !is_ready {
+            return self.keep_slot(phase, trial, None);
+        }
         // The cache may still have a workload that was just pruned.
-        let has_pods = if has_skipped { self.parent.has_pods() } else { self.parent.has_applied_pods() };
-        if self.has_stopped(&notes, has_pods) {
+        let has_pods = if is_partial { self.parent.has_pods() } else { self.parent.has_applied_pods() };
+        if trial.was_running && !has_pods && (trial.counts || !self.census.is_proven()) {
+            let command = self.rules.release_command(&self.parent.kubectl_name);
             let message = format!(
-                "it has no Pods to show whether the revision works, so it keeps its slot; to release it: {}",
-                self.release_command()
+                "it has no Pods to show whether the revision works, so it keeps its slot; to release it: {command}"
             );
             let obstacle = Some(Readiness::in_progress("RolloutStopped", message));
-            return Decision { obstacle, ..self.keep_slot(&notes, false) };
+            return Decision { obstacle, ..self.keep_slot(phase, trial, Some(self.rules.recheck_interval())) };
         }
-        if has_skipped {
-            return self.give_up_slot(true);
+        if trial.has_relapsed {
+            // `Ready` is older than the relapse if its write has failed, or the restart was short.
+            let ready_since = self.parent.steady_since().unwrap_or(self.census.now.as_secs()).max(self.since());
+            trial.crashed_at = trial.crashed_at.max(self.last_crash(ready_since));
+            let after_crash = trial.crashed_at.and_then(|time| self.timeout_left(time));
+            match after_crash.max(self.time_left(ready_since, self.relapse_time())) {
+                Some(delay) => return self.keep_slot(phase, trial, Some(delay)),
+                None if self.parent.restarts == Restarts::NotRead => return self.read_own_pods(),
+                None => {}
+            }
         }
-        if let Some(delay) = self.time_to_settle(&notes) {
-            return Decision { recheck: Some(delay), ..self.keep_slot(&notes, false) };
-        }
-        if !is_untouched && self.parent.has_tried_revision() && self.changing() != Some(RolloutPhase::Released) {
-            self.slots.succeed(self.key, self.parent.generation);
-        }
-        self.hold(RolloutPhase::Complete, false);
-        self.enter(RolloutPhase::Complete, Notes::default())
+        if is_partial { self.give_up_slot(!matches!(ending, RolloutEnding::Paused)) } else { self.complete(trial) }
     }
 
-    fn end_paused(&mut self, notes: &Notes) -> Decision {
-        let is_ready = self.parent.children.iter().all(|child| child.is_ready) && !self.parent.lacks_workload();
-        if is_ready && !self.has_stopped(notes, self.parent.has_pods()) {
-            self.give_up_slot(false)
-        } else {
-            self.keep_slot(notes, false)
-        }
+    fn complete(&self, trial: Trial) -> Decision {
+        let Trial { was_unsteady, is_spare, .. } = trial;
+        let counts =
+            trial.counts && self.parent.can_try_revision() && self.parent.has_pods() == self.parent.has_applied_pods();
+        let blame = if counts && trial.blame == Blame::Revision { Blame::Revision } else { Blame::Unknown };
+        let is_sentinel = counts && self.rules.is_automatic && self.census.count(Role::Sentinel) < SENTINELS;
+        let result = Trial { blame, counts, was_unsteady, is_spare, is_sentinel, ..Trial::default() };
+        self.enter(RolloutPhase::Complete, result.into())
     }
 
-    /// True if it was scaled to zero, or has lost its workload. It is then ready, but shows nothing about the revision.
-    fn has_stopped(&self, notes: &Notes, has_pods: bool) -> bool {
-        notes.was_running && !has_pods && !self.is_released()
-    }
-
-    fn keep_slot(&mut self, notes: &Notes, has_failed: bool) -> Decision {
-        let Some(state) = &self.parent.state else { return Decision::default() };
-        if self.is_released() {
-            self.hold(RolloutPhase::Released, false);
-            return self.enter(RolloutPhase::Released, Notes::default());
+    fn keep_slot(&self, phase: RolloutPhase, trial: Trial, recheck: Option<Duration>) -> Decision {
+        if !self.rules.is_automatic && phase != RolloutPhase::Released {
+            return Decision::default();
         }
-        let is_progressing = state.phase == RolloutPhase::Progressing;
-        if is_progressing && has_failed {
-            self.slots.fail();
-        }
-        let left =
-            Duration::from_secs(state.since).saturating_add(self.rules.repair_timeout()).saturating_sub(self.now);
-        self.hold(state.phase, has_failed || notes.has_relapsed || left.is_zero());
-        let narrows = is_progressing && self.rules.fixed_limit().is_none();
-        Decision { recheck: Some(left).filter(|left| narrows && !left.is_zero()), ..Decision::default() }
+        Decision { recheck, ..self.enter_without_edit(phase, trial) }
     }
 
     /// Its children may be of any revision, so it has completed none.
-    fn give_up_slot(&mut self, has_skipped: bool) -> Decision {
-        let phase = if self.parent.is_held() { RolloutPhase::Held } else { RolloutPhase::Waiting };
-        self.hold(phase, false);
-        let notes =
-            Notes { has_skipped, was_failing: false, has_relapsed: false, ..self.waiting_notes(&RolloutEvent::Prune) };
-        let mut state = self.state_in(phase, notes);
+    fn give_up_slot(&self, has_skipped: bool) -> Decision {
+        let Notes { children, workloads, unready_since, .. } = self.waiting_notes(&RolloutEvent::Prune);
+        let notes = Notes { has_skipped, children, workloads, unready_since, ..Notes::default() };
+        let mut state = self.state_in(self.waiting_phase(), notes);
         state.completed = UNKNOWN_REVISION.into();
-        Decision { write: Some(state), ..Decision::default() }
+        self.store(state)
     }
 
-    /// How much longer a parent that has relapsed must stay ready.
-    fn time_to_settle(&self, notes: &Notes) -> Option<Duration> {
-        let state = self.parent.state.as_ref().filter(|_| notes.has_relapsed && !self.is_released())?;
-        // `Ready` is older than the relapse if its write has failed.
-        let since = self.parent.ready_since().map_or(self.now, |since| Duration::from_secs(since.max(state.since)));
-        let left = RELAPSE_TIME.min(self.rules.repair_timeout()).saturating_sub(self.now.saturating_sub(since));
-        Some(left).filter(|left| !left.is_zero())
+    /// If the Pods are hidden, a failure that has lasted until `unready_until` counts as a crash unless the revision is proven.
+    fn last_crash(&self, unready_until: u64) -> Option<u64> {
+        match self.parent.restarts {
+            Restarts::Last(time) => time,
+            Restarts::Hidden => (!self.census.is_proven()).then_some(unready_until),
+            Restarts::NotRead => None,
+        }
+    }
+
+    fn relapse_time(&self) -> Duration {
+        RELAPSE_TIME.min(self.rules.repair_timeout())
+    }
+
+    fn read_own_pods(&self) -> Decision {
+        Decision { read_pods_of: [self.key.clone()].into(), ..Decision::default() }
     }
 }

@@ -1,4 +1,4 @@
-//! [`RolloutRules::decide`]: what one event of a reconcile means for its parent.
+//! [`Census::decide`]: what one event of a reconcile means for its parent.
 //!
 //! `admission` decides about the calls that change something, `waiting` about a parent that is refused, and `ending` about the end
 //! of a reconcile.
@@ -10,10 +10,11 @@ mod waiting;
 pub(crate) use waiting::HELD;
 
 use super::candidate::Candidate;
+use super::census::{Census, Role};
 use super::event::{Decision, RolloutEvent};
-use super::notes::Notes;
+use super::notes::{Blame, Notes, Trial};
 use super::settings::RolloutRules;
-use super::slots::{Holding, ParentCache, Slots};
+use super::slots::Slots;
 use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
 use crate::object::Key;
 use crate::time::Duration;
@@ -24,29 +25,21 @@ struct Case<'a> {
     key: &'a Key,
     parent: &'a Candidate,
     slots: &'a mut Slots,
-    cache: &'a dyn ParentCache,
-    now: Duration,
+    census: Census<'a>,
 }
 
-impl RolloutRules {
-    /// Decides about the parent `key` at the Unix time `now`. Deciding again about the same event changes nothing.
-    pub fn decide(
-        &self,
-        now: Duration,
-        key: &Key,
-        parent: &Candidate,
-        event: &RolloutEvent,
-        slots: &mut Slots,
-        cache: &dyn ParentCache,
-    ) -> Decision {
-        let mut case = Case { rules: self, key, parent, slots, cache, now };
+impl Census<'_> {
+    /// Decides about the parent `key`. Deciding again about the same event changes nothing.
+    pub(crate) fn decide(self, key: &Key, parent: &Candidate, event: &RolloutEvent, slots: &mut Slots) -> Decision {
+        slots.catch_up(self);
+        let mut case = Case { rules: self.rules, key, parent, slots, census: self };
         let decision = match event {
             RolloutEvent::End(_) if parent.has_deleted_claim => case.end_without_slot(),
             RolloutEvent::End(ending) => case.end(ending),
             RolloutEvent::MayRollOut | RolloutEvent::Write(_) | RolloutEvent::Prune => case.request(event),
         };
         let may_write_later =
-            self.is_automatic && decision.write.as_ref().is_some_and(|state| case.stays_complete(state));
+            self.rules.is_automatic && decision.write.as_ref().is_some_and(|state| case.stays_complete(state));
         Decision { may_write_later, ..decision }
     }
 }
@@ -77,60 +70,88 @@ impl Case<'_> {
         self.parent.is_released_for(self.rules.revision())
     }
 
+    /// The state that this revision has written.
+    fn own_state(&self) -> Option<&RolloutState> {
+        self.parent.state.as_ref().filter(|state| state.target == self.rules.revision())
+    }
+
     /// The notes that this revision has written.
     fn notes(&self) -> Notes {
-        let state = self.parent.state.as_ref().filter(|state| state.target == self.rules.revision());
-        state.map(|state| state.notes.clone()).unwrap_or_default()
+        self.own_state().map(|state| state.notes.clone()).unwrap_or_default()
     }
 
-    /// Whether the children were ready before this revision. An error of the reconciler says nothing about that.
-    fn is_ready(&self, notes: &Notes) -> bool {
-        // A certificate that is being renewed before `may_roll_out` does not make the parent a broken one.
-        let mut counted = self
-            .parent
-            .children
-            .iter()
-            .filter(|child| !child.is_applied || (child.is_workload && self.rules.is_automatic));
-        counted.all(|child| child.is_ready)
-            && !self.parent.lacks_workload()
-            && notes.missing(self.parent).next().is_none()
+    /// The notes that any revision has written.
+    fn stored_notes(&self) -> Notes {
+        self.parent.state.as_ref().map(|state| state.notes.clone()).unwrap_or_default()
     }
 
-    /// Tells the slots in which phase the parent is going to be.
-    fn hold(&mut self, phase: RolloutPhase, is_troubled: bool) {
-        let holding = match phase {
-            RolloutPhase::Progressing => Some(Holding { is_canary: self.parent.is_canary, is_troubled }),
-            RolloutPhase::Repairing => Some(Holding::default()),
-            RolloutPhase::Complete | RolloutPhase::Waiting | RolloutPhase::Held | RolloutPhase::Released => None,
-        };
-        self.slots.set_holding(self.key, holding);
+    fn since(&self) -> u64 {
+        self.parent.state.as_ref().map_or(0, |state| state.since)
+    }
+
+    /// What is left of a repair timeout that began at this Unix time.
+    fn timeout_left(&self, start: u64) -> Option<Duration> {
+        self.time_left(start, self.rules.repair_timeout())
+    }
+
+    fn time_left(&self, start: u64, duration: Duration) -> Option<Duration> {
+        let left = Duration::from_secs(start).saturating_add(duration).saturating_sub(self.census.now);
+        (!left.is_zero()).then_some(left)
     }
 
     fn enter(&self, phase: RolloutPhase, notes: Notes) -> Decision {
-        let state = self.state_in(phase, notes);
-        let was_edited = phase == RolloutPhase::Complete && self.parent.is_condition_false;
-        let is_stored = self.parent.state.as_ref() == Some(&state) && !was_edited;
-        Decision { write: (!is_stored).then_some(state), ..Decision::default() }
+        self.store(self.state_in(phase, notes))
     }
 
-    fn state_in(&self, phase: RolloutPhase, notes: Notes) -> RolloutState {
-        let earlier = self.parent.state.as_ref();
+    /// An edit stays pending, because the reconcile may not have applied it.
+    fn enter_without_edit(&self, phase: RolloutPhase, trial: Trial) -> Decision {
+        self.store(RolloutState { generation: self.admitted_generation(), ..self.state_in(phase, trial.into()) })
+    }
+
+    fn store(&self, state: RolloutState) -> Decision {
+        let was_edited = state.phase == RolloutPhase::Complete && self.parent.is_condition_false;
+        let is_stored = self.parent.state.as_ref() == Some(&state) && !was_edited;
+        let holds = |state: &RolloutState| self.rules.roles(state, false).contains(&Role::Holder);
+        let had_slot = self.parent.state.as_ref().is_some_and(|earlier| {
+            holds(earlier) && (earlier.phase == RolloutPhase::Progressing || self.phase_without_new_slot().is_some())
+        });
+        Decision { takes_slot: holds(&state) && !had_slot, write: (!is_stored).then_some(state), ..Decision::default() }
+    }
+
+    /// A generation beyond the parent's comes from a backup.
+    fn admitted_generation(&self) -> Option<i64> {
+        let stored = self.parent.state.as_ref().and_then(|state| state.generation);
+        stored.filter(|known| Some(*known) <= self.parent.generation).or(self.parent.generation)
+    }
+
+    fn state_in(&self, phase: RolloutPhase, mut notes: Notes) -> RolloutState {
+        let revision = self.rules.revision();
         let is_waiting = matches!(phase, RolloutPhase::Waiting | RolloutPhase::Held);
-        let completed = match earlier {
-            _ if phase == RolloutPhase::Complete => self.rules.revision(),
-            None => self.parent.completed().filter(|_| !self.parent.is_new()).unwrap_or(UNKNOWN_REVISION),
-            // Its children are no longer those of the revision that it last completed.
-            Some(state) if is_waiting && state.phase.is_changing() => &state.target,
-            Some(state) => &state.completed,
+        // The revision that its children are of, and the one that worked before.
+        let (latest, before) = match &self.parent.state {
+            None => (self.parent.completed().filter(|_| !self.parent.is_new()).unwrap_or(UNKNOWN_REVISION), None),
+            Some(state) if state.phase.is_changing() => (&*state.target, Some(&*state.completed)),
+            Some(state) => (&*state.completed, state.notes.before.as_deref()),
         };
-        // An edit stays pending until it is admitted. A generation beyond the parent's comes from a backup.
-        let passed = earlier.and_then(|state| state.generation).filter(|known| Some(*known) <= self.parent.generation);
+        let is_latest_unproven = self.changing().is_some()
+            || notes.trial.has_relapsed
+            || notes.trial.blame == Blame::Withdrawn
+            || self.stored_notes().is_inherited;
+        let completed = match before {
+            _ if phase == RolloutPhase::Complete => revision,
+            Some(before) if phase.is_changing() && is_latest_unproven => before,
+            Some(_) | None => latest,
+        };
+        let before = before.filter(|before| ![completed, UNKNOWN_REVISION].contains(before));
+        notes.before = before.filter(|_| self.rules.is_automatic && !phase.is_changing()).map(Into::into);
+        // An edit stays pending until it is admitted.
+        let generation = if is_waiting { self.admitted_generation() } else { self.parent.generation };
         RolloutState {
             phase,
             completed: completed.into(),
-            target: self.rules.revision().into(),
-            generation: passed.filter(|_| is_waiting).or(self.parent.generation),
-            since: earlier.map_or(0, |state| state.since),
+            target: revision.into(),
+            generation,
+            since: self.since(),
             notes,
         }
     }

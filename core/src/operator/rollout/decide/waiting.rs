@@ -1,86 +1,130 @@
 //! What is noted about a parent that waits, and why it may not be ready.
 
 use super::Case;
-use crate::escape::ShellWord;
 use crate::operator::readiness::Readiness;
-use crate::operator::rollout::ROLLOUT_ANNOTATION;
-use crate::operator::rollout::candidate::{AWAITING_REPAIR, Candidate};
+use crate::operator::rollout::candidate::{Candidate, StoredChild};
 use crate::operator::rollout::event::{Decision, RolloutEvent};
-use crate::operator::rollout::notes::{Noted, Notes, can_store};
+use crate::operator::rollout::notes::{Noted, Notes, Trial, can_store};
 use crate::operator::rollout::state::RolloutPhase;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// The reason of `Ready` for an edit that an administrator holds back.
+/// The reasons of `Ready` for an edit that an administrator holds back, and for an edit and a fault that wait for their turn.
 pub(crate) const HELD: &str = "Held";
+const AWAITING_ROLLOUT: &str = "AwaitingRollout";
+const AWAITING_REPAIR: &str = "AwaitingRepair";
+
+/// Stands for what the revision would have wanted before an input changed. It differs from every hash.
+const UNKNOWN_HASH: u64 = 0;
 
 impl Case<'_> {
-    pub(super) fn wait(&mut self, phase: RolloutPhase, notes: Notes, event: &RolloutEvent) -> Decision {
-        if phase == RolloutPhase::Held {
-            self.slots.dequeue(self.key);
-        }
-        self.hold(phase, false);
+    pub(super) fn wait(&self, notes: Notes, event: &RolloutEvent) -> Decision {
         let missing: Vec<String> = notes.missing(self.parent).map(String::from).collect();
         let obstacle = self.obstacle(&notes, missing.first(), event);
-        Decision { obstacle, missing, ..self.enter(phase, notes) }
+        let recheck = notes.unready_since.and_then(|since| self.timeout_left(since));
+        Decision { obstacle, missing, recheck, ..self.enter(self.waiting_phase(), notes) }
+    }
+
+    pub(super) fn waiting_phase(&self) -> RolloutPhase {
+        if self.parent.is_held() { RolloutPhase::Held } else { RolloutPhase::Waiting }
+    }
+
+    /// Names an input that has changed, and that may be meant for a child which has to wait.
+    pub(super) fn withheld_input(&self, notes: &Notes, event: &RolloutEvent) -> Option<String> {
+        let refused = match (event, &notes.blocked) {
+            (RolloutEvent::Write(write), Some((id, hash))) if *id != write.id || *hash != write.hash => {
+                return Some(format!("an input of {}", write.id));
+            }
+            (RolloutEvent::Write(write), _) => write.id.as_str(),
+            (RolloutEvent::MayRollOut | RolloutEvent::Prune | RolloutEvent::End(_), _) => "",
+        };
+        let is_later = |child: &StoredChild| child.takes_inputs && !child.is_applied && child.id != refused;
+        let has_later_child = self.parent.children.iter().any(is_later);
+        let input = self.parent.changed_inputs.iter().find(|input| has_later_child || !input.was_read)?;
+        Some(format!("the input {}", input.id))
     }
 
     fn obstacle(&self, notes: &Notes, missing: Option<&String>, event: &RolloutEvent) -> Option<Readiness> {
-        let changed = match (event, &notes.blocked) {
-            (RolloutEvent::Write(write), Some((id, hash))) if *id != write.id || *hash != write.hash => Some(&write.id),
-            _ => None,
-        };
-        let (obstacle_reason, problem) = match (missing, changed) {
+        let (obstacle_reason, problem) = match (missing, self.withheld_input(notes, event)) {
             _ if self.parent.has_pending_edit() && self.parent.is_held() => {
                 return Some(Readiness::in_progress(HELD, "the latest spec is not applied while it is held"));
             }
-            _ if self.parent.has_pending_edit() => ("AwaitingRollout", "the latest spec is not applied".into()),
+            _ if self.parent.has_pending_edit() => (AWAITING_ROLLOUT, "the latest spec is not applied".into()),
             (Some(child), _) => (AWAITING_REPAIR, format!("{child} is missing, and is not created")),
             _ if self.parent.lacks_workload() => (AWAITING_REPAIR, "it has no workload, and gets none".into()),
+            _ if self.has_stopped_workload(notes) => {
+                (AWAITING_REPAIR, "a workload was scaled to zero, and is not started".into())
+            }
             _ if notes.was_failing => {
                 (AWAITING_REPAIR, "its last reconcile was not complete, and is not repeated".into())
             }
-            (None, Some(child)) => ("AwaitingRollout", format!("an input of {child} has changed, and is not applied")),
+            (None, Some(input)) => (AWAITING_ROLLOUT, format!("{input} has changed, and is not applied")),
             (None, None) => return None,
         };
-        let command = self.release_command();
-        Some(Readiness::in_progress(
-            obstacle_reason,
-            format!("{problem} until its turn in the rollout; to release it now: {command}"),
-        ))
+        let mut message = format!("{problem} until its turn in the rollout");
+        if obstacle_reason == AWAITING_ROLLOUT && notes.unready_since.is_some() && !self.parent.is_held() {
+            message += &format!(", or until a child has been unready for {:?}", self.rules.repair_timeout());
+        }
+        let command = self.rules.release_command(&self.parent.kubectl_name);
+        message += &format!("; the reconciler's later steps have not run; to release it now: {command}");
+        Some(Readiness::in_progress(obstacle_reason, message))
     }
 
-    pub(super) fn release_command(&self) -> String {
-        let annotation = ShellWord(format!("{ROLLOUT_ANNOTATION}=release:{}", self.rules.revision()));
-        format!("kubectl annotate --overwrite {} {annotation}", self.parent.kubectl_name)
+    /// Whether the children were ready before this revision. An error of the reconciler says nothing about that.
+    pub(super) fn is_ready(&self, notes: &Notes) -> bool {
+        // A certificate that is being renewed before `may_roll_out` does not make the parent a broken one.
+        let counts = |child: &&StoredChild| !child.is_applied || (child.is_workload && self.rules.is_automatic);
+        self.parent.children.iter().filter(counts).all(|child| child.is_ready)
+            && !self.parent.lacks_workload()
+            && !self.has_stopped_workload(notes)
+            && notes.missing(self.parent).next().is_none()
     }
 
-    /// True if its last reconcile may have applied only a part of its spec, which its stored children do not show.
-    fn was_unfinished(&self) -> bool {
-        self.parent.was_failing() || (self.rules.is_automatic && self.parent.was_waiting())
+    fn has_stopped_workload(&self, notes: &Notes) -> bool {
+        notes.workloads.is_some_and(|earlier| self.parent.running_workloads() < earlier)
     }
 
-    /// The notes of a parent that waits. Its children are noted once for each revision, and stay noted when they disappear.
+    /// The notes of a parent that waits. What they say about its past outlasts a revision.
     pub(super) fn waiting_notes(&self, event: &RolloutEvent) -> Notes {
-        let waiting = self
-            .parent
-            .state
-            .as_ref()
-            .filter(|state| matches!(state.phase, RolloutPhase::Waiting | RolloutPhase::Held));
-        let earlier = waiting.map(|state| state.notes.clone()).unwrap_or_default();
-        let mut notes = if waiting.is_some() { self.notes() } else { Notes::default() };
-        let blocked = match event {
-            RolloutEvent::Write(write) if can_store(&write.id) => Some((write.id.clone(), write.hash)),
-            RolloutEvent::Write(_) | RolloutEvent::MayRollOut | RolloutEvent::Prune | RolloutEvent::End(_) => None,
-        };
-        let is_first_refusal = notes.blocked.is_none() && blocked.is_some();
-        if notes != Notes::default() && !is_first_refusal {
+        let phase = self.parent.state.as_ref().map(|state| state.phase);
+        let was_waiting = matches!(phase, Some(RolloutPhase::Waiting | RolloutPhase::Held));
+        let earlier = self.stored_notes();
+        let mut notes = if was_waiting { self.notes() } else { Notes::default() };
+        self.note_children(&mut notes, event);
+        // Its last reconcile may have applied only a part of its spec, which its stored children do not show.
+        let was_unfinished = self.parent.was_failing() || (self.rules.is_automatic && self.parent.was_waiting());
+        notes.was_failing = if was_waiting { earlier.was_failing } else { was_unfinished };
+        if !self.rules.is_automatic {
             return notes;
         }
-        notes.blocked = blocked;
-        notes.has_relapsed = self.parent.state.as_ref().is_some_and(|state| state.notes.has_relapsed);
-        notes.was_failing = if waiting.is_some() { earlier.was_failing } else { self.was_unfinished() };
+        notes.workloads = earlier.workloads.max(Some(self.parent.running_workloads()));
+        // While it waits, `Ready` is also false for what is withheld.
+        let since = if was_waiting { earlier.unready_since } else { self.parent.unready_since() };
+        notes.unready_since = (!self.is_ready(&notes)).then_some(since.unwrap_or(self.census.now.as_secs()));
+
+        let Trial { blame, was_unsteady, has_relapsed, .. } = earlier.trial;
+        let had_slot = phase == Some(RolloutPhase::Progressing) || earlier.is_inherited;
+        notes.is_inherited = has_relapsed || (had_slot && (notes.unready_since.is_some() || notes.was_failing));
+        let inherited = Trial { blame, was_unsteady, has_relapsed, ..Trial::default() };
+        notes.trial = if notes.is_inherited { inherited } else { Trial::default() };
+        notes
+    }
+
+    /// Notes the children once for each revision. They stay noted when they disappear.
+    fn note_children(&self, notes: &mut Notes, event: &RolloutEvent) {
+        let is_first = *notes == Notes::default();
+        match event {
+            RolloutEvent::Write(write) if notes.blocked.is_none() && can_store(&write.id) => {
+                // If it is ready although it has been waiting, it has skipped this child, and the input has ended that.
+                let has_skipped = !is_first && self.parent.ready_since().is_some();
+                let is_known = has_skipped || self.parent.changed_inputs.is_empty();
+                notes.blocked = Some((write.id.clone(), if is_known { write.hash } else { UNKNOWN_HASH }));
+            }
+            _ if is_first => {}
+            RolloutEvent::Write(_) | RolloutEvent::MayRollOut | RolloutEvent::Prune | RolloutEvent::End(_) => return,
+        }
+        let earlier = self.stored_notes();
         for id in earlier.missing(self.parent) {
             notes.add(id, earlier.children[id]);
         }
@@ -92,13 +136,12 @@ impl Case<'_> {
                 Some(_) | None => {}
             }
         }
-        notes
     }
 }
 
 impl Notes {
     /// The children that were stored when `parent` began to wait, and that it no longer has.
-    pub(super) fn missing(&self, parent: &Candidate) -> impl Iterator<Item = &str> {
+    fn missing(&self, parent: &Candidate) -> impl Iterator<Item = &str> {
         let stored = self.children.iter().filter(|(_, noted)| matches!(noted, Noted::Stored(_)));
         stored.map(|(id, _)| id.as_str()).filter(|id| parent.children.iter().all(|child| child.id != *id))
     }

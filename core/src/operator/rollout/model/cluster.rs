@@ -4,12 +4,15 @@ use crate::object::{Key, Resource};
 use crate::operator::rollout::{StoredChild, child_id};
 use alloc::format;
 use alloc::rc::Rc;
+use core::ops::Range;
 use serde_json::{Value, json};
 
 /// How long a Pod of a release that crashes late is ready.
 const READY_SECONDS: u64 = 3;
-/// It divides the time that Pods need to start, so that the loops of several parents coincide.
-const LOOP_SECONDS: u64 = 90;
+/// How long a container is down after each crash, as on a real node. The first restart is too short for its workload to show.
+const BACKOFF_SECONDS: [u64; 7] = [0, 10, 20, 40, 80, 160, 300];
+/// A tenant that flaps is ready and then unready for these times.
+const FLAP_SECONDS: (u64, u64) = (470, 40);
 
 /// The indexes of the children, in the order in which they are applied.
 pub(super) const CONFIG: usize = 0;
@@ -26,14 +29,21 @@ pub(super) static KINDS: [Resource; 3] = [
 pub(super) enum Flaw {
     NeverReady,
     CrashesLate,
-    CrashLoop,
+    /// The container runs for this many seconds each time.
+    CrashLoop(u64),
+    /// The Pods are unready now and then, without a restart.
+    Flaps,
     ForgetsWorkload,
 }
 
 impl Flaw {
     /// The Pods are ready at first.
     pub(super) fn is_late(self) -> bool {
-        matches!(self, Flaw::CrashesLate | Flaw::CrashLoop)
+        self == Flaw::CrashesLate || self.repeats()
+    }
+
+    pub(super) fn repeats(self) -> bool {
+        matches!(self, Flaw::CrashLoop(_) | Flaw::Flaps)
     }
 }
 
@@ -51,8 +61,8 @@ pub(super) struct Spec {
     pub(super) edits: u64,
     pub(super) is_paused: bool,
     pub(super) is_scaled_to_zero: bool,
-    /// Its Pods fail with any release.
-    pub(super) is_wrong: bool,
+    /// Its Pods have this flaw with any release.
+    pub(super) flaw: Option<Flaw>,
 }
 
 /// A parent with its children, at one time.
@@ -61,12 +71,25 @@ pub(super) struct Parent {
     pub(super) json: Rc<Value>,
     pub(super) spec: Spec,
     pub(super) children: [Option<Child>; 3],
+    /// The version of the Secret that the reconciler reads after its first child, and puts into the workload.
+    pub(super) secret: Option<u64>,
+    /// What the notes of `Ready` say about that.
+    pub(super) recorded_secret: Option<Option<u64>>,
+    /// Its status does not show which spec its children have.
+    pub(super) is_restored: bool,
 }
 
 impl Parent {
     pub(super) fn new(uid: u64, spec: Spec) -> Self {
         let metadata = json!({"uid": format!("{uid}"), "resourceVersion": format!("{uid}"), "generation": 1});
-        Parent { json: Rc::new(json!({"metadata": metadata})), spec, children: [None, None, None] }
+        Parent {
+            json: Rc::new(json!({"metadata": metadata})),
+            spec,
+            children: [None, None, None],
+            secret: Some(0),
+            recorded_secret: None,
+            is_restored: false,
+        }
     }
 
     pub(super) fn metadata(&self, name: &str) -> &Value {
@@ -78,8 +101,13 @@ impl Parent {
         conditions.iter().any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
     }
 
-    pub(super) fn has_ready_children(&self) -> bool {
-        self.children.iter().all(|child| child.as_ref().is_some_and(|child| child.stored.is_ready))
+    pub(super) fn has_wanted_pods(&self) -> bool {
+        self.children[WORKLOAD].as_ref().is_some_and(|child| !child.is_scaled_by_hand)
+    }
+
+    pub(super) fn works(&self) -> bool {
+        self.has_wanted_pods()
+            && self.children.iter().all(|child| child.as_ref().is_some_and(|child| child.stored.is_ready))
     }
 }
 
@@ -89,27 +117,35 @@ pub(super) struct Child {
     pub(super) stored: StoredChild,
     /// `None` unless it is a workload with replicas.
     pub(super) pods: Option<Pods>,
+    pub(super) is_scaled_by_hand: bool,
 }
 
 impl Child {
-    /// What `release` wants for `spec`. Its Pods would be ready at `ready_at`.
-    pub(super) fn new(kind: usize, key: &Key, release: Release, spec: Spec, ready_at: u64) -> Self {
-        let hash = Child::hash(kind, release, spec);
-        let object = json!({
-            "metadata": {"annotations": {"informer-child": format!("1 uid {hash:016x} prune operator")}},
-            "spec": {"replicas": u8::from(!spec.is_scaled_to_zero)},
-        });
-        let mut stored = StoredChild::new(child_id(key, &KINDS[kind], key), &KINDS[kind], &object);
-        let flaw = if spec.is_wrong { Some(Flaw::NeverReady) } else { release.flaw };
-        let pods = (kind == WORKLOAD && !spec.is_scaled_to_zero).then_some(Pods { flaw, ready_at });
-        stored.is_ready = pods.is_none();
-        Child { hash, stored, pods }
+    /// What `release` wants for `parent`. Its Pods would be ready at `ready_at`.
+    pub(super) fn new(kind: usize, key: &Key, release: Release, parent: &Parent, ready_at: u64) -> Self {
+        let flaw = match parent.spec.flaw {
+            Some(Flaw::NeverReady) => parent.spec.flaw,
+            own => release.flaw.or(own),
+        };
+        let pods = (kind == WORKLOAD && !parent.spec.is_scaled_to_zero).then_some(Pods { flaw, ready_at });
+        Child::with_pods(kind, key, Child::hash(kind, release, parent), pods)
     }
 
-    pub(super) fn hash(kind: usize, release: Release, spec: Spec) -> u64 {
+    pub(super) fn with_pods(kind: usize, key: &Key, hash: u64, pods: Option<Pods>) -> Self {
+        let object = json!({
+            "metadata": {"annotations": {"informer-child": format!("1 uid {hash:016x} prune operator")}},
+            "spec": {"replicas": u8::from(pods.is_some())},
+        });
+        let mut stored = StoredChild::new(child_id(key, &KINDS[kind], key), &KINDS[kind], &object);
+        stored.is_ready = pods.is_none();
+        Child { hash, stored, pods, is_scaled_by_hand: false }
+    }
+
+    /// The low half of a workload's hash is what its tenant has asked for.
+    pub(super) fn hash(kind: usize, release: Release, parent: &Parent) -> u64 {
         match kind {
             CONFIG => release.config,
-            WORKLOAD => release.template << 32 | spec.edits,
+            WORKLOAD => release.template << 32 | parent.secret.unwrap_or(0xffff) << 8 | parent.spec.edits,
             _ => 1,
         }
     }
@@ -124,14 +160,38 @@ pub(super) struct Pods {
 impl Pods {
     /// Whether they are ready at `now`, and when that changes.
     pub(super) fn readiness(self, now: u64) -> (bool, Option<u64>) {
-        let Some(age) = now.checked_sub(self.ready_at) else { return (false, Some(self.ready_at)) };
-        let in_loop = age % LOOP_SECONDS;
-        match self.flaw {
-            None | Some(Flaw::ForgetsWorkload) => (true, None),
-            Some(Flaw::CrashesLate) if age < READY_SECONDS => (true, Some(self.ready_at + READY_SECONDS)),
-            Some(Flaw::NeverReady | Flaw::CrashesLate) => (false, None),
-            Some(Flaw::CrashLoop) if in_loop < READY_SECONDS => (true, Some(now - in_loop + READY_SECONDS)),
-            Some(Flaw::CrashLoop) => (false, Some(now - in_loop + LOOP_SECONDS)),
+        if now < self.ready_at {
+            return (false, Some(self.ready_at));
         }
+        match self.outages().find(|outage| now < outage.end) {
+            None => (true, None),
+            Some(outage) if now < outage.start => (true, Some(outage.start)),
+            Some(outage) => (false, Some(outage.end).filter(|end| *end < u64::MAX)),
+        }
+    }
+
+    pub(super) fn last_restart(self, now: u64) -> Option<u64> {
+        let crashes = self.outages().map(|outage| outage.start).take_while(|time| *time <= now);
+        crashes.last().filter(|_| matches!(self.flaw, Some(Flaw::CrashesLate | Flaw::CrashLoop(_))))
+    }
+
+    /// The time of the first failure that an operator can see.
+    pub(super) fn first_failure(self, lists_pods: bool) -> Option<u64> {
+        self.outages().find(|outage| lists_pods || !outage.is_empty()).map(|outage| outage.start)
+    }
+
+    fn outages(self) -> impl Iterator<Item = Range<u64>> {
+        (0..).scan(self.ready_at, move |time, round: usize| {
+            let (up, down) = match self.flaw.filter(|_| *time < u64::MAX)? {
+                Flaw::ForgetsWorkload => return None,
+                Flaw::NeverReady => (0, u64::MAX),
+                Flaw::CrashesLate => (READY_SECONDS, u64::MAX),
+                Flaw::CrashLoop(up) => (up, BACKOFF_SECONDS[round.min(BACKOFF_SECONDS.len() - 1)]),
+                Flaw::Flaps => FLAP_SECONDS,
+            };
+            let start = *time + up;
+            *time = start.saturating_add(down);
+            Some(start..*time)
+        })
     }
 }

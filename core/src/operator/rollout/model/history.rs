@@ -1,7 +1,7 @@
 //! [`Incident`]: what people and machines do to a fleet during a rollout.
 
-use super::cluster::{CONFIG, Parent, SERVICE, Spec, WORKLOAD};
-use super::world::World;
+use super::cluster::{CONFIG, Child, Flaw, Parent, SERVICE, Spec, WORKLOAD};
+use super::world::{World, key};
 use crate::operator::rollout::ROLLOUT_ANNOTATION;
 use alloc::format;
 use alloc::rc::Rc;
@@ -11,7 +11,10 @@ use serde_json::{Value, json};
 pub(super) enum Incident {
     Edit,
     /// An edit that breaks the parent, or corrects that.
-    WrongEdit,
+    WrongEdit(Flaw),
+    RotateSecret,
+    DeleteSecret,
+    ScaleByHand,
     TogglePause,
     ToggleScaleToZero,
     Hold,
@@ -35,9 +38,15 @@ pub(super) enum Incident {
 
 use Incident::*;
 
-const INCIDENTS: [Incident; 22] = [
+const INCIDENTS: [Incident; 28] = [
     Edit,
-    WrongEdit,
+    WrongEdit(Flaw::NeverReady),
+    WrongEdit(Flaw::NeverReady),
+    WrongEdit(Flaw::CrashLoop(55)),
+    WrongEdit(Flaw::Flaps),
+    RotateSecret,
+    DeleteSecret,
+    ScaleByHand,
     TogglePause,
     ToggleScaleToZero,
     Hold,
@@ -92,12 +101,13 @@ impl World {
         for index in 0..self.setup.parents {
             let parent = &self.server[index];
             let is_held = parent.metadata("annotations")[ROLLOUT_ANNOTATION] == "hold";
-            let Spec { is_paused, is_scaled_to_zero, is_wrong, .. } = parent.spec;
+            let Spec { is_paused, is_scaled_to_zero, flaw, .. } = parent.spec;
             let undoing = [
                 (is_held, RemoveAnnotation),
                 (is_paused, TogglePause),
                 (is_scaled_to_zero, ToggleScaleToZero),
-                (is_wrong, WrongEdit),
+                (flaw.is_some(), WrongEdit(Flaw::NeverReady)),
+                (parent.secret.is_none(), RotateSecret),
             ];
             for (_, incident) in undoing.into_iter().filter(|(is_needed, _)| *is_needed) {
                 self.happen(incident, index);
@@ -118,7 +128,20 @@ impl World {
         let edited = Spec { edits: spec.edits + 1, ..spec };
         match incident {
             Edit => self.edit(index, edited),
-            WrongEdit => self.edit(index, Spec { is_wrong: !spec.is_wrong, ..edited }),
+            WrongEdit(flaw) => self.edit(index, Spec { flaw: spec.flaw.xor(Some(flaw)), ..edited }),
+            RotateSecret => {
+                let version = self.version;
+                self.change(index, |parent| parent.secret = Some(version));
+            }
+            DeleteSecret => self.change(index, |parent| parent.secret = None),
+            // Nothing records that a workload had Pods until a release has first seen its parent.
+            ScaleByHand if self.state(index).is_none_or(|state| state.notes.workloads.is_none()) => {}
+            ScaleByHand => self.change(index, |parent| {
+                if let Some(child) = parent.children[WORKLOAD].as_mut().filter(|child| child.pods.is_some()) {
+                    *child =
+                        Child { is_scaled_by_hand: true, ..Child::with_pods(WORKLOAD, &key(index), child.hash, None) };
+                }
+            }),
             TogglePause => self.edit(index, Spec { is_paused: !spec.is_paused, ..spec }),
             ToggleScaleToZero => self.edit(index, Spec { is_scaled_to_zero: !spec.is_scaled_to_zero, ..edited }),
             Hold => self.mark(index, "annotations", "hold".into()),
@@ -127,6 +150,9 @@ impl World {
             MarkCanary => self.mark(index, "labels", "canary".into()),
             ToggleFreeze => {
                 self.is_frozen = !self.is_frozen;
+                for index in 0..self.setup.parents {
+                    self.watch_incident(incident, index);
+                }
                 self.operator.queue.extend(0..self.setup.parents);
             }
             Errors => {
@@ -164,7 +190,12 @@ impl World {
     /// The parent gets a new uid and the generation 1, and its children have no owner.
     fn restore(&mut self, index: usize, has_status: bool, has_workload: bool) {
         let backup = self.server[index].clone();
-        let mut restored = Parent { children: backup.children, ..Parent::new(self.version + 1, backup.spec) };
+        let mut restored = Parent {
+            children: backup.children,
+            secret: backup.secret,
+            is_restored: true,
+            ..Parent::new(self.version + 1, backup.spec)
+        };
         if has_status {
             Rc::make_mut(&mut restored.json)["status"] = backup.json["status"].clone();
         }

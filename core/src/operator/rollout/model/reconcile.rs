@@ -1,17 +1,17 @@
 //! [`Reconcile`]: one run of a reconciler and the runtime around it, one request at a time.
 //!
-//! The reconciler applies a ConfigMap, a StatefulSet and a Service. If it calls `may_roll_out`, it does so first.
+//! The reconciler applies a ConfigMap, reads a Secret, and applies a StatefulSet and a Service. If it calls `may_roll_out`, it does so first.
 
 use super::cluster::{CONFIG, Child, Flaw, KINDS, Parent, SERVICE, WORKLOAD};
-use super::world::{Operator, START_SECONDS, World, key};
+use super::world::{Operator, START_SECONDS, World, index, key};
 use crate::controller::ending::{Conclusion, ReconcileFacts};
 use crate::controller::{End, Verdict};
-use crate::object::{Condition, Version};
+use crate::object::{Condition, Key};
 use crate::operator::children::Alteration;
 use crate::operator::json::{items, text};
 use crate::operator::readiness::{CombinedReadiness, Readiness};
 use crate::operator::rollout::{CREATION_NOTE, Candidate, ChildWrite, Decision, RolloutPhase};
-use crate::operator::rollout::{RolloutEnding, RolloutEvent, RolloutState, child_id};
+use crate::operator::rollout::{Census, ChangedInput, Restarts, RolloutEnding, RolloutEvent, RolloutState, child_id};
 use crate::time::Duration;
 use crate::wire::rfc3339;
 use alloc::boxed::Box;
@@ -35,6 +35,8 @@ pub(super) struct Reconcile {
     is_untouched: bool,
     has_skipped: bool,
     has_leftover: bool,
+    has_read_secret: bool,
+    restarts: Restarts,
     refusal: Option<Decision>,
     failure: Option<Failure>,
     /// The readiness of the children at the end.
@@ -79,6 +81,8 @@ impl Reconcile {
             is_untouched: false,
             has_skipped: false,
             has_leftover: false,
+            has_read_secret: false,
+            restarts: Restarts::NotRead,
             refusal: None,
             failure: None,
             readiness: None,
@@ -138,14 +142,21 @@ impl Reconcile {
 
     fn compare(&mut self, world: &mut World, kind: usize) {
         self.next = after(kind);
+        self.has_read_secret |= kind == WORKLOAD;
+        if kind == WORKLOAD && self.parent.secret.is_none() {
+            self.failure = Some(Failure::Lasting);
+            self.next = Step::End;
+            return;
+        }
         let is_forgotten = world.release.flaw == Some(Flaw::ForgetsWorkload);
         if kind == WORKLOAD && (world.is_frozen || is_forgotten) {
             self.has_skipped = !is_forgotten;
+            world.has_left_out_workload = true;
             return;
         }
-        let hash = Child::hash(kind, world.release, self.parent.spec);
+        let hash = Child::hash(kind, world.release, &self.parent);
         let alteration = match self.child(world, kind) {
-            Some(child) if child.hash == hash && !child.stored.is_orphan => {
+            Some(child) if child.hash == hash && !child.stored.is_orphan && !child.is_scaled_by_hand => {
                 self.applied[kind] = Some(child.clone());
                 return;
             }
@@ -164,8 +175,11 @@ impl Reconcile {
         {
             return self.fail();
         }
-        let mut child = Child::new(kind, &key(index), world.release, self.parent.spec, world.now + START_SECONDS);
-        match world.server[index].children[kind].as_ref().filter(|stored| stored.hash == child.hash) {
+        let mut child = Child::new(kind, &key(index), world.release, &self.parent, world.now + START_SECONDS);
+        match world.server[index].children[kind]
+            .as_ref()
+            .filter(|stored| stored.hash == child.hash && !stored.is_scaled_by_hand)
+        {
             Some(stored) => {
                 child = stored.clone();
                 child.stored.is_orphan = false;
@@ -222,20 +236,37 @@ impl Reconcile {
         let index = self.index;
         let ready = self.conclusion().ready(self.readiness.take());
         let is_same = world.server[index].metadata("uid") == self.parent.metadata("uid");
-        if let Some(patch) = self.status_patch(world, ready).filter(|_| is_same) {
+        let withholds_nothing = self.is_admitted
+            || matches!(self.conclusion(), Conclusion::Complete(_))
+            || self.refusal.as_ref().is_some_and(|refusal| refusal.obstacle.is_none());
+        let records_secret = ready.is_some()
+            && world.setup.is_automatic
+            && self.has_read_secret
+            && withholds_nothing
+            && self.parent.recorded_secret != Some(self.parent.secret);
+        let patch = self.status_patch(world, ready).or(records_secret.then(|| json!({})));
+        if let Some(patch) = patch.filter(|_| is_same) {
             world.writes += 1;
             if world.has_faults && world.one_in(10) {
                 self.fail();
             } else {
+                if records_secret {
+                    world.server[index].recorded_secret = Some(self.parent.secret);
+                }
                 world.commit(index, &patch);
                 world.operator.awaited.insert(index, world.version);
             }
         }
         let operator = &mut world.operator;
         operator.slots.reconciled(Duration::from_secs(world.now), &key(index), self.refusal.is_some());
+        operator.retries.remove(&index);
         if self.failure.is_some() {
             operator.has_failed.insert(index);
-            operator.timers.insert((world.now + 1, index));
+            operator.retries.insert(index);
+            let is_hopeless = self.parent.secret.is_none() && !world.has_faults;
+            operator
+                .timers
+                .insert((if is_hopeless { (world.now + 1).next_multiple_of(300) } else { world.now + 1 }, index));
         }
     }
 
@@ -280,7 +311,7 @@ impl Reconcile {
             let is_skipped = kind == WORKLOAD && self.has_skipped;
             let counts = self.applied[kind].is_some() || is_skipped || self.refusal.is_some();
             if counts && self.child(world, kind).map_or(is_skipped, |child| !child.stored.is_ready) {
-                all.add(resource, &key(self.index), &Readiness::in_progress("Unavailable", ""));
+                all.add(resource, &key(self.index), &Readiness::in_progress("InProgress", ""));
             }
         }
         all.finish()
@@ -315,6 +346,7 @@ impl Reconcile {
         if json["metadata"]["generation"] != *self.parent.metadata("generation") {
             Rc::make_mut(&mut json)["metadata"]["generation"] = self.parent.metadata("generation").clone();
         }
+        self.restarts = Restarts::NotRead;
         match self.decide(world, &json, &event) {
             decision @ Decision { may_write_later: true, .. } => {
                 let patch = decision.write.as_ref().unwrap().patch(&json, "RolledOut", world.now);
@@ -341,8 +373,8 @@ impl Reconcile {
         let decision = self.decide(world, &live, &event);
         let Some(state) = &decision.write else { return self.obey(world, &event, decision) };
         if decision.takes_slot {
-            let version = Version::new(text(&metadata["resourceVersion"]));
-            world.operator.slots.reserve(&key(self.index), text(&metadata["uid"]), version);
+            let candidate = self.candidate(world, &live);
+            world.operator.slots.reserve(&world.operator.rules, &key(self.index), &candidate, state);
         }
         let patch = state.patch(&live, world.operator.rules.condition_type(), world.now);
         self.exchange = Exchange::Write(event, Box::new(decision), patch);
@@ -374,12 +406,28 @@ impl Reconcile {
     fn decide(&self, world: &mut World, json: &Value, event: &RolloutEvent) -> Decision {
         let candidate = self.candidate(world, json);
         let Operator { rules, slots, cache, .. } = &mut world.operator;
-        rules.decide(Duration::from_secs(world.now), &key(self.index), &candidate, event, slots, cache)
+        Census { rules, cache, now: Duration::from_secs(world.now) }.decide(&key(self.index), &candidate, event, slots)
+    }
+
+    fn read_pods(&mut self, world: &mut World, parents: &[Key]) {
+        self.restarts = Restarts::Hidden;
+        for key in parents.iter().filter(|_| world.setup.lists_pods) {
+            let time = world.pods(index(key)).and_then(|pods| pods.last_restart(world.now));
+            if index(key) == self.index {
+                self.restarts = Restarts::Last(time);
+            } else if world.state(index(key)).is_some_and(|state| time > Some(state.since)) {
+                world.operator.slots.report_crash(key.clone());
+            }
+        }
     }
 
     fn candidate(&self, world: &World, json: &Value) -> Candidate {
         let mut candidate = Candidate::new(json, world.operator.rules.condition_type(), "Ready");
         candidate.has_failed_here = world.operator.has_failed.contains(&self.index);
+        candidate.restarts = self.restarts;
+        if self.parent.recorded_secret.is_some_and(|recorded| recorded != self.parent.secret) {
+            candidate.changed_inputs.push(ChangedInput { id: "secret".into(), was_read: self.has_read_secret });
+        }
         let mut orphans = Vec::new();
         for (kind, resource) in KINDS.iter().enumerate() {
             candidate.add_kind(resource);
@@ -394,8 +442,12 @@ impl Reconcile {
     }
 
     fn obey(&mut self, world: &mut World, event: &RolloutEvent, decision: Decision) {
-        if let RolloutEvent::End(_) = event {
-            world.operator.timers.extend(decision.recheck.map(|delay| (world.now + delay.as_secs(), self.index)));
+        world.operator.timers.extend(decision.recheck.map(|delay| (world.now + delay.as_secs(), self.index)));
+        if !decision.read_pods_of.is_empty() {
+            self.read_pods(world, &decision.read_pods_of);
+            self.exchange = Exchange::Read(event.clone());
+        } else if let RolloutEvent::End(_) = event {
+            self.readiness = decision.obstacle.or(self.readiness.take());
         } else if decision.is_admitted {
             self.is_admitted = true;
             self.is_untouched = decision.takes_slot && matches!(event, RolloutEvent::MayRollOut);

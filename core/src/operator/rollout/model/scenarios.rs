@@ -6,16 +6,16 @@ use super::history::Incident;
 use super::world::{Setup, World};
 use crate::operator::rollout::RolloutPhase;
 
-const HOUR: u64 = 3_600;
-const NEXT: Release = Release { revision: "v3", template: 3, ..GOOD };
+pub(super) const HOUR: u64 = 3_600;
+pub(super) const NEXT: Release = Release { revision: "v3", template: 3, ..GOOD };
 
-fn broken(flaw: Flaw) -> Release {
+pub(super) fn broken(flaw: Flaw) -> Release {
     Release { revision: "v2", template: 2, config: 2, flaw: Some(flaw) }
 }
 
 /// Six parents with `max_parents(2)`.
 fn fleet(is_automatic: bool) -> World {
-    World::new(1, Setup { parents: 6, is_automatic, max_parents: Some(2) })
+    World::new(1, Setup { parents: 6, is_automatic, max_parents: Some(2), lists_pods: true })
 }
 
 fn both_forms() -> [World; 2] {
@@ -28,14 +28,14 @@ impl World {
         self.harm.victims.len()
     }
 
-    fn count(&self, phase: RolloutPhase) -> usize {
+    pub(super) fn count(&self, phase: RolloutPhase) -> usize {
         (0..self.setup.parents).filter(|index| self.state(*index).is_some_and(|state| state.phase == phase)).count()
     }
 }
 
 #[test]
 fn default_limit_upgrades_2000_parents_of_three_minutes_in_about_an_hour() {
-    let mut world = World::new(1, Setup { parents: 2_000, is_automatic: true, max_parents: None });
+    let mut world = World::new(1, Setup { parents: 2_000, is_automatic: true, max_parents: None, lists_pods: true });
     let start = world.now;
     world.deploy(NEXT);
     world.assert_finishes();
@@ -44,9 +44,20 @@ fn default_limit_upgrades_2000_parents_of_three_minutes_in_about_an_hour() {
 }
 
 #[test]
+fn eviction_every_minute_costs_2000_parents_a_few_minutes() {
+    let mut world = World::new(1, Setup { parents: 2_000, is_automatic: true, max_parents: None, lists_pods: true });
+    world.deploy(NEXT);
+    for minute in 1..=55 {
+        world.run_for(60);
+        world.happen(Incident::Drain, minute * 997 % 2_000);
+    }
+    assert_eq!(world.count(RolloutPhase::Complete), 2_000);
+}
+
+#[test]
 fn late_crash_stops_the_default_limit_at_three_parents() {
-    for flaw in [Flaw::CrashesLate, Flaw::CrashLoop] {
-        let mut world = World::new(1, Setup { parents: 50, is_automatic: true, max_parents: None });
+    for flaw in [Flaw::CrashesLate, Flaw::CrashLoop(55)] {
+        let mut world = World::new(1, Setup { parents: 50, is_automatic: true, max_parents: None, lists_pods: true });
         world.deploy(broken(flaw));
         assert_eq!(world.victims_after_an_hour(), 3);
     }
@@ -145,7 +156,7 @@ fn release_that_fixes_a_broken_fleet_gets_through() {
 #[test]
 fn repairs_time_out_if_no_ready_parent_waits() {
     for mut world in both_forms() {
-        world.happen_to_all(Incident::WrongEdit);
+        world.happen_to_all(Incident::WrongEdit(Flaw::NeverReady));
         world.run_for(1);
         world.deploy(NEXT);
         for repairs in [2, 4, 6] {
@@ -160,7 +171,7 @@ fn repairs_time_out_if_no_ready_parent_waits() {
 fn parents_that_stay_broken_or_are_held_do_not_stop_a_good_release() {
     for mut world in both_forms() {
         for index in 0..3 {
-            world.happen(Incident::WrongEdit, index);
+            world.happen(Incident::WrongEdit(Flaw::NeverReady), index);
         }
         world.run_for(1);
         world.deploy(NEXT);
@@ -218,8 +229,8 @@ fn waiting_parent_that_loses_a_later_child_is_not_ready() {
 }
 
 #[test]
-fn scaling_broken_parents_to_zero_lets_no_other_one_start() {
-    for is_edited in [false, true] {
+fn scaling_broken_parents_to_zero_frees_no_slot_but_the_spare_one() {
+    for (is_edited, victims) in [(false, 3), (true, 2)] {
         let mut world = fleet(true);
         if is_edited {
             world.happen_to_all(Incident::Edit);
@@ -229,7 +240,7 @@ fn scaling_broken_parents_to_zero_lets_no_other_one_start() {
         for index in world.harm.victims.clone() {
             world.happen(Incident::ToggleScaleToZero, index);
         }
-        assert_eq!(world.victims_after_an_hour(), 2);
+        assert_eq!(world.victims_after_an_hour(), victims);
     }
 }
 

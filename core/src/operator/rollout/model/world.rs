@@ -2,11 +2,11 @@
 
 use super::GOOD;
 use super::cluster::{Child, Parent, Release, Spec, WORKLOAD};
-use super::harm::Harm;
+use super::oracles::Harm;
 use super::reconcile::Reconcile;
 use crate::object::{Key, Version};
 use crate::operator::json::{merge, text};
-use crate::operator::rollout::{Candidate, ParentCache, Rollout, RolloutPhase, RolloutRules, RolloutState, Slots};
+use crate::operator::rollout::{Census, ParentCache, Rollout, RolloutRules, RolloutState, Slots};
 use crate::rng::Rng;
 use crate::time::Duration;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -26,6 +26,7 @@ pub(super) struct Setup {
     pub(super) parents: usize,
     pub(super) is_automatic: bool,
     pub(super) max_parents: Option<usize>,
+    pub(super) lists_pods: bool,
 }
 
 pub(super) struct World {
@@ -46,6 +47,8 @@ pub(super) struct World {
     pub(super) has_faults: bool,
     /// The reconciler skips the workloads.
     pub(super) is_frozen: bool,
+    /// A reconciler has skipped or forgotten one.
+    pub(super) has_left_out_workload: bool,
     /// How many of the next reconciles of each parent fail before its first child.
     pub(super) errors: Vec<u32>,
     /// The operator's write requests.
@@ -67,34 +70,34 @@ pub(super) struct Operator {
     pub(super) timers: BTreeSet<(u64, usize)>,
     running: Vec<Reconcile>,
     pub(super) has_failed: BTreeSet<usize>,
+    /// The parents whose last reconcile has failed.
+    pub(super) retries: BTreeSet<usize>,
 }
 
 pub(super) struct Cache {
     pub(super) parents: Vec<Parent>,
-    phases: Vec<RolloutPhase>,
-    counts: [usize; 6],
-    /// When each `Repairing` parent was admitted.
-    repairs: BTreeMap<usize, u64>,
+    values: Vec<Vec<String>>,
+    index: BTreeMap<String, BTreeSet<usize>>,
 }
 
 pub(super) fn key(index: usize) -> Key {
     Key::new("ns", &index.to_string())
 }
 
-fn index(key: &Key) -> usize {
+pub(super) fn index(key: &Key) -> usize {
     key.name().parse().unwrap()
 }
 
 impl Cache {
     fn store(&mut self, index: usize, parent: Parent, rules: &RolloutRules) {
-        let candidate = Candidate::new(&parent.json, rules.condition_type(), "Ready");
-        let phase = rules.counted_phase(&candidate);
-        self.counts[self.phases[index] as usize] -= 1;
-        self.counts[phase as usize] += 1;
-        self.phases[index] = phase;
-        self.repairs.remove(&index);
-        self.repairs
-            .extend(candidate.state.filter(|_| phase == RolloutPhase::Repairing).map(|state| (index, state.since)));
+        if self.values[index].is_empty() || !Rc::ptr_eq(&self.parents[index].json, &parent.json) {
+            for value in core::mem::replace(&mut self.values[index], rules.index_values(&parent.json)) {
+                self.index.entry(value).or_default().remove(&index);
+            }
+            for value in &self.values[index] {
+                self.index.entry(value.clone()).or_default().insert(index);
+            }
+        }
         self.parents[index] = parent;
     }
 }
@@ -105,12 +108,12 @@ impl ParentCache for Cache {
         (parent.metadata("uid") == uid).then(|| Version::new(text(parent.metadata("resourceVersion"))))
     }
 
-    fn count(&self, phase: RolloutPhase) -> usize {
-        self.counts[phase as usize]
+    fn count(&self, value: &str) -> usize {
+        self.index.get(value).map_or(0, BTreeSet::len)
     }
 
-    fn recent_repairs(&self, now: Duration) -> usize {
-        self.repairs.values().filter(|since| now.as_secs() < *since + REPAIR_SECONDS).count()
+    fn keys(&self, value: &str) -> Vec<Key> {
+        self.index.get(value).into_iter().flatten().copied().map(key).collect()
     }
 }
 
@@ -121,9 +124,8 @@ impl Operator {
             rollout = rollout.max_parents(count);
         }
         let rules = RolloutRules::new(rollout, setup.is_automatic);
-        let phases = vec![RolloutPhase::Waiting; server.len()];
-        let mut cache = Cache { parents: server.to_vec(), phases, counts: [0; 6], repairs: BTreeMap::new() };
-        cache.counts[RolloutPhase::Waiting as usize] = server.len();
+        let mut cache =
+            Cache { parents: server.to_vec(), values: vec![Vec::new(); server.len()], index: BTreeMap::new() };
         for (index, parent) in server.iter().enumerate() {
             cache.store(index, parent.clone(), &rules);
         }
@@ -140,6 +142,7 @@ impl Operator {
             timers: BTreeSet::new(),
             running: Vec::new(),
             has_failed: BTreeSet::new(),
+            retries: BTreeSet::new(),
         }
     }
 }
@@ -162,6 +165,7 @@ impl World {
             pod_timers: BTreeSet::new(),
             has_faults: false,
             is_frozen: false,
+            has_left_out_workload: false,
             errors: vec![0; setup.parents],
             writes: 0,
             harm: Harm::new(setup.parents),
@@ -188,6 +192,7 @@ impl World {
     pub(super) fn change(&mut self, index: usize, change: impl FnOnce(&mut Parent)) {
         self.watch_health(index);
         change(&mut self.server[index]);
+        self.watch_health(index);
         self.version += 1;
         self.operator.events.push_back((index, self.server[index].clone()));
         self.run_pods(index);
@@ -207,9 +212,12 @@ impl World {
             json["metadata"]["resourceVersion"] = version.into();
         });
         if let Some(state) = self.state(index).filter(|state| Some(state) != earlier.as_ref()) {
-            let notes = state.notes.message("").unwrap_or_default();
+            let notes = state.notes.clone().message("").unwrap_or_default();
             self.note(format_args!("  {index} is {:?} {} {notes}", state.phase, state.message()));
-            self.watch_state(index, earlier.as_ref(), &state);
+            let was_admitted = earlier.is_some_and(|it| it.phase.is_changing() && it.target == state.target);
+            if state.phase.is_changing() && !was_admitted && !self.has_release(index) {
+                self.watch_admission(index);
+            }
         }
         true
     }
@@ -239,6 +247,7 @@ impl World {
             let most = 1_000 * self.setup.parents;
             assert!((0..most).any(|_| !self.step()), "the operator never becomes idle");
             if self.now >= end {
+                self.assert_truth();
                 return;
             }
             let timers = [self.pod_timers.first(), self.operator.timers.first()].into_iter().flatten();
@@ -329,7 +338,11 @@ impl World {
 
     fn wake(&mut self) {
         let Operator { slots, rules, cache, queue, .. } = &mut self.operator;
-        queue.extend(slots.wake(Duration::from_secs(self.now), rules, cache).iter().map(index));
+        queue.extend(slots.wake(Census { rules, cache, now: Duration::from_secs(self.now) }).iter().map(index));
+    }
+
+    pub(super) fn census(&self) -> Census<'_> {
+        Census { rules: &self.operator.rules, cache: &self.operator.cache, now: Duration::from_secs(self.now) }
     }
 
     pub(super) fn below(&mut self, bound: u64) -> u64 {
@@ -374,9 +387,10 @@ fn healthy_parent(index: usize, now: u64) -> Parent {
     Rc::make_mut(&mut parent.json)["status"]["conditions"] =
         [condition("RolledOut", "Complete", GOOD.revision), condition("Ready", "Ready", "")].into();
     parent.children = core::array::from_fn(|kind| {
-        let mut child = Child::new(kind, &key(index), GOOD, parent.spec, now);
+        let mut child = Child::new(kind, &key(index), GOOD, &parent, now);
         child.stored.is_ready = true;
         Some(child)
     });
+    parent.recorded_secret = Some(parent.secret);
     parent
 }

@@ -26,17 +26,21 @@ fn may_roll_out_decides_by_state_and_annotation() {
 }
 
 #[test]
-fn slot_passes_to_a_further_revision_only_while_the_parent_is_not_ready() {
-    for (is_automatic, phase, is_ready, expected) in [
-        (true, Progressing, false, "v1 -> v3"),
-        (true, Progressing, true, "v2 -> v3"),
-        (false, Progressing, true, "v1 -> v3"),
-        (true, Repairing, false, "v2 -> v3"),
-        (true, Released, false, "v2 -> v3"),
+fn earlier_holder_passes_the_limit_only_after_the_repair_timeout_or_in_the_older_form() {
+    for (is_automatic, phase, unready_for, expected) in [
+        (true, Progressing, 600, "v1 -> v3"),
+        (true, Progressing, 599, "v2 -> v3"),
+        (false, Progressing, 0, "v1 -> v3"),
+        (true, Repairing, 600, "v2 -> v3"),
+        (true, Released, 600, "v2 -> v3"),
     ] {
         let mut case = Fixture::new("v3", is_automatic).without_free_slot();
+        // Its edit has waited for long.
+        case.set_ready("False", "AwaitingRollout");
+        case.now += 1_000;
         case.store(&state(phase, "v1"));
-        case.children[0].is_ready = is_ready;
+        case.children[0].is_ready = false;
+        case.now += unready_for;
         assert_eq!(case.decide(change()).is_allowed, expected == "v1 -> v3");
         assert_eq!(case.state().message(), expected);
     }
@@ -61,6 +65,7 @@ fn edit_does_not_wait_if_the_parent_is_broken_or_calls_may_roll_out() {
     for (is_automatic, is_ready, expected) in [(true, false, Repairing), (false, true, Progressing)] {
         let mut case = Fixture::new("v2", is_automatic).without_free_slot();
         case.edit();
+        case.break_down(600);
         case.children[0].is_ready = is_ready;
         assert_eq!(case.phase_after(change()), expected);
     }
@@ -172,11 +177,12 @@ fn parent_that_skips_may_roll_out_unless_held_but_its_writes_wait() {
 
 #[test]
 fn parent_whose_reconciler_was_waiting_is_not_ready_while_it_waits_for_a_slot() {
-    for (message, is_ready) in [("the Secret tls does not exist", false), ("StatefulSet db: 0 of 1 Pods", true)] {
+    for (reason, is_ready) in [("Resyncing", false), ("InProgress", true)] {
+        let message = "StatefulSet db: 0 of 1 Pods";
         let mut case = automatic().without_free_slot();
-        case.set_ready("False", "Any");
+        case.set_ready("False", reason);
         case.parent["status"]["conditions"].as_array_mut().unwrap().last_mut().unwrap()["message"] = message.into();
-        assert_eq!(case.decide(change()).obstacle.is_none(), is_ready, "{message}");
+        assert_eq!(case.decide(change()).obstacle.is_none(), is_ready, "{reason}");
     }
 }
 

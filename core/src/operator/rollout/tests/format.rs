@@ -38,10 +38,10 @@ fn notes_format_is_stable() {
     let notes = Notes {
         was_failing: true,
         has_skipped: true,
-        was_running: true,
-        has_relapsed: true,
+        trial: Trial { was_running: true, has_relapsed: true, ..Trial::default() },
         blocked: Some(("StatefulSet/db".into(), 255)),
         children: [("ConfigMap/db".into(), Noted::Unchanged), ("Role/a=b:c".into(), Noted::Stored(10))].into(),
+        ..Notes::default()
     };
     let noted = RolloutState { notes, ..state(RolloutPhase::Waiting, "v1") };
     let parent = noted.patch(&json!({}), "RolledOut", 1);
@@ -54,6 +54,38 @@ fn notes_format_is_stable() {
 
     let complete = state(RolloutPhase::Complete, "v2").patch(&parent, "RolledOut", 2);
     assert_eq!(items(&complete["status"]["conditions"]).len(), 1);
+}
+
+#[test]
+fn notes_that_2aa2b9c_does_not_know_are_stable() {
+    let blames = [Blame::Revision, Blame::Disruption, Blame::Earlier, Blame::Withdrawn];
+    for (blame, word) in blames.into_iter().zip(["healthy", "disrupted", "broken", "back"]) {
+        let message = format!(
+            "1 v2 inherited untouched unsteady spare sentinel failed unready:5 workloads:2 crashed:7 {word} before:a/b=1"
+        );
+        let trial = Trial {
+            blame,
+            counts: true,
+            was_unsteady: true,
+            is_spare: true,
+            is_sentinel: true,
+            has_failed: true,
+            crashed_at: Some(7),
+            ..Trial::default()
+        };
+        let before = Some("a/b=1".into());
+        let notes = Notes { is_inherited: true, unready_since: Some(5), workloads: Some(2), before, ..trial.into() };
+        assert_eq!(Notes::parse(&message, "v2"), notes);
+        assert_eq!(notes.message("v2").unwrap(), message);
+    }
+}
+
+#[test]
+fn success_ends_with_an_edit_that_2aa2b9c_has_applied() {
+    let mut case = completed();
+    assert!(case.state().notes.trial.counts);
+    case.parent["status"]["conditions"][0]["observedGeneration"] = 2.into();
+    assert!(!case.state().notes.trial.counts);
 }
 
 #[test]
@@ -153,6 +185,7 @@ fn release_9c0085d_understands_what_is_written() {
 
     for ending in [skipped(), RolloutEvent::End(RolloutEnding::Paused)] {
         for mut case in [admitted(), relapsed()] {
+            case.now += 30;
             case.decide(ending.clone());
             assert_eq!(meanings(&case), ["needs a slot", "needs a slot"]);
         }

@@ -9,13 +9,14 @@ mod settings;
 mod slots;
 mod stuck_pod;
 
-use super::notes::{Noted, Notes};
+use super::notes::{Blame, Noted, Notes, Trial};
 use super::*;
 use crate::object::{Key, Resource, Version};
 use crate::operator::children::Alteration;
 use crate::operator::json::{items, merge, text};
 use crate::operator::readiness::Readiness;
 use crate::time::Duration;
+use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use core::cell::Cell;
@@ -63,9 +64,11 @@ fn skipped() -> RolloutEvent {
 #[derive(Default)]
 struct Counts {
     waiting: usize,
+    /// These two have had their slots for the repair timeout.
     progressing: usize,
-    /// All of them have timed out.
     repairing: usize,
+    /// The index values of the parent itself.
+    own: Vec<String>,
     calls: Cell<usize>,
 }
 
@@ -75,19 +78,19 @@ impl ParentCache for Counts {
         Some(Version::new("1"))
     }
 
-    fn count(&self, phase: RolloutPhase) -> usize {
+    fn count(&self, value: &str) -> usize {
         self.calls.set(self.calls.get() + 1);
-        match phase {
-            RolloutPhase::Waiting => self.waiting,
-            RolloutPhase::Progressing => self.progressing,
-            RolloutPhase::Repairing => self.repairing,
-            RolloutPhase::Complete | RolloutPhase::Held | RolloutPhase::Released => 0,
-        }
+        let others = match value {
+            "Waiting" => self.waiting,
+            "Blamed" => self.progressing,
+            "Disrupted" => self.repairing,
+            _ => 0,
+        };
+        others + self.own.iter().filter(|own| *own == value).count()
     }
 
-    fn recent_repairs(&self, _: Duration) -> usize {
-        self.calls.set(self.calls.get() + 1);
-        0
+    fn keys(&self, _: &str) -> Vec<Key> {
+        Vec::new()
     }
 }
 
@@ -134,7 +137,7 @@ impl Fixture {
             rules: RolloutRules::new(Rollout::new(revision), is_automatic),
             now: 1_000,
             key: Key::new("ns", "db"),
-            parent: json!({"metadata": {"generation": 1}}),
+            parent: json!({"metadata": {"generation": 1, "resourceVersion": "1"}}),
             children: vec![child(&SET, 1), child(&SERVICE, 1)],
             slots: Slots::default(),
             cache: Counts { waiting: 100, ..Counts::default() },
@@ -152,6 +155,7 @@ impl Fixture {
     fn store(&mut self, state: &RolloutState) {
         let patch = state.patch(&self.parent, "RolledOut", self.now);
         merge(&mut self.parent, &patch);
+        self.cache.own = self.rules.index_values(&self.parent);
     }
 
     fn set_ready(&mut self, status: &str, reason: &str) {
@@ -161,6 +165,13 @@ impl Fixture {
             "type": "Ready", "status": status, "reason": reason, "observedGeneration": 1,
             "lastTransitionTime": crate::wire::rfc3339(self.now),
         }));
+    }
+
+    /// Lets its workload be unready for this many seconds.
+    fn break_down(&mut self, seconds: u64) {
+        self.children[0].is_ready = false;
+        self.set_ready("False", "InProgress");
+        self.now += seconds;
     }
 
     fn annotate(&mut self, value: &str) {
@@ -175,6 +186,7 @@ impl Fixture {
         let mut candidate = Candidate::new(&self.parent, "RolledOut", "Ready");
         candidate.add_kind(&SET);
         candidate.children = self.children.clone();
+        candidate.restarts = Restarts::Last(None);
         candidate.kubectl_name = "databases db -n ns".into();
         candidate
     }
@@ -182,7 +194,16 @@ impl Fixture {
     /// Decides, and loses the write.
     fn decide_only(&mut self, event: &RolloutEvent) -> Decision {
         let candidate = self.candidate();
-        self.rules.decide(Duration::from_secs(self.now), &self.key, &candidate, event, &mut self.slots, &self.cache)
+        let key = self.key.clone();
+        self.with_slots(|slots, census| census.decide(&key, &candidate, event, slots))
+    }
+
+    fn with_slots<R>(&mut self, call: impl FnOnce(&mut Slots, Census<'_>) -> R) -> R {
+        call(&mut self.slots, Census { rules: &self.rules, cache: &self.cache, now: Duration::from_secs(self.now) })
+    }
+
+    fn reserve(&mut self) {
+        self.slots.reserve(&self.rules, &self.key, &self.candidate(), &state(RolloutPhase::Progressing, "v1"));
     }
 
     /// Decides twice, as the runtime does, and stores the state.
@@ -206,10 +227,10 @@ impl Fixture {
     }
 
     fn limit(&self) -> usize {
-        self.slots.limit(&self.rules, &self.cache)
+        self.slots.limit(Census { rules: &self.rules, cache: &self.cache, now: Duration::from_secs(self.now) })
     }
 
     fn wake(&mut self) -> Vec<Key> {
-        self.slots.wake(Duration::from_secs(self.now), &self.rules, &self.cache)
+        self.with_slots(Slots::wake)
     }
 }

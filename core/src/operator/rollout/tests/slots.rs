@@ -5,15 +5,15 @@ use super::*;
 
 impl Fixture {
     fn queue(&mut self, name: &str, rank: Rank) -> bool {
-        self.slots.request(Duration::from_secs(self.now), &Key::new("ns", name), rank, &self.rules, &self.cache)
+        self.with_slots(|slots, census| slots.request(census, &Key::new("ns", name), rank, true).is_some())
     }
 }
 
 #[test]
-fn slots_go_to_canaries_relapsed_edited_ready_broken_and_failing_parents_in_turn() {
+fn slots_go_to_canaries_relapsed_edited_ready_failing_and_broken_parents_in_turn() {
     let kinds: [fn(&mut Fixture); 6] = [
+        |case| case.break_down(600),
         |case| case.set_ready("False", "ReconcileFailed"),
-        |case| case.children[0].is_ready = false,
         |_| {},
         Fixture::edit,
         |case| {
@@ -61,11 +61,12 @@ fn held_parent_leaves_the_queue() {
 }
 
 #[test]
-fn repair_times_out_only_after_a_success_or_if_no_ready_parent_waits() {
+fn repair_times_out_only_after_a_proof_or_if_no_ready_parent_waits() {
     for (mut case, rank, is_free) in
         [(automatic(), Rank::Ready, false), (automatic(), Rank::Broken, true), (completed(), Rank::Ready, true)]
     {
         case.cache.repairing = 2;
+        case.now += 700;
         assert_eq!(case.queue("other", rank), is_free);
     }
 }
@@ -98,7 +99,7 @@ fn woken_parent_that_does_not_come_loses_its_place() {
 fn reservation_counts_until_each_of_its_writes_is_rejected() {
     let mut case = automatic();
     for _ in 0..2 {
-        case.slots.reserve(&case.key, "uid", Version::new("1"));
+        case.reserve();
     }
     case.slots.cancel(&case.key);
     assert!(!case.queue("other", Rank::Ready));

@@ -1,0 +1,271 @@
+//! One history for each clause of the rules, in a fleet of six with one slot.
+
+use super::GOOD;
+use super::cluster::{Flaw, Release};
+use super::history::Incident::{self, *};
+use super::scenarios::{HOUR, NEXT, broken};
+use super::world::{REPAIR_SECONDS, START_SECONDS, Setup, World};
+use crate::operator::rollout::RolloutPhase;
+use alloc::vec::Vec;
+
+const TYPO: Incident = WrongEdit(Flaw::NeverReady);
+const LATER: Release = Release { revision: "v4", template: 4, ..GOOD };
+const SETUP: Setup = Setup { parents: 6, is_automatic: true, max_parents: None, lists_pods: true };
+
+fn fleet() -> World {
+    World::new(1, SETUP)
+}
+
+impl World {
+    fn release_for(&mut self, release: Release, seconds: u64) {
+        self.deploy(release);
+        self.run_for(seconds);
+    }
+
+    fn upgraded(&self) -> Vec<usize> {
+        (0..self.setup.parents).filter(|index| self.has_release(*index)).collect()
+    }
+
+    fn blockers(&self) -> Vec<usize> {
+        self.operator.slots.blockers(self.census()).iter().map(super::world::index).collect()
+    }
+
+    /// Makes the Pods of a parent fail for a reason that no operator can see.
+    fn corrupt(&mut self, index: usize) {
+        self.server[index].spec.flaw = Some(Flaw::NeverReady);
+        self.change(index, |parent| {
+            for pods in parent.children.iter_mut().flatten().filter_map(|child| child.pods.as_mut()) {
+                pods.flaw = Some(Flaw::NeverReady);
+            }
+        });
+    }
+}
+
+#[test]
+fn one_tenant_stops_no_good_release_whenever_it_misbehaves() {
+    let crash_loop = WrongEdit(Flaw::CrashLoop(55));
+    for incident in [TYPO, crash_loop, WrongEdit(Flaw::Flaps), DeleteSecret, TogglePause, ToggleScaleToZero] {
+        for (tenant, time) in [(0, 0), (0, 60), (0, 200), (4, 400)] {
+            let mut world = fleet();
+            world.deploy(NEXT);
+            if time > 0 {
+                world.run_for(time);
+            }
+            world.happen(incident, tenant);
+            for release in [NEXT, LATER, NEXT] {
+                world.deploy(release);
+                assert_eq!(world.assert_progress(), 0, "{incident:?} at {time}");
+            }
+        }
+    }
+}
+
+#[test]
+fn changed_input_or_pause_puts_a_holder_in_doubt() {
+    for incident in [RotateSecret, TogglePause] {
+        let mut world = fleet();
+        world.release_for(NEXT, 60);
+        world.corrupt(0);
+        world.happen(incident, 0);
+        assert_eq!(world.assert_progress(), 0);
+    }
+}
+
+#[test]
+fn fault_that_looks_like_the_release_stops_it_until_the_holder_is_released() {
+    let mut world = fleet();
+    world.release_for(NEXT, 60);
+    world.corrupt(0);
+    world.run_for(HOUR);
+    assert_eq!([world.upgraded(), world.blockers()], [[0], [0]]);
+    world.happen(Incident::Release, 0);
+    assert_eq!(world.assert_progress(), 0);
+}
+
+#[test]
+fn fault_long_after_a_release_does_not_stop_the_next_because_a_parent_is_paused() {
+    let faults: [fn(&mut World); 2] = [|world| world.happen(DeleteSecret, 0), |world| world.corrupt(0)];
+    for fault in faults {
+        let mut world = fleet();
+        world.happen(TogglePause, 5);
+        world.release_for(NEXT, HOUR);
+        fault(&mut world);
+        world.run_for(HOUR);
+        world.release_for(LATER, REPAIR_SECONDS + 5 * START_SECONDS);
+        assert!((1..5).all(|index| world.is_finished(index)));
+    }
+}
+
+#[test]
+fn reconciler_that_fails_beside_running_pods_is_in_doubt() {
+    let mut world = fleet();
+    world.release_for(NEXT, 200);
+    world.happen(Errors, 0);
+    world.errors[0] = u32::MAX;
+    world.run_for(REPAIR_SECONDS * 3);
+    assert_eq!(world.upgraded().len(), 6);
+}
+
+#[test]
+fn tenant_that_has_crashed_before_its_turn_is_in_doubt() {
+    for lists_pods in [true, false] {
+        let mut world = World::new(1, Setup { lists_pods, ..SETUP });
+        world.happen(WrongEdit(Flaw::CrashLoop(300)), 0);
+        world.run_for(START_SECONDS + 650);
+        world.deploy(NEXT);
+        assert_eq!(world.assert_progress(), 0);
+    }
+}
+
+#[test]
+fn victims_that_edit_in_turn_get_one_spare_slot() {
+    for (flaw, expected) in [(Flaw::NeverReady, 2), (Flaw::CrashesLate, 3)] {
+        let mut world = fleet();
+        world.release_for(broken(flaw), 60);
+        for _ in 0..6 {
+            for victim in world.upgraded() {
+                world.happen(Edit, victim);
+            }
+            world.run_for(2 * REPAIR_SECONDS);
+        }
+        assert_eq!(world.upgraded().len(), expected);
+    }
+}
+
+#[test]
+fn max_parents_0_has_no_spare_slot() {
+    let mut world = World::new(1, Setup { max_parents: Some(0), ..SETUP });
+    world.release_for(NEXT, HOUR);
+    assert!(world.upgraded().is_empty());
+}
+
+#[test]
+fn success_of_an_edited_parent_proves_nothing() {
+    let mut world = fleet();
+    for index in 0..6 {
+        world.happen(if index == 0 { Edit } else { TYPO }, index);
+    }
+    world.release_for(NEXT, 2 * HOUR);
+    assert_eq!(world.upgraded(), [0, 1]);
+    assert_eq!(world.blockers(), [1]);
+}
+
+#[test]
+fn bad_releases_in_a_row_break_the_same_parent() {
+    for (template, pause) in [(2, 60), (5, 60), (5, HOUR)] {
+        let mut world = fleet();
+        world.release_for(broken(Flaw::NeverReady), pause);
+        world.release_for(Release { revision: "v5", template, ..broken(Flaw::NeverReady) }, HOUR);
+        assert_eq!(world.upgraded(), [0]);
+        world.deploy(GOOD);
+        world.assert_rollback(&[0]);
+    }
+}
+
+#[test]
+fn new_revision_does_not_forget_a_crash_loop() {
+    let mut world = fleet();
+    let release = broken(Flaw::CrashLoop(55));
+    world.release_for(release, 300);
+    let victims = world.upgraded();
+    for revision in ["v5", "v6", "v7", "v8"] {
+        world.release_for(Release { revision, ..release }, 100);
+    }
+    assert_eq!(world.upgraded(), victims);
+}
+
+#[test]
+fn no_parent_starts_after_the_first_crash() {
+    for (up, lists_pods, victims) in [(3, true, 2), (55, true, 2), (170, true, 2), (300, true, 3), (55, false, 2)] {
+        let mut world = World::new(1, Setup { lists_pods, ..SETUP });
+        for _ in 0..12 {
+            world.release_for(broken(Flaw::CrashLoop(up)), 350);
+        }
+        assert_eq!(world.upgraded().len(), victims, "up for {up} s");
+    }
+}
+
+#[test]
+fn deleting_crashing_pods_does_not_shorten_the_wait() {
+    let mut world = fleet();
+    world.release_for(broken(Flaw::CrashLoop(55)), 550);
+    for victim in world.upgraded() {
+        world.happen(Drain, victim);
+    }
+    world.run_for(HOUR);
+    assert_eq!(world.upgraded().len(), 2);
+}
+
+#[test]
+fn parents_that_are_down_go_back_together_and_the_others_in_turn() {
+    let mut world = fleet();
+    world.release_for(NEXT, HOUR);
+    for index in 3..6 {
+        world.corrupt(index);
+    }
+    world.release_for(GOOD, 1);
+    assert_eq!(world.upgraded(), [0, 3, 4, 5]);
+}
+
+#[test]
+fn holder_that_stays_broken_does_not_delay_a_rollback() {
+    let mut world = fleet();
+    world.release_for(NEXT, 400);
+    world.corrupt(2);
+    world.release_for(GOOD, 2 * START_SECONDS + 1);
+    assert_eq!(world.upgraded().len(), 6);
+}
+
+#[test]
+fn edit_passes_the_limit_once_its_parent_has_been_unready_for_the_repair_timeout() {
+    let mut world = fleet();
+    world.release_for(broken(Flaw::NeverReady), 1);
+    world.happen(Edit, 3);
+    world.run_for(HOUR);
+    world.corrupt(3);
+    world.run_for(300);
+    world.happen(Failover, 0);
+    world.run_for(REPAIR_SECONDS - 301);
+    assert_eq!(world.upgraded(), [0]);
+    world.run_for(1);
+    assert_eq!(world.upgraded(), [0, 3]);
+}
+
+#[test]
+fn waiting_parent_is_not_ready_while_something_is_withheld() {
+    for (incident, config) in [(ScaleByHand, 1), (RotateSecret, 1), (RotateSecret, 2)] {
+        let mut world = fleet();
+        let release = Release { config, ..broken(Flaw::NeverReady) };
+        world.release_for(release, 1);
+        world.happen(incident, 3);
+        for revision in ["v2", "v5"] {
+            world.release_for(Release { revision, ..release }, 1);
+            assert_eq!(Vec::from_iter((0..6).filter(|index| !world.server[*index].is_ready())), [0, 3]);
+        }
+    }
+}
+
+#[test]
+fn failover_keeps_the_widened_limit() {
+    let mut world = World::new(1, Setup { parents: 40, ..SETUP });
+    world.release_for(NEXT, 2 * START_SECONDS + 1);
+    world.release_for(NEXT, START_SECONDS);
+    assert_eq!(world.count(RolloutPhase::Progressing), 4);
+}
+
+#[test]
+fn crash_narrows_a_proven_rollout_and_an_eviction_does_not() {
+    for (flaw, limit) in [(None, 4), (Some(Flaw::CrashesLate), 1)] {
+        let mut world = World::new(1, Setup { parents: 40, ..SETUP });
+        world.release_for(NEXT, 6 * START_SECONDS);
+        let ready_at = world.now - 10;
+        world.change(0, |parent| {
+            parent.children[1].as_mut().unwrap().pods = Some(super::cluster::Pods { flaw, ready_at })
+        });
+        if flaw.is_none() {
+            world.happen(Drain, 0);
+        }
+        world.run_for(1);
+        assert_eq!(world.operator.slots.limit(world.census()), limit);
+    }
+}

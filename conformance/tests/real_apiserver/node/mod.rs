@@ -6,3 +6,4 @@ mod namespace;
 mod pods;
 mod postgres;
 mod restarts;
+mod rollouts;

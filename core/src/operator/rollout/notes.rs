@@ -87,7 +87,7 @@ pub(super) enum Blame {
     /// It is in doubt.
     #[default]
     Unknown,
-    /// It had been unready for the repair timeout.
+    /// It had been unready for the repair timeout, or it was in doubt and the revision is proven.
     Earlier,
     /// It goes back from a revision that has failed.
     Withdrawn,

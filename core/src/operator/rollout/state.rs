@@ -24,7 +24,7 @@ pub enum RolloutPhase {
     Held,
     /// The parent was ready when it was admitted, or has relapsed.
     Progressing,
-    /// The parent was not ready when it was admitted.
+    /// The parent was not ready when it was admitted, or its failure has proved to be its own.
     Repairing,
     /// An administrator has admitted it, and it holds no slot.
     Released,

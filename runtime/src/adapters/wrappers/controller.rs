@@ -126,19 +126,16 @@ macro_rules! controller_methods {
                 /// parent's slot is written there before any child, so the limit holds with concurrent workers, lagging caches,
                 /// crashes and failover.
                 ///
-                /// # The order of the parents
+                /// # Special cases
+                ///
+                /// The manual's page on upgrades has the five rules.
                 ///
                 /// | A parent that | |
                 /// |---|---|
-                /// | The revision does not change | Completes without a slot. So turning the feature on restarts nothing. |
                 /// | Is new, or was restored without its workloads | Does not wait, unless its status names another revision. Restored workloads are recognised by having no owner, and a name that contains their parent's. |
                 /// | Has the label `informer-rollout=canary` | Goes first if it is ready, and the others wait until it is ready again |
-                /// | Was edited | Goes next. Until then `Ready` is false, and gives the command that releases it. If it was already not ready, it does not wait. |
-                /// | Has a child that is not ready | Goes after the ready ones, and holds its slot for at most `repair_timeout`, by default 10 minutes. While a ready parent waits, that time counts only once a parent has succeeded. |
-                /// | Failed or waited in its reconciles before the upgrade | Goes last |
                 /// | Is paused, or skips a child | Gives up its slot once its children are ready, and is not complete |
-                /// | Completes, and then fails without an edit while others wait | Holds a slot again, until it has been ready for 30 s. In the next release or a rollback, it goes right after the canaries. |
-                /// | Is scaled to zero, or loses its last workload, while it holds a slot | Keeps the slot until it is released, because that shows nothing about the revision. `Ready` is false with `RolloutStopped`. |
+                /// | Is scaled to zero, or loses its last workload, while it holds a slot | Keeps the slot, because that shows nothing about the revision. `Ready` is false with `RolloutStopped`. |
                 ///
                 /// # While a parent waits
                 ///
@@ -146,7 +143,8 @@ macro_rules! controller_methods {
                 /// holds data. A hand edit of it stays.
                 ///
                 /// `Ready` is that of the stored children. It is false with `AwaitingRepair` if a child is missing, and with
-                /// `AwaitingRollout` if an edit or a changed input is not applied yet.
+                /// `AwaitingRollout` if an edit or a changed input is not applied yet. An input that the reconciler has read counts
+                /// only if the child that waits depends on it, or a workload, Secret or ConfigMap follows that.
                 ///
                 /// # The annotation `informer-rollout`
                 ///

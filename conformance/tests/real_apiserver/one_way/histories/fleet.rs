@@ -20,6 +20,7 @@ struct History {
 pub(super) struct Fleet {
     /// Before `site`, whose runtime runs it.
     running: Option<RunningOperator<Factory>>,
+    previous: Option<PreviousRelease>,
     pub(super) site: Site,
     pub(super) form: Form,
     revision: &'static str,
@@ -27,6 +28,16 @@ pub(super) struct Fleet {
     last_probe: usize,
     history: Arc<Mutex<History>>,
     observer: blocking::Factory,
+}
+
+/// The process of `released/rollout.rs`.
+struct PreviousRelease(std::process::Child);
+
+impl Drop for PreviousRelease {
+    fn drop(&mut self) {
+        _ = self.0.kill();
+        _ = self.0.wait();
+    }
 }
 
 /// Installs the CRD with the status that the library adds.
@@ -74,7 +85,17 @@ impl Fleet {
             history.sets.insert(name, set);
         });
         observer.start();
-        Fleet { running: None, site, form, revision: "", probes: Probes::default(), last_probe: 0, history, observer }
+        Fleet {
+            running: None,
+            previous: None,
+            site,
+            form,
+            revision: "",
+            probes: Probes::default(),
+            last_probe: 0,
+            history,
+            observer,
+        }
     }
 
     /// Ready parents on the simulator. No other test may use the namespace.
@@ -100,6 +121,7 @@ impl Fleet {
     }
 
     pub(super) fn stop(&mut self) {
+        self.previous = None;
         if let Some(running) = self.running.take() {
             running.stop().unwrap();
         }
@@ -110,9 +132,27 @@ impl Fleet {
         self.stop();
         self.revision = release.revision;
         self.probes = Probes::default();
+        self.running = Some(self.site.run(&self.operator(release)));
+    }
+
+    /// Replaces it by one that was built against the previous release of the library.
+    pub(super) fn deploy_previous(&mut self, image: &'static str) {
+        self.stop();
+        self.revision = image;
+        let mut command = std::process::Command::new(std::env::var("INFORMER_RELEASED").unwrap() + "/rollout");
+        command.env("KUBECONFIG", self.site.cluster.kubeconfig().unwrap()).env("RUST_LOG", "error");
+        command.env("IMAGE", image).env("NAMESPACE", &self.site.namespace);
+        self.previous = Some(PreviousRelease(command.spawn().unwrap()));
+    }
+
+    pub(super) fn plan(&self, release: Release) -> String {
+        self.site.plan(&self.operator(release)).to_string()
+    }
+
+    fn operator(&self, release: Release) -> Operator {
         let namespace = &self.site.namespace;
         let operator = Operator::new("db-operator", "1").namespaces([namespace]).without_leader_election();
-        self.running = Some(self.site.run(&release.add_to(operator, namespace, self.form, self.probes.clone())));
+        release.add_to(operator, namespace, self.form, self.probes.clone())
     }
 
     /// Changes an input of all parents.

@@ -115,8 +115,7 @@ impl Process {
         if db.spec["paused"] == true {
             return Ok(End::paused());
         }
-        self.apply(&db, &cx, &settings).await?;
-        Ok(End::complete())
+        Ok(self.apply(&db, &cx, &settings).await?)
     }
 
     async fn reconcile_with_may_roll_out(
@@ -128,7 +127,7 @@ impl Process {
         let result = async {
             let settings = self.prepare(&db, &cx).await?;
             if db.spec["paused"] != true && cx.may_roll_out(&db).await? {
-                self.apply(&db, &cx, &settings).await?;
+                _ = self.apply(&db, &cx, &settings).await?;
                 cx.prune_children(&db).await?;
             }
             Ok::<(), Error>(())
@@ -149,7 +148,7 @@ impl Process {
         Ok(settings)
     }
 
-    async fn apply(&self, db: &Obj<Db>, cx: &Context<Db>, settings: &Settings) -> Result<(), Error> {
+    async fn apply(&self, db: &Obj<Db>, cx: &Context<Db>, settings: &Settings) -> Result<End, Error> {
         let release = &self.release;
         let name = db.key().name();
         let format = if release.changes_certificate { "der" } else { "pem" };
@@ -158,6 +157,11 @@ impl Process {
         cx.apply_child(db, if release.certificate_never_waits { certificate.never_wait() } else { certificate })
             .await?;
         cx.apply_child(db, config_map(name, db.spec["config"].as_str().unwrap_or_default())).await?;
+        if let Some(secret) = db.spec["password"].as_str()
+            && cx.fetch::<Secret>(&Key::new(db.key().namespace(), secret)).await?.is_none()
+        {
+            return Ok(End::waiting("NoPassword", format!("StatefulSet {name}: its password is missing")));
+        }
         if release.adds_account {
             cx.apply_child(db, json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name}}))
                 .await?;
@@ -165,11 +169,11 @@ impl Process {
         if settings.get("freeze") == "on" {
             cx.skip_child(&StatefulSet::resource(), &db.key().to_key())?;
         } else if !release.forgets_stateful_set {
-            let mut set = stateful_set(name, release.image, name);
+            let mut set = stateful_set(name, db.spec["image"].as_str().unwrap_or(release.image), name);
             set["spec"]["replicas"] = db.spec["replicas"].as_i64().unwrap_or(1).into();
             cx.apply_child(db, set).await?;
         }
         cx.apply_child(db, service(name)).await?;
-        Ok(())
+        Ok(End::complete())
     }
 }

@@ -68,7 +68,12 @@ fn edited_parents_go_first_and_one_that_was_broken_does_not_wait() {
     fleet.rest_at(&[("Progressing False", 2), ("Waiting False", 1), ("Waiting True", 3)]);
     assert_eq!(fleet.ever_had("broken"), names(["db4", "db5"]));
     fleet.site.edit("db3", json!({"config": "edited"}));
-    fleet.rest_at(&[("Progressing False", 2), ("Repairing False", 1), ("Waiting True", 3)]);
+    // The edited holders are in doubt, so one of these would get the spare slot.
+    for name in ["db0", "db1", "db2"] {
+        fleet.mark(name, "annotations", "hold");
+    }
+    fleet.deploy(Release::of("broken").with(|rollout| rollout.repair_timeout(Duration::from_secs(1))));
+    fleet.rest_at(&[("Progressing False", 2), ("Repairing False", 1), ("Held True", 3)]);
     assert_eq!(fleet.ever_had("broken"), names(["db3", "db4", "db5"]));
 }
 

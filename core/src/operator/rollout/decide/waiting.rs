@@ -105,7 +105,7 @@ impl Case<'_> {
 
         let Trial { blame, was_unsteady, has_relapsed, .. } = earlier.trial;
         let had_slot = phase == Some(RolloutPhase::Progressing) || earlier.is_inherited;
-        notes.is_inherited = has_relapsed || (had_slot && (notes.unready_since.is_some() || notes.was_failing));
+        notes.is_inherited = had_slot && (has_relapsed || notes.unready_since.is_some() || notes.was_failing);
         let inherited = Trial { blame, was_unsteady, has_relapsed, ..Trial::default() };
         notes.trial = if notes.is_inherited { inherited } else { Trial::default() };
         notes

@@ -1,5 +1,7 @@
 //! Ordinary histories that must not take a broken release to the whole fleet, with the real StatefulSet controller.
 
+mod tenants;
+
 use super::fleet::install_definition;
 use super::*;
 use k8s_openapi::api::core::v1::Pod;
@@ -31,15 +33,19 @@ const HISTORIES: &[History] = &[
     ("stuck-pod", rollback_from_pods_that_never_became_ready, RECONCILER),
 ];
 
-/// They mostly wait for the cluster, so they run side by side, each in its namespace. The cluster is their own, because
-/// their Pods would slow down every later test.
 #[test]
 #[ignore = "needs a live cluster"]
 fn broken_release_stops_in_every_history() {
+    run_side_by_side(HISTORIES);
+}
+
+/// They mostly wait for the cluster, so they run side by side, each in its namespace. The cluster is their own, because
+/// their Pods would slow down every later test.
+fn run_side_by_side(histories: &[History]) {
     let cluster = live_cluster();
     install_definition(&Site::on(cluster.clone(), "histories", true));
     let runs =
-        HISTORIES.iter().flat_map(|&(name, history, forms)| forms.iter().map(move |&form| (name, history, form)));
+        histories.iter().flat_map(|&(name, history, forms)| forms.iter().map(move |&form| (name, history, form)));
     let runs = Mutex::new(runs);
     let next = || runs.lock().unwrap().next();
     let failed = Mutex::new(Vec::new());
@@ -246,7 +252,7 @@ fn waiting_parent_loses_its_service_and_renews_its_certificate(fleet: &mut Fleet
 
     // This revision changes the certificate, so a renewal has to wait.
     fleet.deploy(Release { changes_certificate: true, ..Release::of("broken").named("der") });
-    fleet.rest_at(STOPPED);
+    fleet.reach(STOPPED);
     fleet.set("serial", "3");
     fleet.site.await_ready(&name, "False AwaitingRollout: an input of ConfigMap/");
     assert_eq!(fleet.site.get("configmaps", &format!("{name}-tls"))["data"]["value"], "pem2");

@@ -52,8 +52,8 @@ pub mod leader {
 /// The permissions and CRDs that an operator needs.
 pub mod needs {
     pub use crate::operator::needs::{
-        Access, ControllerUse, ExpectedVersion, Findings, KindUse, Needs, Permission, PolicyRule, Reason, RulesReview,
-        Served, Severity, StatusUse, roles,
+        Access, ControllerUse, Differences, ExpectedVersion, Findings, KindUse, Needs, Permission, PolicyRule, Reason,
+        RulesReview, Served, Severity, StatusUse, mark_release, roles,
     };
 }
 

@@ -35,6 +35,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
+        description: "Defined by the operator app-operator 0.1.2"
         properties:
           metadata:
             type: object

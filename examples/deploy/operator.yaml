@@ -51,5 +51,6 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
       serviceAccountName: app-operator
       terminationGracePeriodSeconds: 45

@@ -25,6 +25,8 @@ struct State {
     held_below: AtomicUsize,
     /// How many more version probes get a 429.
     throttled_probes: AtomicUsize,
+    /// The status code that replaces each OpenAPI document.
+    schema_status: Mutex<Option<u16>>,
 }
 
 impl LateWatches {
@@ -35,6 +37,7 @@ impl LateWatches {
             requests: Mutex::default(),
             held_below: AtomicUsize::new(0),
             throttled_probes: AtomicUsize::new(0),
+            schema_status: Mutex::default(),
         });
         let shared = Arc::clone(&state);
         let acceptor = Acceptor::threaded(move |client| forward(&client, &shared));
@@ -60,6 +63,11 @@ impl LateWatches {
     /// Responds to the next `count` version probes with 429.
     pub fn throttle_probes(&self, count: usize) {
         self.state.throttled_probes.store(count, SeqCst);
+    }
+
+    /// Responds to requests for OpenAPI documents with this status code, or passes them again.
+    pub fn fail_schemas(&self, code: Option<u16>) {
+        *self.state.schema_status.lock().unwrap() = code;
     }
 
     /// The request lines so far.
@@ -94,6 +102,9 @@ fn forward(mut client: &TcpStream, state: &State) -> io::Result<()> {
     let is_probe = request.contains("?limit=1 ");
     if is_probe && state.throttled_probes.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok() {
         return client.write_all(b"HTTP/1.1 429 Too Many Requests\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
+    }
+    if let Some(code) = state.schema_status.lock().unwrap().filter(|_| request.contains(" /openapi/")) {
+        return write!(client, "HTTP/1.1 {code} Failed\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
     }
     let config = &state.upstream;
     let server = &state.upstream.server;

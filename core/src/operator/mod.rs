@@ -14,6 +14,7 @@ pub(crate) mod pods;
 mod quantity;
 pub(crate) mod readiness;
 pub(crate) mod ready_notes;
+mod releases;
 pub(crate) mod rollout;
 pub(crate) mod status;
 pub(crate) mod volumes;

@@ -387,6 +387,7 @@ fn identify(machine: &Machine<'_>, child: Child) -> Result<(ChildRef, Desired), 
         return Err("run_once needs the Job's status, but its informer caches only metadata".into());
     }
     desired.selector = label_selector(cache);
+    desired.lease.clone_from(&machine.rules.lease);
     Ok((ChildRef { kind, key }, desired))
 }
 

@@ -75,6 +75,7 @@ impl<'a> Publish<'a> {
                 withhold_progress(machine, cached, delay, ready);
             }
         }
+        let ready = ready.map(|ready| second_installation(machine).unwrap_or(ready));
         let has_failed = matches!(conclusion, Conclusion::Failed(_) | Conclusion::Retrying(_));
         let data = Volumes::report(machine, cached, has_failed);
         if shows_ready(machine) && !machine.run.is_plan {
@@ -162,6 +163,14 @@ impl Procedure for Publish<'_> {
             };
         }
     }
+}
+
+/// The `Ready` of a parent whose child another installation keeps changing. It schedules the run that clears it.
+fn second_installation(machine: &mut Machine<'_>) -> Option<Condition> {
+    let mut writes = machine.memory.children.iter().filter_map(|child| child.memory.writes.as_ref());
+    let (names, left) = writes.find_map(|it| it.installations(machine.clocks.now, machine.rules.lease.as_ref()))?;
+    machine.notify(Notice::RunAfter(left));
+    Some(Readiness::in_progress("Contested", format!("{names}, undo each other's changes; remove one")).into())
 }
 
 fn shows_ready(machine: &Machine<'_>) -> bool {

@@ -1,6 +1,6 @@
 //! [`Rules`]: how the reconciles of one controller differ from those of another.
 
-use crate::object::Resource;
+use crate::object::{Key, Resource};
 use crate::operator::children::is_built_in_group;
 use crate::operator::volumes::is_stateful_set;
 use crate::time::Duration;
@@ -50,6 +50,8 @@ pub struct Rules {
     pub(super) gates_every_change: bool,
     /// `status.observedGeneration` is this controller's.
     pub writes_generation: bool,
+    /// The Lease that distinguishes this installation of the operator from another.
+    pub lease: Option<Key>,
 }
 
 impl Rules {
@@ -63,6 +65,7 @@ impl Rules {
             protects_data: is_reconciler,
             gates_every_change: is_reconciler,
             writes_generation,
+            lease: None,
         }
     }
 

@@ -1,5 +1,6 @@
 //! What an operator needs from its cluster: its manifests, its checks, undeclared requests and dropped status fields.
 
+mod arguments;
 mod declared;
 mod dropped;
 mod live;

@@ -99,6 +99,7 @@ fn released_forms_and_plain_informers_are_printed() {
 #[test]
 fn deployment_follows_the_options_and_printing_opens_no_port() {
     let (_taken, address) = test_support::listen();
+    let address = std::net::SocketAddr::from(([0, 0, 0, 0], address.port()));
     let operator = Sites::new("printed").operator().own_namespace().without_leader_election();
     let operator = operator.options(move |options| options.listen(address).shutdown_timeout(Duration::from_secs(100)));
     let objects = parse(&manifests(&operator, &ManifestOptions { omits_definitions: true, ..with_image("no") }));

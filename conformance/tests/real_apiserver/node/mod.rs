@@ -1,6 +1,7 @@
 //! Operators under a real kubelet, with PostgreSQL. `peers/node/test` runs these tests, in parallel on one node.
 
 mod claims;
+mod deployment;
 mod kubelet;
 mod namespace;
 mod pods;

@@ -3,7 +3,7 @@
 use super::child::{Child, Dependents, Options};
 use super::coverage::is_built_in;
 use super::immutable::{ImmutableField, Pointer};
-use super::marker::{ANNOTATION, FIELDS_ANNOTATION, Marker, OWN_ANNOTATIONS, PARENT_ANNOTATION};
+use super::marker::{ANNOTATION, FIELDS_ANNOTATION, LEASE_ANNOTATION, Marker, OWN_ANNOTATIONS, PARENT_ANNOTATION};
 use super::marks::CopiedMark;
 use super::note::NOTE_PREFIX;
 use super::parent::Parent;
@@ -42,6 +42,8 @@ pub struct Desired {
     pub fingerprint: u64,
     /// The label selector of its informer.
     pub selector: Option<LabelSelector>,
+    /// The Lease of the installation that applies it.
+    pub(crate) lease: Option<Key>,
     /// The fields that are kept up to date.
     pub(super) body: Value,
     /// The body as the reconciler has stated it, once a repair has given `body` the values that admission has stored.
@@ -74,6 +76,7 @@ pub(super) struct Copies {
 pub(super) struct Records {
     pub(super) fields: Option<String>,
     pub(super) parent: Option<String>,
+    pub(super) lease: Option<String>,
 }
 
 impl Desired {
@@ -108,6 +111,7 @@ impl Desired {
             released: released(&body, &options)?,
             ttl,
             named_fields: named_fields(&body, &options)?,
+            lease: None,
             records: Records::default(),
             options,
             copies: None,
@@ -165,7 +169,8 @@ impl Desired {
     }
 
     pub(super) fn add_records(&self, object: &mut Value) {
-        for (name, record) in [(FIELDS_ANNOTATION, &self.records.fields), (PARENT_ANNOTATION, &self.records.parent)] {
+        let Records { fields, parent, lease } = &self.records;
+        for (name, record) in [(FIELDS_ANNOTATION, fields), (PARENT_ANNOTATION, parent), (LEASE_ANNOTATION, lease)] {
             if let Some(record) = record {
                 object["metadata"]["annotations"][name] = record.as_str().into();
             }

@@ -3,7 +3,9 @@
 use super::coverage::{Coverage, coverage};
 use super::desired::Desired;
 use super::fieldset::{describe, is_apply_of};
+use super::marker::{ANNOTATION, LEASE_ANNOTATION, Marker};
 use super::parent::Parent;
+use crate::object::Key;
 use crate::operator::json::{is_leaf, managed_fields, text};
 use crate::time::{Duration, Time};
 use alloc::format;
@@ -29,26 +31,50 @@ const MAX_FIELDS: usize = 8;
 /// Another client's change that a write repairs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rival {
-    /// The other client's field manager; empty if `managedFields` does not show it.
-    manager: String,
+    client: Client,
     /// What it does, as in `changes spec.replicas`.
     action: String,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Client {
+    /// `managedFields` does not show it.
+    Unknown,
+    FieldManager(String),
+    /// It has this controller's field manager. With its Lease, if it has noted that.
+    Installation(Option<String>),
+}
+
 impl fmt::Display for Rival {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.manager.as_str() {
-            "" => write!(f, "another client {}", self.action),
-            manager => write!(f, "the field manager {manager:?} {}", self.action),
+        let Rival { client, action } = self;
+        match client {
+            Client::Unknown => write!(f, "another client {action}"),
+            Client::FieldManager(manager) => write!(f, "the field manager {manager:?} {action}"),
+            Client::Installation(None) => write!(f, "another installation of this operator {action}"),
+            Client::Installation(Some(lease)) => write!(f, "another installation, with the Lease {lease:?}, {action}"),
         }
     }
 }
 
 impl Desired {
+    /// True if this controller's field manager has applied other contents. `kubectl rollout undo` also brings back another
+    /// marker, but then owns it.
+    pub(super) fn is_overwritten(&self, parent: &Parent, live: &Value) -> bool {
+        let owns_marker =
+            |entry: &Value| entry["fieldsV1"]["f:metadata"]["f:annotations"][format!("f:{ANNOTATION}")].is_object();
+        Marker::of(live).is_some_and(|marker| parent.wrote(&marker) && marker.hash != self.hash())
+            && managed_fields(live).iter().any(|entry| is_apply_of(entry, &parent.manager) && owns_marker(entry))
+    }
+
     /// Describes how `live`, which is null if it was deleted, has come to differ from this unchanged child.
     pub fn rival(&self, parent: &Parent, live: &Value) -> Rival {
         if live.is_null() {
-            return Rival { manager: String::new(), action: "deletes it".into() };
+            return Rival { client: Client::Unknown, action: "deletes it".into() };
+        }
+        if self.is_overwritten(parent, live) {
+            let lease = text(&live["metadata"]["annotations"][LEASE_ANNOTATION]).strip_prefix("1 ");
+            return Rival { client: Client::Installation(lease.map(String::from)), action: "changes it".into() };
         }
         let path = match (coverage(&self.body, live, &parent.manager), self.changed_secret_key(live)) {
             (Coverage::Lost(path), _) if !self.options.create_only => path,
@@ -74,14 +100,17 @@ impl Rival {
         let writer = others.filter(owns_field).max_by_key(|entry| text(&entry["time"]));
         let field = if path.is_empty() { "it".into() } else { describe(path.iter().map(String::as_str)) };
         match writer {
-            Some(entry) => Rival { manager: text(&entry["manager"]).into(), action: format!("changes {field}") },
-            None => Rival { manager: String::new(), action: format!("changes or removes {field}") },
+            Some(entry) => Rival {
+                client: Client::FieldManager(text(&entry["manager"]).into()),
+                action: format!("changes {field}"),
+            },
+            None => Rival { client: Client::Unknown, action: format!("changes or removes {field}") },
         }
     }
 
     /// True if `managedFields` show the other client.
     pub(in crate::operator) fn is_named(&self) -> bool {
-        !self.manager.is_empty()
+        self.client != Client::Unknown
     }
 }
 
@@ -135,10 +164,26 @@ impl Rewrites {
 
     /// How much longer the repair of this change has to wait, if at all.
     pub fn delay(&self, now: Time, rival: &Rival) -> Option<Duration> {
-        let doublings = self.repeats.checked_sub(THRESHOLD - 1)?;
-        let delay = FIRST_DELAY.saturating_mul(2u32.saturating_pow(doublings)).min(MAX_DELAY);
-        let remaining = delay.saturating_sub(now.since(self.last));
+        let remaining = self.full_delay()?.saturating_sub(now.since(self.last));
         (self.rivals.contains(rival) && !self.is_delay_skipped && !remaining.is_zero()).then_some(remaining)
+    }
+
+    fn full_delay(&self) -> Option<Duration> {
+        let doublings = self.repeats.checked_sub(THRESHOLD - 1)?;
+        Some(FIRST_DELAY.saturating_mul(2u32.saturating_pow(doublings)).min(MAX_DELAY))
+    }
+
+    /// Names the two installations that fight over the child, and says when that is over unless the other writes again.
+    /// Both get the same text, so that they do not fight over the status too.
+    pub(crate) fn installations(&self, now: Time, own_lease: Option<&Key>) -> Option<(String, Duration)> {
+        let Client::Installation(other) = &self.rival()?.client else { return None };
+        // The other delays its repairs too, and may be one doubling ahead.
+        let left = (2 * (self.full_delay()? + FIRST_DELAY)).checked_sub(now.since(self.last))?;
+        let mut leases =
+            [own_lease.map(|key| key.as_str()), other.as_deref()].map(|lease| lease.unwrap_or("(unknown)"));
+        leases.sort_unstable();
+        let names = format!("two installations of this operator, with the Leases {}", leases.join(" and "));
+        (!left.is_zero() && !self.is_delay_skipped).then_some((names, left))
     }
 
     /// Lets the next repair go ahead, as if its delay had passed. For the test kit.

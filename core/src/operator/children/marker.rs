@@ -7,9 +7,11 @@ use serde_json::Value;
 pub(super) const ANNOTATION: &str = "informer-child";
 pub(super) const FIELDS_ANNOTATION: &str = "informer-child-fields";
 pub(super) const PARENT_ANNOTATION: &str = "informer-child-parent";
+pub(super) const LEASE_ANNOTATION: &str = "informer-child-lease";
 
 /// The annotations that the library writes on a child.
-pub(in crate::operator) const OWN_ANNOTATIONS: [&str; 3] = [ANNOTATION, FIELDS_ANNOTATION, PARENT_ANNOTATION];
+pub(in crate::operator) const OWN_ANNOTATIONS: [&str; 4] =
+    [ANNOTATION, FIELDS_ANNOTATION, PARENT_ANNOTATION, LEASE_ANNOTATION];
 
 /// The parsed annotation: the child's parent, content hash and field manager.
 #[derive(Debug, PartialEq, Eq)]

@@ -20,6 +20,7 @@ mod coverage;
 mod created;
 mod deletion;
 mod desired;
+mod escalation;
 mod fieldset;
 mod fight;
 mod former_parent;

@@ -1,6 +1,6 @@
 //! The permissions that follow from each declaration. They include the requests that the library sends by itself.
 
-use super::Severity::{NotReady, Warning};
+use super::Severity::{Blocking, NotReady, Optional, Warning};
 use super::{KindUse, Need, Needs, Reason, Severity};
 use crate::object::{Key, Resource};
 use crate::operator::children::is_built_in_group;
@@ -104,7 +104,7 @@ impl Needs {
         let because = |severity| Reason { severity, declaration: "the replicas elect a leader".into() };
         self.add_verbs(&LEASES, "", &["create"], &namespace, &because(NotReady));
         // A standby that may not watch the Lease polls it.
-        for (verbs, severity) in [(["get", "update"], NotReady), (["list", "watch"], Warning)] {
+        for (verbs, severity) in [(["get", "update"], NotReady), (["list", "watch"], Optional)] {
             for permission in Need::new(LEASES, &verbs).named(lease.name()).permissions(&namespace, "") {
                 self.add(permission, &because(severity));
             }
@@ -117,7 +117,7 @@ impl Needs {
         let because = |severity| Reason { severity, declaration: format!("{} is sharded", group.name()) };
         self.add_verbs(&LEASES, "", &["get", "list", "create", "update"], &namespace, &because(NotReady));
         // Without it, the Leases of former replicas pile up.
-        self.add_verbs(&LEASES, "", &["delete"], &namespace, &because(Warning));
+        self.add_verbs(&LEASES, "", &["delete"], &namespace, &because(Optional));
     }
 
     fn add_volume_checks(&mut self, controller: &str, children: &KindUse) {
@@ -143,11 +143,12 @@ impl Needs {
         let status = match controller.status {
             StatusUse::Never => None,
             StatusUse::Possible => Some(because(Warning, "may write the status")),
-            StatusUse::Always => Some(because(NotReady, "writes the status")),
+            // Each start would repeat the outside effects that the status records.
+            StatusUse::Always => Some(because(Blocking, "writes the status")),
         };
         if let Some(reason) = &status {
             self.add_on(parents, "status", &["patch"], reason);
-            self.add_on(parents, "", &["get"], reason);
+            self.add_on(parents, "", &["get"], &reason.with_severity(reason.severity.min(NotReady)));
         }
         if controller.has_rollout {
             let reason = because(NotReady, "has a rollout");
@@ -161,28 +162,31 @@ impl Needs {
             self.add_on(parents, "finalizers", &["update"], &owner_references);
         }
         if status.is_some() {
-            self.add_on(parents, "", &["patch"], &because(Warning, "migrates managedFields to a new API version"));
+            self.add_on(parents, "", &["patch"], &because(Optional, "migrates managedFields to a new API version"));
         }
         if controller.has_reconciler {
-            self.add_on(parents, "", &["get"], &because(Warning, "reads a parent that it cannot decode"));
+            self.add_on(parents, "", &["get"], &because(Optional, "reads a parent that it cannot decode"));
         }
 
         // The Events of a cluster-scoped object are kept in the namespace `default`.
         let namespaces = if parents.resource.namespaced { parents.namespaces.clone() } else { vec!["default".into()] };
-        self.add_verbs(&EVENTS, "", &["create", "patch"], &namespaces, &because(Warning, "may record Events"));
+        self.add_verbs(&EVENTS, "", &["create", "patch"], &namespaces, &because(Optional, "may record Events"));
         if controller.has_cleanup_deadline {
             let own = [self.own_namespace.clone()];
-            self.add_verbs(&EVENTS, "", &["create"], &own, &because(Warning, "has a cleanup deadline"));
+            self.add_verbs(&EVENTS, "", &["create"], &own, &because(Optional, "has a cleanup deadline"));
         }
     }
 
     /// Adds verbs that the library can do without, in the namespaces of `children`. A role that lacks them gets a warning.
     fn add_optional(&mut self, resource: &Resource, verbs: &[&str], children: &KindUse, declaration: String) {
-        self.add_verbs(resource, "", verbs, &children.namespaces, &Reason { severity: Warning, declaration });
+        self.add_verbs(resource, "", verbs, &children.namespaces, &Reason { severity: Optional, declaration });
     }
 
     fn add_watch(&mut self, kind: &KindUse, reason: &Reason) {
         self.add_on(kind, "", &["list", "watch"], reason);
+        if kind.namespaces.len() > 1 {
+            self.tenants.extend(kind.namespaces.iter().cloned());
+        }
         self.watched.push(KindUse { resource: kind.resource.clone(), namespaces: Vec::new(), ..*kind });
     }
 

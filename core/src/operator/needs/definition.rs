@@ -1,11 +1,11 @@
 //! [`ExpectedVersion`]: compares a CRD with what the server publishes about it. Reading the installed CRD would need a grant.
 //!
 //! Discovery has the scope and the subresources, and `/openapi/v3` the schema. Only what loses or refuses data counts: a missing
-//! field, another type, or a missing enum value. So a newer CRD, which only adds, is accepted.
+//! field, another type, or a missing enum value. A later release may have removed those on purpose, so a schema names its release.
 
 use super::KindUse;
 use crate::operator::json::{items, members, text};
-use crate::operator::openapi;
+use crate::operator::{openapi, releases};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -15,6 +15,33 @@ use serde_json::value::RawValue;
 
 /// The server keeps these members of a resource whatever the schema says, and publishes its own schema for them.
 const IMPLICIT: [&str; 3] = ["apiVersion", "kind", "metadata"];
+
+/// Precedes the operator's name and version in a schema's description. The server does not publish a CRD's annotations.
+const RELEASE_PREFIX: &str = "Defined by the operator ";
+
+/// Names the release in each schema of `definition`. It is a stored format; see `docs/stored-formats.md`.
+pub fn mark_release(definition: &mut Value, operator: &str, version: &str) {
+    let versions = definition.pointer_mut("/spec/versions").and_then(Value::as_array_mut);
+    let schemas = versions.into_iter().flatten().filter_map(|it| it.pointer_mut("/schema/openAPIV3Schema"));
+    for schema in schemas.filter(|schema| schema.is_object()) {
+        let own = Vec::from_iter(text(&schema["description"]).lines().filter(|it| !it.starts_with(RELEASE_PREFIX)));
+        schema["description"] = format!("{}\n{RELEASE_PREFIX}{operator} {version}", own.join("\n")).trim().into();
+    }
+}
+
+/// The operator and the version that a schema names.
+fn release(schema: &Value) -> Option<(&str, &str)> {
+    text(&schema["description"]).lines().last()?.strip_prefix(RELEASE_PREFIX)?.split_once(' ')
+}
+
+/// How an installed CRD differs from the expected one.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Differences {
+    /// What it lacks.
+    pub lacking: Vec<String>,
+    /// Its version, if it is from a later release of the same operator.
+    pub later_release: Option<String>,
+}
 
 /// One API version of a CRD that an operator was written for.
 pub struct ExpectedVersion<'a> {
@@ -87,7 +114,7 @@ impl<'a> ExpectedVersion<'a> {
     }
 
     /// Lists what the schema in the OpenAPI `document` of its API version lacks. `None` if the document does not have the kind.
-    pub fn compare_schema(&self, document: &[u8]) -> Option<Vec<String>> {
+    pub fn compare_schema(&self, document: &[u8]) -> Option<Differences> {
         let schemas = openapi::schemas(document)?;
         let kind = &self.spec["names"]["kind"];
         let is_ours = |named: &Value| {
@@ -100,9 +127,13 @@ impl<'a> ExpectedVersion<'a> {
         let installed = candidates.map(|(_, schema)| *schema).find(describes_kind)?;
         let installed: Value = serde_json::from_str(installed.get()).ok()?;
         let mut lacking = Vec::new();
-        compare(&self.version["schema"]["openAPIV3Schema"], &installed, "", &mut lacking);
+        let expected = &self.version["schema"]["openAPIV3Schema"];
+        compare(expected, &installed, "", &mut lacking);
         lacking.sort();
-        Some(lacking)
+        let later = release(&installed).filter(|(operator, version)| {
+            release(expected).is_some_and(|(name, own)| name == *operator && releases::is_older(own, version))
+        });
+        Some(Differences { lacking, later_release: later.map(|(_, version)| version.into()) })
     }
 }
 

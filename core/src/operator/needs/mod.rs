@@ -8,6 +8,7 @@
 
 mod declarations;
 mod definition;
+mod denials;
 mod need;
 mod permission;
 mod report;
@@ -16,14 +17,14 @@ mod roles;
 mod tests;
 
 pub use declarations::{ControllerUse, StatusUse};
-pub use definition::{ExpectedVersion, Served};
+pub use definition::{Differences, ExpectedVersion, Served, mark_release};
 pub use need::{KindUse, Need};
 pub use permission::{Access, Permission, RulesReview};
 pub use report::{CheckReport, Findings};
 pub use roles::{PolicyRule, roles};
 
 use crate::object::Resource;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -32,7 +33,9 @@ use serde_json::Value;
 /// What happens to a replica that lacks something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// It logs a warning. Only some reconcilers, or some clusters, need it.
+    /// It logs a warning, and does without.
+    Optional,
+    /// It logs a warning. Only some reconcilers need it, so it is ready until it has sent such a request.
     Warning,
     /// It is not ready, so a rolling update stops. It may still lead, so that a restart does not turn a partial fault into an outage.
     NotReady,
@@ -49,6 +52,12 @@ pub struct Reason {
     pub declaration: String,
 }
 
+impl Reason {
+    fn with_severity(&self, severity: Severity) -> Reason {
+        Reason { severity, ..self.clone() }
+    }
+}
+
 /// Everything that one manager has declared.
 #[derive(Clone, Default)]
 pub struct Needs {
@@ -56,6 +65,8 @@ pub struct Needs {
     declared: BTreeMap<Permission, Reason>,
     waivers: Vec<Need>,
     watched: Vec<KindUse>,
+    /// The namespaces of multi-namespace informers, which go on without a forbidden one.
+    tenants: BTreeSet<String>,
     definitions: Vec<Value>,
     /// The parents whose `status.observedGeneration` the library writes.
     pub observed_parents: Vec<Resource>,
@@ -100,6 +111,7 @@ impl Needs {
             self.add(permission.clone(), reason);
         }
         self.watched.extend_from_slice(&other.watched);
+        self.tenants.extend(other.tenants.iter().cloned());
         self.observed_parents.extend_from_slice(&other.observed_parents);
         self.mistakes.extend_from_slice(&other.mistakes);
     }

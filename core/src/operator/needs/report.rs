@@ -1,7 +1,7 @@
 //! [`CheckReport`]: what a cluster lacks for an operator, in words.
 
 use super::roles::PolicyRule;
-use super::{Access, ExpectedVersion, Permission, Reason, Severity, abridged};
+use super::{Access, Differences, ExpectedVersion, Permission, Reason, Severity, abridged};
 use crate::escape::Escaped;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -92,7 +92,7 @@ impl Findings {
     }
 
     /// Adds one problem for the verbs of a resource that one declaration lacks in the same namespaces.
-    pub fn add_denials(&mut self, denied: &[(&Permission, &Reason)]) {
+    pub fn add_denials(&mut self, denied: &[(&Permission, Reason)]) {
         let mut places = BTreeMap::<(&Reason, &Access), Vec<&str>>::new();
         for (permission, reason) in denied {
             self.denied.insert((*permission).clone());
@@ -119,7 +119,7 @@ impl Findings {
                     rule.access.target(),
                     reason.declaration,
                 );
-                self.problems.push((reason.severity, message));
+                self.problems.push((reason.severity.max(Severity::Warning), message));
             }
         }
     }
@@ -135,16 +135,15 @@ impl Findings {
     }
 
     /// Adds what an installed version lacks, if it lacks anything.
-    pub fn add_outdated_definition(&mut self, expected: &ExpectedVersion<'_>, lacking: &[String]) {
-        if lacking.is_empty() {
+    pub fn add_differences(&mut self, expected: &ExpectedVersion<'_>, differences: &Differences) {
+        if differences.lacking.is_empty() {
             return;
         }
-        let message = format!(
-            "outdated CRD: {} ({}) lacks {}; apply the CRDs of this release",
-            expected.name(),
-            expected.api_version(),
-            abridged(lacking, NAMED_DIFFERENCES),
-        );
-        self.problems.push((Severity::Blocking, message));
+        let lacking = abridged(&differences.lacking, NAMED_DIFFERENCES);
+        let fact = format!("{} ({}) lacks {lacking}", expected.name(), expected.api_version());
+        self.problems.push(match &differences.later_release {
+            Some(later) => (Severity::Warning, format!("newer CRD: {fact}; it is from release {later}, so keep it")),
+            None => (Severity::Blocking, format!("outdated CRD: {fact}; apply the CRDs of this release")),
+        });
     }
 }

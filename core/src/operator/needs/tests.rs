@@ -180,7 +180,8 @@ fn report_groups_verbs_and_namespaces_and_escapes_text() {
     let is_denied =
         |it: &Permission| it.access.resource == "pods" && matches!(&*it.access.verb, "create" | "delete" | "get");
     let mut findings = Findings { user: Some("eve".into()), ..Findings::default() };
-    findings.add_denials(&needs.permissions().filter(|(it, _)| is_denied(it)).collect::<Vec<_>>());
+    let denied = needs.permissions().map(|(it, _)| it).filter(|it| is_denied(it)).collect();
+    findings.add_denials(&needs.weigh(&denied, Severity::Blocking));
     let report = CheckReport::from(findings);
     let text = report.to_string();
     let lines: Vec<_> = text.lines().collect();
@@ -221,7 +222,7 @@ fn lacking(expected: &Value, installed: &Value) -> Vec<String> {
     let kinds = json!([{"group": "example.com", "version": "v1", "kind": "Site"}]);
     let schema = json!({"type": "object", "properties": {"spec": installed}, "x-kubernetes-group-version-kind": kinds});
     let document = json!({"components": {"schemas": {"com.example.v1.Site": schema, "com.example.v1.OldSite": {}}}});
-    expecting(expected).expected_versions()[0].compare_schema(document.to_string().as_bytes()).unwrap()
+    expecting(expected).expected_versions()[0].compare_schema(document.to_string().as_bytes()).unwrap().lacking
 }
 
 #[test]

@@ -5,7 +5,6 @@ use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
 use crate::time::Duration;
 use alloc::format;
 use alloc::string::String;
-use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 use serde_json::Value;
 
@@ -174,15 +173,7 @@ impl RolloutRules {
 
     /// True if both revisions start with a version, and this one's is lower than that of `other`.
     pub fn is_older_than(&self, other: &str) -> bool {
-        fn version(revision: &str) -> Option<Vec<u64>> {
-            let numbers = revision.trim_start_matches('v').split(['+', '-']).next()?;
-            let mut version: Vec<u64> = numbers.split('.').map(|number| number.parse().ok()).collect::<Option<_>>()?;
-            while version.last() == Some(&0) {
-                version.pop();
-            }
-            Some(version)
-        }
-        version(self.revision()).zip(version(other)).is_some_and(|(own, other)| own < other)
+        crate::operator::releases::is_older(self.revision(), other)
     }
 
     /// The creation note for the parent with this uid, if it is new and may go ahead.

@@ -108,6 +108,7 @@ impl FactoryCore {
                 discovery: Default::default(),
                 rollbacks,
                 pace: pace.unwrap_or_else(|| Arc::new(DiagnosisPace::new(clock))),
+                lease: options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.lease)).unwrap_or_default(),
             }),
             parent_shared: options.parent_shared,
             gate: options.gate,
@@ -167,6 +168,10 @@ impl FactoryCore {
 
     pub(crate) fn rollbacks(&self) -> &Arc<SharedRollbacks> {
         &self.shared.rollbacks
+    }
+
+    pub(crate) fn installation_lease(&self) -> &OnceLock<informer_core::Key> {
+        &self.shared.lease
     }
 
     pub(crate) fn pace(&self) -> &Arc<DiagnosisPace> {

@@ -10,7 +10,8 @@ use crate::informer::decode_pool::DecodePool;
 use crate::observe::panics::PanicLog;
 use crate::observe::trace::Trace;
 use crate::observe::{Observed, Observer, ResponseHook, notify_observer};
-use crate::sync::{Arc, Signal};
+use crate::sync::{Arc, OnceLock, Signal};
+use informer_core::Key;
 
 /// The state that a factory shares with its informers and their drivers.
 pub(crate) struct FactoryShared {
@@ -36,6 +37,8 @@ pub(crate) struct FactoryShared {
     /// The factory of a shard has that of its manager's factory.
     pub(crate) rollbacks: Arc<SharedRollbacks>,
     pub(crate) pace: Arc<DiagnosisPace>,
+    /// The Lease of its manager's election, or else the name of its first group of shards.
+    pub(crate) lease: Arc<OnceLock<Key>>,
 }
 
 impl FactoryShared {

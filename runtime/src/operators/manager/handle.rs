@@ -3,7 +3,7 @@
 use super::checks::Checks;
 use super::exit::{ManagerError, StopReason};
 use super::hooks::Hooks;
-use super::needs::StartupCheck;
+use super::needs::NeedsCheck;
 use super::tasks::Tasks;
 use crate::factory::FactoryCore;
 use crate::leader::Elector;
@@ -33,7 +33,7 @@ pub(super) struct ManagerShared {
     /// Those of the options, the election and the shards.
     pub(super) needs_outside_factory: Mutex<Needs>,
     /// Set once `run` has begun to check the needs.
-    pub(super) check: OnceLock<Arc<StartupCheck>>,
+    pub(super) check: OnceLock<Arc<NeedsCheck>>,
     pub(super) readiness: Checks,
     pub(super) liveness: Checks,
     pub(super) stop: OnceLock<StopReason>,
@@ -70,10 +70,12 @@ impl ManagerHandle {
 
     /// Returns the result of `/healthz`: false once the manager has failed, for example because the Lease was lost. It is also
     /// false while a `Reconciler` without a `workers` setting can start no more workers, and all are 30 s past their deadline.
+    /// With `check_needs`, it is false while the server rejects credentials that only a restart would read again.
     ///
     /// It also runs the liveness checks that you added, and blocks for up to a second if one of them does.
     pub fn is_healthy(&self) -> bool {
-        !self.has_failed() && !self.has_hung_controller() && self.0.liveness.failing().is_empty()
+        let needs_restart = self.has_failed() || self.has_hung_controller() || self.0.needs_new_credentials();
+        !needs_restart && self.0.liveness.failing().is_empty()
     }
 
     /// Returns the address of the HTTP server, if there is one. Use it to find the port after listening on port 0.

@@ -22,6 +22,8 @@ use std::sync::Arc;
 /// ever, and must not use up the threads that the probes need.
 const MAX_RENDERS: usize = 16;
 
+const REJECTED: &str = "the API server rejects the credentials; see the log";
+
 /// Starts the server, if the options have an address.
 pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Option<Server>, ManagerError> {
     let HttpOptions { address, registry, status_page } = options;
@@ -40,7 +42,9 @@ pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Opt
         "/healthz" if handle.has_hung_controller() => {
             probe(false, "all workers of a controller hang; see the log", &handle.0.liveness)
         }
+        "/healthz" if handle.0.needs_new_credentials() => probe(false, REJECTED, &handle.0.liveness),
         "/healthz" => probe(!handle.has_failed(), "the manager has failed; see the log", &handle.0.liveness),
+        "/readyz" if handle.0.is_rejected() => probe(false, REJECTED, &handle.0.readiness),
         "/readyz" if handle.0.lacks_something() => {
             probe(false, "a permission is missing, or a CRD is missing or outdated; see the log", &handle.0.readiness)
         }

@@ -101,6 +101,7 @@ impl ManagerCore {
             let invalid = |reason| ManagerError::InvalidOptions(format!("leader election: {reason}"));
             let elector = Elector::new(election, factory.core()).map_err(invalid)?;
             needs.add_election(elector.key());
+            factory.core().installation_lease().get_or_init(|| elector.key().clone());
             hooks.elector.get_or_init(|| Arc::new(elector));
         }
         let condition = Arc::clone(&hooks);
@@ -189,6 +190,7 @@ impl ManagerCore {
         }
         self.handle.0.shard_statuses.lock().extend(group.statuses());
         self.handle.0.can_shards_work.store(false, Ordering::Release);
+        self.handle.factory().installation_lease().get_or_init(|| group.key().clone());
         self.groups.push(group);
         Ok(())
     }

@@ -1,14 +1,16 @@
-//! What a manager needs from its cluster: collecting that, checking it at the start, and noting requests outside of it.
+//! What a manager needs from its cluster: collecting that, checking it, and noting requests outside of it.
 
 mod audit;
+mod check;
 mod inspection;
-mod startup;
 
 pub(super) use audit::Audit;
+pub(super) use check::NeedsCheck;
 pub(super) use inspection::inspect;
-pub(super) use startup::StartupCheck;
 
 use super::handle::ManagerShared;
+use crate::config::TokenSource;
+use crate::sync::atomic::Ordering;
 use informer_core::__private::needs::{KindUse, Needs};
 use informer_core::operator::Need;
 use serde_json::Value;
@@ -55,6 +57,18 @@ impl ManagerShared {
     /// True if the checks are on, and have found a problem or a controller waits on a 403.
     pub(super) fn lacks_something(&self) -> bool {
         self.checks_needs && (self.check_error().is_some() || self.waits_on_403())
+    }
+
+    /// True if the server rejects credentials that only a new process reads again. A restarted container keeps its Pod's token.
+    pub(super) fn needs_new_credentials(&self) -> bool {
+        let config = self.factory.core().config();
+        let is_fixed = matches!(config.token, TokenSource::None | TokenSource::Fixed(_)) && config.plugin.is_none();
+        is_fixed && self.is_rejected()
+    }
+
+    /// True while the server rejects the credentials.
+    pub(super) fn is_rejected(&self) -> bool {
+        self.check.get().is_some_and(|check| check.is_rejected.load(Ordering::SeqCst))
     }
 
     /// The first error of the last check.

@@ -101,7 +101,8 @@ impl ManagerOptions {
     /// Sets whether `run` and `plan` check the permissions and CRDs that were declared. The default is false, and true for an
     /// `Operator`. The checks need no permission of their own.
     ///
-    /// A replica that lacks a verb, or whose controller waits on a 403, is not ready. With an outdated CRD it also does not lead.
+    /// A replica that lacks a verb, or whose controller waits on a 403, is not ready. With an outdated CRD, or if it may not
+    /// write the status, it also does not start to lead. A later 401 or 403 makes it check that request's permission again.
     /// It logs each problem and checks again, at least every 10 s, and the [sync timeout](Self::sync_timeout) does not run meanwhile.
     /// A 403 of an API call is logged once for each verb and resource, with the declaration to add if there is none.
     /// In the test kit, a request that no declaration covers fails the test. `docs/deployment.md` has the rules.
@@ -214,8 +215,8 @@ impl ManagerOptions {
     }
 
     #[cfg(feature = "main")]
-    pub(crate) fn port(&self) -> Option<u16> {
-        self.http.address.map(|address| address.port())
+    pub(crate) fn address(&self) -> Option<std::net::SocketAddr> {
+        self.http.address
     }
 
     #[cfg(feature = "main")]

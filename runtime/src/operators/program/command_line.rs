@@ -1,10 +1,12 @@
 //! The commands and flags of an operator's `main`.
 
 use super::manifests::ManifestOptions;
-use clap::builder::{FalseyValueParser, PossibleValuesParser};
+use super::own_flags::{OwnFlags, is_global};
+use clap::builder::FalseyValueParser;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
+use std::io::Write;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -20,10 +22,7 @@ pub(super) struct CommandLine {
     pub(super) logs_json: bool,
     /// The user to impersonate.
     pub(super) user: Option<String>,
-    /// Without the arguments of the container.
-    pub(super) manifests: ManifestOptions,
-    /// The command `run`, and the user's own flags as they were given.
-    own_arguments: Vec<OsString>,
+    pub(super) flags: OwnFlags,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -45,174 +44,160 @@ pub(super) enum Listen {
 }
 
 /// Adds the library's commands and flags to `own`, which has those of the user.
-pub(super) fn command(own: Command) -> Command {
-    let option = |name: &'static str, value: &'static str| Arg::new(name).long(name).value_name(value).global(true);
-    let flag = |name: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue);
-    // The user's flags are accepted after a command too. If one has the name of a command's flag, that gives way.
-    let of_command = |name: &'static str, alternative: &'static str| {
-        let is_taken = own.get_arguments().any(|arg| arg.get_long() == Some(name));
-        Arg::new(alternative).long(if is_taken { alternative } else { name })
+pub(super) fn command(own: &Command) -> Command {
+    // A flag keeps the prefix of its id only if the user has one of its name. It then leaves the variable to that too.
+    let named = |id: &'static str, variable: Option<&'static str>| {
+        let name = id.trim_start_matches("operator-");
+        let is_taken = own.get_arguments().any(|arg| has_name(arg, name));
+        if is_taken { Arg::new(id).long(id) } else { Arg::new(id).long(name).env(variable) }
     };
-    let user = of_command("as", "operator-as")
-        .value_name("USER")
+    let option = |id, value: &'static str| named(id, None).value_name(value);
+    let flag = |id| named(id, None).action(ArgAction::SetTrue);
+    let user = option("operator-as", "USER")
         .help("Use the permissions of this user, such as system:serviceaccount:NAMESPACE:NAME");
     let check = Command::new("check")
         .about("Check the permissions and CRDs. Exits 0 if they suffice, 2 if not, 3 if the check is incomplete")
         .arg(user.clone());
+    let rules = flag("operator-rules").conflicts_with("operator-image");
     let manifests = Command::new("manifests")
         .about("Print the CRDs, the ServiceAccount and its roles, and with an image the Deployment")
-        .arg(
-            of_command("namespace", "operator-namespace")
-                .value_name("NAME")
-                .help("The namespace that the operator runs in"),
-        )
-        .arg(of_command("image", "operator-image").value_name("IMAGE").help("Add a Deployment of this image"))
-        .arg(
-            of_command("no-crds", "operator-no-crds")
-                .action(ArgAction::SetTrue)
-                .help("Leave out the CRDs, to roll back or uninstall"),
-        )
-        .arg(
-            of_command("rules", "operator-rules")
-                .action(ArgAction::SetTrue)
-                .conflicts_with("operator-image")
-                .help("Print only the operator's roles, for a chart of your own"),
-        );
+        .arg(option("operator-namespace", "NAME").help("The namespace that the operator runs in"))
+        .arg(option("operator-image", "IMAGE").help("Add a Deployment of this image"))
+        .arg(flag("operator-no-crds").help("Leave out the CRDs, to roll back or uninstall"))
+        .arg(flag("operator-no-run-as-user").help("Leave the user id to the platform, as OpenShift requires"))
+        .arg(flag("operator-no-aggregated-roles").help("Do not let every namespace's editors use the custom resources"))
+        .arg(rules.help("Print only the operator's roles, for a chart of your own"));
     let plan = Command::new("plan")
-        .long_flag("plan")
+        .long_flag(if own.get_arguments().any(|arg| has_name(arg, "plan")) { "operator-plan" } else { "plan" })
         .about("Print what `run` would change. Exits 0 without changes, 2 with changes, 3 if the plan is incomplete")
-        .arg(flag("json").help("Print the plan as JSON"))
+        .arg(flag("operator-json").help("Print the plan as JSON"))
         .arg(user);
-    // A flag is accepted before and after the command, unless it is required.
-    own.mut_args(|arg| {
-        let is_global = is_global(&arg);
-        arg.global(is_global)
-    })
-    .subcommand(Command::new("run").about("Run the operator until SIGTERM. This is the default"))
-    .subcommand(plan)
-    .subcommand(check)
-    .subcommand(manifests)
-    .subcommand(Command::new("crds").about("Print the CustomResourceDefinitions"))
-    .arg(
-        option("kubeconfig", "FILE")
+    let settings = [
+        option("operator-kubeconfig", "FILE")
             .value_parser(value_parser!(PathBuf))
             .help("Use this file instead of $KUBECONFIG, ~/.kube/config or the Pod's service account"),
-    )
-    .arg(option("context", "NAME").help("The kubeconfig context"))
-    .arg(
-        option("watch-namespace", "NAMES")
-            .env("WATCH_NAMESPACE")
+        option("operator-context", "NAME").help("The kubeconfig context"),
+        named("operator-watch-namespace", Some("WATCH_NAMESPACE"))
+            .value_name("NAMES")
             .action(ArgAction::Append)
             .help("Work only in these namespaces, separated by commas. Empty means all"),
-    )
-    .arg(
-        option("listen", "ADDRESS")
-            .env("LISTEN")
-            .value_parser(parse_listen)
+        named("operator-listen", Some("LISTEN"))
+            .value_name("ADDRESS")
             .help("Serve /healthz, /readyz and /metrics here, or `off` [default: [::]:8080 in a Pod, otherwise off]"),
-    )
-    .arg(
-        flag("status-page")
-            .env("STATUS_PAGE")
+        named("operator-status-page", Some("STATUS_PAGE"))
+            .action(ArgAction::SetTrue)
             .value_parser(FalseyValueParser::new())
-            .global(true)
             .help("Also serve /status, which shows names and errors to anyone who can reach the address"),
-    )
-    .arg(
-        option("log-format", "FORMAT")
-            .env("LOG_FORMAT")
-            .value_parser(PossibleValuesParser::new(["text", "json"]))
-            .default_value("text")
-            .help("The format of the log on standard error. $RUST_LOG sets its levels"),
-    )
-    // Before the command, as in `--json --plan`.
-    .arg(flag("json").hide(true))
-    .arg(flag("version").short('V').help("Print the version"))
+        named("operator-log-format", Some("LOG_FORMAT"))
+            .value_name("FORMAT")
+            .help("The format of the log on standard error: text, the default, or json. $RUST_LOG sets its levels"),
+    ];
+    let letter = own.get_arguments().all(|arg| arg.get_short() != Some('V')).then_some('V');
+    own.clone()
+        .mut_args(|arg| arg.clone().global(is_global(&arg)))
+        .subcommand(Command::new("run").about("Run the operator until SIGTERM. This is the default"))
+        .subcommands([plan, check, manifests])
+        .subcommand(Command::new("crds").about("Print the CustomResourceDefinitions"))
+        .args(settings.map(|arg| arg.global(true)))
+        // Before the command, as in `--json --plan`.
+        .arg(flag("operator-json").hide(true))
+        .arg(flag("operator-version").short(letter).help("Print the version"))
 }
 
 impl CommandLine {
     /// `own` has the user's flags.
-    pub(super) fn of(matches: &ArgMatches, own: &Command) -> Self {
+    pub(super) fn of(matches: ArgMatches, own: Command) -> Result<Self, String> {
         let action = match matches.subcommand() {
-            _ if matches.get_flag("version") => Action::PrintVersion,
-            Some(("plan", plan)) => Action::Plan { as_json: plan.get_flag("json") || matches.get_flag("json") },
+            _ if matches.get_flag("operator-version") => Action::PrintVersion,
+            Some(("plan", plan)) => {
+                Action::Plan { as_json: plan.get_flag("operator-json") || matches.get_flag("operator-json") }
+            }
             Some(("check", _)) => Action::Check,
             Some(("manifests", _)) => Action::PrintManifests,
             Some(("crds", _)) => Action::PrintDefinitions,
             Some(_) | None => Action::Run,
         };
-        let namespaces = matches.get_many::<String>("watch-namespace").map(|lists| {
+        let namespaces = matches.get_many::<String>("operator-watch-namespace").map(|lists| {
             let names = lists.flat_map(|list| list.split(',')).map(str::trim);
             names.filter(|name| !name.is_empty()).map(String::from).collect()
         });
         let impersonating = ["check", "plan"].into_iter().find_map(|name| matches.subcommand_matches(name));
-        let manifests = matches.subcommand_matches("manifests").map(|flags| ManifestOptions {
+        Ok(CommandLine {
+            user: impersonating.and_then(|flags| flags.get_one("operator-as")).cloned(),
+            action,
+            kubeconfig: matches.get_one("operator-kubeconfig").cloned(),
+            context: matches.get_one("operator-context").cloned(),
+            namespaces,
+            listen: setting(&matches, action, "listen", parse_listen)?,
+            has_status_page: matches.get_flag("operator-status-page"),
+            logs_json: setting(&matches, action, "log-format", is_json)?,
+            flags: OwnFlags { own, matches },
+        })
+    }
+
+    /// The flags of `manifests`, and the settings with which its container runs the operator like this command line.
+    pub(super) fn manifest_options(&self) -> Result<ManifestOptions, String> {
+        let flags = self.flags.matches.subcommand_matches("manifests").ok_or("the command is not `manifests`")?;
+        let options = ManifestOptions {
             namespace: flags.get_one("operator-namespace").cloned(),
             image: flags.get_one("operator-image").cloned(),
             only_rules: flags.get_flag("operator-rules"),
             omits_definitions: flags.get_flag("operator-no-crds"),
-            arguments: Vec::new(),
-        });
-        let (after, before): (Vec<_>, Vec<_>) = own.get_arguments().partition(|arg| is_global(arg));
-        let given = |args: Vec<&Arg>| Vec::from_iter(args.into_iter().flat_map(|arg| as_given(arg, matches)));
-        CommandLine {
-            user: impersonating.and_then(|flags| flags.get_one("operator-as")).cloned(),
-            manifests: manifests.unwrap_or_default(),
-            own_arguments: [given(before), vec!["run".into()], given(after)].concat(),
-            action,
-            kubeconfig: matches.get_one("kubeconfig").cloned(),
-            context: matches.get_one("context").cloned(),
-            namespaces,
-            listen: matches.get_one("listen").copied().unwrap_or(Listen::Default),
-            has_status_page: matches.get_flag("status-page"),
-            logs_json: matches.get_one::<String>("log-format").is_some_and(|format| format == "json"),
-        }
-    }
-
-    /// The arguments with which a container runs the operator with these settings.
-    pub(super) fn run_arguments(&self) -> Result<Vec<String>, String> {
-        let as_text = |argument: &OsString| {
-            argument.to_str().map(String::from).ok_or_else(|| format!("the argument {argument:?} is not valid UTF-8"))
+            omits_user: flags.get_flag("operator-no-run-as-user"),
+            omits_aggregated_roles: flags.get_flag("operator-no-aggregated-roles"),
+            listen_flag: Some(self.spelling("listen")),
+            ..ManifestOptions::default()
         };
-        let mut arguments = self.own_arguments.iter().map(as_text).collect::<Result<Vec<_>, _>>()?;
-        arguments.extend(self.namespaces.as_ref().map(|names| format!("--watch-namespace={}", names.join(","))));
-        arguments.extend(self.has_status_page.then(|| "--status-page".into()));
-        arguments.extend(self.logs_json.then(|| "--log-format=json".into()));
-        Ok(arguments)
-    }
-}
-
-fn is_global(arg: &Arg) -> bool {
-    !arg.is_required_set() && !arg.is_positional()
-}
-
-/// The arguments that repeat a flag of the user's. A value from the environment is left out, because it may be a secret.
-fn as_given(arg: &Arg, matches: &ArgMatches) -> Vec<OsString> {
-    let id = arg.get_id().as_str();
-    if matches.value_source(id) != Some(ValueSource::CommandLine) {
-        return Vec::new();
-    }
-    let long = arg.get_long().map(|name| format!("--{name}"));
-    let Some(flag) = long.or_else(|| arg.get_short().map(|letter| format!("-{letter}"))).map(OsString::from) else {
-        return matches.get_raw(id).into_iter().flatten().map(OsString::from).collect();
-    };
-    if !arg.get_action().takes_values() {
-        let times = if matches!(arg.get_action(), ArgAction::Count) { matches.get_count(id) } else { 1 };
-        return vec![flag; times.into()];
-    }
-    let mut arguments = Vec::new();
-    for occurrence in matches.get_raw_occurrences(id).into_iter().flatten() {
-        let values: Vec<&OsStr> = occurrence.collect();
-        let delimiter = arg.get_value_delimiter().map(String::from);
-        if values.len() == 1 || (values.len() > 1 && delimiter.is_some()) {
-            let value = values.join(OsStr::new(&delimiter.unwrap_or_default()));
-            arguments.push([&*flag, &*value].join(OsStr::new("=")));
-        } else {
-            arguments.push(flag.clone());
-            arguments.extend(values.into_iter().map(OsString::from));
+        if options.image.is_none() {
+            let own_image = self.flags.given(|arg| has_name(arg, "image") && is_global(arg));
+            let mistake = "--image is a flag of this operator; pass the image of its Deployment as --operator-image";
+            return if own_image.is_empty() || options.only_rules { Ok(options) } else { Err(mistake.into()) };
         }
+        let (own, variables) = self.flags.for_container(command(&self.flags.own))?;
+        let as_text = |it: OsString| it.into_string().map_err(|it| format!("the argument {it:?} is not valid UTF-8"));
+        let mut arguments = own.into_iter().map(as_text).collect::<Result<Vec<_>, _>>()?;
+        let with_value = |name: &str, value: &str| format!("{}={value}", self.spelling(name));
+        arguments.extend(self.namespaces.as_ref().map(|names| with_value("watch-namespace", &names.join(","))));
+        arguments.extend(self.has_status_page.then(|| self.spelling("status-page")));
+        arguments.extend(self.logs_json.then(|| with_value("log-format", "json")));
+        Ok(ManifestOptions { arguments, variables, ..options })
     }
-    arguments
+
+    /// How the library's flag of this name is written.
+    fn spelling(&self, name: &str) -> String {
+        let is_taken = self.flags.own.get_arguments().any(|arg| has_name(arg, name));
+        if is_taken { format!("--operator-{name}") } else { format!("--{name}") }
+    }
+}
+
+fn has_name(arg: &Arg, name: &str) -> bool {
+    arg.get_long() == Some(name) || arg.get_all_aliases().is_some_and(|aliases| aliases.contains(&name))
+}
+
+/// Parses a flag or its variable. The variable may be meant for another program, so an invalid one stops only `run`.
+fn setting<T>(
+    matches: &ArgMatches,
+    action: Action,
+    name: &str,
+    parse: fn(&str) -> Result<T, String>,
+) -> Result<T, String> {
+    let id = format!("operator-{name}");
+    let text = matches.get_one::<String>(&id).map_or("", String::as_str);
+    parse(text).or_else(|why| {
+        if matches.value_source(&id) != Some(ValueSource::EnvVariable) {
+            return Err(format!("invalid value {text:?} for --{name}: {why}"));
+        }
+        let problem = format!("invalid environment variable {}: {why}", name.to_uppercase().replace('-', "_"));
+        if action == Action::Run {
+            return Err(problem);
+        }
+        _ = writeln!(std::io::stderr(), "warning: ignoring the {problem}");
+        parse("")
+    })
+}
+
+fn is_json(format: &str) -> Result<bool, String> {
+    if matches!(format, "" | "text" | "json") { Ok(format == "json") } else { Err("use text or json".into()) }
 }
 
 fn parse_listen(text: &str) -> Result<Listen, String> {
@@ -240,7 +225,7 @@ mod tests {
             .arg(Arg::new("fast").long("fast").action(ArgAction::SetTrue))
             .arg(Arg::new("path").long("path").env("PATH"));
         let arguments = ["operator"].iter().chain(arguments);
-        CommandLine::of(&command(own.clone()).try_get_matches_from(arguments).unwrap(), &own)
+        CommandLine::of(command(&own).try_get_matches_from(arguments).unwrap(), own).unwrap()
     }
 
     #[test]
@@ -258,10 +243,10 @@ mod tests {
         let given =
             "--zone a --fast manifests -vv --peers b,c --image db:1 --operator-image op:2 --watch-namespace x,y";
         let line = parse(&given.split(' ').collect::<Vec<_>>());
-        assert_eq!(line.manifests.image.as_deref(), Some("op:2"));
-        let arguments = line.run_arguments().unwrap();
+        let ManifestOptions { image, arguments, variables, .. } = line.manifest_options().unwrap();
+        assert_eq!((image.as_deref(), variables), (Some("op:2"), vec!["PATH".into()]));
         assert_eq!(arguments.join(" "), "--zone=a run --image=db:1 --peers=b,c -v -v --fast --watch-namespace=x,y");
         let again = parse(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
-        assert!(again.action == Action::Run && again.run_arguments().unwrap() == arguments);
+        assert!(again.action == Action::Run && again.flags.given(|_| true) == line.flags.given(|_| true));
     }
 }

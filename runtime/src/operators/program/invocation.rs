@@ -1,10 +1,11 @@
 //! [`Invocation`]: one call of an operator's `main`, from its command line to its exit code.
 
 use super::command_line::{Action, CommandLine, Listen, command};
-use super::manifests::{DEFAULT_PORT, ManifestOptions};
+use super::manifests::{DEFAULT_PORT, ManifestOptions, SECRET_SUFFIX};
 use super::{BoxError, Program, Watched, logging};
 use crate::config::{Config, Impersonation};
 use crate::manager::ManagerOptions;
+use clap::error::ErrorKind;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use informer_core::controller::Plan;
 use informer_core::operator::CheckReport;
@@ -41,9 +42,11 @@ impl Invocation {
     /// The code with which to exit.
     pub fn parse<F: Args>() -> Result<(Self, F), ExitCode> {
         let own = F::augment_args(Command::new("operator"));
-        let matches = command(own.clone()).try_get_matches().map_err(exit_code)?;
-        let flags = F::from_arg_matches(&matches).map_err(exit_code)?;
-        Ok((Invocation(CommandLine::of(&matches, &own)), flags))
+        let matches = command(&own).try_get_matches().map_err(exit_code)?;
+        let invalid = |why| exit_code(clap::Error::raw(ErrorKind::InvalidValue, format!("{why}\n")));
+        let line = CommandLine::of(matches, own).map_err(invalid)?;
+        let flags = F::from_arg_matches(&line.flags.grouped()).map_err(exit_code)?;
+        Ok((Invocation(line), flags))
     }
 
     /// Applies the settings to `program`, and does everything that needs no cluster.
@@ -123,7 +126,7 @@ impl Invocation {
     }
 
     fn prepare_manifests(&self, program: &mut Program) -> Result<ManifestOptions, BoxError> {
-        let mut options = self.0.manifests.clone();
+        let options = self.0.manifest_options()?;
         self.configure_namespaces(program);
         match self.0.listen {
             Listen::Off if options.image.is_some() => {
@@ -132,7 +135,10 @@ impl Invocation {
             Listen::At(address) => program.adjustments.push(Arc::new(move |options| options.listen(address))),
             Listen::Off | Listen::Default => {}
         }
-        options.arguments = self.0.run_arguments()?;
+        for variable in &options.variables {
+            let source = format!("the key {variable} of the Secret {}{SECRET_SUFFIX}", program.name);
+            writeln!(std::io::stderr(), "warning: ${variable} is not printed; the Pods wait for {source}")?;
+        }
         Ok(options)
     }
 

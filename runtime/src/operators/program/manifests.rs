@@ -9,11 +9,15 @@ use informer_core::__private::needs::{PolicyRule, roles};
 use informer_core::selector::is_subdomain;
 use serde_json::{Value, json};
 use std::io::Write;
+use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// The port of probes and metrics in a Pod.
 pub(super) const DEFAULT_PORT: u16 = 8080;
+
+/// Follows the operator's name in that of the Secret with its variables.
+pub(super) const SECRET_SUFFIX: &str = "-env";
 
 /// Stands for the operator's namespace while that is left to `kubectl apply --namespace`.
 const UNKNOWN_NAMESPACE: &str = "informer-unknown-namespace";
@@ -39,6 +43,14 @@ pub struct ManifestOptions {
     pub omits_definitions: bool,
     /// The arguments of the container, except for its address.
     pub arguments: Vec<String>,
+    /// The flag for that address, which is `--listen` by default.
+    pub listen_flag: Option<String>,
+    /// The environment variables that the container gets from a Secret.
+    pub variables: Vec<String>,
+    /// Leaves out `runAsUser`.
+    pub omits_user: bool,
+    /// Leaves out the roles that extend `view` and `edit`.
+    pub omits_aggregated_roles: bool,
 }
 
 /// Prints the manifests of `operator`. Its declarations run on a manager that has no server, and never starts.
@@ -86,7 +98,7 @@ struct Printer<'a> {
     options: &'a ManifestOptions,
     name: String,
     definitions: Vec<Value>,
-    port: u16,
+    address: SocketAddr,
     shutdown_timeout: Duration,
 }
 
@@ -105,15 +117,16 @@ impl<'a> Printer<'a> {
             return Err(format!("invalid image {image:?}: use a reference such as example.com/operator:1.2").into());
         }
         let settings = program.options();
-        let port = settings.port().unwrap_or(DEFAULT_PORT);
-        if port == 0 && options.image.is_some() {
-            return Err("the probes of the Deployment need a fixed port; set --listen".into());
+        let address = settings.address().unwrap_or((Ipv6Addr::UNSPECIFIED, DEFAULT_PORT).into());
+        if options.image.is_some() && (address.port() == 0 || !address.ip().is_unspecified()) {
+            let fix = "set --listen or $LISTEN to a port such as :8080, which other Pods can reach too";
+            return Err(format!("the probes of the Deployment cannot reach {address}; {fix}").into());
         }
         Ok(Printer {
             options,
             name,
             definitions: program.definitions()?,
-            port,
+            address,
             shutdown_timeout: settings.shutdown_limit(),
         })
     }
@@ -195,7 +208,7 @@ impl<'a> Printer<'a> {
     fn aggregated_roles(&self) -> Vec<Value> {
         let specs = self.definitions.iter().map(|definition| &definition["spec"]);
         let specs: Vec<_> = specs.filter(|spec| spec["scope"] == "Namespaced").collect();
-        if specs.is_empty() {
+        if specs.is_empty() || self.options.omits_aggregated_roles {
             return Vec::new();
         }
         let role = |level: &str, verbs: &[&str]| {
@@ -215,21 +228,30 @@ impl<'a> Printer<'a> {
 
     /// Without Leases, two Pods would both reconcile, so there is never more than one.
     fn deployment(&self, image: &str, has_leases: bool) -> Value {
-        let listen = format!("--listen=:{}", self.port);
+        let flag = self.options.listen_flag.as_deref().unwrap_or("--listen");
+        let listen = format!("{flag}={}", self.address.to_string().trim_start_matches("[::]"));
         // The kubelet would replace `$(NAME)` with a variable.
         let arguments: Vec<_> =
             self.options.arguments.iter().chain([&listen]).map(|it| it.replace('$', "$$")).collect();
-        let container = json!({
-            "name": "operator", "image": image, "args": arguments,
-            "ports": [{"name": "http", "containerPort": self.port}],
+        let mut container = json!({
+            "name": "operator", "image": image, "args": arguments, "terminationMessagePolicy": "FallbackToLogsOnError",
+            "ports": [{"name": "http", "containerPort": self.address.port()}],
             "livenessProbe": {"httpGet": {"path": "/healthz", "port": "http"}},
             "readinessProbe": {"httpGet": {"path": "/readyz", "port": "http"}},
             "resources": {"requests": {"cpu": "50m", "memory": "64Mi"}},
             "securityContext": {
-                "runAsNonRoot": true, "runAsUser": USER, "readOnlyRootFilesystem": true, "allowPrivilegeEscalation": false,
+                "runAsNonRoot": true, "readOnlyRootFilesystem": true, "allowPrivilegeEscalation": false,
                 "capabilities": {"drop": ["ALL"]}, "seccompProfile": {"type": "RuntimeDefault"},
             },
         });
+        if !self.options.omits_user {
+            container["securityContext"]["runAsUser"] = USER.into();
+        }
+        if !self.options.variables.is_empty() {
+            let secret = format!("{}{SECRET_SUFFIX}", self.name);
+            let variable = |name| json!({"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": name}}});
+            container["env"] = self.options.variables.iter().map(variable).collect();
+        }
         let grace_period = self.shutdown_timeout.saturating_add(GRACE_MARGIN).as_secs().min(i32::MAX as u64);
         let pod = json!({"serviceAccountName": self.name, "terminationGracePeriodSeconds": grace_period, "containers": [container]});
         let (replicas, strategy) = match has_leases {

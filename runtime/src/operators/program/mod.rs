@@ -10,6 +10,8 @@ mod logging;
 #[cfg(feature = "main")]
 mod manifests;
 #[cfg(feature = "main")]
+mod own_flags;
+#[cfg(feature = "main")]
 mod yaml;
 
 pub use heartbeat::heartbeat;
@@ -24,6 +26,7 @@ use crate::informer::namespaces::checked_names;
 use crate::leader::LeaderElection;
 use crate::manager::lifecycle::exploration::AnyManager;
 use crate::manager::{ManagerCore, ManagerError, ManagerOptions};
+use informer_core::__private::needs::mark_release;
 use informer_core::__private::status::complete_definition;
 use informer_core::Resource;
 use informer_core::operator::Need;
@@ -42,7 +45,7 @@ type AdjustOptions = Arc<dyn Fn(ManagerOptions) -> ManagerOptions + Send + Sync>
 pub struct Program {
     /// The default of the field manager, the Lease and the source of Events.
     pub name: String,
-    /// For `--version`.
+    /// For `--version`, and to recognize the CRDs of a later release.
     pub version: String,
     /// Where the parents and their related objects are.
     pub namespaces: Watched,
@@ -145,6 +148,7 @@ impl Program {
                 let raises_generation = observed_parents.iter().any(is_defined);
                 complete_definition(&mut definition, raises_generation);
             }
+            mark_release(&mut definition, &self.name, &self.version);
             definitions.push(definition);
         }
         Ok(definitions)

@@ -54,6 +54,71 @@ fn replica_with_an_outdated_crd_does_not_lead_until_that_is_applied() {
     replica.await_ready_leader();
 }
 
+#[test]
+#[ignore = "needs a live cluster and kubectl"]
+fn older_release_takes_over_under_a_newer_crd() {
+    log::capture_warnings();
+    let sites = Sites::new("rollback");
+    let release = |name: &str, version: &str, crd: Value| {
+        let declare = |sites: Controller<_>| sites.reconcile(|_, _| async { Ok(End::complete()) });
+        Operator::new(name, version).crd(crd).own_namespace().controller_with(sites.spec(), declare)
+    };
+    let mut smaller: Value = serde_json::from_str(&sites.crd_without("spec", "tier")).unwrap();
+    let config = install_in("rollback", &release("site-operator", "1.10", smaller.clone()));
+    let older = release("site-operator", "1.9", sites.crd());
+    install(&manifests(&older, &ManifestOptions { omits_definitions: true, ..in_namespace("rollback") }));
+    let replica = Checked::start(&older, &config);
+    replica.await_ready_leader();
+    CLUSTER.apply(&sites.object("rollback", "shop")).unwrap();
+    await_ready_with(&sites, "rollback/shop", "True");
+    assert_eq!(log::count("lacks the field spec.tier; it is from release 1.10"), 1);
+
+    for (name, version) in
+        [("site-operator", "1.10"), ("site-operator", "2"), ("site-operator", "main"), ("other", "1")]
+    {
+        await_report(&release(name, version, sites.crd()), &config, "error: outdated CRD");
+    }
+    // As commit 2aa2b9c has printed it.
+    smaller["spec"]["versions"][0]["schema"]["openAPIV3Schema"].as_object_mut().unwrap().remove("description");
+    install(&smaller.to_string());
+    await_report(&older, &config, "error: outdated CRD");
+    await_report(&release("site-operator", "2", smaller), &config, PASSES);
+}
+
+#[test]
+#[ignore = "needs a live cluster and kubectl"]
+fn check_is_repeated_until_it_has_an_answer() {
+    let sites = Sites::new("unanswered");
+    let operator = sites.operator().own_namespace();
+    let config = install_in("unanswered", &operator);
+    install(&sites.crd_without("spec", "tier"));
+    await_report(&operator, &config, "outdated CRD");
+    // The schema of a new CRD is not found at first.
+    for code in [404, 503] {
+        let proxy = test_support::LateWatches::to(config.clone(), "unanswered");
+        proxy.fail_schemas(Some(code));
+        let replica = Checked::start(&operator, &proxy.config);
+        eventually("two failures", || proxy.requests().iter().filter(|line| line.contains("/openapi/")).count() >= 2);
+        proxy.fail_schemas(None);
+        replica.await_unmet_need();
+        assert!(CLUSTER.get("leases", "unanswered/site-operator").unwrap().is_none());
+    }
+}
+
+#[test]
+#[ignore = "needs a live cluster and kubectl"]
+fn slow_check_is_repeated_after_a_start_without_an_answer() {
+    let sites = Sites::new("overdue");
+    let operator = sites.operator().own_namespace();
+    let proxy = test_support::LateWatches::to(install_in("overdue", &operator), "overdue");
+    install(&sites.crd_without("spec", "tier"));
+    proxy.fail_schemas(Some(503));
+    let replica = Checked::start(&operator, &proxy.config);
+    replica.await_ready_leader();
+    proxy.fail_schemas(None);
+    replica.await_unmet_need();
+}
+
 fn definitions_in(path: &Path) -> Vec<Value> {
     if let Ok(entries) = std::fs::read_dir(path) {
         let paths = std::collections::BTreeSet::from_iter(entries.map(|entry| entry.unwrap().path()));
@@ -108,7 +173,7 @@ fn slow_published_crds_give_no_false_alarm() {
             serde_json::from_str(&kubectl("create --dry-run=client --validate=false --output json -f -", printed))
                 .unwrap();
         assert!(
-            is_same(&read["spec"], spec),
+            is_same(&read["spec"], &operator.clone().program().definitions().unwrap()[0]["spec"]),
             "kubectl reads another {} than was printed",
             definition["metadata"]["name"]
         );

@@ -1,7 +1,6 @@
 //! Installing, running and uninstalling.
 
 use super::*;
-use crate::one_way::condition;
 use std::process::{Child, Output};
 
 /// Creates the namespace of an operator and two for its parents. Returns the value of `--watch-namespace` too.

@@ -4,8 +4,11 @@
 mod definitions;
 mod installation;
 mod permissions;
+mod refusals;
+mod rivals;
 
 use super::*;
+use crate::one_way::{condition, log};
 use informer_testkit::PodState;
 use std::io::Write;
 use std::path::PathBuf;
@@ -16,7 +19,7 @@ static CLUSTER: LazyLock<Cluster> = LazyLock::new(|| {
     cluster.run_pods(|_| PodState::Ready).unwrap();
     // The check of owner references learns of a later CRD only after up to 30 s.
     let printed = |name| informer_runtime::__private::crds(&Sites::new(name).operator()).unwrap();
-    let mut definitions = Vec::from(["readme", "lacking", "sharded"].map(printed));
+    let mut definitions = Vec::from(["readme", "lacking", "sharded", "refusals", "rivals"].map(printed));
     definitions.push(include_str!("../../../../../examples/deploy/crd.yaml").into());
     cluster.apply(&definitions.join("\n---\n")).unwrap();
     cluster
@@ -68,6 +71,34 @@ fn install_in(namespace: &str, operator: &Operator) -> Config {
     let config = Config::from_kubeconfig(kubeconfig_of(namespace, &operator.clone().program().name), None).unwrap();
     await_report(operator, &config, PASSES);
     config
+}
+
+/// The roles of an operator, as it prints them.
+fn roles(operator: &Operator, namespace: &str) -> Vec<Value> {
+    parse(&manifests(operator, &ManifestOptions { only_rules: true, ..in_namespace(namespace) }))
+}
+
+fn apply(role: &Value) {
+    CLUSTER.apply(&role.to_string()).unwrap();
+}
+
+fn without(role: &Value, resource: &str, verb: &str) -> Value {
+    let mut role = role.clone();
+    let rules = role["rules"].as_array_mut().unwrap();
+    for rule in rules.iter_mut().filter(|rule| rule["resources"][0] == resource) {
+        rule["verbs"].as_array_mut().unwrap().retain(|granted| granted != verb);
+    }
+    rules.retain(|rule| rule["verbs"] != json!([]));
+    role
+}
+
+/// Waits until the `Ready` of a site has `expected` in its JSON.
+#[track_caller]
+fn await_ready_with(sites: &Sites, key: &str, expected: &str) {
+    eventually(&format!("the Ready of {key} to have {expected}"), || {
+        let ready = condition(&sites.get(&CLUSTER, key), "Ready").to_string();
+        if ready.contains(expected) { Ok(()) } else { Err(ready) }
+    });
 }
 
 const PASSES: &str = ": 0 errors, 0 warnings.";

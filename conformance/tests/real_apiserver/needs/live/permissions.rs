@@ -5,25 +5,6 @@ use example_operator::tasks::{self, Release};
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-/// The roles of an operator, as it prints them.
-fn roles(operator: &Operator, namespace: &str) -> Vec<Value> {
-    parse(&manifests(operator, &ManifestOptions { only_rules: true, ..in_namespace(namespace) }))
-}
-
-fn apply(role: &Value) {
-    CLUSTER.apply(&role.to_string()).unwrap();
-}
-
-fn without(role: &Value, resource: &str, verb: &str) -> Value {
-    let mut role = role.clone();
-    let rules = role["rules"].as_array_mut().unwrap();
-    for rule in rules.iter_mut().filter(|rule| rule["resources"][0] == resource) {
-        rule["verbs"].as_array_mut().unwrap().retain(|granted| granted != verb);
-    }
-    rules.retain(|rule| rule["verbs"] != json!([]));
-    role
-}
-
 /// Removes each printed verb in turn. Returns those that are only warnings.
 fn remove_each_verb(operator: &Operator, namespace: &str) -> BTreeSet<String> {
     let config = install_in(namespace, operator);

@@ -50,6 +50,11 @@ impl Apply<'_> {
         }
         let last = self.memory.last.as_ref().filter(|last| last.uid == *self.stored_uid());
         self.known.verified = last.filter(|_| !self.memory.is_unsettled).map(|last| last.verified);
+        let is_repair = last.is_some_and(|last| last.verified.fingerprint == self.desired.fingerprint);
+        if is_repair && self.desired.is_overwritten(self.setting.parent, self.stored.object()) {
+            // Only this shows the other installation whom it fights.
+            self.desired.records.lease = self.desired.lease.as_ref().map(|lease| format!("1 {lease}"));
+        }
         // An administrator may have put a lost password back by hand.
         self.known.was_applied = last.is_some() || self.has_existed();
         self.known.carried = if self.stored.object().is_null() { self.carried().cloned() } else { None };

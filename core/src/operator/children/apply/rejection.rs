@@ -3,6 +3,7 @@
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, PatchFormat, Purpose};
 use super::{RefusedApply, Schema, State, Writes};
 use crate::operator::api_versions::migration_patch;
+use crate::operator::children::escalation::escalation_advice;
 use crate::operator::children::immutable::ImmutableField;
 use crate::operator::children::memory::{Circumstances, Rejection};
 use crate::operator::children::refusal::Refusal;
@@ -38,6 +39,12 @@ impl Apply<'_> {
 
     /// Ends the call with the error of the apply.
     pub(super) fn give_up(&self, refusal: &Refusal) -> ApplyStep {
+        if *refusal == Refusal::Rejected(403) {
+            return ApplyStep::Fail(ApplyFailure::Refused(escalation_advice(
+                self.setting.resource,
+                &self.desired.body,
+            )));
+        }
         let is_denied_update = matches!(refusal, Refusal::Denied { .. }) && !self.stored.object().is_null();
         ApplyStep::Fail(ApplyFailure::Refused(self.naming_advice().filter(|_| is_denied_update)))
     }

@@ -323,7 +323,8 @@ impl Settings {
         if !self.needs_operator_state(factory) {
             return None;
         }
-        let rules = Rules::new(primary.scope().resource.clone(), self.policy.take(), self.writes_generation);
+        let mut rules = Rules::new(primary.scope().resource.clone(), self.policy.take(), self.writes_generation);
+        rules.lease = factory.installation_lease().get().cloned();
         for kind in self.kinds.iter_mut().filter(|kind| rules.watches_claims_of(&kind.resource)) {
             kind.claims = claims_beside(factory, &kind.cache);
         }

@@ -5,7 +5,7 @@ use crate::api::plan_log::PlanLog;
 use crate::guard;
 use crate::leader::LEASES;
 use crate::leader::host::Host;
-use crate::manager::needs::{StartupCheck, inspect};
+use crate::manager::needs::{NeedsCheck, inspect};
 use crate::sync::Arc;
 use informer_core::__private::needs::{Findings, Needs, Severity};
 use informer_core::Escaped;
@@ -15,7 +15,7 @@ impl ManagerCore {
     /// Implements `Manager::check`.
     pub async fn check(&mut self, host: &Arc<dyn Host>) -> Result<CheckReport, ManagerError> {
         let needs = self.declare_needs()?;
-        Ok(inspect(&**host, &needs, self.missing_definition()).await.findings.into())
+        Ok(inspect(&**host, &needs, self.severity_limit()).await.findings.into())
     }
 
     /// Runs the declarations of the sharded controllers, and returns all needs. It sends no request.
@@ -43,7 +43,7 @@ impl ManagerCore {
         let needs = self.declare_needs()?;
         self.handle.0.hooks.audit.start(needs);
         if let Some(host) = self.host.as_ref().filter(|_| self.sends_checks) {
-            StartupCheck::spawn(host, &self.handle, self.missing_definition());
+            NeedsCheck::spawn(host, &self.handle, self.severity_limit());
         }
         Ok(())
     }
@@ -64,7 +64,7 @@ impl ManagerCore {
         if self.handle.factory().config().impersonation.is_none() {
             needs.waive(&Need::new(LEASES, &["get", "list", "watch", "create", "update", "delete"]));
         }
-        let findings = inspect(&**host, &needs, self.missing_definition()).await.findings;
+        let findings = inspect(&**host, &needs, self.severity_limit()).await.findings;
         let (warnings, errors): (Vec<_>, Vec<_>) =
             findings.problems.iter().partition(|(severity, _)| *severity == Severity::Warning);
         for (_, message) in errors {
@@ -88,8 +88,8 @@ impl ManagerCore {
             .any(|lists| !lists.is_empty() && lists.iter().all(|it| findings.denied.contains(it)))
     }
 
-    /// Independent controllers are meant to run while another one lacks its CRD.
-    fn missing_definition(&self) -> Severity {
+    /// Independent controllers are meant to run while another one lacks its CRD or its permissions.
+    fn severity_limit(&self) -> Severity {
         if self.starts_independently { Severity::NotReady } else { Severity::Blocking }
     }
 }

@@ -20,6 +20,8 @@ pub(crate) struct Audit {
     /// Without the names of objects.
     undeclared: Mutex<BTreeSet<Permission>>,
     logged: Mutex<BTreeSet<Forbidden>>,
+    /// The declared requests that have got a 401 or 403, without the names of objects. The check takes them.
+    pub(super) refused: Mutex<BTreeSet<Access>>,
 }
 
 /// The requests that share one warning about a 403.
@@ -43,6 +45,9 @@ impl Audit {
                 self.warn_once(needs, &permission, &request.kind);
             }
             if needs.covers(&permission) {
+                if matches!(request.code, Some(401 | 403)) {
+                    self.refused.lock().insert(Access { name: String::new(), ..permission.access });
+                }
                 continue;
             }
             permission.access.name.clear();
@@ -53,11 +58,11 @@ impl Audit {
         }
     }
 
-    /// The startup check has logged that these are `denied`. The library does without an optional list or watch, so its 403
+    /// The check has logged that these are `denied`. The library does without an optional list or watch, so its 403
     /// needs no second warning.
     pub(crate) fn checked(&self, needs: &Needs, denied: &BTreeSet<Permission>) {
         for (Permission { access, .. }, reason) in needs.permissions().filter(|(it, _)| denied.contains(it)) {
-            if reason.severity == Severity::Warning && matches!(&*access.verb, "list" | "watch") {
+            if reason.severity == Severity::Optional && matches!(&*access.verb, "list" | "watch") {
                 self.logged.lock().insert(Forbidden { access: access.clone(), is_declared: true });
             }
         }

@@ -4,7 +4,7 @@ use crate::api::Operation;
 use crate::error::Error;
 use crate::leader::host::Host;
 use informer_core::__private::needs::{
-    Access, ExpectedVersion, Findings, Needs, Permission, Reason, RulesReview, Served, Severity,
+    Access, Differences, ExpectedVersion, Findings, Needs, Permission, RulesReview, Served, Severity,
 };
 use informer_core::wire::Verb;
 use serde_json::{Value, json};
@@ -18,21 +18,21 @@ const ACCESS_REVIEWS: &str = "/apis/authorization.k8s.io/v1/selfsubjectaccessrev
 const RULES_REVIEWS: &str = "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews";
 const SUBJECT_REVIEWS: &str = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
 
-type Wanted<'a> = (&'a Permission, &'a Reason);
-
 /// The result of one check.
 pub(crate) struct Inspected {
     pub(crate) findings: Findings,
     /// A part is unchecked because of an outage, and not because the server refuses or lacks the request.
     pub(crate) was_interrupted: bool,
+    /// The server has not published the schema of a CRD yet.
+    pub(crate) awaits_schema: bool,
 }
 
-/// Checks `needs` once. A CRD that is not installed gets the severity `missing_definition`.
-pub(crate) async fn inspect(host: &dyn Host, needs: &Needs, missing_definition: Severity) -> Inspected {
-    let mut inspection = Inspection { host, findings: Findings::default(), documents: BTreeMap::new() };
+/// Checks `needs` once. A missing CRD or permission gets at most the severity `limit`.
+pub(crate) async fn inspect(host: &dyn Host, needs: &Needs, limit: Severity) -> Inspected {
+    let mut inspection = Inspection::new(host);
     let mut failures = Vec::new();
     for expected in needs.expected_versions() {
-        if let Err(error) = inspection.check_definition(&expected, missing_definition).await {
+        if let Err(error) = inspection.check_definition(&expected, limit).await {
             let is_outage = is_outage(&error);
             failures.push((format!("the CRD {}", expected.name()), error));
             // Each further one would wait for its timeout too.
@@ -41,7 +41,7 @@ pub(crate) async fn inspect(host: &dyn Host, needs: &Needs, missing_definition: 
             }
         }
     }
-    if let Err(error) = inspection.check_permissions(needs).await {
+    if let Err(error) = inspection.check_permissions(needs, limit).await {
         failures.push(("the permissions".into(), error));
     }
     let was_interrupted = failures.iter().any(|(_, error)| is_outage(error));
@@ -49,8 +49,23 @@ pub(crate) async fn inspect(host: &dyn Host, needs: &Needs, missing_definition: 
         inspection.findings.user = inspection.user().await;
     }
     let mut findings = inspection.findings;
+    let awaits_schema = !findings.unchecked.is_empty();
     findings.unchecked.extend(failures.into_iter().map(|(part, error)| format!("cannot check {part}: {error}")));
-    Inspected { findings, was_interrupted }
+    Inspected { findings, was_interrupted, awaits_schema }
+}
+
+/// Finds the missing permissions behind `refused` requests. A quota, a policy and a tenant's Role respond with 403 too.
+pub(super) async fn explain(host: &dyn Host, needs: &Needs, refused: &BTreeSet<Access>) -> Result<Findings, Error> {
+    let mut inspection = Inspection::new(host);
+    'suspects: for places in needs.suspects(refused) {
+        for (permission, _) in &places {
+            if inspection.is_allowed(permission).await? {
+                continue 'suspects;
+            }
+        }
+        inspection.findings.add_denials(&places);
+    }
+    Ok(inspection.findings)
 }
 
 fn is_outage(error: &Error) -> bool {
@@ -65,24 +80,27 @@ struct Inspection<'a> {
     documents: BTreeMap<String, Vec<u8>>,
 }
 
-impl Inspection<'_> {
+impl<'a> Inspection<'a> {
+    fn new(host: &'a dyn Host) -> Self {
+        Inspection { host, findings: Findings::default(), documents: BTreeMap::new() }
+    }
+
     async fn check_definition(&mut self, expected: &ExpectedVersion<'_>, missing: Severity) -> Result<(), Error> {
         let api_version = expected.api_version();
         let resources = serde_json::from_slice(self.document(format!("/apis/{api_version}")).await?);
-        let Served::Yes(mut lacking) = expected.compare_discovery(&resources.unwrap_or_default()) else {
+        let Served::Yes(lacking) = expected.compare_discovery(&resources.unwrap_or_default()) else {
             self.findings.add_missing_definition(expected, missing);
             return Ok(());
         };
-        let document = self.document(format!("/openapi/v3/apis/{api_version}")).await;
-        let result = document.map(|document| expected.compare_schema(document)).map(|schema| match schema {
-            Some(fields) => lacking.extend(fields),
+        self.findings.add_differences(expected, &Differences { lacking, later_release: None });
+        match expected.compare_schema(self.document(format!("/openapi/v3/apis/{api_version}")).await?) {
+            Some(differences) => self.findings.add_differences(expected, &differences),
             None => self.findings.unchecked.push(format!(
                 "cannot check the CRD {}: the server has not published its schema under /openapi/v3",
                 expected.name()
             )),
-        });
-        self.findings.add_outdated_definition(expected, &lacking);
-        result
+        }
+        Ok(())
     }
 
     async fn document(&mut self, path: String) -> Result<&[u8], Error> {
@@ -97,42 +115,41 @@ impl Inspection<'_> {
     }
 
     /// One access review for each verb and namespace would take seconds, so each namespace gets one rules review.
-    async fn check_permissions(&mut self, needs: &Needs) -> Result<(), Error> {
-        let wanted: Vec<Wanted<'_>> = needs.permissions().collect();
-        let (cluster_wide, mut namespaced): (Vec<_>, Vec<_>) =
-            wanted.into_iter().partition(|(it, _)| it.namespace.is_empty());
-        let mut denied = Vec::new();
-        for wanted in cluster_wide {
-            if !self.is_allowed(wanted.0).await? {
-                denied.push(wanted);
+    async fn check_permissions(&mut self, needs: &Needs, limit: Severity) -> Result<(), Error> {
+        let wanted = needs.permissions().map(|(permission, _)| permission);
+        let (cluster_wide, mut namespaced): (Vec<_>, Vec<_>) = wanted.partition(|it| it.namespace.is_empty());
+        let mut denied = BTreeSet::new();
+        for permission in cluster_wide {
+            if !self.is_allowed(permission).await? {
+                denied.insert(permission);
             }
         }
         self.drop_granted_cluster_wide(&mut namespaced).await?;
         let mut confirmed = BTreeSet::new();
-        for in_namespace in namespaced.chunk_by(|a, b| a.0.namespace == b.0.namespace) {
-            let rules = self.rules(&in_namespace[0].0.namespace).await?;
-            for wanted @ (permission, _) in in_namespace.iter().filter(|(it, _)| !rules.allows(&it.access)) {
+        for in_namespace in namespaced.chunk_by(|a, b| a.namespace == b.namespace) {
+            let rules = self.rules(&in_namespace[0].namespace).await?;
+            for &permission in in_namespace.iter().filter(|it| !rules.allows(&it.access)) {
                 let is_certain = rules.is_complete() && confirmed.contains(&permission.access);
                 if is_certain || !self.is_allowed(permission).await? {
                     confirmed.insert(&permission.access);
-                    denied.push(*wanted);
+                    denied.insert(permission);
                 }
             }
         }
-        self.findings.add_denials(&denied);
+        self.findings.add_denials(&needs.weigh(&denied, limit));
         Ok(())
     }
 
     /// Asks for the whole cluster first, if that can save requests.
-    async fn drop_granted_cluster_wide(&self, wanted: &mut Vec<Wanted<'_>>) -> Result<(), Error> {
-        let accesses: BTreeSet<&Access> = wanted.iter().map(|(permission, _)| &permission.access).collect();
-        let namespaces: BTreeSet<_> = wanted.iter().map(|(permission, _)| &permission.namespace).collect();
+    async fn drop_granted_cluster_wide(&self, wanted: &mut Vec<&Permission>) -> Result<(), Error> {
+        let accesses: BTreeSet<&Access> = wanted.iter().map(|permission| &permission.access).collect();
+        let namespaces: BTreeSet<_> = wanted.iter().map(|permission| &permission.namespace).collect();
         if namespaces.len() <= accesses.len() {
             return Ok(());
         }
         for access in accesses {
             if self.is_allowed(&Permission { namespace: String::new(), access: access.clone() }).await? {
-                wanted.retain(|(permission, _)| permission.access != *access);
+                wanted.retain(|permission| permission.access != *access);
             }
         }
         Ok(())

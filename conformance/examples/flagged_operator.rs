@@ -1,0 +1,56 @@
+//! An operator with flags of its own, which the tests run as a process and in a Pod.
+//!
+//! With `SHOW_FLAGS` set, it prints its flags and exits. With `COLLIDING` set, it has flags with the library's names.
+
+use informer_blocking::prelude::*;
+use std::fmt::Debug;
+use std::process::ExitCode;
+
+#[derive(clap::Args, Debug)]
+struct Flags {
+    #[arg(long, env = "TOKEN", hide_env_values = true)]
+    token: String,
+    #[arg(long, env = "REGION")]
+    region: Option<String>,
+    #[arg(long, hide = true)]
+    pin: Option<String>,
+    #[command(flatten)]
+    backup: Option<Backup>,
+}
+
+#[derive(clap::Args, Debug)]
+struct Backup {
+    #[arg(long, required = false)]
+    bucket: String,
+    #[arg(long, default_value_t = 7)]
+    days: u8,
+}
+
+#[derive(clap::Args, Debug)]
+struct Colliding {
+    #[arg(long, required = true, num_args = 1..)]
+    zones: Vec<String>,
+    #[arg(long, env = "LISTEN")]
+    listen: Option<String>,
+    #[arg(long)]
+    image: Option<String>,
+    #[arg(long, short = 'V')]
+    version: Option<String>,
+    #[arg(long)]
+    plan: Option<String>,
+}
+
+fn operator<F: Debug>(flags: F) -> Operator {
+    if std::env::var_os("SHOW_FLAGS").is_some() {
+        println!("{flags:?}");
+        std::process::exit(0);
+    }
+    Operator::new("flagged", "1").own_namespace()
+}
+
+fn main() -> ExitCode {
+    match std::env::var_os("COLLIDING") {
+        Some(_) => Operator::main_with(operator::<Colliding>),
+        None => Operator::main_with(operator::<Flags>),
+    }
+}

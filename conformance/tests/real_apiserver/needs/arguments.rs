@@ -1,0 +1,96 @@
+//! The printed container starts with the settings of the command line that has printed it.
+
+use super::*;
+use std::path::PathBuf;
+use std::process::Command;
+
+static EXAMPLES: LazyLock<PathBuf> = LazyLock::new(|| {
+    crate::programs::build(&["--example", "flagged_operator", "--example", "operator"]).join("examples")
+});
+
+/// Returns standard output and error, or only the latter after a failure. Both strings are split at their spaces.
+fn run(program: &str, variables: &str, arguments: &str) -> Result<(String, String), String> {
+    let mut command = Command::new(EXAMPLES.join(program));
+    command.env_clear().env("KUBECONFIG", EXAMPLES.join("no-kubeconfig"));
+    command.envs(variables.split(' ').filter_map(|pair| pair.split_once('=')));
+    let output = command.args(arguments.split(' ')).output().unwrap();
+    let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    if output.status.success() { Ok((stdout, stderr)) } else { Err(stderr) }
+}
+
+fn flags(variables: &str, arguments: &str) -> String {
+    run("flagged_operator", &format!("SHOW_FLAGS=1 {variables}"), arguments).unwrap().0
+}
+
+fn container(manifests: &str) -> Value {
+    parse(manifests).pop().unwrap()["spec"]["template"]["spec"]["containers"][0].take()
+}
+
+fn arguments(manifests: &str) -> String {
+    serde_json::from_value::<Vec<String>>(container(manifests)["args"].take()).unwrap().join(" ")
+}
+
+#[test]
+#[ignore = "needs the example programs"]
+fn container_gets_the_same_flags_and_no_secret_is_printed() {
+    for (variables, line) in [
+        ("TOKEN=s3cret REGION=s3cret-west", "--bucket b manifests --image op:1"),
+        ("REGION=s3cret-west", "--token s3cret manifests --image op:1 --bucket b"),
+    ] {
+        let (printed, warnings) = run("flagged_operator", variables, line).unwrap();
+        assert!(!printed.contains("s3cret") && !warnings.contains("s3cret"), "{printed}{warnings}");
+        assert!(warnings.contains("the key TOKEN of the Secret flagged-env"), "{warnings}");
+        let source = |name| json!({"name": name, "valueFrom": {"secretKeyRef": {"name": "flagged-env", "key": name}}});
+        assert_eq!(container(&printed)["env"], json!(["TOKEN", "REGION"].map(source)));
+        let in_pod = flags("TOKEN=s3cret REGION=s3cret-west", &arguments(&printed));
+        assert!(in_pod.contains(r#"Some(Backup { bucket: "b", days: 7 })"#), "{in_pod}");
+        assert_eq!(in_pod, flags(variables, line));
+    }
+    assert!(flags("TOKEN=t", "run").contains("backup: None"));
+}
+
+#[test]
+#[ignore = "needs the example programs"]
+fn library_flags_give_way_to_those_of_the_operator() {
+    let line = "--zones=a manifests --listen db --image db:1 -V 17 --plan gold --operator-image op:1 --operator-listen 0.0.0.0:90";
+    let (printed, _) = run("flagged_operator", "COLLIDING=1", line).unwrap();
+    assert!(arguments(&printed).ends_with(" --operator-listen=0.0.0.0:90"), "{printed}");
+    assert_eq!(flags("COLLIDING=1", &arguments(&printed)), flags("COLLIDING=1", line));
+    assert!(flags("COLLIDING=1 LISTEN=db", "--zones=a run").contains(r#"listen: Some("db")"#));
+}
+
+#[test]
+#[ignore = "needs the example programs"]
+fn settings_that_cannot_be_repeated_are_named() {
+    for (variables, line, cause) in [
+        ("TOKEN=t", "manifests --image op:1 --listen 127.0.0.1:9000", "cannot reach 127.0.0.1:9000"),
+        ("TOKEN=t", "manifests --image op:1 --pin 1234", "the value of pin is hidden"),
+        ("COLLIDING=1", "--zones=a manifests --image op:1", "as --operator-image"),
+        ("COLLIDING=1", "--zones a b --plan gold manifests --operator-image op:1", "would read other values"),
+    ] {
+        let error = run("flagged_operator", variables, line).unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    }
+}
+
+#[test]
+#[ignore = "needs the example programs"]
+fn invalid_variable_is_named_and_stops_only_run() {
+    for name in ["LOG_FORMAT", "LISTEN"] {
+        let cause = format!("invalid environment variable {name}: ");
+        let (printed, warnings) = run("operator", &format!("{name}=console"), "crds").unwrap();
+        assert!(printed.contains("kind: CustomResourceDefinition") && warnings.contains(&cause), "{warnings}");
+        assert!(run("operator", &format!("{name}=console"), "run").unwrap_err().contains(&cause));
+    }
+    assert!(run("operator", "", "crds --log-format console").unwrap_err().contains("for --log-format"));
+}
+
+#[test]
+#[ignore = "needs the example programs"]
+fn user_id_and_aggregated_roles_can_be_left_out() {
+    let (all, _) = run("operator", "", "manifests --image op:1").unwrap();
+    for (flag, text) in [("--no-run-as-user", "runAsUser"), ("--no-aggregated-roles", "aggregate-to-")] {
+        let (printed, _) = run("operator", "", &format!("manifests --image op:1 {flag}")).unwrap();
+        assert!(all.contains(text) && !printed.contains(text) && printed.contains("runAsNonRoot: true"), "{printed}");
+    }
+}

@@ -30,7 +30,7 @@ impl DriverError for Error {
 
     fn advise(&mut self, advice: String) {
         if let Error::Api(error) = self {
-            error.advice = Some(advice);
+            error.advice.get_or_insert(advice);
         }
     }
 

@@ -62,7 +62,8 @@ pub fn manifests<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Res
     let mut operator = operator.clone();
     let mut printer = Printer::new(operator.program(), options)?;
     let mut manager = declare(&mut operator, printer.own_namespace())?;
-    printer.definitions = operator.program().definitions_for(manager.parts().0)?;
+    let definitions = operator.program().definitions_for(manager.parts().0)?;
+    printer.definitions = operator.program().marked(definitions);
     printer.print(manager.parts().0)
 }
 
@@ -85,7 +86,7 @@ pub fn crds<O: AnyOperator>(operator: &O) -> Result<String, BoxError> {
             "warning: the CRDs get no default status, because the setup has failed: {error}"
         )?,
     }
-    Ok(yaml::documents(&definitions)?)
+    Ok(yaml::documents(&operator.program().marked(definitions))?)
 }
 
 fn declare<O: AnyOperator>(operator: &mut O, namespace: &str) -> Result<O::Manager, BoxError> {

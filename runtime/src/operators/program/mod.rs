@@ -148,10 +148,17 @@ impl Program {
                 let raises_generation = observed_parents.iter().any(is_defined);
                 complete_definition(&mut definition, raises_generation);
             }
-            mark_release(&mut definition, &self.name, &self.version);
             definitions.push(definition);
         }
         Ok(definitions)
+    }
+
+    /// Names this release in the CRDs. The test kit does not, because each update of a CRD ends its watches.
+    fn marked(&self, mut definitions: Vec<Value>) -> Vec<Value> {
+        for definition in &mut definitions {
+            mark_release(definition, &self.name, &self.version);
+        }
+        definitions
     }
 
     /// The options of the operator's manager, with its needs.
@@ -164,7 +171,8 @@ impl Program {
         let needs = &mut options.needs;
         needs.needed.extend_from_slice(&self.needed);
         needs.waived.extend_from_slice(&self.waived);
-        needs.definitions.extend(self.definitions().map_err(|error| ManagerError::InvalidOptions(error.to_string()))?);
+        let definitions = self.definitions().map_err(|error| ManagerError::InvalidOptions(error.to_string()))?;
+        needs.definitions.extend(self.marked(definitions));
         needs.namespaces.clone_from(&placement.namespaces);
         Ok(options)
     }

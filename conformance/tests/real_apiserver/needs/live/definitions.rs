@@ -63,7 +63,7 @@ fn older_release_takes_over_under_a_newer_crd() {
         let declare = |sites: Controller<_>| sites.reconcile(|_, _| async { Ok(End::complete()) });
         Operator::new(name, version).crd(crd).own_namespace().controller_with(sites.spec(), declare)
     };
-    let mut smaller: Value = serde_json::from_str(&sites.crd_without("spec", "tier")).unwrap();
+    let smaller: Value = serde_json::from_str(&sites.crd_without("spec", "tier")).unwrap();
     let config = install_in("rollback", &release("site-operator", "1.10", smaller.clone()));
     let older = release("site-operator", "1.9", sites.crd());
     install(&manifests(&older, &ManifestOptions { omits_definitions: true, ..in_namespace("rollback") }));
@@ -78,8 +78,7 @@ fn older_release_takes_over_under_a_newer_crd() {
     {
         await_report(&release(name, version, sites.crd()), &config, "error: outdated CRD");
     }
-    // As commit 2aa2b9c has printed it.
-    smaller["spec"]["versions"][0]["schema"]["openAPIV3Schema"].as_object_mut().unwrap().remove("description");
+    // Without a release, as commit 2aa2b9c prints it.
     install(&smaller.to_string());
     await_report(&older, &config, "error: outdated CRD");
     await_report(&release("site-operator", "2", smaller), &config, PASSES);
@@ -172,8 +171,10 @@ fn slow_published_crds_give_no_false_alarm() {
         let read: Value =
             serde_json::from_str(&kubectl("create --dry-run=client --validate=false --output json -f -", printed))
                 .unwrap();
+        let mut marked = definition.clone();
+        informer_core::__private::needs::mark_release(&mut marked, "published", "1");
         assert!(
-            is_same(&read["spec"], &operator.clone().program().definitions().unwrap()[0]["spec"]),
+            is_same(&read["spec"], &marked["spec"]),
             "kubectl reads another {} than was printed",
             definition["metadata"]["name"]
         );

@@ -95,11 +95,12 @@ fn one_tenant_and_a_deleted_namespace_leave_replicas_ready() {
 #[test]
 #[ignore = "needs a live cluster and kubectl"]
 fn refused_optional_requests_leave_the_replica_ready() {
+    let sites = Sites::new("eventless");
     let declare = |sites: Controller<_>| sites.reconcile(|_, _| async { Err("no".into()) }).without_status();
-    let operator = SITES.base().own_namespace().controller_with(SITES.spec(), declare);
+    let operator = sites.base().own_namespace().controller_with(sites.spec(), declare);
     let config = install_in("eventless", &operator);
     withhold(&operator, &config, &roles(&operator, "eventless")[0], "events", "create");
-    CLUSTER.apply(&SITES.object("eventless", "shop")).unwrap();
+    CLUSTER.apply(&sites.object("eventless", "shop")).unwrap();
     let replica = Checked::start(&operator, &config);
     eventually("an Event to be refused", || replica.get("/metrics").contains("code=\"403\""));
     assert_stays_ready(&replica);

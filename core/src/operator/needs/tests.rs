@@ -280,3 +280,16 @@ fn discovery_shows_the_scope_and_the_status_subresource() {
     let lacking = vec!["the scope Namespaced".into(), "the status subresource".into()];
     assert_eq!(compare(json!({"resources": [sites(false)]})), Served::Yes(lacking));
 }
+
+#[test]
+fn denial_in_one_namespace_does_not_block_the_others() {
+    let needs = needs_of(&controller(&["a", "b"]));
+    let worst = |is_denied: fn(&Permission) -> bool| {
+        let denied = needs.permissions().map(|(it, _)| it).filter(|it| is_denied(it)).collect();
+        needs.weigh(&denied, Severity::Blocking).iter().map(|(_, reason)| reason.severity).max().unwrap()
+    };
+    assert_eq!(worst(|it| it.namespace == "a"), Severity::Warning);
+    assert_eq!(worst(|it| it.namespace == "a" && it.access.resource == "sites/status"), Severity::NotReady);
+    assert_eq!(worst(|it| it.access.resource == "sites/status"), Severity::Blocking);
+    assert_eq!(worst(|_| true), Severity::Blocking);
+}

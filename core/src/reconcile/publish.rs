@@ -83,6 +83,7 @@ impl<'a> Publish<'a> {
                 withhold_progress(machine, cached, delay, ready);
             }
         }
+        let ready = ready.map(|ready| second_installation(machine).unwrap_or(ready));
         if shows_ready(machine) && !machine.run.is_plan {
             for condition in data.conditions {
                 machine.run.report.add_condition(condition);
@@ -168,6 +169,14 @@ impl Procedure for Publish<'_> {
             };
         }
     }
+}
+
+/// The `Ready` of a parent whose child another installation keeps changing. It schedules the run that clears it.
+fn second_installation(machine: &mut Machine<'_>) -> Option<Condition> {
+    let mut writes = machine.memory.children.iter().filter_map(|child| child.memory.writes.as_ref());
+    let (names, left) = writes.find_map(|it| it.installations(machine.clocks.now, machine.rules.lease.as_ref()))?;
+    machine.notify(Notice::RunAfter(left));
+    Some(Readiness::in_progress("Contested", format!("{names}, undo each other's changes; remove one")).into())
 }
 
 fn shows_ready(machine: &Machine<'_>) -> bool {

@@ -10,6 +10,8 @@ mod logging;
 #[cfg(feature = "main")]
 mod manifests;
 #[cfg(feature = "main")]
+mod own_flags;
+#[cfg(feature = "main")]
 mod yaml;
 
 pub use heartbeat::heartbeat;
@@ -24,6 +26,7 @@ use crate::informer::namespaces::checked_names;
 use crate::leader::LeaderElection;
 use crate::manager::lifecycle::exploration::AnyManager;
 use crate::manager::{ManagerCore, ManagerError, ManagerOptions};
+use informer_core::__private::needs::mark_release;
 use informer_core::__private::status::complete_definition;
 use informer_core::Resource;
 use informer_core::operator::Need;
@@ -42,7 +45,7 @@ type AdjustOptions = Arc<dyn Fn(ManagerOptions) -> ManagerOptions + Send + Sync>
 pub struct Program {
     /// The default of the field manager, the Lease and the source of Events.
     pub name: String,
-    /// For `--version`.
+    /// For `--version`, and to recognize the CRDs of a later release.
     pub version: String,
     /// Where the parents and their related objects are.
     pub namespaces: Watched,
@@ -150,6 +153,14 @@ impl Program {
         Ok(definitions)
     }
 
+    /// Names this release in the CRDs. The test kit does not, because each update of a CRD ends its watches.
+    fn marked(&self, mut definitions: Vec<Value>) -> Vec<Value> {
+        for definition in &mut definitions {
+            mark_release(definition, &self.name, &self.version);
+        }
+        definitions
+    }
+
     /// The options of the operator's manager, with its needs.
     ///
     /// # Errors
@@ -160,7 +171,8 @@ impl Program {
         let needs = &mut options.needs;
         needs.needed.extend_from_slice(&self.needed);
         needs.waived.extend_from_slice(&self.waived);
-        needs.definitions.extend(self.definitions().map_err(|error| ManagerError::InvalidOptions(error.to_string()))?);
+        let definitions = self.definitions().map_err(|error| ManagerError::InvalidOptions(error.to_string()))?;
+        needs.definitions.extend(self.marked(definitions));
         needs.namespaces.clone_from(&placement.namespaces);
         Ok(options)
     }

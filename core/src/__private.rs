@@ -5,7 +5,8 @@ pub mod children {
     pub use crate::operator::children::{
         Apply, ApplyMode, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildMemory, Deletion, Dependents,
         Desired, ImmutableField, Parent, PatchFormat, PlannedWrite, Purpose, Refusal, Setting,
-        built_in_immutable_fields, immutable_fields_in_schema, is_child_of, is_prunable_child_of, unlocated_parent,
+        built_in_immutable_fields, can_be_child, immutable_fields_in_schema, is_child_of, is_prunable_child_of,
+        unlocated_parent,
     };
 }
 
@@ -24,7 +25,8 @@ pub mod controller {
 
 /// Decoding of objects.
 pub mod decode {
-    pub use crate::decode::codec::decode_as_parents;
+    pub use crate::decode::codec::{decode_as_parents, filter_mut};
+    pub use crate::decode::filter::{Encoded, Filter};
     pub use crate::decode::parent::{Probe, decode_parent, decode_status_fields, probe};
     pub use crate::object::json::decode_json;
 }
@@ -40,6 +42,7 @@ pub mod informer {
     pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds, cluster_wide_with_fallback};
     pub use crate::reflector::awaiting_install::DiscoveryCache;
     pub use crate::reflector::rollback::{Relist, Rollbacks};
+    pub use crate::store::commit::left_out;
     pub use crate::store::index::build::has_label_index;
 }
 

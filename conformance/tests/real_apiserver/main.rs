@@ -22,6 +22,7 @@ mod deletion;
 mod discovery;
 mod example;
 mod failover;
+mod filter;
 mod frozen;
 mod harness;
 mod http;

@@ -1,5 +1,6 @@
 //! Converts an encoded object to the value that the cache stores.
 
+use super::filter::Filter;
 use super::managed_fields::{strip_json, strip_protobuf};
 use super::parent::{Probe, decode_with};
 use crate::object::{DecodeError, Object, Resource, Schema, repair_utf8};
@@ -27,6 +28,7 @@ pub struct Codec<T> {
     resource: Resource,
     build: Arc<Build<T>>,
     pub(super) same: fn(&T, &T) -> bool,
+    pub(super) filter: Option<Filter>,
     options: Options,
 }
 
@@ -42,7 +44,7 @@ struct Options {
 
 impl<T> Clone for Codec<T> {
     fn clone(&self) -> Self {
-        Codec { resource: self.resource.clone(), build: self.build.clone(), ..*self }
+        Codec { resource: self.resource.clone(), build: self.build.clone(), filter: self.filter.clone(), ..*self }
     }
 }
 
@@ -65,7 +67,7 @@ impl<T: Object> Codec<T> {
             keep_managed_fields: true,
             parent_probe: None,
         };
-        Codec { resource, build: Arc::new(build), same: T::is_same, options }
+        Codec { resource, build: Arc::new(build), same: T::is_same, filter: None, options }
     }
 }
 
@@ -93,6 +95,7 @@ impl<T: 'static> Codec<T> {
             }),
             // A transform's result need not be comparable.
             same: |_, _| false,
+            filter: self.filter,
             options: self.options,
         }
     }
@@ -167,6 +170,11 @@ impl<T> Codec<T> {
 /// Makes `codec` read the status in JSON as `decode_parent` does. `probe` is that of `T`.
 pub fn decode_as_parents<T>(codec: &mut Codec<T>, probe: Probe) {
     codec.options.parent_probe = Some(probe);
+}
+
+/// The filter that a decode job applies before it builds an object with `codec`.
+pub fn filter_mut<T>(codec: &mut Codec<T>) -> &mut Option<Filter> {
+    &mut codec.filter
 }
 
 impl<T> fmt::Debug for Codec<T> {

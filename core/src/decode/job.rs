@@ -1,6 +1,7 @@
 //! Decodes a batch of raw items, skipping those that the store already has.
 
 use super::codec::Codec;
+use super::filter::Filter;
 use super::salvage;
 use crate::guard::{Guard, drop_guarded};
 use crate::object::{ContentHash, DecodeError, Key, Obj, Resource, UidRef, Version};
@@ -162,10 +163,16 @@ impl DecodeJob {
         let with_kind = self.batch.default_kind.as_ref().and_then(|kind| codec.with_default_kind(kind));
         let items = range.map(|at| {
             let known = match self.known[at] {
-                Known::Same(slot) => return Item::Unchanged(slot),
-                Known::Other(slot) => Some(slot),
+                Known::Same(slot) | Known::Other(slot) => Some(slot),
                 Known::No => None,
             };
+            // An unchanged object is filtered too, because it may come from saved state.
+            if let Some(item) = codec.filter.as_ref().and_then(|filter| self.left_out(at, known, filter, guard)) {
+                return item;
+            }
+            if let Known::Same(slot) = self.known[at] {
+                return Item::Unchanged(slot);
+            }
             let codec = with_kind.as_ref().filter(|_| self.batch.get(at).object_kind.is_empty()).unwrap_or(codec);
             let mut item = decode_item(self, at, known, maker, codec, indexes, guard);
             if let (Item::Fresh { known: Some(_), fresh }, Trust::Contents) = (&mut item, trust) {
@@ -174,6 +181,22 @@ impl DecodeJob {
             item
         });
         DecodedPart { from, items: items.collect() }
+    }
+
+    /// What stands for item `at` unless `filter` keeps it. A panic of the filter does not show that the object is gone.
+    fn left_out<T>(&self, at: usize, known: Option<Slot>, filter: &Filter, guard: &dyn Guard) -> Option<Item<T>> {
+        let raw = self.batch.get(at);
+        let key = raw.key()?;
+        let version = Version::new(raw.version);
+        let mut is_kept = false;
+        match guard.run(&mut || is_kept = filter.keeps(&self.batch, at)) {
+            Ok(()) if is_kept => None,
+            Err(panic) if raw.kind != ItemKind::Deleted => {
+                let bad = BadItem::new(Some(key), version, format_args!("the filter panicked: {panic}"));
+                Some(Item::Bad { known, bad: bad.into() })
+            }
+            Ok(()) | Err(_) => Some(Item::Gone { known, gone: Gone::Named { key, version } }),
+        }
     }
 
     /// Joins the parts of this job, which may be in any order.

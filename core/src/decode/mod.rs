@@ -10,6 +10,7 @@
 //! [`join`]: DecodeJob::join
 
 pub(crate) mod codec;
+pub(crate) mod filter;
 mod job;
 mod managed_fields;
 pub(crate) mod parent;

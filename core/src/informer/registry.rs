@@ -56,6 +56,9 @@ pub struct Scope {
     pub label_selector: Option<String>,
     /// The field selector, in canonical form.
     pub field_selector: Option<String>,
+    /// Tells apart the informers of a factory that differ only in their client-side filters.
+    #[doc(hidden)]
+    pub instance: usize,
 }
 
 impl Scope {
@@ -68,6 +71,7 @@ impl Scope {
         Scope {
             resource: config.resource.clone(),
             namespace,
+            instance: 0,
             label_selector: labels
                 .map(|text| text.parse().map_or_else(|_| text.clone(), |read: LabelSelector| read.to_string()))
                 .filter(|text| !text.is_empty()),
@@ -81,7 +85,7 @@ impl Scope {
     #[doc(hidden)]
     pub fn origin(&self) -> Origin {
         // No `..`: a new field must be recorded too.
-        let Scope { resource, namespace, label_selector, field_selector } = self;
+        let Scope { resource, namespace, label_selector, field_selector, instance: _ } = self;
         Origin {
             group: resource.group.to_string(),
             version: resource.version.to_string(),

@@ -103,11 +103,14 @@ impl<'a> ApplyChild<'a> {
         let record = machine.memory.child(&id);
         record.is_disposable = desired.has_disposable_claims();
         let deleted = record.deleted.take();
+        let is_left_out = mem::take(&mut record.is_left_out);
         let cached = kind.get(&id.key);
         let entry = match (cached.as_deref().map(Cached::identity), &deleted) {
             _ if kind.is_undecodable(&id.key) => CacheEntry::Undecodable,
             (Some((uid, version)), _) => CacheEntry::Present { uid, version },
             (None, Some(deleted)) => CacheEntry::Deleted(deleted.to_json()?),
+            // As with an object that does not decode, only the server can tell its state.
+            (None, None) if is_left_out => CacheEntry::Undecodable,
             (None, None) => CacheEntry::Missing,
         };
         let mut apply = Box::new(Apply::new(setting, desired, record.memory.clone()));
@@ -294,8 +297,9 @@ impl<'a> ApplyChild<'a> {
 
     fn fail(&mut self, machine: &mut Machine<'_>, failure: ApplyFailure) -> Failure {
         let is_name_in_use = matches!(failure, ApplyFailure::NameTaken(_) | ApplyFailure::Terminating);
-        // The object may be outside the informer's selector.
+        // The object may be outside the informer's selector, and a relist does not show that a filtered one has gone.
         if is_name_in_use && self.kind.get(&self.id.key).is_none() {
+            machine.memory.child(&self.id).is_left_out = self.kind.is_filtered();
             machine.notify(Notice::RunAfter(NAME_POLL_INTERVAL));
         }
         let last = self.last_failure.take();

@@ -80,6 +80,10 @@ pub trait ChildCache: Send + Sync {
     fn label_selector(&self) -> Option<&str>;
     /// The informer's field selector.
     fn field_selector(&self) -> Option<&str>;
+    /// True if a client-side filter may hide an object.
+    fn is_filtered(&self) -> bool {
+        false
+    }
     /// True if the kind is optional, and not installed.
     fn is_absent(&self) -> bool;
     /// True if the cache has neither spec nor status.

@@ -7,6 +7,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use serde_json::Value;
 
 #[derive(Default)]
 pub(super) struct Children {
@@ -14,6 +15,8 @@ pub(super) struct Children {
     pub(super) stated: BTreeMap<ChildRef, Stated>,
     /// The arguments of `skip_child`.
     pub(super) skipped: BTreeSet<ChildRef>,
+    /// The skipped children that exist on the server, and not in the cache.
+    pub(super) uncached: BTreeMap<ChildRef, Value>,
     /// The results of `apply_child`.
     pub(super) applied: Vec<Arc<ChildState>>,
     /// The children that have had data and are missing: the name of each one's note, and the error with the way back.

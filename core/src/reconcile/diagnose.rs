@@ -128,7 +128,8 @@ fn stored_cause(machine: &Machine<'_>, parent: &dyn Cached, id: &ChildRef) -> Op
 fn unready_workloads(machine: &Machine<'_>) -> VecDeque<Arc<ChildState>> {
     let Machine { caches, parent, .. } = *machine;
     let run = &*machine.run;
-    let mut others = Vec::from_iter(run.children.only_skipped().filter_map(|id| caches.cached_child(id)));
+    let mut others =
+        Vec::from_iter(run.children.only_skipped().filter_map(|id| run.children.skipped_state(caches, id)));
     // A reconciler that waits may not have reached its workloads.
     if !run.has_pruned() {
         let stored = run.not_applied(caches, |kind| {

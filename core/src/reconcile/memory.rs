@@ -109,6 +109,8 @@ pub struct ChildRecord {
     pub(super) spared: Option<Box<Spared>>,
     /// The last state of the object, from its deletion until the child is applied or pruned.
     pub(super) deleted: Option<Box<dyn Cached>>,
+    /// The object was last known to exist outside the cache.
+    pub(super) is_left_out: bool,
     /// Set once a workload has been unready.
     pub(super) inquiry: Option<Box<Inquiry>>,
     /// A hash of the workloads' versions at which one of their Pods needed this unwanted child.
@@ -142,6 +144,11 @@ impl ParentMemory {
         if self.children.iter().filter(|child| child.deleted.is_some()).count() < MAX_DELETED {
             self.child(id).deleted = Some(object);
         }
+    }
+
+    /// Records that a child no longer passes the filter of its cache.
+    pub fn child_left_out(&mut self, id: &ChildRef) {
+        self.child(id).is_left_out = true;
     }
 
     /// Records the end of a reconcile, and forgets the children that are gone.
@@ -203,6 +210,7 @@ impl ChildRecord {
             is_used: true,
             spared: None,
             deleted: None,
+            is_left_out: false,
             inquiry: None,
             needed_at: None,
         }

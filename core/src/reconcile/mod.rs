@@ -34,6 +34,7 @@ mod report;
 mod retention;
 mod rollout;
 mod rules;
+mod skipped;
 mod state;
 mod status;
 mod volumes;

@@ -1,7 +1,7 @@
 //! [`Prune`]: deletes the children that a reconcile does not want.
 //!
 //! ```text
-//! Examining ─► Gating ─► FindingVolumes ─► ListingPods
+//! ReadingSkipped ─► Examining ─► Gating ─► FindingVolumes ─► ListingPods
 //!    ─► ConfirmingParent ─► Deleting, Patching ─► RemovingNotes ─► Ending
 //!                             ▲ └─ conflict ─► Rereading ─┐
 //!                             └───────────────────────────┘
@@ -17,6 +17,7 @@ use super::memory::Spared;
 use super::pod_inputs::KeepPodInputs;
 use super::retention::{PruneCandidate, retain};
 use super::rollout::AskRollout;
+use super::skipped::ReadSkipped;
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, ConfirmedParent, Deletion, Leftover, Note};
 use crate::operator::children::{PatchFormat, Proof, Purpose, Stored};
@@ -42,6 +43,7 @@ pub struct Prune {
 }
 
 enum State {
+    ReadingSkipped(ReadSkipped),
     /// Reads the candidate with this index, of which the cache does not show enough.
     Examining(usize),
     Gating(Option<AskRollout>),
@@ -82,7 +84,7 @@ impl Prune {
         }
         machine.run.children.pruning = Pruning::Begun;
         let candidates = candidates(machine)?;
-        let state = examine(machine, &candidates, 0)?;
+        let state = State::ReadingSkipped(ReadSkipped::start(machine));
         Ok(Prune { candidates, state, parent, conflicts: 0, terminating: None, failure: None })
     }
 
@@ -175,6 +177,10 @@ impl Procedure for Prune {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
         loop {
             self.state = match &mut self.state {
+                State::ReadingSkipped(skipped) => {
+                    ready!(skipped.advance(machine))?;
+                    examine(machine, &self.candidates, 0)?
+                }
                 State::Examining(index) => {
                     self.candidates[*index].decision = ready!(reread(machine, &mut self.candidates[*index]))?;
                     examine(machine, &self.candidates, *index + 1)?

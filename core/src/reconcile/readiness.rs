@@ -27,7 +27,7 @@ impl Reconcile {
             add(&child.id, caches.readiness(child)?);
         }
         for id in self.children.only_skipped() {
-            match caches.cached_child(id) {
+            match self.children.skipped_state(caches, id) {
                 Some(child) => add(id, caches.readiness(&child)?),
                 None => add(id, Readiness::in_progress("Missing", "it does not exist")),
             }

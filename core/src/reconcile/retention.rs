@@ -70,7 +70,7 @@ pub(super) fn retain(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneC
 /// The applied and skipped children that run Pods.
 pub(super) fn workloads(machine: &Machine<'_>) -> Vec<Arc<ChildState>> {
     let children = &machine.run.children;
-    let skipped = children.skipped.iter().filter_map(|id| machine.caches.cached_child(id)).map(Arc::new);
+    let skipped = children.skipped.iter().filter_map(|id| children.skipped_state(machine.caches, id)).map(Arc::new);
     let all = children.applied.iter().cloned().chain(skipped);
     all.filter(|child| is_workload(machine.caches.resource(&child.id))).collect()
 }

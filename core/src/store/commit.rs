@@ -159,6 +159,11 @@ impl<T> Committed<T> {
     }
 }
 
+/// The keys of the watch events that have no notification, because the object was neither cached nor built.
+pub fn left_out<T>(committed: &Committed<T>) -> &[Key] {
+    &committed.receipt.left_out
+}
+
 /// The part of a [`Committed`] that goes back to the informer.
 #[must_use = "pass it back to the informer, which waits for it"]
 pub struct Receipt<T> {
@@ -168,12 +173,19 @@ pub struct Receipt<T> {
     /// Items that could not be decoded, each reported once per version.
     pub(crate) quarantined: Vec<BadItem>,
     quarantine_changes: Vec<QuarantineChange>,
+    left_out: Vec<Key>,
     pub(crate) spare: Spare<T>,
 }
 
 impl<T> Default for Receipt<T> {
     fn default() -> Self {
-        Receipt { first_list: false, quarantined: Vec::new(), quarantine_changes: Vec::new(), spare: Spare::default() }
+        Receipt {
+            first_list: false,
+            quarantined: Vec::new(),
+            quarantine_changes: Vec::new(),
+            left_out: Vec::new(),
+            spare: Spare::default(),
+        }
     }
 }
 
@@ -258,8 +270,9 @@ impl<T> Store<T> {
                     self.release(gone.key().as_str(), done);
                 }
                 let Some(slot) = self.find_near(known, gone.key().as_str().as_bytes()) else {
-                    if let Gone::Last(last) = gone {
-                        done.dropped.push(last);
+                    match gone {
+                        Gone::Last(last) => done.dropped.push(last),
+                        Gone::Named { key, .. } => done.receipt.left_out.push(key),
                     }
                     return;
                 };

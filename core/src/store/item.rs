@@ -39,7 +39,7 @@ impl<T> Item<T> {
 pub(crate) enum Gone<T> {
     /// The final state that the server sent.
     Last(Obj<T>),
-    /// The final state could not be decoded.
+    /// The final state could not be decoded, or the filter has rejected this state.
     Named { key: Key, version: Version },
 }
 

@@ -31,7 +31,7 @@
 
 mod bitset;
 pub mod checkpoint;
-mod commit;
+pub(crate) mod commit;
 mod freshness;
 pub(crate) mod index;
 mod item;

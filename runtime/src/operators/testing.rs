@@ -112,6 +112,12 @@ impl Probe {
         self.cache.shard().and_then(|shard| shard.contains(key.namespace(), key.name(), Some(uid))) != Some(false)
     }
 
+    /// False if the informer's filter rejects the object that `json` returns.
+    pub fn keeps(&self, json: impl FnOnce() -> String) -> bool {
+        let Some(filter) = self.cache.filter() else { return true };
+        crate::guard::call(|| filter.keeps_json(json().as_bytes())).unwrap_or(true)
+    }
+
     /// The newest version that the cache has received of each key.
     pub fn versions(&self) -> BTreeMap<String, String> {
         let mut versions = BTreeMap::new();

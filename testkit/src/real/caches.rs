@@ -35,7 +35,14 @@ impl Real {
             };
             let own =
                 items(&list, "/items").iter().filter(|it| informer.is_in_shard(&key_of(it), text(it, "/metadata/uid")));
-            versions.extend(own.map(|it| (key_of(it).to_string(), text(it, "/metadata/resourceVersion").to_string())));
+            for object in own {
+                let version = text(object, "/metadata/resourceVersion");
+                if informer.keeps(|| object.to_string()) {
+                    versions.insert(key_of(object).to_string(), version.to_string());
+                } else if !informer.has_version(&key_of(object), version) {
+                    return Ok(false);
+                }
+            }
         }
         // In this order: an object that came and went must have arrived before its absence counts.
         Ok(scopes.iter().all(|scope| self.has_seen_deleted(informer, scope)) && informer.versions() == versions)

@@ -9,6 +9,7 @@ mod histories;
 pub(crate) mod log;
 mod losses;
 mod mistakes;
+mod others;
 mod pace;
 mod pruning;
 mod refusals;

@@ -13,6 +13,7 @@
 //! Every write has the version that it was decided on as a precondition. Every delete is a [`Deletion`], which takes a proof.
 
 mod apply;
+mod candidates;
 mod carry;
 mod child;
 mod churn;
@@ -47,6 +48,7 @@ pub(crate) use apply::Alteration;
 pub(crate) use apply::{Applied, ApplyEvent, ApplyFailure, ChildObject};
 pub use apply::{Apply, ApplyMode, PatchFormat, PlannedWrite, Purpose, Setting};
 pub use apply::{ApplyRequest, ApplyResponse, ApplyStep, CacheEntry};
+pub use candidates::can_be_child;
 pub use child::{Child, Dependents, IntoChild};
 pub(crate) use churn::Churn;
 pub(crate) use coverage::is_built_in_group;

@@ -61,8 +61,8 @@ macro_rules! controller_methods {
                 /// Declares a kind of children for [`apply_child`](crate::ContextExt::apply_child) and
                 /// [`prune_children`](crate::ContextExt::prune_children).
                 ///
-                /// It includes [`owns`](Self::owns), and [`read_own_writes`](Self::read_own_writes) with a default of 5 s. The
-                /// objects are cached as JSON, in the [controller's namespaces](Self::related).
+                /// It includes [`owns`](Self::owns), and [`read_own_writes`](Self::read_own_writes) with a default of 5 s. It watches
+                /// the [controller's namespaces](Self::related), and caches the JSON of only those objects that can be children.
                 ///
                 /// # Panics
                 ///
@@ -82,6 +82,7 @@ macro_rules! controller_methods {
                 /// informer adds seconds to the build, so prefer one of `DynamicObject`. Children can still be typed.
                 ///
                 /// A child that the informer would not receive, for example because it lacks the selector's label, is an error.
+                /// A [filter](crate::InformerSpec::filter) is not checked, and must keep every child.
                 ///
                 /// | The child's informer caches | Notes |
                 /// |---|---|

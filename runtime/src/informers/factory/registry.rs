@@ -152,11 +152,12 @@ impl InformerRegistry {
         hold: Hold,
         drive: impl FnOnce(InformerDriver<T>, Arc<Inner<T>>) -> Box<dyn Drive>,
     ) -> Result<InformerHandle<T>, Error> {
-        let (scope, subject) = self.identify(&spec);
+        let (mut scope, subject) = self.identify(&spec);
         if let Some(saved) = &spec.saved {
             saved.check_for(&scope.origin(), spec.saved_as())?;
         }
         let ignored = spec.take_ignored();
+        let demand = spec.demand.clone();
         // An unused spec must be dropped after the lock is released: it holds user values, which may include a lease.
         let mut unused_spec = Some(spec);
         let mut duplicates = Vec::new();
@@ -167,6 +168,13 @@ impl InformerRegistry {
         if self.is_stopping() {
             return Err(Error::Stopped);
         }
+        // A start sets its flag under this lock too, so a driver never misses a demand.
+        while let Some(Member { status, .. }) = informers.get::<T>(&scope)
+            && !status.stopped.load(Ordering::Acquire)
+            && !status.demand.lock().include(&demand, status.started.load(Ordering::Acquire))
+        {
+            scope.instance += 1;
+        }
         // Replace an informer whose driver died. Its handles report that it has stopped, and its leases no longer count.
         let dead = |member: &&mut Member| member.status.stopped.load(Ordering::Acquire);
         let dead = informers.get_mut::<T>(&scope).filter(dead).is_some().then(|| informers.remove::<T>(&scope));
@@ -175,6 +183,7 @@ impl InformerRegistry {
             let mut spec = unused_spec.take().expect("the closure runs at most once");
             let mut status = Status::new(&subject, spec.config.fed);
             status.is_auxiliary = spec.is_auxiliary;
+            status.demand = Mutex::new(demand);
             let status = Arc::new(status);
             let inner =
                 Arc::new(Inner::new(&spec, known_as, Arc::clone(&status), shared, Arc::<Self>::downgrade(self)));

@@ -7,7 +7,7 @@
 //! - When the ring needs room or closes, the unclaimed rest is *recalled*: `position` is set to [`NOTHING_BORROWED`] under
 //!   the lock, so the next claim fails and the handler returns to the ring.
 
-use super::options::{HandlerOptions, OnInstallChange, OnQuarantine, OnSynced};
+use super::options::{HandlerOptions, OnInstallChange, OnLeftOut, OnQuarantine, OnSynced};
 use crate::guard::{self, drop_each};
 use crate::observe::panics::{PanicLog, PanicSite};
 use crate::observe::{HandlerCall, Observed};
@@ -60,6 +60,7 @@ pub(super) struct Buffer<T> {
     unacknowledged: Option<usize>,
     /// Dropped on close, because it may own the registration of this channel.
     on_quarantine: Option<OnQuarantine>,
+    on_left_out: Option<OnLeftOut>,
     on_install_change: Option<OnInstallChange>,
 }
 
@@ -122,6 +123,7 @@ impl<T> Channel<T> {
                 pushed_since_parked: 0,
                 unacknowledged: None,
                 on_quarantine: options.on_quarantine.clone(),
+                on_left_out: options.on_left_out.clone(),
                 on_install_change: options.on_install_change.clone(),
             }),
             position: AtomicUsize::new(NOTHING_BORROWED),
@@ -240,6 +242,11 @@ impl<T> Channel<T> {
         changes.iter().for_each(&**on_quarantine);
     }
 
+    pub(crate) fn left_out(&self, keys: &[informer_core::Key]) {
+        let Some(on_left_out) = self.buffer.lock().on_left_out.clone().map(guard::Quiet::new) else { return };
+        keys.iter().for_each(&**on_left_out);
+    }
+
     pub(crate) fn install_changed(&self) {
         let Some(on_change) = self.buffer.lock().on_install_change.clone().map(guard::Quiet::new) else { return };
         on_change();
@@ -339,7 +346,7 @@ impl<T> Channel<T> {
         self.recall(&mut buffer.ring);
         let left = buffer.ring.take();
         let nothing_runs = buffer.unacknowledged == Some(0);
-        let callbacks = (buffer.on_quarantine.take(), buffer.on_install_change.take());
+        let callbacks = (buffer.on_quarantine.take(), buffer.on_left_out.take(), buffer.on_install_change.take());
         drop(buffer);
         crate::guard::drop_catching_panic(callbacks);
         self.signal.notify();

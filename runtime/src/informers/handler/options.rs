@@ -26,11 +26,15 @@ pub struct HandlerOptions {
     /// Called once on the handler's thread or task, after the initial state and before any later notification.
     pub on_synced: Option<Arc<dyn Fn() + Send + Sync>>,
     pub(crate) on_quarantine: Option<OnQuarantine>,
+    pub(crate) on_left_out: Option<OnLeftOut>,
     pub(crate) on_install_change: Option<OnInstallChange>,
 }
 
 /// Called by the driver after a commit, so it must not run user code or block.
 pub(crate) type OnQuarantine = Arc<dyn Fn(&informer_core::store::QuarantineChange) + Send + Sync>;
+
+/// Like [`OnQuarantine`], for a watch event of an object that the filter leaves out.
+pub(crate) type OnLeftOut = Arc<dyn Fn(&informer_core::Key) + Send + Sync>;
 
 /// Called by the driver when an optional resource has appeared or disappeared.
 pub(crate) type OnInstallChange = Arc<dyn Fn() + Send + Sync>;

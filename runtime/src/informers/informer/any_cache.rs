@@ -7,6 +7,7 @@ use crate::api::current_scope;
 use crate::error::Lagging;
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
+use informer_core::__private::decode::Filter;
 use informer_core::__private::needs::KindUse;
 use informer_core::informer::registry::Scope;
 use informer_core::selector::Shard;
@@ -20,6 +21,7 @@ pub(crate) trait AnyCache: Send + Sync {
     fn shared(&self) -> &FactoryShared;
     fn scope(&self) -> &Scope;
     fn shard(&self) -> Option<Shard>;
+    fn filter(&self) -> Option<Filter>;
     fn is_optional(&self) -> bool;
     /// The namespaces of a multi-namespace informer, or of one that can fall back to several namespaces.
     fn namespaces(&self) -> Option<&Arc<NamespaceSet>>;
@@ -125,6 +127,10 @@ impl<T: Send + Sync + 'static> AnyCache for Inner<T> {
 
     fn shard(&self) -> Option<Shard> {
         self.shard
+    }
+
+    fn filter(&self) -> Option<Filter> {
+        self.filter.lock().clone()
     }
 
     fn is_optional(&self) -> bool {

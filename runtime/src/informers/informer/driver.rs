@@ -45,6 +45,7 @@
 //! # Ok::<(), informer_runtime::Error>(())
 //! ```
 
+use super::demand::Demand;
 use super::probe::Progress;
 use crate::cache::mutation_detector::{BETWEEN_SLICES, Detector, SLICE};
 use crate::clock::random_seed;
@@ -62,7 +63,9 @@ use crate::observe::tracing::Span;
 use crate::sync::Arc;
 use crate::sync::Life;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::informer::Rollbacks;
+use informer_core::__private::children::can_be_child;
+use informer_core::__private::decode::{Filter, filter_mut};
+use informer_core::__private::informer::{Rollbacks, left_out};
 use informer_core::decode::Codec;
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{HandlerId, Input, Notice, Output};
@@ -233,6 +236,11 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
     fn begin(&mut self) {
         if self.span.is_none() {
             self.span = Some(Span::new(&self.inner.status.subject));
+            let filter = filter_mut(&mut self.codec);
+            if let Demand::ChildrenOf(parents) = self.inner.status.demand.lock().clone() {
+                *filter = Some(Filter::new(None, move |object| can_be_child(object, &parents)));
+            }
+            self.inner.filter.lock().clone_from(filter);
             if let Some(detector) = &mut self.detector {
                 detector.begin(self.inner.store.snapshot());
             }
@@ -682,6 +690,9 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
         }
         if may_be_reinstalled {
             self.attached.iter().for_each(|channel| channel.install_changed());
+        }
+        if !left_out(&committed).is_empty() {
+            self.attached.iter().for_each(|channel| channel.left_out(left_out(&committed)));
         }
         if !committed.quarantine_changes().is_empty() {
             self.attached.iter().for_each(|channel| channel.quarantine_changed(committed.quarantine_changes()));

@@ -6,6 +6,7 @@ pub(crate) mod condition;
 mod context;
 pub(crate) mod decode_pool;
 mod defaults;
+pub(crate) mod demand;
 mod discovery_cache;
 #[doc(hidden)]
 pub mod driver;

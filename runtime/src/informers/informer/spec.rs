@@ -1,9 +1,11 @@
 //! [`InformerSpec`]: what an informer reads, and its settings.
 
+use super::demand::Demand;
 use super::namespaces::SetKind;
 use crate::cache::mutation_detector::MutationCheck;
 use crate::error::Error;
 use crate::guard::Quiet;
+use informer_core::__private::decode::{Filter, filter_mut};
 use informer_core::decode::Codec;
 use informer_core::fifo::QueueKind;
 use informer_core::informer::InformerConfig;
@@ -13,14 +15,14 @@ use informer_core::reflector::{ListStrategy, Tuning};
 use informer_core::selector::{FieldSelector, LabelSelector, Shard};
 use informer_core::store::checkpoint::{Saved, SavedError};
 use informer_core::time::Duration;
-use informer_core::{Object, Resource};
+use informer_core::{LossyObjectMeta, Object, Resource};
 use std::any::{TypeId, type_name};
 use std::collections::BTreeSet;
 use std::fmt;
 
 /// Describes an informer: its resource, namespace, selectors and settings.
 ///
-/// Selectors, transforms and mutation checks add up when their method is called again. For a setting with one value,
+/// Selectors, filters, transforms and mutation checks add up when their method is called again. For a setting with one value,
 /// the last call wins. Requests for the same type, namespace and selectors share one informer, and their other settings
 /// must agree.
 #[doc(alias = "ListOptions", alias = "SharedIndexInformerOptions")]
@@ -38,6 +40,7 @@ pub struct InformerSpec<T> {
     pub(crate) namespaces: Option<SetKind>,
     /// See [`Status::is_auxiliary`](super::Status::is_auxiliary).
     pub(crate) is_auxiliary: bool,
+    pub(crate) demand: Demand,
     pub(super) explicit: Explicit,
     /// A transform is a function pointer or captures values, so its type does not identify it.
     opaque_transform: bool,
@@ -99,6 +102,7 @@ impl<T: 'static> InformerSpec<T> {
             mutations: None,
             namespaces: None,
             is_auxiliary: false,
+            demand: Demand::All,
             explicit: Explicit::default(),
             opaque_transform: false,
             ignored: Vec::new(),
@@ -180,6 +184,29 @@ impl<T: 'static> InformerSpec<T> {
     pub fn fields(mut self, selector: &FieldSelector) -> Self {
         require(&mut self.config.reflector.field_selector, Some(&selector.to_query()));
         self
+    }
+
+    /// Caches only the objects whose metadata passes `keeps` and any earlier filter. The others are never built, and take no
+    /// memory. The server still sends them, so prefer a selector where one fits.
+    ///
+    /// `keeps` sees the metadata before any transform, and must depend on nothing else. A panic quarantines the object. An object
+    /// that stops matching is reported as deleted, with its last matching state; for saved state, the first list does that.
+    /// A wait for the version of an object that is left out ends as usual.
+    ///
+    /// Functions cannot be compared, so each request with a filter gets an informer of its own. Clone that to share it.
+    ///
+    /// ```
+    /// # use informer_core::DynamicObject;
+    /// # use informer_runtime::informer::InformerSpec;
+    /// let secrets = InformerSpec::<DynamicObject>::of("secrets".parse()?);
+    /// let mirrored = secrets.filter(|metadata| metadata.annotations.get("example.com/mirror").is_some());
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn filter(mut self, keeps: impl Fn(&LossyObjectMeta) -> bool + Send + Sync + 'static) -> Self {
+        let keeps = Quiet::new(keeps);
+        let filter = filter_mut(&mut self.codec);
+        *filter = Some(Filter::new(filter.take(), move |object| keeps(&object.metadata())));
+        InformerSpec { demand: Demand::Filtered, ..self }
     }
 
     /// Delivers every cached object to the handlers again once per `period`, which is raised to at least one second.
@@ -322,6 +349,7 @@ impl<T: 'static> InformerSpec<T> {
         let transforms = format!("{} {} {:?};", self.transform, type_name::<F>(), TypeId::of::<F>());
         InformerSpec {
             is_auxiliary: self.is_auxiliary,
+            demand: self.demand,
             codec: self.codec.map(move |object| {
                 let transform = &*transform;
                 transform(object)

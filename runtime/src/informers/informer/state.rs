@@ -9,7 +9,7 @@ use crate::handler::Channel;
 use crate::observe::Observed;
 use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
-use informer_core::__private::decode::Probe;
+use informer_core::__private::decode::{Filter, Probe};
 use informer_core::Resource;
 use informer_core::informer::HandlerId;
 use informer_core::informer::registry::Scope;
@@ -64,6 +64,8 @@ pub(crate) struct Inner<T> {
     pub(crate) registry: Weak<dyn RegistryRef<T>>,
     /// Set once a `Reconciler` has these objects as its parents. Another user may have created the informer.
     pub(crate) parent_probe: OnceLock<Probe>,
+    /// The client-side filter, once the informer has started.
+    pub(super) filter: Mutex<Option<Filter>>,
     /// The name of the format of saved objects.
     pub(super) schema: String,
     pub(super) next_handler: AtomicU64,
@@ -119,6 +121,7 @@ impl<T: Send + Sync + 'static> Inner<T> {
             shard: spec.config.reflector.shard,
             registry,
             parent_probe: OnceLock::new(),
+            filter: Mutex::new(None),
             schema: spec.saved_as().to_string(),
             next_handler: AtomicU64::new(1),
             shared: Arc::clone(shared),

@@ -1,5 +1,6 @@
 //! An informer's phase, health and lifecycle flags.
 
+use super::demand::Demand;
 use super::freshness::Freshness;
 use super::probe::Probes;
 use crate::error::Lagging;
@@ -19,6 +20,7 @@ pub(crate) struct Status {
     pub(crate) is_auxiliary: bool,
     /// It reads from a custom source, and not from the API server.
     pub(crate) has_custom_source: AtomicBool,
+    pub(crate) demand: Mutex<Demand>,
     pub(crate) started: AtomicBool,
     pub(crate) synced: AtomicBool,
     pub(crate) stopped: AtomicBool,
@@ -101,6 +103,7 @@ impl Status {
             is_manual,
             is_auxiliary: false,
             has_custom_source: AtomicBool::new(false),
+            demand: Mutex::new(Demand::All),
             started: AtomicBool::new(false),
             synced: AtomicBool::new(false),
             stopped: AtomicBool::new(false),

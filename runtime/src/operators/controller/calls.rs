@@ -201,7 +201,7 @@ fn check_readable(scope: Option<&ReconcileScope>, parent: &dyn Cached, round_tri
 }
 
 impl<T> Context<T> {
-    /// Leaves a child as it is for this reconcile: `prune_children` does not delete it. It sends no request.
+    /// Leaves a child as it is for this reconcile: `prune_children` does not delete it, and reads it unless it is cached.
     ///
     /// Use it when one child cannot be computed, for example because its input is missing, and the others should go ahead.
     ///

@@ -72,8 +72,10 @@ impl Sink {
         {
             let namespace = if self.core.cluster_scoped { "" } else { event.key().namespace() };
             let owner = metadata.owners().find(|owner| owner.controller).map(|owner| Key::new(namespace, owner.name));
+            let may_exist =
+                matches!(event, Notification::Deleted { cause: Cause::Watch, final_state_known: false, .. });
             for parent in owner.iter().chain(&keys) {
-                state.child_deleted(parent, resource, &event.key().to_key(), event.object());
+                state.child_deleted(parent, resource, &event.key().to_key(), event.object(), may_exist);
             }
         }
         if !keys.is_empty() {
@@ -171,6 +173,16 @@ pub(super) fn secondary<T: Object>(
         }
         sink.enqueue(keys, Priority::Normal);
     });
+    if let Some(waiting) = sink.waiting.clone() {
+        let sink = sink.clone();
+        options.on_left_out = Some(Arc::new(move |object| {
+            let mut keys = Vec::new();
+            waiting.lock().affected(object.borrowed(), std::iter::empty::<&LossyObjectMeta>(), |_, _| {}, &mut keys);
+            if !keys.is_empty() {
+                sink.enqueue(keys, Priority::Normal);
+            }
+        }));
+    }
     attach(informer, options, sink, Arc::new(predicates), mapper, may_block)
 }
 

@@ -114,6 +114,10 @@ impl ChildCache for ChildKind {
         self.cache.scope().field_selector.as_deref()
     }
 
+    fn is_filtered(&self) -> bool {
+        self.cache.filter().is_some()
+    }
+
     fn is_absent(&self) -> bool {
         self.cache.status().is_absent()
     }

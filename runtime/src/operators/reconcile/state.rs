@@ -168,10 +168,23 @@ impl OperatorState {
     }
 
     /// Keeps the last state of a deleted child of `parent`. `object` is an `Obj` from the informer of the kind `resource`.
-    pub(crate) fn child_deleted(&self, parent: &Key, resource: &Resource, child: &Key, object: &dyn Any) {
+    /// `may_exist` is true for an event like that of an object which has only stopped passing a filter.
+    pub(crate) fn child_deleted(
+        &self,
+        parent: &Key,
+        resource: &Resource,
+        child: &Key,
+        object: &dyn Any,
+        may_exist: bool,
+    ) {
         for (index, kind) in self.kinds.iter().enumerate().filter(|(_, kind)| kind.resource == *resource) {
             if let Some(object) = kind.objects.as_cached(object).filter(|_| kind.covers(child.namespace())) {
-                self.memory(parent).lock().child_deleted(&ChildRef { kind: index, key: child.clone() }, object);
+                let id = ChildRef { kind: index, key: child.clone() };
+                if may_exist && kind.is_filtered() {
+                    self.memory(parent).lock().child_left_out(&id);
+                } else {
+                    self.memory(parent).lock().child_deleted(&id, object);
+                }
             }
         }
         self.forget_if_deleted(parent);

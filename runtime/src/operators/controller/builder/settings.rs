@@ -15,6 +15,7 @@ use crate::controller::workers::MAX_WORKERS;
 use crate::factory::{FactoryCore, Stoppable};
 use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
+use crate::informer::demand::Demand;
 use crate::informer::{AnyCache, InformerHandle, InformerSpec};
 use crate::observe::Observed;
 use crate::reconcile::claims::Claims;
@@ -142,7 +143,7 @@ impl Settings {
         });
     }
 
-    /// Like [`add_children`](Self::add_children), with an informer that caches JSON.
+    /// Like [`add_children`](Self::add_children), with an informer that caches the JSON of what can be a child.
     #[track_caller]
     pub(super) fn add_children_as_json(
         &mut self,
@@ -150,7 +151,8 @@ impl Settings {
         primary: Arc<dyn AnyCache>,
         resource: Resource,
     ) {
-        let spec = InformerSpec::<DynamicObject>::of(resource);
+        let mut spec = InformerSpec::<DynamicObject>::of(resource);
+        spec.demand = Demand::ChildrenOf(vec![primary.scope().resource.clone()]);
         let informer = self.related(factory, Arc::clone(&primary)).informer(spec);
         self.add_children(&informer, primary);
     }

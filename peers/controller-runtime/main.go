@@ -4,13 +4,15 @@ package main
 import (
 	"flag"
 	"log"
+	"os"
+	"strconv"
 
+	"github.com/go-logr/logr"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/log/zap"
 	metrics "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 )
 
@@ -18,7 +20,7 @@ func main() {
 	apply := flag.Bool("apply", false, "use server-side apply in every reconcile, instead of CreateOrUpdate")
 	namespace := flag.String("namespace", "default", "the namespace of the Apps and the Lease")
 	flag.Parse()
-	ctrl.SetLogger(zap.New())
+	ctrl.SetLogger(logr.Discard())
 	if err := run(*namespace, *apply); err != nil {
 		log.Fatal(err)
 	}
@@ -51,7 +53,9 @@ func run(namespace string, apply bool) error {
 		r.children = applier{c}
 	}
 	ctx := ctrl.SetupSignalHandler()
-	if err := r.setup(ctx, manager); err != nil {
+	// Zero selects the default.
+	workers, _ := strconv.Atoi(os.Getenv("APP_WORKERS"))
+	if err := r.setup(ctx, manager, workers); err != nil {
 		return err
 	}
 	return manager.Start(ctx)

@@ -42,7 +42,7 @@ type reconciler struct {
 	events   events.EventRecorder
 }
 
-func (r *reconciler) setup(ctx context.Context, manager ctrl.Manager) error {
+func (r *reconciler) setup(ctx context.Context, manager ctrl.Manager, workers int) error {
 	secretName := func(app client.Object) []string { return []string{app.(*App).Spec.Secret} }
 	if err := manager.GetFieldIndexer().IndexField(ctx, &App{}, secretIndex, secretName); err != nil {
 		return err
@@ -52,7 +52,7 @@ func (r *reconciler) setup(ctx context.Context, manager ctrl.Manager) error {
 		Owns(&appsv1.Deployment{}).
 		Owns(&corev1.Service{}).
 		Watches(&corev1.Secret{}, handler.EnqueueRequestsFromMapFunc(r.appsOfSecret)).
-		WithOptions(controller.Options{MaxConcurrentReconciles: 4}).
+		WithOptions(controller.Options{MaxConcurrentReconciles: workers}).
 		Complete(r)
 }
 

@@ -75,12 +75,14 @@ pub(crate) fn crd() -> Value {
     })
 }
 
-/// Operator settings that affect the generated Pods.
+/// The settings of one release of the operator.
 pub struct Release {
     /// The image of a container that is added to every App.
     pub sidecar: Option<String>,
     /// How the Apps move to this release.
     pub rollout: Rollout,
+    /// Replaces the default limit of concurrent reconciles.
+    pub workers: Option<usize>,
 }
 
 impl Release {
@@ -88,7 +90,11 @@ impl Release {
     /// same App and Secret: here, with the operator version and the sidecar image.
     pub fn new(sidecar: Option<String>) -> Self {
         let settings = sidecar.as_ref().map(|image| format!("+{:.8}", sha256(image))).unwrap_or_default();
-        Release { sidecar, rollout: Rollout::new(format!("{}{settings}", env!("CARGO_PKG_VERSION"))).max_parents(2) }
+        Release {
+            sidecar,
+            workers: None,
+            rollout: Rollout::new(format!("{}{settings}", env!("CARGO_PKG_VERSION"))).max_parents(2),
+        }
     }
 }
 
@@ -98,6 +104,9 @@ pub(crate) struct Flags {
     /// Add a container with this image to every App
     #[arg(long, env = "SIDECAR_IMAGE", value_name = "IMAGE")]
     pub(crate) sidecar_image: Option<String>,
+    /// Limit how many Apps are reconciled at once
+    #[arg(long, env = "APP_WORKERS", value_name = "COUNT")]
+    pub(crate) workers: Option<usize>,
     /// The same as the command `run`
     #[arg(long)]
     replica: bool,
@@ -106,7 +115,10 @@ pub(crate) struct Flags {
 /// Runs the operator, prints a plan or prints the CRD.
 #[tokio::main]
 pub async fn main() -> ExitCode {
-    Operator::main_with(|flags: Flags| operator(Release::new(flags.sidecar_image))).await
+    Operator::main_with(|flags: Flags| {
+        operator(Release { workers: flags.workers, ..Release::new(flags.sidecar_image) })
+    })
+    .await
 }
 
 /// The operator, for `main` and for tests.
@@ -120,6 +132,7 @@ pub fn operator(release: Release) -> Operator {
 
 /// Declares what the controller of the Apps uses.
 pub fn declare(apps: Controller<App>, release: Arc<Release>) -> Reconciler<App> {
+    let apps = if let Some(workers) = release.workers { apps.workers(workers) } else { apps };
     apps.named("app")
         .event_source("example.com/app-operator")
         .manages_kind::<Deployment>()

@@ -9,7 +9,9 @@ use std::sync::Arc;
 
 /// Runs the operator, prints a plan or prints the CRD.
 pub fn main() -> ExitCode {
-    Operator::main_with(|flags: Flags| operator(Release::new(flags.sidecar_image)))
+    Operator::main_with(|flags: Flags| {
+        operator(Release { workers: flags.workers, ..Release::new(flags.sidecar_image) })
+    })
 }
 
 /// The operator, for `main` and for tests.
@@ -23,6 +25,7 @@ pub fn operator(release: Release) -> Operator {
 
 /// Declares what the controller of the Apps uses.
 pub fn declare(apps: Controller<App>, release: Arc<Release>) -> Reconciler<App> {
+    let apps = if let Some(workers) = release.workers { apps.workers(workers) } else { apps };
     apps.named("app")
         .event_source("example.com/app-operator")
         .manages_kind::<Deployment>()

@@ -28,10 +28,18 @@ impl Cluster {
     /// Starts the servers, and stores `objects` Pods of a shape with the program `pods`. Also returns their mean size, as text.
     pub(crate) fn start(pods: &Path, objects: usize, shape: &str) -> Result<(Self, String), String> {
         let cluster = Cluster::empty()?;
-        let ports = fs::read_to_string(cluster.dir.join("ports")).map_err(|error| format!("no etcd port: {error}"))?;
-        let etcd = format!("http://127.0.0.1:{}", ports.split_whitespace().next().unwrap_or_default());
+        let etcd = cluster.etcd_url()?;
         let size = output(Command::new(pods).args(["load", &etcd, &objects.to_string(), shape]))?;
         Ok((cluster, size.trim().into()))
+    }
+
+    pub(crate) fn etcd_url(&self) -> Result<String, String> {
+        let ports = fs::read_to_string(self.dir.join("ports")).map_err(|error| format!("no etcd port: {error}"))?;
+        Ok(format!("http://127.0.0.1:{}", ports.split_whitespace().next().unwrap_or_default()))
+    }
+
+    pub(crate) fn kubeconfig(&self) -> PathBuf {
+        self.dir.join("kubeconfig/admin")
     }
 
     pub(crate) fn address(&self) -> Result<SocketAddr, String> {

@@ -10,12 +10,13 @@
 //! of one run, or on a number of bytes or objects. One bound is an absolute time.
 //!
 //! Tables, bounds and result files are defined once, in this crate. [`wire`] measures lists and watches, [`cache`]
-//! reads, indexes and event delivery, and [`queue`] the work queue and reconciles. [`operator`], [`fleet`] and
+//! reads, indexes and event delivery, and [`queue`] the work queue and reconciles. [`operator`], [`fleet`], [`crowd`] and
 //! [`handover`] measure whole controllers on a real API server.
 
 pub mod build;
 pub mod cache;
 mod cluster;
+pub mod crowd;
 pub mod fleet;
 pub mod forms;
 pub mod handover;

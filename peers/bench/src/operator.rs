@@ -12,6 +12,9 @@ use crate::run::{Program, once_with};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
+/// How many reconciles each side runs at once.
+pub const WORKERS: usize = 8;
+
 const OURS: &str = "ours";
 const UPDATE: &str = "controller-runtime, CreateOrUpdate";
 const APPLY: &str = "controller-runtime, always apply";
@@ -87,6 +90,8 @@ pub struct Usage {
     pub events: f64,
     /// Get and list requests, without those for Leases.
     pub reads: f64,
+    /// Lists of Pods, with which the example looks for the cause of an unready Deployment.
+    pub pod_lists: f64,
     /// The user and system time of kube-apiserver.
     pub server_cpu_s: f64,
 }
@@ -184,8 +189,11 @@ pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<R
         for ((program, args), side) in trials.iter().zip(&mut sides) {
             eprintln!("round {round} of {rounds}: {}", side.name);
             let cluster = Cluster::empty()?;
-            let Trial { converged_s, edit_ms, first, rest, restart } =
-                once_with(program, args, &[(CLUSTER, cluster.dir.as_os_str())])?;
+            let workers = WORKERS.to_string();
+            // The peer discards its log too. The sides would log different things, at a cost that is not the libraries'.
+            let variables =
+                [(CLUSTER, cluster.dir.as_os_str()), ("APP_WORKERS", workers.as_ref()), ("RUST_LOG", "off".as_ref())];
+            let Trial { converged_s, edit_ms, first, rest, restart } = once_with(program, args, &variables)?;
             eprintln!(
                 "  converged in {converged_s:.1} s, with {:.2} s of CPU and {:.0} MiB",
                 first.cpu_s, first.peak_mib

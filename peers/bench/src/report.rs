@@ -11,6 +11,7 @@
 //! let bounds = vec![Bound::new("sync in half the time", ("ours", 0), ("theirs", 0), Better::AtMost(0.5))];
 //! let report = Report { title: "example".into(), rows, sides, bounds };
 //! assert_eq!(report.median("theirs", 0), Some(11.0));
+//! assert!(report.ranges().contains("| sync, s | 4.00–90.0 | 10.0–12.0 | 0.40–8.18 |"));
 //! assert!(report.holds() && report.markdown().contains("| 0.45 | at most 0.5 | yes |"));
 //! ```
 
@@ -223,6 +224,24 @@ impl Report {
         text
     }
 
+    /// A table of each side's lowest and highest value. Its last column divides the first side by the second, round by round.
+    pub fn ranges(&self) -> String {
+        let mut headings = Vec::from_iter(self.sides.iter().map(|side| side.name.to_string()));
+        if let [first, second, ..] = &self.sides[..] {
+            headings.push(format!("{} / {}", first.name, second.name));
+        }
+        let mut text = format!("\n| range | {} |\n|---|{}\n", headings.join(" | "), "---:|".repeat(headings.len()));
+        for row in 0..self.rows.len() {
+            let mut cells = Vec::from_iter(self.sides.iter().map(|side| range(side.values[row].iter().copied())));
+            if let [first, second, ..] = &self.sides[..] {
+                let rounds = first.values[row].iter().zip(&second.values[row]);
+                cells.push(range(rounds.map(|(&value, &by)| Some(value? / by?))));
+            }
+            let _ = writeln!(text, "| {} | {} |", self.row(row), cells.join(" | "));
+        }
+        text
+    }
+
     /// The report as JSON, including each round's values.
     pub fn json(&self) -> Value {
         let sides: serde_json::Map<String, Value> = self
@@ -262,6 +281,14 @@ impl Report {
         let written = std::fs::create_dir_all(folder).and_then(|()| std::fs::write(file, text));
         written.map_err(|error| format!("cannot write {}: {error}", file.display()))
     }
+}
+
+/// As in `4.00–5.20`, or one number if both ends look the same.
+fn range(values: impl Iterator<Item = Option<f64>> + Clone) -> String {
+    let values = values.flatten().filter(|value| value.is_finite());
+    let lowest = shown(values.clone().reduce(f64::min));
+    let highest = shown(values.reduce(f64::max));
+    if lowest == highest { lowest } else { format!("{lowest}–{highest}") }
 }
 
 /// Rounds a limit such as 1/6 for display.

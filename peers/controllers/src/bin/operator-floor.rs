@@ -4,6 +4,7 @@
 //! it runs until it is terminated.
 
 use informer_controller_sides::{APPS, NAMESPACE, Result, connect};
+use informer_peers::operator::WORKERS;
 use informer_tokio::prelude::*;
 use informer_tokio::{LossyObjectMeta, Operation, Verb};
 use serde::Deserialize;
@@ -15,7 +16,6 @@ use tokio::time::{Instant, sleep_until};
 
 const DEPLOYMENTS: Resource = Resource::namespaced("apps", "v1", "deployments", "Deployment");
 const SERVICES: Resource = Resource::namespaced("", "v1", "services", "Service");
-const WORKERS: usize = 4;
 const MERGE: &str = "application/merge-patch+json";
 const APPLY: &str = "application/apply-patch+yaml";
 const REVISION: &str = "1.0.0";

@@ -12,6 +12,9 @@ const IDLE: Duration = Duration::from_secs(3);
 const IDLE_CPU_S: f64 = 0.05;
 /// More than this means that the controller manager is still changing the children.
 const IDLE_SERVER_CPU_S: f64 = 0.6;
+/// No Pod starts here, so the example never stops listing them. These allow for one list and its reconciles.
+const POD_LIST_CPU_S: f64 = 0.005;
+const POD_LIST_SERVER_CPU_S: f64 = 0.02;
 
 /// Returns the requests and the CPU time since the server started, including failed ones.
 ///
@@ -31,6 +34,10 @@ pub(crate) async fn requests(client: &Client) -> Result<Usage> {
             ("apps", "deployments") if label("subresource=") == "status" => continue,
             ("example.com", "apps") | ("apps", "deployments") | ("", "services" | "secrets") => &mut usage.writes,
             ("events.k8s.io", "events") => &mut usage.events,
+            ("", "pods") if label("verb=") == "LIST" => {
+                usage.pod_lists += count.parse::<f64>()?;
+                continue;
+            }
             _ => continue,
         };
         match label("verb=") {
@@ -48,10 +55,13 @@ pub(crate) async fn wait_until_idle(client: &Client, operator: &mut Operator) ->
     let mut last = totals(client, operator).await?;
     loop {
         tokio::time::sleep(IDLE).await;
-        operator.check("it became idle")?;
         let now = totals(client, operator).await?;
         let used = since(last, now);
-        if used.writes + used.events == 0.0 && used.cpu_s <= IDLE_CPU_S && used.server_cpu_s <= IDLE_SERVER_CPU_S {
+        operator.check(&format!("it became idle; its last {IDLE:?} had {used:?}"))?;
+        if used.writes + used.events == 0.0
+            && used.cpu_s <= IDLE_CPU_S + used.pod_lists * POD_LIST_CPU_S
+            && used.server_cpu_s <= IDLE_SERVER_CPU_S + used.pod_lists * POD_LIST_SERVER_CPU_S
+        {
             return Ok(now);
         }
         last = now;
@@ -71,6 +81,7 @@ pub(crate) fn since(before: Usage, now: Usage) -> Usage {
         writes: now.writes - before.writes,
         events: now.events - before.events,
         reads: now.reads - before.reads,
+        pod_lists: now.pod_lists - before.pod_lists,
         server_cpu_s: now.server_cpu_s - before.server_cpu_s,
     }
 }

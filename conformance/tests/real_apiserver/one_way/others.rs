@@ -21,7 +21,7 @@ async fn reconcile(db: Obj<Db>, cx: Context<Db>) -> Result<End, ReconcileError> 
 fn operator(site: &Site) -> Operator {
     let hour = Duration::from_secs(3600);
     site.operator().controller(move |dbs| {
-        declare(dbs).limiter(informer_core::queue::Limiter::exponential(hour, hour)).reconcile(reconcile)
+        declare(dbs).rate_limiter(informer_core::queue::Limiter::exponential(hour, hour).into()).reconcile(reconcile)
     })
 }
 

@@ -32,7 +32,8 @@ async fn main() -> Result {
     let operator = Operator::new(&name(), "1")
         .options(move |options| options.factory(factory()).sync_timeout(Duration::from_secs(600)))
         .controller(|services| services.manages_kind::<Secret>().reconcile(reconcile));
-    Ok(operator.manager(connect()?)?.run().await?)
+    operator.manager(connect()?)?.run().await?;
+    Err("the operator has stopped before its first reconcile".into())
 }
 
 async fn reconcile(service: Obj<Service>, cx: Context<Service>) -> std::result::Result<End, ReconcileError> {

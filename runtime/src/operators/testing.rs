@@ -114,8 +114,7 @@ impl Probe {
 
     /// False if the informer's filter rejects the object that `json` returns.
     pub fn keeps(&self, json: impl FnOnce() -> String) -> bool {
-        let Some(filter) = self.cache.filter() else { return true };
-        crate::guard::call(|| filter.keeps_json(json().as_bytes())).unwrap_or(true)
+        self.cache.filter().is_none_or(|it| crate::guard::call(|| it.keeps_json(json().as_bytes())).unwrap_or(true))
     }
 
     /// The newest version that the cache has received of each key.

@@ -37,6 +37,7 @@ mod retention;
 mod rollout;
 mod rollout_reports;
 mod rules;
+mod skipped;
 mod state;
 mod status;
 mod volumes;

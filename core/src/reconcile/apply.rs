@@ -90,7 +90,7 @@ impl<'a> ApplyChild<'a> {
         let kind = caches.kind(id.kind);
         admit(machine, &id, &desired)?;
         let mode = match machine.run.is_plan {
-            _ if !is_parent_alive || parent.is_terminating => ApplyMode::ReadOnly,
+            _ if !is_parent_alive || machine.is_leaving() => ApplyMode::ReadOnly,
             true => ApplyMode::Plan,
             false => ApplyMode::Write,
         };

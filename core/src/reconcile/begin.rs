@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! SavingReport ─► Rereading ─┬─► ReadingSchemas ─► AddingFinalizer ─► RetiringFinalizers ─► ReadingNotes ─► RestoringNotes
-//!                            └─ being deleted ─► FindingFinalizers ─► ReportingFinalizers
+//!                            └─ being deleted, or not a member ─► FindingFinalizers ─► ReportingFinalizers
 //! ```
 //!
 //! Each state sends a request only if one is needed.
@@ -65,7 +65,14 @@ enum State<'a> {
 
 impl<'a> Begin<'a> {
     /// Begins the reconcile of `cached`.
-    pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached) -> Result<Self, Failure> {
+    pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached, is_member: bool) -> Result<Self, Failure> {
+        if !is_member {
+            machine.run.is_excluded = true;
+            machine.run.task = Task::Release;
+            if let Some(fleet) = machine.caches.fleet() {
+                fleet.with_slots(&mut |slots, _| slots.forget(&machine.parent.key));
+            }
+        }
         let mut begin = Begin { cached, newer: None, state: State::Done };
         begin.state = begin.save_earlier_report(machine)?;
         Ok(begin)
@@ -106,14 +113,17 @@ impl<'a> Begin<'a> {
     }
 
     fn choose_task(&mut self, machine: &mut Machine<'_>) -> State<'a> {
-        if !machine.parent.is_terminating {
+        if !machine.is_leaving() {
+            machine.memory.cleanup_since = None;
             // After a restart, a child without a status would otherwise not be ready until it is applied.
             return machine.read_schemas(|_, kind| !kind.is_absent(), State::ReadingSchemas);
         }
         machine.memory.created.observe(machine.parent);
         let cached = self.cached.finalizers();
         // A transform may have dropped the list. The cache may also still show a finalizer that was removed.
-        if machine.rules.policy.finalizers().any(|own| cached.is_empty() || cached.contains(&own.as_str())) {
+        let may_be_hidden = cached.is_empty() && machine.parent.is_terminating;
+        let has_cleanup = machine.rules.policy.finalizers().any(|own| may_be_hidden || cached.contains(&own.as_str()));
+        if has_cleanup && !machine.run.is_plan {
             return machine.send(Request::ReadParent, State::FindingFinalizers);
         }
         self.report_finalizers(machine, &cached)
@@ -133,6 +143,9 @@ impl<'a> Begin<'a> {
 
     /// Nothing reconciles this parent any more, so it must not look healthy.
     fn report_finalizers(&self, machine: &mut Machine<'_>, others: &[&str]) -> State<'a> {
+        if !machine.parent.is_terminating {
+            return State::Done;
+        }
         machine.run.task = Task::Nothing;
         if others.is_empty() {
             return State::Done;
@@ -174,7 +187,7 @@ impl<'a> Begin<'a> {
         let function = match machine.run.task {
             Task::Reconcile => Function::Reconciler,
             Task::Cleanup(_) if machine.rules.policy.finalizer.is_some() => Function::Cleanup,
-            Task::Cleanup(_) | Task::Nothing => {
+            Task::Cleanup(_) | Task::Release | Task::Nothing => {
                 machine.run.returned(End::complete());
                 return Ok(None);
             }
@@ -235,6 +248,10 @@ impl Procedure for Begin<'_> {
                 }
                 State::RestoringNotes => ready!(machine.response()).map(|_| State::Done)?,
                 State::FindingFinalizers => match ready!(machine.stored_parent())? {
+                    // Unlike a deletion, leaving can be taken back.
+                    Some(live) if !parent.is_terminating && parent.confirm(&live).is_none() => {
+                        Err(machine.parent_changed())?
+                    }
                     Some(live) => self.finalizers_found(machine, to_object(machine, &live)?),
                     None => self.report_finalizers(machine, &[]),
                 },

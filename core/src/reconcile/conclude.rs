@@ -4,7 +4,7 @@
 //! Complete ──────────────────► Pruning ───┐
 //! AwaitingRollout ───────────► Restoring ─┼─► ReadingRecord ─► Diagnosing ─► Publishing ─► verdict
 //! Waiting, Paused or Failed ─► Ending ────┘
-//! a cleanup that is complete or given up ─► Warning ─► RemovingFinalizers ─► done
+//! a cleanup that is complete or given up ─► Releasing ─► Warning ─► RemovingFinalizers ─► done
 //! ```
 //!
 //! The status comes last, because its `Ready` shows the rollout that a parent was ready.
@@ -44,7 +44,8 @@ enum State<'a> {
     Pruning(Option<Prune>),
     Restoring(Option<RestoreChildren>),
     Ending(Option<AskRollout>),
-    /// Holds the parent whose finalizers are removed next.
+    /// These two hold the parent whose finalizers are removed next.
+    Releasing(Prune, Obj<DynamicObject>),
     Warning(Obj<DynamicObject>),
     RemovingFinalizers,
     /// These two hold the readiness of the children.
@@ -60,7 +61,9 @@ impl<'a> Conclude<'a> {
         let mut this = Conclude { cached, conclusion: decide(machine, verdict.clone()), state: State::Done(verdict) };
         let state = match (&machine.run.task, &this.conclusion) {
             (Task::Nothing, _) => return this,
-            (Task::Cleanup(parent), _) => this.end_cleanup(parent.clone(), machine),
+            (Task::Cleanup(parent), _) => this.release(parent.clone(), machine),
+            (Task::Release, Conclusion::Complete(_)) => Prune::release(machine).map(Some).map(State::Pruning),
+            (Task::Release, _) => Ok(State::Ending(None)),
             (_, Conclusion::Complete(_)) => {
                 check_late_call(machine).and_then(|()| Prune::unwanted_children(machine)).map(State::Pruning)
             }
@@ -77,13 +80,25 @@ impl<'a> Conclude<'a> {
         this
     }
 
-    /// Goes on to remove the finalizers if the cleanup is complete or past its deadline.
-    fn end_cleanup(&self, parent: Obj<DynamicObject>, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
+    fn after_cleanup(&self, parent: &Obj<DynamicObject>, machine: &Machine<'_>) -> Result<AfterCleanup, Failure> {
         let deleted_at = parent.to_json()?["metadata"]["deletionTimestamp"].as_str().and_then(rfc3339_seconds);
         let deleted_for = deleted_at.map(|at| machine.clocks.unix.saturating_sub(Duration::from_secs(at)));
         let tried_for = machine.memory.cleanup_since.map(|since| machine.clocks.now.since(since)).unwrap_or_default();
         let deadline = machine.rules.policy.cleanup_deadline;
-        Ok(match self.conclusion.after_cleanup(deadline, deleted_for.unwrap_or_default(), tried_for) {
+        Ok(self.conclusion.after_cleanup(deadline, deleted_for.unwrap_or(tried_for), tried_for))
+    }
+
+    /// Starts the library's own part of a cleanup, unless that of the user has to run again.
+    fn release(&self, parent: Obj<DynamicObject>, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
+        if matches!(self.after_cleanup(&parent, machine)?, AfterCleanup::Wait(_)) {
+            return self.end_cleanup(parent, machine);
+        }
+        Ok(State::Releasing(Prune::release(machine)?, parent))
+    }
+
+    /// Goes on to remove the finalizers if the cleanup is complete or past its deadline.
+    fn end_cleanup(&self, parent: Obj<DynamicObject>, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
+        Ok(match self.after_cleanup(&parent, machine)? {
             AfterCleanup::RemoveFinalizer => State::Warning(parent),
             AfterCleanup::GiveUp(message) => {
                 let warning = Request::Warn { reason: "CleanupAbandoned".into(), action: "Cleanup", message };
@@ -100,11 +115,7 @@ impl<'a> Conclude<'a> {
     fn publish(&mut self, machine: &mut Machine<'_>, result: Result<(), Failure>) -> State<'a> {
         let children = result.and_then(|()| self.conclusion.needs_children().then(|| machine.readiness()).transpose());
         let children = children.unwrap_or_else(|failure| {
-            let failure = machine.run.fail(failure);
-            // The reconciler's own failure matters more.
-            if !matches!(self.conclusion, Conclusion::Failed(_)) {
-                self.conclusion = decide(machine, Verdict::Retry(failure.to_string()));
-            }
+            self.fail(machine, failure);
             self.conclusion.needs_children().then(|| machine.readiness().ok()).flatten()
         });
         let failing_since = machine.memory.failing_since.take();
@@ -118,10 +129,21 @@ impl<'a> Conclude<'a> {
                 machine.memory.failing_since = failing_since.or(Some(machine.clocks.now));
             }
         }
+        if machine.run.is_excluded {
+            return State::Diagnosing(None, None);
+        }
         if Volumes::needs_stored_record(machine, self.cached) {
             return machine.send(Request::ReadParent, State::ReadingRecord(children));
         }
         self.diagnose(machine, children)
+    }
+
+    fn fail(&mut self, machine: &mut Machine<'_>, failure: Failure) {
+        let failure = machine.run.fail(failure);
+        // The reconciler's own failure matters more.
+        if !matches!(self.conclusion, Conclusion::Failed(_)) {
+            self.conclusion = decide(machine, Verdict::Retry(failure.to_string()));
+        }
     }
 
     fn diagnose(&self, machine: &mut Machine<'_>, children: Option<Readiness>) -> State<'a> {
@@ -138,6 +160,14 @@ impl Procedure for Conclude<'_> {
                 State::Pruning(prune) => ready!(prune.advance(machine)),
                 State::Restoring(restore) => ready!(restore.advance(machine)),
                 State::Ending(rollout) => ready!(rollout.advance(machine)).map(drop),
+                State::Releasing(prune, parent) => {
+                    let parent = parent.clone();
+                    if let Err(failure) = ready!(prune.advance(machine)) {
+                        self.fail(machine, failure);
+                    }
+                    self.state = self.end_cleanup(parent, machine)?;
+                    continue;
+                }
                 State::Warning(parent) => {
                     ready!(machine.response())?;
                     let names = machine.rules.policy.finalizers().cloned().collect();
@@ -146,8 +176,9 @@ impl Procedure for Conclude<'_> {
                     continue;
                 }
                 State::RemovingFinalizers => match ready!(machine.response()) {
-                    Ok(_) => return Poll::Ready(Ok(Verdict::Done)),
-                    Err(failure) => Err(failure),
+                    Ok(_) if machine.parent.is_terminating => return Poll::Ready(Ok(Verdict::Done)),
+                    // A parent that stays gets what the cleanup has reported.
+                    result => result.map(drop),
                 },
                 State::ReadingRecord(children) => {
                     let mut parent = ready!(machine.stored_parent())?.unwrap_or_default();

@@ -184,6 +184,11 @@ impl<'a> Machine<'a> {
         Poll::Ready(live.and_then(|live| self.parent.confirm(&live)).ok_or_else(|| self.parent_changed()))
     }
 
+    /// True if the parent is being deleted, or is not a member.
+    pub(super) fn is_leaving(&self) -> bool {
+        self.parent.is_terminating || self.run.is_excluded
+    }
+
     pub(super) fn parent_changed(&self) -> Failure {
         Failure::TryAgain(format!("{} has changed on the server, so no child was deleted or adopted", self.parent.key))
     }

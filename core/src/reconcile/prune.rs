@@ -8,7 +8,7 @@
 //! ```
 
 use super::caches::{ChildRef, Unwanted};
-use super::children::{Pruning, is_same_resource};
+use super::children::{Children, Pruning, is_same_resource};
 use super::claims::FindVolumes;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request};
@@ -38,6 +38,7 @@ pub struct Prune {
     conflicts: u32,
     /// A child that a finalizer or grace period holds.
     terminating: Option<ChildRef>,
+    awaits_deletions: bool,
     failure: Option<Failure>,
 }
 
@@ -64,26 +65,34 @@ impl Prune {
         if machine.parent.is_terminating || machine.run.awaits_rollout() {
             return Ok(None);
         }
-        Prune::start(machine, None).map(Some)
+        candidates(machine).and_then(|candidates| Prune::start(machine, candidates)).map(Some)
     }
 
     /// Starts a call of `delete_children`.
     pub fn all_children(machine: &mut Machine<'_>) -> Result<Self, Failure> {
-        let Some(parent) = machine.parent.confirm_deletion() else {
+        if !machine.is_leaving() {
             return Err(Failure::Refused(format!("{} is not being deleted; use prune_children", machine.parent.key)));
-        };
+        }
         machine.run.children.stated.clear();
-        Prune::start(machine, Some(parent))
+        let candidates = candidates(machine)?;
+        Ok(Prune { awaits_deletions: true, ..Prune::start(machine, candidates)? })
     }
 
-    fn start(machine: &mut Machine<'_>, parent: Option<ConfirmedParent>) -> Result<Self, Failure> {
+    /// Takes back what a leaving parent has applied, except for what the garbage collector is going to delete.
+    pub(super) fn release(machine: &mut Machine<'_>) -> Result<Self, Failure> {
+        machine.run.children = Children::default();
+        let candidates = if machine.parent.is_terminating { VecDeque::new() } else { candidates(machine)? };
+        Prune::start(machine, candidates)
+    }
+
+    fn start(machine: &mut Machine<'_>, candidates: VecDeque<PruneCandidate>) -> Result<Self, Failure> {
         if machine.run.children.unfinished_calls > 0 {
             return Err(Failure::Refused(not_pruned(machine, "a call of apply_child has failed, or was not awaited")));
         }
         machine.run.children.pruning = Pruning::Begun;
-        let candidates = candidates(machine)?;
+        let parent = machine.parent.confirm_deletion();
         let state = examine(machine, &candidates, 0)?;
-        Ok(Prune { candidates, state, parent, conflicts: 0, terminating: None, failure: None })
+        Ok(Prune { candidates, state, parent, conflicts: 0, terminating: None, awaits_deletions: false, failure: None })
     }
 
     /// Sends the request for the first candidate that needs one. An object that is no longer ours counts as gone.
@@ -109,7 +118,7 @@ impl Prune {
         }
         match (self.failure.take(), &self.terminating) {
             (Some(failure), _) => Err(failure),
-            (None, _) if !machine.parent.is_terminating => self.remove_notes(machine),
+            (None, _) if !machine.parent.is_terminating && !self.awaits_deletions => self.remove_notes(machine),
             (None, None) => Ok(State::Ending(None)),
             (None, Some(id)) => {
                 let kind = &machine.caches.resource(id).kind;
@@ -214,7 +223,7 @@ impl Procedure for Prune {
                 State::RemovingNotes => {
                     ready!(machine.response())?;
                     machine.run.children.pruning = Pruning::Finished;
-                    State::Ending(AskRollout::end_complete(machine)?)
+                    State::Ending(if machine.run.is_excluded { None } else { AskRollout::end_complete(machine)? })
                 }
                 State::Ending(rollout) => return rollout.advance(machine).map_ok(drop),
             };
@@ -259,7 +268,7 @@ fn examine(machine: &mut Machine<'_>, candidates: &VecDeque<PruneCandidate>, fir
         machine.memory.child(&candidate.id).spared = Some(spared.into());
     }
     // Also for a child that is going to be retained, so that a release which has forgotten it stops at the first parents.
-    if candidates.iter().any(PruneCandidate::is_deletion) {
+    if candidates.iter().any(PruneCandidate::is_deletion) && !machine.run.is_excluded {
         return AskRollout::require_slot(machine, RolloutEvent::Prune).map(State::Gating);
     }
     Ok(State::Gating(None))

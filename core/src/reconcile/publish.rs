@@ -171,7 +171,7 @@ impl Procedure for Publish<'_> {
 }
 
 fn shows_ready(machine: &Machine<'_>) -> bool {
-    machine.rules.writes_ready() && machine.memory.ready != ReadyOwner::Foreign
+    machine.rules.writes_ready() && machine.memory.ready != ReadyOwner::Foreign && !machine.run.is_excluded
 }
 
 /// Keeps the stored message in `ready` if only a child's progress has changed, and schedules the run that writes it.

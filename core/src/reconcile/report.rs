@@ -74,7 +74,8 @@ impl<'a> WriteReport<'a> {
 
     /// `Ready` and its notes, if they are written.
     fn conditions(&self, machine: &Machine<'_>) -> Result<Vec<Condition>, Failure> {
-        let Some(ready) = self.ready.clone().filter(|_| machine.rules.writes_ready()) else { return Ok(Vec::new()) };
+        let is_written = machine.rules.writes_ready() && !machine.run.is_excluded;
+        let Some(ready) = self.ready.clone().filter(|_| is_written) else { return Ok(Vec::new()) };
         let ready_type = machine.rules.ready_type();
         let ready = self.report.dropped().override_ready(ready);
         let objection = self.report.objection(ready_type).filter(|_| ready.is_true());

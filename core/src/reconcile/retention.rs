@@ -61,7 +61,11 @@ pub(super) fn retain(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneC
         };
         let name = candidate.id.key.name();
         let message = format!("{} {name} is no longer applied, and was kept because {why}", resource.kind);
-        machine.notify(Notice::PlanIncomplete(message.clone()));
+        if !machine.run.is_excluded {
+            machine.notify(Notice::PlanIncomplete(message.clone()));
+        } else if machine.memory.warnings.admit(machine.clocks.now, "LeftoverChild", &message) {
+            machine.notify(Notice::Mistake(format!("{} is not a member: {message}", machine.parent.key)));
+        }
         machine.run.children.leftover.get_or_insert(message);
     }
     Ok(())

@@ -20,6 +20,8 @@ use serde_json::Value;
 #[derive(Default)]
 pub struct Reconcile {
     pub(super) task: Task,
+    /// `Controller::only` rejects the parent, so it gets no `Ready` and has no part in the rollout.
+    pub(super) is_excluded: bool,
     pub(super) children: Children,
     pub(super) turn: Turn,
     /// The status fields and conditions from `cx.report`.
@@ -46,6 +48,8 @@ pub(super) enum Task {
     Reconcile,
     /// Holds the parent on the server before the cleanup.
     Cleanup(Obj<DynamicObject>),
+    /// The parent is not a member, and needs no cleanup. Any children that it still has are pruned.
+    Release,
     /// The parent is being deleted, and has none of the controller's finalizers.
     Nothing,
 }

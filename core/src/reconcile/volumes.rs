@@ -90,7 +90,7 @@ impl Volumes {
 
     /// Decides what to write and to record. A deleted claim hides the reconciler's own failure, and a new password does not.
     pub(super) fn report(machine: &mut Machine<'_>, cached: &dyn Cached, has_failed: bool) -> DataReport {
-        if !watches_claims(machine) || machine.parent.is_terminating {
+        if !watches_claims(machine) || machine.is_leaving() {
             return DataReport::default();
         }
         let volumes = Volumes::of(machine);

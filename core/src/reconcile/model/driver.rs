@@ -29,7 +29,7 @@ pub(super) fn reconcile(world: &mut World) -> Result<Verdict, Crash> {
     let parent = &Parent::new(&cached, MANAGER.into()).unwrap();
     let mut driver =
         Driver { world, caches, parent, run: Reconcile::new(Some(caches), false), traffic: Traffic::default() };
-    let result = match driver.drive(|machine| Begin::start(machine, &cached))? {
+    let result = match driver.drive(|machine| Begin::start(machine, &cached, true))? {
         Ok(Some(begun)) if begun.function == Function::Cleanup => driver.cleanup()?,
         Ok(Some(begun)) => driver.reconciler(&begun.newer.as_ref().unwrap_or(&cached).to_json().unwrap())?,
         Ok(None) => Ok(End::complete()),

@@ -27,6 +27,21 @@ macro_rules! __reconciler {
             }
 
             impl<T: Object + Serialize> Controller<T> {
+                /// Reconciles only the parents for which `is_member` is true. The others get no finalizer, status or Event.
+                ///
+                /// When a parent stops being a member, its [cleanup](Reconciler::finalizer) runs, its children are pruned
+                /// unless they hold data, and the finalizer is removed. So two installations with different members need
+                /// different field managers and finalizers. `is_member` must be quick, and depend only on the parent.
+                ///
+                /// # Panics
+                ///
+                /// When the controller is started without [`reconcile`](Self::reconcile).
+                #[must_use]
+                pub fn only(mut self, is_member: impl Fn(&Obj<T>) -> bool + Send + Sync + 'static) -> Self {
+                    self.builder = self.builder.only(is_member);
+                    self
+                }
+
                 /// Sets the reconciler. It receives each parent that is not being deleted, applies its children, and returns how
                 /// it has [ended](End). The library then prunes, and writes the status.
                 ///
@@ -38,7 +53,7 @@ macro_rules! __reconciler {
                     reconciler: impl Fn(Obj<T>, Context<T>) -> $crate::__reconciler!(@returns $($Fut)?) + Send + Sync + 'static,
                 ) -> Reconciler<T> {
                     let resource = self.handle.resource().clone();
-                    let functions = Functions { resource, reconciler: erase(reconciler), cleanup: None };
+                    let functions = Functions::new(&self.builder, resource, erase(reconciler));
                     let policy = Policy { ready_type: Some("Ready".into()), ..Policy::default() };
                     Reconciler { controller: self, policy, functions }
                 }

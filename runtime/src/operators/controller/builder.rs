@@ -9,19 +9,21 @@ use super::workers::RECONCILER_DEADLINE;
 use crate::factory::FactoryCore;
 use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
-use crate::informer::{InformerHandle, InformerSpec};
+use crate::informer::{AnyCache, InformerHandle, InformerSpec};
 use crate::reconcile::fleet::Fleet;
 use crate::reconcile::read_source::ReadSource;
+use crate::reconcile::run::Membership;
 use crate::sync::Arc;
 use crate::workqueue::RateLimiter;
 use informer_core::__private::decode::probe;
 use informer_core::__private::reconcile::Policy;
 use informer_core::__private::rollout::RolloutRules;
-use informer_core::controller::{Mapper, Predicate, Readiness, Rollout};
+use informer_core::controller::{Mapper, Predicate, Readiness, Rollout, itself};
+use informer_core::listener::Notification;
 use informer_core::operator::Need;
 use informer_core::queue::Limiter;
 use informer_core::time::Duration;
-use informer_core::{Key, Object, Resource};
+use informer_core::{Key, Obj, Object, Resource};
 use serde::Serialize;
 use serde_json::Value;
 use settings::{OWN_WRITES_TIMEOUT, PlannedSource, Primary, Settings};
@@ -31,6 +33,7 @@ use std::collections::BTreeSet;
 pub struct ControllerBuilder<T> {
     primary: InformerHandle<T>,
     predicates: Predicates<T>,
+    pub(crate) only: Option<Membership<T>>,
     rollout: Option<PlannedRollout<T>>,
     settings: Settings,
 }
@@ -39,14 +42,14 @@ pub struct ControllerBuilder<T> {
 struct PlannedRollout<T> {
     settings: Rollout,
     /// [`Fleet::new`], which needs the bound `T: Serialize` that `build` lacks.
-    new_fleet: fn(&InformerHandle<T>, RolloutRules) -> Fleet,
+    new_fleet: fn(&InformerHandle<T>, RolloutRules, Option<Membership<T>>) -> Fleet,
 }
 
 impl<T: Object> ControllerBuilder<T> {
     /// A controller for the objects in `primary`.
     pub fn new(primary: InformerHandle<T>) -> Self {
         let settings = Settings::new(primary.resource());
-        ControllerBuilder { primary, predicates: Vec::new(), rollout: None, settings }
+        ControllerBuilder { primary, predicates: Vec::new(), only: None, rollout: None, settings }
     }
 
     /// Sets the name in logs and metrics.
@@ -58,6 +61,13 @@ impl<T: Object> ControllerBuilder<T> {
     /// Adds a predicate on the primary objects. All of them must pass.
     pub fn when(mut self, predicate: impl Predicate<T>) -> Self {
         self.predicates.push(Quiet::new(Box::new(predicate)));
+        self
+    }
+
+    /// Limits the controller to the parents that pass this test and all earlier ones.
+    pub fn only(mut self, is_member: impl Fn(&Obj<T>) -> bool + Send + Sync + 'static) -> Self {
+        let earlier = self.only.take();
+        self.only = Some(Arc::new(move |it| earlier.as_ref().is_none_or(|earlier| earlier(it)) && is_member(it)));
         self
     }
 
@@ -260,6 +270,20 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Makes the library end each reconcile, and turns on what has not been set.
     pub(crate) fn with_policy(mut self, mut policy: Policy) -> Self {
+        let hides_parents = !self.predicates.iter().all(|predicate| predicate.only_filters_updates());
+        if policy.finalizer.is_some() && (hides_parents || self.primary.0.scope().label_selector.is_some()) {
+            tracing::warn!(
+                "controller {}: a parent that leaves its selector or `when` keeps the finalizer, and cannot be deleted \
+                 unless another installation takes it over; to let parents opt out, use Controller::only",
+                self.settings.name
+            );
+        }
+        // A predicate such as `generation_changed` would hide that a parent has joined or left.
+        if let Some(only) = self.only.clone().filter(|_| !hides_parents && !self.predicates.is_empty()) {
+            let flips = move |event: &Notification<T>| event.old().is_some_and(|old| only(old) != only(event.object()));
+            let primary = self.primary.clone();
+            self = self.watches_when(&primary, flips, itself());
+        }
         policy.owns_condition |= self.settings.has_own_kind;
         self.settings.own_writes_timeout.get_or_insert(OWN_WRITES_TIMEOUT);
         self.settings.deadline.get_or_insert(RECONCILER_DEADLINE);
@@ -280,13 +304,14 @@ impl<T: Object> ControllerBuilder<T> {
 
     /// Adds the sources. The caller runs the loops, and the workers on the core, which ends with its factory.
     pub fn build(self, factory: &FactoryCore) -> (Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>) {
-        let ControllerBuilder { primary: informer, predicates, rollout, settings } = self;
+        let ControllerBuilder { primary: informer, predicates, only, rollout, settings } = self;
+        assert!(only.is_none() || settings.policy.is_some(), "Controller::only needs Controller::reconcile");
         let mut fleet = None;
         if let Some(rollout) = rollout
             && settings.needs_operator_state(factory)
         {
             let rules = RolloutRules::new(rollout.settings, settings.policy.is_some());
-            fleet = Some((rollout.new_fleet)(&informer, rules));
+            fleet = Some((rollout.new_fleet)(&informer, rules, only));
         }
         let predicates = Arc::new(predicates);
         let reconcile_undecodable = settings.reconcile_undecodable;

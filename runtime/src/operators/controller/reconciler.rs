@@ -1,5 +1,6 @@
 //! The generic shell of a reconciler that returns an [`End`].
 
+use super::builder::ControllerBuilder;
 use super::context::Context;
 use super::running::ControllerCore;
 use super::scope::ReconcileScope;
@@ -7,7 +8,7 @@ use crate::api::adapter::Verbs;
 use crate::error::Error;
 use crate::guard;
 use crate::reconcile::SendRequest;
-use crate::reconcile::run::{ActiveRun, AnyParent};
+use crate::reconcile::run::{ActiveRun, AnyParent, Membership};
 use crate::reconcile::session::Session;
 use crate::sync::Arc;
 use informer_core::__private::decode::decode_parent;
@@ -28,6 +29,7 @@ pub type UserFunction<T> = Box<dyn Fn(Obj<T>, Context<T>) -> UserFuture<End> + S
 pub struct Functions<T> {
     /// The resource of the parents.
     pub resource: Resource,
+    only: Option<Membership<T>>,
     /// Runs for a parent that is not being deleted.
     pub reconciler: UserFunction<T>,
     /// Runs for a parent that is being deleted, while it has the finalizer.
@@ -41,17 +43,29 @@ pub(super) type Concluding = Pin<Box<dyn Future<Output = Verdict> + Send>>;
 type Invoke = Box<dyn FnOnce(Begun) -> UserFuture<End> + Send>;
 
 impl<T: Object + Serialize> Functions<T> {
+    /// The functions of a controller without a cleanup.
+    pub fn new(builder: &ControllerBuilder<T>, resource: Resource, reconciler: UserFunction<T>) -> Self {
+        Functions { resource, only: builder.only.clone(), reconciler, cleanup: None }
+    }
+
     /// Reconciles `key`. The controller concludes the run afterwards.
     pub fn reconcile(self: &Arc<Self>, key: &Key, cx: Context<T>, client: Arc<dyn SendRequest>) -> UserFuture<Outcome> {
         let scope = cx.scope.clone().expect("a controller's context has a scope");
         let parent = match cx.lookup(key) {
             Lookup::Present(parent) => parent,
             Lookup::Gone => return done(),
+            // Only the finalizer can show that it has been a member.
+            Lookup::Undecodable(object)
+                if self.only.is_some() && !has_finalizer(&scope, &object.metadata().finalizers) =>
+            {
+                return done();
+            }
             Lookup::Undecodable(object) => return fail_undecodable(scope, client, object.error().into()),
         };
         let cached = Arc::new(parent.clone());
         let functions = Arc::clone(self);
-        reconcile(scope, client, cached, Box::new(move |begun| functions.invoke(begun, parent, cx)))
+        let is_member = self.only.as_ref().is_none_or(|only| only(&parent));
+        reconcile(scope, client, cached, is_member, Box::new(move |begun| functions.invoke(begun, parent, cx)))
     }
 
     fn invoke(&self, begun: Begun, cached: Obj<T>, cx: Context<T>) -> UserFuture<End> {
@@ -75,6 +89,10 @@ impl<T: Object + Serialize> Functions<T> {
     }
 }
 
+fn has_finalizer(scope: &ReconcileScope, present: &[String]) -> bool {
+    scope.state().is_some_and(|state| state.rules.policy.finalizers().any(|own| present.contains(own)))
+}
+
 /// Makes the controller conclude this reconcile, however its function ends.
 fn activate(
     scope: &ReconcileScope,
@@ -94,10 +112,13 @@ fn reconcile(
     scope: Arc<ReconcileScope>,
     client: Arc<dyn SendRequest>,
     parent: Arc<dyn AnyParent>,
+    is_member: bool,
     invoke: Invoke,
 ) -> UserFuture<Outcome> {
     Box::pin(async move {
-        let begun = activate(&scope, client, parent.clone())?.drive(|machine| Begin::start(machine, &*parent)).await?;
+        let begun = activate(&scope, client, parent.clone())?
+            .drive(|machine| Begin::start(machine, &*parent, is_member))
+            .await?;
         if let Some(begun) = begun {
             let end = invoke(begun).await?;
             scope.run.machine.lock().returned(end);

@@ -1,7 +1,7 @@
 //! [`Fleet`]: the parents of a controller's rollout, counted from an index of its cache.
 
 use super::kinds::ChildKind;
-use super::run::AnyParent;
+use super::run::{AnyParent, Membership};
 use crate::cache::lister::{Index, Lister};
 use crate::clock::system_wall_clock;
 use crate::informer::InformerHandle;
@@ -74,12 +74,19 @@ impl<T: Object + Serialize> Parents for Indexed<T> {
 }
 
 impl Fleet {
-    pub(crate) fn new<T: Object + Serialize>(informer: &InformerHandle<T>, rules: RolloutRules) -> Self {
+    pub(crate) fn new<T: Object + Serialize>(
+        informer: &InformerHandle<T>,
+        rules: RolloutRules,
+        only: Option<Membership<T>>,
+    ) -> Self {
         let name =
             format!("informer:rollout:{}:{}:{:?}", rules.condition_type(), rules.revision(), rules.repair_timeout());
+        // Controllers with different members must not share the index.
+        let name = only.as_ref().map_or(name.clone(), |only| format!("{name}:{only:p}"));
         let indexing = rules.clone();
         let values = move |parent: &Obj<T>| {
-            if parent.metadata().is_terminating() {
+            let is_leaving = parent.metadata().is_terminating() || only.as_ref().is_some_and(|only| !only(parent));
+            if is_leaving {
                 Vec::new()
             } else {
                 indexing.index_values(&parent.masked(ROLLOUT_FIELDS).unwrap_or_default())

@@ -61,6 +61,9 @@ impl RunState {
     }
 }
 
+/// The argument of `Controller::only`.
+pub(crate) type Membership<T> = Arc<dyn Fn(&Obj<T>) -> bool + Send + Sync>;
+
 /// A parent of any type.
 pub(crate) trait Describe: Send + Sync {
     fn describe(&self, run: &RunState, manager: &Arc<str>) -> Result<Arc<Parent>, OwnerError>;

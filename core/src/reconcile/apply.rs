@@ -15,9 +15,10 @@ use super::repairs::ReplaceStuckPod;
 use super::rollout::AskRollout;
 use super::rollout_reports::warn_of_unstaged_change;
 use super::volumes::note_generation;
+use crate::controller::ending::WAITING_INTERVAL;
 use crate::operator::children::{Alteration, Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest};
 use crate::operator::children::{ApplyResponse, ApplyStep, CacheEntry, Child, ChildObject, Desired, Parent};
-use crate::operator::children::{PERMISSION, PatchFormat, Purpose, Setting};
+use crate::operator::children::{PERMISSION, PatchFormat, Purpose, Refusal, Setting};
 use crate::operator::plan::ObjectName;
 use crate::operator::rollout::{ChildWrite, RolloutEvent, child_id};
 use crate::selector::{FieldSelector, LabelSelector};
@@ -178,7 +179,10 @@ impl<'a> ApplyChild<'a> {
         let request = match step {
             ApplyStep::Send(request) => request,
             ApplyStep::Done(applied) => return self.finish(machine, applied),
-            ApplyStep::Fail(failure) => return Err(self.fail(machine, failure)),
+            ApplyStep::Fail(failure) => {
+                let failure = self.fail(machine, failure);
+                return self.skip_namespace(machine, failure);
+            }
         };
         let sent = match request {
             ApplyRequest::ReadCache => {
@@ -283,6 +287,20 @@ impl<'a> ApplyChild<'a> {
         Ok(State::ReplacingPod(child, replacement.into()))
     }
 
+    /// Lets a cluster-scoped parent go on after a namespace that is being deleted. The call returns the desired object,
+    /// unless that may have a generated value, which the reconciler would take for stored.
+    fn skip_namespace(&self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
+        let desired = self.apply.desired();
+        let may_skip = machine.rules.concludes && machine.parent.key.namespace().is_empty() && desired.hash() != 0;
+        if !may_skip || failure.refusal() != Refusal::NamespaceTerminating {
+            return Err(failure);
+        }
+        machine.run.children.terminating.insert(self.id.key.namespace().into());
+        machine.notify(Notice::RunAfter(WAITING_INTERVAL));
+        let content = ChildContent::Parsed(desired.initial().clone());
+        Ok(State::ReadingSchema(machine.caches.child_state(self.id.clone(), content).into()))
+    }
+
     /// True if the cache shows no owner for a state that has one on the server.
     fn hides_owner(&self, applied: &Applied) -> bool {
         let Some(cached) = &self.cached else { return false };
@@ -372,7 +390,7 @@ impl Procedure for ApplyChild<'_> {
                 }
                 State::ReadingSchema(child) => {
                     ready!(machine.response())?;
-                    machine.run.children.unfinished_calls -= 1;
+                    machine.run.children.finish_call(&self.id);
                     return Poll::Ready(Ok(Arc::clone(child)));
                 }
             };
@@ -398,21 +416,39 @@ fn identify(machine: &Machine<'_>, child: Child) -> Result<(ChildRef, Desired), 
 
 /// Adds the child to those that the reconcile wants, and fails if it must not be written.
 fn admit(machine: &mut Machine<'_>, id: &ChildRef, desired: &Desired) -> Result<(), Failure> {
+    open_call(machine, id)?;
+    let is_first = !machine.run.children.stated.contains_key(id);
+    machine.run.children.state(id, desired).map_err(|why| Failure::Refused(cannot(machine, id, why)))?;
+    if is_first && machine.rules.protects_data {
+        check_churn(machine, id, desired.fingerprint, machine.run.inputs ^ machine.parent.edition())?;
+    }
+    check_installed(machine, id)
+}
+
+pub(super) fn open_call(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
     if machine.rules.concludes && (machine.run.end.is_some() || machine.run.has_ended) {
         return Err(refuse_late_call(machine, id));
     }
-    let is_guarded = machine.rules.protects_data && !machine.run.children.stated.contains_key(id);
-    machine.run.children.state(id, desired).map_err(|why| Failure::Refused(cannot(machine, id, why)))?;
-    if is_guarded && !machine.memory.child(id).churn.admit(desired.fingerprint, machine.parent.generation) {
-        let why = "each reconcile gives it other contents; a generated value needs Child::create_only";
-        return Err(Failure::TryAgain(cannot(machine, id, why)));
+    machine.run.children.unfinished.push(id.clone());
+    Ok(())
+}
+
+pub(super) fn check_churn(machine: &mut Machine<'_>, id: &ChildRef, contents: u64, inputs: u64) -> Result<(), Failure> {
+    let record = machine.memory.child(id);
+    if record.churn.is_explained(contents, inputs) {
+        record.memory.writes = None;
     }
+    let why = "each reconcile gives it other contents; a generated value needs Child::create_only";
+    if record.churn.admit(contents, inputs) { Ok(()) } else { Err(Failure::TryAgain(cannot(machine, id, why))) }
+}
+
+pub(super) fn check_installed(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
     let absent = match machine.caches.kind(id.kind) {
         kind if kind.is_absent() => kind.resource(),
         _ if machine.caches.are_parents_absent() => &machine.rules.parents,
         _ => return Ok(()),
     };
-    machine.run.children.unfinished_calls -= 1;
+    machine.run.children.finish_call(id);
     Err(Failure::NotInstalled(absent.to_string()))
 }
 

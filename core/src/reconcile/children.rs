@@ -1,4 +1,4 @@
-//! [`Children`]: the children that one reconcile wants. Pruning closes the set, and needs every call to have succeeded.
+//! [`Children`]: the children that one reconcile wants. Pruning closes the set.
 
 use super::caches::{ChildRef, ChildState};
 use crate::object::Resource;
@@ -20,6 +20,10 @@ pub(super) struct Children {
     pub(super) lost: BTreeMap<String, String>,
     /// Calls that are in progress, have failed, or were dropped.
     pub(super) unfinished_calls: usize,
+    /// The child of each of those calls that has come as far as naming one.
+    pub(super) unfinished: Vec<ChildRef>,
+    /// The namespaces that have refused a child of a cluster-scoped parent because they are being deleted.
+    pub(super) terminating: BTreeSet<String>,
     pub(super) pruning: Pruning,
     /// Describes the first child that pruning had to leave.
     pub(super) leftover: Option<String>,
@@ -47,6 +51,18 @@ impl Children {
             return Err("this reconcile has already applied it with other contents");
         }
         Ok(())
+    }
+
+    pub(super) fn finish_call(&mut self, id: &ChildRef) {
+        self.unfinished_calls -= 1;
+        if let Some(index) = self.unfinished.iter().rposition(|other| other == id) {
+            self.unfinished.swap_remove(index);
+        }
+    }
+
+    /// The namespaces that lack a wanted child.
+    pub(super) fn incomplete_namespaces(&self) -> BTreeSet<String> {
+        self.unfinished.iter().map(|id| id.key.namespace().into()).chain(self.terminating.iter().cloned()).collect()
     }
 
     pub(super) fn skip(&mut self, id: ChildRef) -> Result<(), &'static str> {

@@ -1,7 +1,7 @@
 //! [`Conclude`]: ends a reconcile as its [`Conclusion`] says.
 //!
 //! ```text
-//! Complete ──────────────────► Pruning ───┐
+//! Complete, or confined ─────► Pruning ───┐
 //! AwaitingRollout ───────────► Restoring ─┼─► ReadingRecord ─► Diagnosing ─► Publishing ─► verdict
 //! Waiting, Paused or Failed ─► Ending ────┘
 //! a cleanup that is complete or given up ─► Releasing ─► Warning ─► RemovingFinalizers ─► done
@@ -14,6 +14,7 @@ use super::caches::Cached;
 use super::diagnose::Diagnose;
 use super::failure::{ErrorClass, Failure};
 use super::io::{Notice, Request};
+use super::isolation::is_failure_confined;
 use super::machine::{Machine, Outcome, Procedure};
 use super::prune::Prune;
 use super::publish::Publish;
@@ -58,15 +59,15 @@ enum State<'a> {
 impl<'a> Conclude<'a> {
     /// Ends the reconcile of `cached`. `verdict` is that of the user's function.
     pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached, verdict: Verdict) -> Self {
+        let is_confined = verdict == Verdict::Done && is_failure_confined(machine);
         let mut this = Conclude { cached, conclusion: decide(machine, verdict.clone()), state: State::Done(verdict) };
         let state = match (&machine.run.task, &this.conclusion) {
             (Task::Nothing, _) => return this,
             (Task::Cleanup(parent), _) => this.release(parent.clone(), machine),
             (Task::Release, Conclusion::Complete(_)) => Prune::release(machine).map(Some).map(State::Pruning),
             (Task::Release, _) => Ok(State::Ending(None)),
-            (_, Conclusion::Complete(_)) => {
-                check_late_call(machine).and_then(|()| Prune::unwanted_children(machine)).map(State::Pruning)
-            }
+            (_, Conclusion::Complete(_)) => prune(machine),
+            (_, Conclusion::Failed(_)) if is_confined => prune(machine),
             (_, Conclusion::AwaitingRollout(_)) if machine.run.deleted_claim.is_some() => {
                 AskRollout::end(machine, RolloutEnding::Paused).map(State::Ending)
             }
@@ -199,6 +200,10 @@ impl Procedure for Conclude<'_> {
             self.state = self.publish(machine, result);
         }
     }
+}
+
+fn prune<'a>(machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
+    check_late_call(machine).and_then(|()| Prune::unwanted_children(machine)).map(State::Pruning)
 }
 
 /// Fails until the reconciler applies the child of a late call in time, or the spec is edited. It would come late again.

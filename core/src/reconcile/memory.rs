@@ -4,7 +4,7 @@ use super::caches::{Cached, ChildRef};
 use super::warnings::Warnings;
 use crate::controller::Verdict;
 use crate::controller::outcome::describe_failure;
-use crate::object::{Uid, Version};
+use crate::object::{KeyRef, Uid, Version};
 use crate::operator::children::{ChildMemory, Churn, CreatedChildren};
 use crate::operator::pods::Inquiry;
 use crate::operator::status::{DroppedFields, ProgressDelay, StatedFields, StatusDigest, StatusFight, StatusReport};
@@ -182,6 +182,12 @@ impl ParentMemory {
         for writes in self.children.iter_mut().filter_map(|child| child.memory.writes.as_mut()) {
             writes.skip_delay();
         }
+    }
+
+    /// True if a child of any kind has this key.
+    pub(super) fn has_child(&self, key: KeyRef<'_>) -> bool {
+        let find = |kind| self.children.binary_search_by(|it| (it.id.kind, it.id.key.borrowed()).cmp(&(kind, key)));
+        self.children.last().is_some_and(|last| (0..=last.id.kind).any(|kind| find(kind).is_ok()))
     }
 
     pub(super) fn child(&mut self, id: &ChildRef) -> &mut ChildRecord {

@@ -22,6 +22,7 @@ mod failure;
 mod foreign;
 mod inputs;
 mod io;
+mod isolation;
 mod machine;
 mod memory;
 #[cfg(test)]

@@ -6,7 +6,7 @@
 use super::failure::Failure;
 use super::io::Request;
 use super::machine::{Machine, Outcome};
-use super::retention::{PruneCandidate, workloads};
+use super::retention::{PruneCandidate, may_use, workloads};
 use crate::operator::children::{Retention, is_built_in_group, pod_selector, requires};
 use crate::operator::json::{hash, items, text};
 use crate::operator::pods::{PODS, Workload};
@@ -36,12 +36,13 @@ impl KeepPodInputs {
         }
         for child in workloads(machine) {
             let resource = machine.caches.resource(&child.id);
-            if !is_built_in_group(&resource.group) || child.is_planned {
+            let is_its_input = |it: &PruneCandidate| is_input(machine, it) && may_use(machine, &child.id, &it.id);
+            if !is_built_in_group(&resource.group) || child.is_planned || !candidates.iter().any(is_its_input) {
                 continue;
             }
             let object = child.object()?;
             if (Workload { kind: &resource.kind, object: &object }).may_use_earlier_template() {
-                candidates.retain(|candidate| !is_input(machine, candidate));
+                candidates.retain(|candidate| !is_its_input(candidate));
             }
             this.versions ^= hash(&object["metadata"]["resourceVersion"]);
             if let Some(labels) = pod_selector(&object).filter(|_| !machine.run.is_plan) {
@@ -71,7 +72,9 @@ impl KeepPodInputs {
                 candidates.retain(|candidate| {
                     let id = &candidate.id;
                     let needs = |pod| may_restart(pod) && requires(pod, machine.caches.resource(id), id.key.name());
-                    let is_needed = is_input(machine, candidate) && items(&pods["items"]).iter().any(needs);
+                    let is_beside = |pod: &&Value| pod["metadata"]["namespace"] == id.key.namespace();
+                    let is_needed =
+                        is_input(machine, candidate) && items(&pods["items"]).iter().filter(is_beside).any(needs);
                     machine.memory.child(id).needed_at = is_needed.then_some(self.versions);
                     !is_needed
                 });

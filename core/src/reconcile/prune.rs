@@ -12,6 +12,7 @@ use super::children::{Children, Pruning, is_same_resource};
 use super::claims::FindVolumes;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request};
+use super::isolation::{is_failure_confined, spare_replaced};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::memory::Spared;
 use super::pod_inputs::KeepPodInputs;
@@ -20,7 +21,7 @@ use super::rollout::AskRollout;
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, ConfirmedParent, Deletion, Leftover, Note};
 use crate::operator::children::{PatchFormat, Proof, Purpose, Stored};
-use crate::operator::rollout::RolloutEvent;
+use crate::operator::rollout::{RolloutEnding, RolloutEvent};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::format;
@@ -85,11 +86,12 @@ impl Prune {
         Prune::start(machine, candidates)
     }
 
-    fn start(machine: &mut Machine<'_>, candidates: VecDeque<PruneCandidate>) -> Result<Self, Failure> {
-        if machine.run.children.unfinished_calls > 0 {
+    fn start(machine: &mut Machine<'_>, mut candidates: VecDeque<PruneCandidate>) -> Result<Self, Failure> {
+        if machine.run.children.unfinished_calls > 0 && !is_failure_confined(machine) {
             return Err(Failure::Refused(not_pruned(machine, "a call of apply_child has failed, or was not awaited")));
         }
         machine.run.children.pruning = Pruning::Begun;
+        spare_replaced(machine, &mut candidates);
         let parent = machine.parent.confirm_deletion();
         let state = examine(machine, &candidates, 0)?;
         Ok(Prune { candidates, state, parent, conflicts: 0, terminating: None, awaits_deletions: false, failure: None })
@@ -156,7 +158,7 @@ impl Prune {
     /// Forgets the children that are not wanted, in memory and in the parent's notes.
     fn remove_notes(&self, machine: &mut Machine<'_>) -> Result<State, Failure> {
         // A reconciler that has forgotten one child may have forgotten the Jobs of these notes too.
-        if machine.run.children.leftover.is_some() {
+        if machine.run.children.leftover.is_some() || !machine.run.children.incomplete_namespaces().is_empty() {
             return Ok(State::RemovingNotes);
         }
         let notes = unwanted_notes(machine);
@@ -219,6 +221,9 @@ impl Procedure for Prune {
                 State::Rereading => {
                     let result = ready!(reread(machine, &mut self.candidates[0]));
                     self.settled(machine, result)?
+                }
+                State::RemovingNotes if is_failure_confined(machine) => {
+                    State::Ending(AskRollout::end(machine, RolloutEnding::Failed)?)
                 }
                 State::RemovingNotes => {
                     ready!(machine.response())?;

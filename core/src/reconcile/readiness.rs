@@ -10,6 +10,7 @@ use crate::operator::Readiness;
 use crate::operator::children::is_workload;
 use crate::operator::readiness::{CombinedReadiness, NOT_APPLIED};
 use alloc::collections::BTreeSet;
+use alloc::format;
 use alloc::vec::Vec;
 
 impl Machine<'_> {
@@ -43,9 +44,12 @@ impl Reconcile {
             }
         }
         let all = all.finish();
+        let skipped = self.children.terminating.first().map(|name| {
+            Readiness::in_progress("NamespaceTerminating", format!("the namespace {name} is being deleted"))
+        });
         let leftover = self.children.leftover.as_ref().map(|message| Readiness::failed("LeftoverChild", message));
         // Nobody must be advised to delete a leftover child while its replacement does not work.
-        let stalled = leftover.or_else(|| self.turn.stall.clone()).filter(|_| all.is_ready());
+        let stalled = skipped.or(leftover).or_else(|| self.turn.stall.clone()).filter(|_| all.is_ready());
         Ok(self.unfinished().or(stalled).filter(|_| self.awaits_rollout() || !all.is_failed()).unwrap_or(all))
     }
 

@@ -40,14 +40,17 @@ pub(super) fn retain(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneC
     };
     // Data that stays may need the configuration, such as its password.
     // A plan deletes nothing, so it would wait for ever for a workload that it prunes.
-    let has_users = candidates.iter().any(|candidate| {
+    let users = candidates.iter().filter(|candidate| {
         let has_pods = is_workload(caches.resource(&candidate.id)) && !machine.run.is_plan;
         let is_going = matches!(candidate.decision, Leftover::Delete(_) | Leftover::AwaitDeletion);
         is_going && (holds_data(candidate) || has_pods)
     });
+    let users: Vec<ChildRef> = users.map(|user| user.id.clone()).collect();
     let workloads = workloads(machine);
     for candidate in core::mem::take(candidates) {
         let resource = caches.resource(&candidate.id);
+        let has_users = users.iter().any(|user| may_use(machine, user, &candidate.id));
+        let workloads = Vec::from_iter(workloads.iter().filter(|it| may_use(machine, &it.id, &candidate.id)).cloned());
         let why = match Retention::of(resource) {
             _ if !candidate.is_deletion() => None,
             _ if holds_data(&candidate) => Some("it may hold data; delete it if it is no longer needed".into()),
@@ -69,6 +72,14 @@ pub(super) fn retain(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneC
         machine.run.children.leftover.get_or_insert(message);
     }
     Ok(())
+}
+
+/// True if `input` is within the reach of `user`. That of a cluster-scoped child other than a Namespace is unknown.
+pub(super) fn may_use(machine: &Machine<'_>, user: &ChildRef, input: &ChildRef) -> bool {
+    let resource = machine.caches.resource(user);
+    let is_namespace = resource.group.is_empty() && resource.plural == "namespaces";
+    let reach = if is_namespace { user.key.name() } else { user.key.namespace() };
+    reach.is_empty() || reach == input.key.namespace()
 }
 
 /// The applied and skipped children that run Pods.

@@ -4,9 +4,10 @@ use super::caches::{Caches, ChildRef};
 use super::children::{Children, Pruning, is_same_resource};
 use super::failure::{DriverError, ErrorClass, Failure};
 use super::io::Notice;
+use super::memory::ParentMemory;
 use crate::controller::outcome::describe_failure;
 use crate::controller::{End, Verdict};
-use crate::object::{Condition, DynamicObject, Key, Obj, Resource};
+use crate::object::{Condition, DynamicObject, Key, KeyRef, Obj, Resource};
 use crate::operator::Readiness;
 use crate::operator::children::Refusal;
 use crate::operator::status::StatusReport;
@@ -15,6 +16,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde_json::Value;
+use xxhash_rust::xxh64::xxh64;
 
 /// What one reconcile has done so far.
 #[derive(Default)]
@@ -30,6 +32,10 @@ pub struct Reconcile {
     pub(super) is_report_refused: bool,
     /// The first call about children or inputs that has failed.
     pub(super) failed_call: Option<FailedCall>,
+    /// A tracked read has failed.
+    pub(super) lacks_input: bool,
+    /// A hash of the versions that the tracked reads have returned so far.
+    pub(super) inputs: u64,
     /// A fresh read has found a claim that is being deleted. This is the message with its rescue.
     pub(super) deleted_claim: Option<String>,
     /// What the user's function has returned.
@@ -147,8 +153,16 @@ impl Reconcile {
         result.map_err(|why| self.fail(Failure::Refused(format!("cannot report a status: {why}"))))
     }
 
+    /// Records an object that a tracked read has returned. A child does not count, since its own writes change it.
+    pub fn input_read(&mut self, memory: &ParentMemory, key: KeyRef<'_>, version: &str) {
+        if !memory.has_child(key) {
+            self.inputs = self.inputs.wrapping_add(xxh64(version.as_bytes(), 0));
+        }
+    }
+
     /// Makes the reconcile fail because an input could not be read, even if the reconciler goes on.
     pub fn read_failed(&mut self, error: &dyn DriverError) {
+        self.lacks_input |= error.class() != ErrorClass::NotInstalled;
         self.record(FailedCall {
             message: error.to_string(),
             class: error.class(),

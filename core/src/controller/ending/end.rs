@@ -34,6 +34,10 @@ pub(super) enum EndKind {
 }
 
 impl End {
+    pub(crate) fn is_complete(&self) -> bool {
+        matches!(self.kind, EndKind::Complete)
+    }
+
     /// The reconciler has applied every child that should exist. They need not be ready yet.
     ///
     /// From a cleanup, it means that the finalizer can be removed.

@@ -27,7 +27,7 @@ use end::EndKind;
 const TRANSIENT_FAILURE_TIME: Duration = Duration::from_secs(5);
 
 /// A reconciler may wait for something outside the cluster, of which no event tells.
-const WAITING_INTERVAL: Duration = Duration::from_secs(60);
+pub(crate) const WAITING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// How long one process tries a cleanup at least. The deadline may have passed while the operator was down.
 const MIN_CLEANUP_TIME: Duration = Duration::from_secs(60);

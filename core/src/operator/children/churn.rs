@@ -1,7 +1,7 @@
 //! [`Churn`]: notices a child whose desired contents differ in every reconcile, such as a Secret with a random password.
 //!
-//! Each write of such a child starts the next reconcile. A child that follows a changing input is stated twice alike sooner or
-//! later, and is then written.
+//! Each write of such a child starts the next reconcile. A change of the parent or of a tracked read explains other contents.
+//! A child that follows any other input is stated twice alike sooner or later, and is then written.
 
 /// How many changes in a row are written.
 const MAX_CHANGES: u8 = 3;
@@ -10,17 +10,21 @@ const MAX_CHANGES: u8 = 3;
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Churn {
     fingerprint: u64,
-    parent_generation: i64,
+    inputs: u64,
     changes: u8,
 }
 
 impl Churn {
+    /// True if both the contents and the hash of the inputs differ from the last ones.
+    pub(crate) fn is_explained(&self, fingerprint: u64, inputs: u64) -> bool {
+        fingerprint != self.fingerprint && inputs != self.inputs
+    }
+
     /// Records the contents that a reconcile states. Returns false if they must not be written.
-    pub(crate) fn admit(&mut self, fingerprint: u64, parent_generation: Option<i64>) -> bool {
-        let parent_generation = parent_generation.unwrap_or_default();
-        let is_unexplained = fingerprint != self.fingerprint && parent_generation == self.parent_generation;
+    pub(crate) fn admit(&mut self, fingerprint: u64, inputs: u64) -> bool {
+        let is_unexplained = fingerprint != self.fingerprint && inputs == self.inputs;
         let changes = if is_unexplained { self.changes.saturating_add(1) } else { 0 };
-        *self = Churn { fingerprint, parent_generation, changes };
+        *self = Churn { fingerprint, inputs, changes };
         changes <= MAX_CHANGES
     }
 }
@@ -32,13 +36,13 @@ mod tests {
     #[test]
     fn contents_that_never_repeat_are_refused_until_they_do() {
         let mut churn = Churn::default();
-        let admitted = [1, 2, 3, 4, 5, 6, 6, 7].map(|fingerprint| churn.admit(fingerprint, Some(1)));
+        let admitted = [1, 2, 3, 4, 5, 6, 6, 7].map(|fingerprint| churn.admit(fingerprint, 1));
         assert_eq!(admitted, [true, true, true, true, false, false, true, true]);
     }
 
     #[test]
-    fn edits_of_the_parent_explain_any_number_of_changes() {
+    fn changed_inputs_explain_any_number_of_changes() {
         let mut churn = Churn::default();
-        assert!((1..20).all(|edit| churn.admit(edit, Some(edit as i64))));
+        assert!((1..20).all(|edit| churn.admit(edit, edit)));
     }
 }

@@ -88,6 +88,12 @@ impl Parent {
             && (self.version == *live.resource_version || has_same_inputs)
     }
 
+    /// A hash that changes with each edit.
+    pub(crate) fn edition(&self) -> u64 {
+        let contents = self.generation.ok_or(self.version.as_str());
+        FixedState::default().hash_one((contents, self.labels_and_annotations))
+    }
+
     /// The field manager of the update that precedes an apply in a repair.
     pub fn repair_manager(&self) -> String {
         format!("{}-repair", self.manager)

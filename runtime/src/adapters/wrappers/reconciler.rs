@@ -66,10 +66,10 @@ macro_rules! __reconciler {
             /// timeout. If a call about a child or an input has failed, so does the reconcile, whatever it returns.
             ///
             /// - A conflict or a lost response is retried for 5 s before `Ready` and `observedGeneration` change.
-            /// - A child that each reconcile states differently, such as a random password without `.create_only()`, is rewritten
+            /// - A child that differs in each reconcile of the same inputs, such as a random password, is rewritten
             ///   three times. Then the reconcile fails.
             /// - In a namespace that is being deleted, the server refuses new children, and the parent waits with
-            ///   `NamespaceTerminating`.
+            ///   `NamespaceTerminating`. For a cluster-scoped parent, `apply_child` skips such a child unless it is create-only.
             /// - A thread cannot be cancelled, so there a timeout changes only the status. If blocking calls in async reconcilers
             ///   leave no thread free for 15 s, `/healthz` fails.
             /// - A claim, or a create-only Secret or ConfigMap, is created only once, unless it has `.recreate()`. An annotation of

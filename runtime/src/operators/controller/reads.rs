@@ -31,7 +31,9 @@ impl<T> Context<T> {
     /// forbidden, the object does not decode, or the resource [is not installed](Error::is_not_installed).
     #[doc(alias = "Fetch", alias = "Track")]
     pub fn read<K>(&self, lister: &Lister<K>, key: &Key) -> Result<Option<Obj<K>>, Error> {
-        self.try_read(lister, key).inspect_err(|error| self.failed(error))
+        self.try_read(lister, key)
+            .inspect(|object| self.returns(object.as_slice()))
+            .inspect_err(|error| self.failed(error))
     }
 
     /// Like [`read`](Self::read), but its error does not fail a `Reconciler`'s reconcile.
@@ -62,7 +64,7 @@ impl<T> Context<T> {
                 Some(object) => Err(undecodable(object)),
                 None => sorted(&objects, &bad),
             });
-        objects.inspect_err(|error| self.failed(error))
+        objects.inspect(|objects| self.returns(objects)).inspect_err(|error| self.failed(error))
     }
 
     /// Like [`read`](Self::read), for the objects that have `value` in `index`, sorted by key. An object that has never decoded
@@ -74,7 +76,18 @@ impl<T> Context<T> {
     pub fn read_indexed<K, V: IndexValue>(&self, index: &Index<K, V>, value: &V::Query) -> Result<Vec<Obj<K>>, Error> {
         let query = Query::Index(index.name().into(), V::to_text(value).into());
         let read = self.tracked(&index.store, "", query, || (index.store.undecodable(), index.try_get(value)));
-        read.and_then(|(bad, objects)| sorted(&objects?, &bad)).inspect_err(|error| self.failed(error))
+        let objects = read.and_then(|(bad, objects)| sorted(&objects?, &bad));
+        objects.inspect(|objects| self.returns(objects)).inspect_err(|error| self.failed(error))
+    }
+
+    fn returns<K>(&self, objects: &[Obj<K>]) {
+        let Some(scope) = &self.scope else { return };
+        let Some(memory) = scope.state().and_then(|state| state.known_memory(&scope.run.key)) else { return };
+        let mut run = scope.run.machine.lock();
+        let memory = memory.lock();
+        for object in objects {
+            run.input_read(&memory, object.key(), object.version().as_str());
+        }
     }
 
     fn failed(&self, error: &Error) {

@@ -302,15 +302,15 @@ fn deleted(machine: &mut Machine<'_>, id: &ChildRef, reason: &str) -> Outcome<Le
 }
 
 fn unwanted_notes(machine: &Machine<'_>) -> BTreeSet<String> {
+    let Machine { caches, parent, .. } = *machine;
     // The cache does not show a note that this run has restored.
-    let names = machine.parent.notes.prunable().chain(machine.memory.created.names());
-    let mut names: BTreeSet<String> = names.map(String::from).collect();
-    if !names.is_empty() {
-        for id in machine.run.children.wanted() {
-            names.remove(&Note::name(machine.parent, machine.caches.resource(id), &id.key));
-        }
+    let mut restored = machine.memory.created.names().peekable();
+    if parent.notes.is_empty() && restored.peek().is_none() {
+        return BTreeSet::new();
     }
-    names
+    let wanted = machine.run.children.wanted().map(|id| Note::name(parent, caches.resource(id), &id.key)).collect();
+    let names = parent.notes.prunable().chain(restored).chain(parent.notes.surplus(&wanted));
+    names.filter(|name| !wanted.contains(*name)).map(String::from).collect()
 }
 
 fn not_pruned(machine: &Machine<'_>, why: &str) -> String {

@@ -33,6 +33,8 @@ mod field;
 mod label;
 mod lexer;
 mod shard;
+#[cfg(feature = "k8s-openapi")]
+mod structured;
 mod syntax;
 
 pub use error::{Expected, LabelError, LabelPart, MatchesNothing, SelectorError, SelectorProblem};

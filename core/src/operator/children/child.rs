@@ -240,7 +240,8 @@ impl Child {
     ///
     /// - Once the Job is gone, `apply_child` returns the desired Job with the condition `Complete`.
     /// - To run it again after a success, give it a new name. A TTL that a webhook adds makes a failed Job run again.
-    /// - Pruning removes the record of a Job that you no longer apply, unless it has `.keep()`.
+    /// - Pruning removes the record of a Job that you no longer apply, unless it has `.keep()`. Beyond 256 such records, the
+    ///   lowest names of the longest series, such as `backup-N`, are removed too.
     /// - The record is part of a backup, and of a copy of the parent in another namespace. It is lost if the parent is replaced,
     ///   without its annotations, while the operator is down.
     pub fn run_once(mut self) -> Self {

@@ -7,6 +7,7 @@ use crate::operator::json::{members, text};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 use serde_json::Value;
 
 pub(crate) const NOTE_PREFIX: &str = "informer-note-";
@@ -16,6 +17,9 @@ pub(crate) const PERMISSION: &str = "renew";
 
 /// Spaces separate the fields of a note. Compact JSON has them only in strings, where this means the same.
 const ESCAPED_SPACE: &str = r"\u0020";
+
+/// How many notes of kept Jobs that are no longer applied stay. They take about a tenth of the space for annotations.
+const MAX_KEPT: usize = 256;
 
 /// What is recorded about one child.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,9 +119,28 @@ impl Notes {
         creations.map(|(name, (_, text))| (name.as_str(), text.as_str()))
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.notes.is_empty()
+    }
+
     /// True if a child is being recreated.
     pub fn has_recreation(&self) -> bool {
         self.notes.values().any(|(note, _)| matches!(note, Note::Released(_)))
+    }
+
+    /// The names of the kept notes beyond [`MAX_KEPT`]. A note has no time, so those are the lowest names in the longest
+    /// series, such as `backup-N`. That leaves the note of a rare Job, such as a migration.
+    pub(crate) fn surplus(&self, wanted: &BTreeSet<String>) -> Vec<&str> {
+        let mut series = BTreeMap::<_, BTreeSet<_>>::new();
+        for (name, (note, text)) in self.notes.iter().filter(|(name, _)| !wanted.contains(*name)) {
+            if let (Note::Succeeded { keep: true, .. }, Some(job)) = (note, text.split(' ').nth(4)) {
+                let stem = job.rsplit_once('-').map(|(stem, _)| stem);
+                series.entry(stem).or_default().insert((job.len(), job, name.as_str()));
+            }
+        }
+        let excess = MAX_KEPT..series.values().map(BTreeSet::len).sum();
+        let oldest = excess.filter_map(|_| series.values_mut().max_by_key(|jobs| jobs.len())?.pop_first());
+        oldest.map(|(_, _, name)| name).collect()
     }
 
     /// The names of the notes that are removed when their child is no longer applied.

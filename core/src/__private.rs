@@ -5,7 +5,8 @@ pub mod children {
     pub use crate::operator::children::{
         Apply, ApplyMode, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry, ChildMemory, Deletion, Dependents,
         Desired, ImmutableField, Parent, PatchFormat, PlannedWrite, Purpose, Refusal, Setting,
-        built_in_immutable_fields, immutable_fields_in_schema, is_child_of, is_prunable_child_of, unlocated_parent,
+        built_in_immutable_fields, immutable_fields_in_schema, is_child_of, is_prunable_child_of, is_shared,
+        shared_managers, unlocated_parent,
     };
 }
 

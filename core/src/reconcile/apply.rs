@@ -33,7 +33,7 @@ use core::task::{Poll, ready};
 use serde_json::Value;
 
 /// How often to check whether a name has become free, if no event would show it.
-const NAME_POLL_INTERVAL: Duration = Duration::from_secs(10);
+pub(super) const NAME_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// One call of `apply_child`.
 pub struct ApplyChild<'a> {
@@ -469,13 +469,13 @@ pub(super) fn late_call(machine: &Machine<'_>, id: &ChildRef) -> Failure {
     Failure::Refused(cannot(machine, id, why))
 }
 
-fn watch(machine: &Machine<'_>, id: &ChildRef) {
+pub(super) fn watch(machine: &Machine<'_>, id: &ChildRef) {
     if !machine.run.has_ended {
         machine.caches.kind(id.kind).watch(&machine.parent.key, &id.key);
     }
 }
 
-fn cannot(machine: &Machine<'_>, id: &ChildRef, why: &str) -> String {
+pub(super) fn cannot(machine: &Machine<'_>, id: &ChildRef, why: &str) -> String {
     format!("cannot apply {} {}: {why}", machine.caches.resource(id).kind, id.key)
 }
 

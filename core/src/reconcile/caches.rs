@@ -100,6 +100,10 @@ pub trait ChildCache: Send + Sync {
     fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Failure>;
     /// The objects that are not wanted, except those that `parent` [leaves](Parent::leaves).
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure>;
+    /// True if [`shared`](Self::shared) would find this object.
+    fn can_share(&self, key: &Key) -> bool;
+    /// The objects that have shared fields of this field manager.
+    fn shared(&self, manager: &str) -> Result<Vec<Key>, Failure>;
     /// Runs `parent` when the object of this name changes, whatever owner it has.
     fn watch(&self, parent: &Key, child: &Key);
     /// Judges a child, perhaps by a rule of the user's, and runs its parent when that verdict is due to change.

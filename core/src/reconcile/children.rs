@@ -12,6 +12,8 @@ use alloc::vec::Vec;
 pub(super) struct Children {
     /// The arguments of `apply_child`.
     pub(super) stated: BTreeMap<ChildRef, Stated>,
+    /// A hash of the fields of each shared object. Those are neither `stated` nor `applied`.
+    pub(super) shared: BTreeMap<ChildRef, u64>,
     /// The arguments of `skip_child`.
     pub(super) skipped: BTreeSet<ChildRef>,
     /// The results of `apply_child`.
@@ -47,10 +49,12 @@ impl Children {
     pub(super) fn state(&mut self, id: &ChildRef, desired: &Desired) -> Result<(), &'static str> {
         self.check_open()?;
         let stated = Stated { fingerprint: desired.fingerprint, keeps_values: desired.keeps_values() };
-        if self.stated.entry(id.clone()).or_insert(stated).fingerprint != desired.fingerprint {
-            return Err("this reconcile has already applied it with other contents");
-        }
-        Ok(())
+        check_same(self.stated.entry(id.clone()).or_insert(stated).fingerprint, desired.fingerprint)
+    }
+
+    pub(super) fn share(&mut self, id: &ChildRef, contents: u64) -> Result<(), &'static str> {
+        self.check_open()?;
+        check_same(*self.shared.entry(id.clone()).or_insert(contents), contents)
     }
 
     pub(super) fn finish_call(&mut self, id: &ChildRef) {
@@ -76,7 +80,7 @@ impl Children {
     }
 
     pub(super) fn is_wanted(&self, id: &ChildRef) -> bool {
-        self.stated.contains_key(id) || self.skipped.contains(id)
+        self.stated.contains_key(id) || self.skipped.contains(id) || self.shared.contains_key(id)
     }
 
     pub(super) fn only_skipped(&self) -> impl Iterator<Item = &ChildRef> {
@@ -86,6 +90,10 @@ impl Children {
     fn check_open(&self) -> Result<(), &'static str> {
         if self.pruning == Pruning::NotBegun { Ok(()) } else { Err("call prune_children after the last child") }
     }
+}
+
+fn check_same(earlier: u64, contents: u64) -> Result<(), &'static str> {
+    if earlier == contents { Ok(()) } else { Err("this reconcile has already applied it with other contents") }
 }
 
 /// Several informers, perhaps of different API versions, can hold the same object.

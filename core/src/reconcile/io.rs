@@ -18,6 +18,8 @@ use serde_json::Value;
 pub enum Request {
     /// After a delete or a search, `null` says that the object is gone. A schema goes to the kind's cache.
     Child { kind: usize, key: Key, request: ApplyRequest },
+    /// An apply to a shared object as this field manager, without force.
+    Share { kind: usize, key: Key, manager: String, body: Value },
     /// Reads the parent from the server.
     GetParent,
     /// The same, for a write that is guarded by the version. The response to this reconcile's last write may serve, once.

@@ -24,7 +24,7 @@ pub(super) fn spare_replaced(machine: &Machine<'_>, candidates: &mut VecDeque<Pr
         return;
     }
     spared.insert(String::new());
-    for PruneCandidate { id, stored, .. } in candidates.iter() {
+    for PruneCandidate { id, stored, .. } in candidates.iter().filter(|candidate| !candidate.is_shared) {
         let resource = machine.caches.resource(id);
         if is_workload(resource) || Retention::of_child(resource, stored.object()) == Retention::HoldsData {
             spared.insert(id.key.namespace().into());

@@ -167,9 +167,13 @@ impl<'a> Machine<'a> {
 
     /// The object in the response, or `None` if there is none with this uid.
     pub(super) fn object_with_uid(&mut self, uid: &str) -> Outcome<Option<Value>> {
+        self.object_if_found().map_ok(|found| found.filter(|object| object["metadata"]["uid"] == uid))
+    }
+
+    pub(super) fn object_if_found(&mut self) -> Outcome<Option<Value>> {
         Poll::Ready(match ready!(self.object()) {
             Err(failure) if failure.is(ErrorClass::NotFound) => Ok(None),
-            result => Ok(Some(result?).filter(|object| object["metadata"]["uid"] == uid)),
+            result => result.map(Some),
         })
     }
 

@@ -106,6 +106,8 @@ pub struct ChildRecord {
     pub(super) churn: Churn,
     /// It was last applied as a StatefulSet whose volumes may be lost.
     pub(super) is_disposable: bool,
+    /// It may have shared fields to withdraw, which the cache need not show yet.
+    pub(super) is_shared: bool,
     /// The current reconcile has used the record.
     is_used: bool,
     pub(super) spared: Option<Box<Spared>>,
@@ -154,6 +156,7 @@ impl ParentMemory {
             core::mem::take(&mut child.is_used)
                 || child.memory.outlasts_object()
                 || child.deleted.is_some()
+                || child.is_shared
                 || is_cached(&child.id)
         });
     }
@@ -209,6 +212,7 @@ impl ChildRecord {
             memory,
             churn: Churn::default(),
             is_disposable: false,
+            is_shared: false,
             is_used: true,
             spared: None,
             deleted: None,

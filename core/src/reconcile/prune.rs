@@ -1,4 +1,4 @@
-//! [`Prune`]: deletes the children that a reconcile does not want.
+//! [`Prune`]: deletes the children that a reconcile does not want, and withdraws such shared fields.
 //!
 //! ```text
 //! Examining ─► Gating ─► FindingVolumes ─► ListingPods
@@ -82,7 +82,7 @@ impl Prune {
     /// Takes back what a leaving parent has applied, except for what the garbage collector is going to delete.
     pub(super) fn release(machine: &mut Machine<'_>) -> Result<Self, Failure> {
         machine.run.children = Children::default();
-        let candidates = if machine.parent.is_terminating { VecDeque::new() } else { candidates(machine)? };
+        let candidates = if machine.parent.is_terminating { withdrawals(machine)? } else { candidates(machine)? };
         Prune::start(machine, candidates)
     }
 
@@ -107,6 +107,12 @@ impl Prune {
                     let body = patch.clone();
                     let patch = ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Write, body };
                     return Ok(machine.send_for_child(id, patch, State::Patching));
+                }
+                Leftover::Withdraw(_) if self.confirmation(machine)?.is_none() => return Ok(State::ConfirmingParent),
+                Leftover::Withdraw(body) => {
+                    let manager = machine.parent.shared_manager(false);
+                    let withdrawal = Request::Share { kind: id.kind, key: id.key.clone(), manager, body: body.clone() };
+                    return Ok(machine.send(withdrawal, State::Patching));
                 }
                 Leftover::Delete(prunable) => {
                     let Some(parent) = self.confirmation(machine)? else { return Ok(State::ConfirmingParent) };
@@ -216,6 +222,7 @@ impl Procedure for Prune {
                 }
                 State::Patching => {
                     let result = ready!(machine.response());
+                    machine.memory.child(&self.candidates[0].id).is_shared &= result.is_err();
                     self.settled(machine, result.map(|_| Leftover::Leave))?
                 }
                 State::Rereading => {
@@ -239,20 +246,15 @@ impl Procedure for Prune {
 /// The objects that the parent controls and does not want, with the decisions that the caches allow.
 fn candidates(machine: &mut Machine<'_>) -> Result<VecDeque<PruneCandidate>, Failure> {
     let Machine { caches, parent, .. } = *machine;
-    let mut candidates = VecDeque::new();
+    let mut candidates = withdrawals(machine)?;
     for (kind, cache) in caches.kinds().filter(|(_, cache)| !cache.is_absent()) {
-        let is_wanted = |key: &Key| {
-            let mut same = caches.kinds().filter(|(_, other)| is_same_resource(other.resource(), cache.resource()));
-            same.any(|(kind, _)| machine.run.children.is_wanted(&ChildRef { kind, key: key.clone() }))
-        };
-        for Unwanted { key, uid, cached } in cache.unwanted(parent, &is_wanted)? {
+        for Unwanted { key, uid, cached } in cache.unwanted(parent, &|key| is_wanted(machine, kind, key))? {
             let id = ChildRef { kind, key };
             let record = machine.memory.child(&id);
             if record.spared.as_ref().is_some_and(|spared| spared.uid == uid) && !parent.is_terminating {
                 continue;
             }
-            let mut candidate =
-                PruneCandidate { id, uid, stored: Stored::Missing, decision: Leftover::Read, owns_volumes: false };
+            let mut candidate = PruneCandidate::unread(id, uid);
             if let Some(cached) = cached {
                 candidate.stored = Stored::Cached(cached.to_json()?);
                 candidate.decision = parent.leftover(&candidate.stored, record.memory.was_applied(&candidate.uid));
@@ -261,6 +263,25 @@ fn candidates(machine: &mut Machine<'_>) -> Result<VecDeque<PruneCandidate>, Fai
         }
     }
     Ok(candidates)
+}
+
+/// The objects that may have shared fields which the parent does not want.
+fn withdrawals(machine: &Machine<'_>) -> Result<VecDeque<PruneCandidate>, Failure> {
+    let manager = machine.parent.shared_manager(false);
+    let mut ids: BTreeSet<_> =
+        machine.memory.children.iter().filter(|it| it.is_shared).map(|it| it.id.clone()).collect();
+    for (kind, cache) in machine.caches.kinds() {
+        ids.extend(cache.shared(&manager)?.into_iter().map(|key| ChildRef { kind, key }));
+    }
+    ids.retain(|id| !machine.caches.kind(id.kind).is_absent() && !is_wanted(machine, id.kind, &id.key));
+    let unread = ids.into_iter().map(|id| PruneCandidate::unread(id, String::new()));
+    Ok(unread.map(|candidate| PruneCandidate { is_shared: true, ..candidate }).collect())
+}
+
+fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {
+    let resource = machine.caches.kind(kind).resource();
+    let mut same = machine.caches.kinds().filter(|(_, other)| is_same_resource(other.resource(), resource));
+    same.any(|(kind, _)| machine.run.children.is_wanted(&ChildRef { kind, key: key.clone() }))
 }
 
 /// Reads the next undecided candidate from `first` on. After the last one, it asks the rollout.
@@ -281,6 +302,11 @@ fn examine(machine: &mut Machine<'_>, candidates: &VecDeque<PruneCandidate>, fir
 
 /// Decides from the response to a read.
 fn reread(machine: &mut Machine<'_>, candidate: &mut PruneCandidate) -> Outcome<Leftover> {
+    if candidate.is_shared {
+        let decision = machine.parent.withdrawal(&ready!(machine.object_if_found())?.unwrap_or_default());
+        machine.memory.child(&candidate.id).is_shared = decision != Leftover::Leave;
+        return Poll::Ready(Ok(decision));
+    }
     candidate.stored = ready!(machine.object_with_uid(&candidate.uid))?.map_or(Stored::Missing, Stored::Read);
     let was_applied = machine.memory.child(&candidate.id).memory.was_applied(&candidate.uid);
     Poll::Ready(Ok(machine.parent.leftover(&candidate.stored, was_applied)))

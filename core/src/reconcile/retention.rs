@@ -19,9 +19,22 @@ pub(super) struct PruneCandidate {
     pub(super) decision: Leftover,
     /// It is a custom resource that owns a claim, or a StatefulSet with claims.
     pub(super) owns_volumes: bool,
+    /// Only its shared fields are unwanted.
+    pub(super) is_shared: bool,
 }
 
 impl PruneCandidate {
+    pub(super) fn unread(id: ChildRef, uid: String) -> Self {
+        PruneCandidate {
+            id,
+            uid,
+            stored: Stored::Missing,
+            decision: Leftover::Read,
+            owns_volumes: false,
+            is_shared: false,
+        }
+    }
+
     pub(super) fn is_deletion(&self) -> bool {
         matches!(self.decision, Leftover::Delete(_))
     }

@@ -62,11 +62,12 @@ pub struct Child {
 }
 
 /// The options that the builder methods of [`Child`] set.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Options {
     pub(super) create_only: bool,
     pub(super) keep: bool,
     pub(super) adopt: bool,
+    pub(super) shared: bool,
     pub(super) recreate: Option<Dependents>,
     pub(super) outlive_parent: bool,
     pub(super) run_once: bool,
@@ -120,8 +121,22 @@ impl Child {
         self
     }
 
+    /// Sets fields on an existing object that is not yours, or on the parent. It is never created, deleted or adopted.
+    ///
+    /// The fields are withdrawn when you no longer apply them, and when the parent is deleted or stops being a member. For any
+    /// object but the parent, that needs a controller with a finalizer. With [`keep`](Self::keep), the only other option that it
+    /// takes, the last applied fields stay.
+    ///
+    /// Declare the kind with `manages_kind`. The call fails if the object is missing, or another field manager owns a field with
+    /// another value. It does not wait for a rollout, and the object does not count for `Ready`.
+    pub fn shared(mut self) -> Self {
+        self.options.shared = true;
+        self
+    }
+
     /// Takes over an existing object of this name that has no controlling owner, or that was applied under another field
     /// manager. The fields that its previous author set are removed, unless this child has them or they are immutable.
+    /// **It is then deleted like any other child.** To set fields on another's object, use [`shared`](Self::shared).
     ///
     /// A child of this controller that was replaced or restored from a backup needs no option, and keeps all other fields.
     ///

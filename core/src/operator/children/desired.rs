@@ -18,7 +18,7 @@ use base64::Engine;
 use serde_json::{Value, json};
 
 /// Present if the child was copied from a stored object.
-const SERVER_METADATA: [&str; 8] = [
+pub(super) const SERVER_METADATA: [&str; 8] = [
     "uid",
     "resourceVersion",
     "generation",
@@ -87,7 +87,7 @@ impl Desired {
         let options = check_options(child.options, &body)?;
         normalize_child(&mut body, &options);
         let resource = resource(&body, kinds)?;
-        let key = key(&body["metadata"], resource, parent)?;
+        let key = key(&body["metadata"], resource, parent.key.namespace())?;
         remove(&mut body, "status");
         let marks = parent.marks.copies_in(&body);
         remove_copied_notes(&mut body);
@@ -233,7 +233,7 @@ impl Desired {
     }
 }
 
-fn is_secret(body: &Value) -> bool {
+pub(super) fn is_secret(body: &Value) -> bool {
     body["kind"] == "Secret" && body["apiVersion"] == "v1"
 }
 
@@ -307,7 +307,10 @@ fn stored_pointer(pointer: &str, body: &Value) -> String {
     key.map_or(pointer.into(), |key| format!("/data{key}"))
 }
 
-fn resource<'a>(body: &Value, mut kinds: impl Iterator<Item = &'a Resource>) -> Result<&'a Resource, String> {
+pub(super) fn resource<'a>(
+    body: &Value,
+    mut kinds: impl Iterator<Item = &'a Resource>,
+) -> Result<&'a Resource, String> {
     let api_version = text(&body["apiVersion"]);
     let kind = text(&body["kind"]);
     kinds.find(|resource| !kind.is_empty() && resource.kind == kind && resource.is_api_version(api_version)).ok_or_else(
@@ -320,7 +323,7 @@ fn resource<'a>(body: &Value, mut kinds: impl Iterator<Item = &'a Resource>) -> 
 }
 
 /// No release has applied a copied note in these two places, so no stored hash includes one.
-fn remove_copied_notes(body: &mut Value) {
+pub(super) fn remove_copied_notes(body: &mut Value) {
     for pointer in ["/metadata", "/spec/template/metadata"] {
         let Some(metadata) = body.pointer_mut(pointer) else { continue };
         let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) else { continue };
@@ -332,9 +335,8 @@ fn remove_copied_notes(body: &mut Value) {
     }
 }
 
-fn key(metadata: &Value, resource: &Resource, parent: &Parent) -> Result<Key, String> {
+pub(super) fn key(metadata: &Value, resource: &Resource, own: &str) -> Result<Key, String> {
     let name = text(&metadata["name"]);
-    let own = parent.key.namespace();
     let namespace = if resource.namespaced {
         metadata["namespace"].as_str().filter(|name| !name.is_empty()).unwrap_or(own)
     } else {
@@ -394,7 +396,7 @@ pub(super) fn owners_without(parent: &Parent, metadata: &Value) -> Value {
 }
 
 /// Moves `stringData` into `data`. The server does not remove a key that was applied as `stringData`.
-fn move_string_data(secret: &mut Value) -> Result<(), String> {
+pub(super) fn move_string_data(secret: &mut Value) -> Result<(), String> {
     let mut values = remove(secret, "data").unwrap_or_default();
     let plain = remove(secret, "stringData").unwrap_or_default();
     let is_valid = |map: &Value| (map.is_null() || map.is_object()) && members(map).all(|(_, value)| value.is_string());

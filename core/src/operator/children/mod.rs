@@ -39,6 +39,7 @@ mod repair;
 mod restore;
 mod retention;
 mod selector;
+mod shared;
 mod step;
 #[cfg(test)]
 mod tests;
@@ -71,4 +72,6 @@ pub use refusal::Refusal;
 pub(crate) use restore::restoration;
 pub(crate) use retention::{Retention, is_workload, requires};
 pub(crate) use selector::pod_selector;
+pub(crate) use shared::{SharedFields, SharedStep};
+pub use shared::{is_shared, shared_managers};
 pub(crate) use step::Stored;

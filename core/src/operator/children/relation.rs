@@ -9,6 +9,9 @@ use alloc::format;
 use alloc::string::String;
 use serde_json::Value;
 
+const ADVICE: &str = "use Child::shared to set only some of its fields, or use Child::adopt to take it over, which \
+                      deletes it with its parent or when it is no longer applied";
+
 /// How an object with a child's name relates to the parent and its controller.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Relation<'a> {
@@ -57,12 +60,8 @@ impl<'a> Relation<'a> {
                 owner["name"],
                 owner["uid"]
             )),
-            Relation::OtherManager(manager) if !may_adopt => {
-                Some(format!("it is managed by {manager:?}; use Child::adopt to take it over"))
-            }
-            Relation::Unowned if !may_adopt => {
-                Some("it exists without an owner; use Child::adopt to take it over".into())
-            }
+            Relation::OtherManager(manager) if !may_adopt => Some(format!("it is managed by {manager:?}; {ADVICE}")),
+            Relation::Unowned if !may_adopt => Some(format!("it exists without an owner; {ADVICE}")),
             Relation::Marked
             | Relation::Unmarked
             | Relation::Legacy

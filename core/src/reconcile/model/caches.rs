@@ -90,6 +90,12 @@ impl ChildCache for Kind {
     fn orphans(&self, _: &Key, _: &str) -> Result<Vec<KeyAndObject>, Failure> {
         Ok(Vec::new())
     }
+    fn can_share(&self, _: &Key) -> bool {
+        false
+    }
+    fn shared(&self, _: &str) -> Result<Vec<Key>, Failure> {
+        Ok(Vec::new())
+    }
     fn covers(&self, _: &str) -> bool {
         true
     }

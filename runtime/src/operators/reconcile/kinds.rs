@@ -8,7 +8,8 @@ use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock};
 use informer_core::__private::children::{
-    ImmutableField, Parent, immutable_fields_in_schema, is_child_of, is_prunable_child_of, unlocated_parent,
+    ImmutableField, Parent, immutable_fields_in_schema, is_child_of, is_prunable_child_of, shared_managers,
+    unlocated_parent,
 };
 use informer_core::__private::controller::{Dependencies, Query};
 use informer_core::__private::readiness::StatusSchema;
@@ -17,9 +18,9 @@ use informer_core::__private::rollout::{is_restored_child_of, restored_index_que
 use informer_core::object::Meta;
 use informer_core::operator::Readiness;
 use informer_core::time::{Duration, Time};
-use informer_core::{Key, Obj, Object, Resource};
+use informer_core::{DynamicObject, Key, Obj, Object, Resource};
 use serde::Serialize;
-use std::any::Any;
+use std::any::{Any, TypeId};
 
 /// Shared by all controllers and shards that manage the informer's kind.
 const OWNER_INDEX: &str = "informer:controller-uid";
@@ -40,16 +41,19 @@ pub(crate) struct ChildKind {
     pub(super) tracker: Arc<Tracker>,
     pub(super) objects: Box<dyn Objects>,
     is_metadata_only: bool,
+    /// Only JSON can be searched for shared fields at little cost.
+    is_json: bool,
     /// When the OpenAPI document was requested, and the immutable fields that it has shown.
     schema: Mutex<Option<(Time, Vec<ImmutableField>)>>,
 }
 
-/// The part of a [`ChildKind`] that is compiled for each object type. [`ChildCache`] describes the first four methods.
+/// The part of a [`ChildKind`] that is compiled for each object type. [`ChildCache`] describes the first five methods.
 pub(super) trait Objects: Send + Sync {
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>>;
     fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<KeyAndObject>, Error>;
     fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Error>;
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error>;
+    fn shared(&self, manager: &str) -> Result<Vec<Key>, Error>;
     /// Takes an object of this kind, as `Obj<K>`, out of `object`.
     fn as_cached(&self, object: &dyn Any) -> Option<Box<dyn Cached>>;
     /// The uids that the kept children in this namespace name without saying where to find them.
@@ -59,11 +63,13 @@ pub(super) trait Objects: Send + Sync {
 pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) -> ChildKind {
     let owner = |child: &Obj<K>| {
         let uid = child.metadata().owners().find(|owner| owner.controller).map(|owner| owner.uid);
-        match uid {
+        let mut values = match uid {
             Some(uid) => vec![uid.to_string()],
             None if is_prunable_child_of(child.metadata(), None) => restored_index_values(child.key()),
             None => Vec::from_iter(unlocated_parent(child.metadata()).map(|_| unlocated(child.key().namespace()))),
-        }
+        };
+        values.extend((&**child as &dyn Any).downcast_ref().into_iter().flat_map(shared_managers));
+        values
     };
     // This fails if the index exists. After any other failure, `unwanted` reports that it is missing.
     _ = informer.try_index(OWNER_INDEX, owner);
@@ -78,6 +84,7 @@ pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) ->
         tracker: Arc::new(Tracker { resource, memory: Mutex::default(), is_explored, owner: OnceLock::new() }),
         objects: Box::new(informer.clone()),
         is_metadata_only: K::is_metadata_only(),
+        is_json: TypeId::of::<K>() == TypeId::of::<DynamicObject>(),
         schema: Mutex::default(),
     }
 }
@@ -146,6 +153,14 @@ impl ChildCache for ChildKind {
         Ok(self.objects.unwanted(parent, is_wanted)?)
     }
 
+    fn can_share(&self, key: &Key) -> bool {
+        self.is_json && self.covers(key.namespace()) && self.label_selector().or(self.field_selector()).is_none()
+    }
+
+    fn shared(&self, manager: &str) -> Result<Vec<Key>, Failure> {
+        Ok(self.objects.shared(manager)?)
+    }
+
     fn watch(&self, parent: &Key, child: &Key) {
         self.waiting.lock().register(parent, Query::Key(child.clone()));
     }
@@ -174,6 +189,10 @@ impl ChildCache for ChildKind {
 impl<K: Object + Serialize> Objects for InformerHandle<K> {
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>> {
         Some(Box::new(self.0.store.get(key)?))
+    }
+
+    fn shared(&self, manager: &str) -> Result<Vec<Key>, Error> {
+        Ok(self.by_index(OWNER_INDEX).try_get(manager)?.iter().map(|object| object.key().to_key()).collect())
     }
 
     fn as_cached(&self, object: &dyn Any) -> Option<Box<dyn Cached>> {

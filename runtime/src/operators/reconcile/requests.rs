@@ -42,6 +42,10 @@ impl Sender<'_> {
         let key = &self.parent.key;
         match request {
             Request::Child { kind, key, request } => self.child(&self.state.kinds[kind], &key, request).await,
+            Request::Share { kind, key, manager, body } => {
+                let verbs = Verbs::new(self.state.kinds[kind].resource.clone(), &manager);
+                self.patch(verbs, &key, PatchFormat::Apply, &body).await
+            }
             Request::GetParent => self.get(parents, key).await,
             Request::ReadParent => match self.written_parent() {
                 Some(body) => Ok(body),

@@ -10,8 +10,8 @@ use super::run::{ActiveRun, Describe, RunState};
 use super::state::OperatorState;
 use crate::error::Error;
 use crate::sync::Arc;
-use informer_core::__private::children::Parent;
-use informer_core::__private::reconcile::{ApplyChild, Failure, Inputs, Machine, Procedure, Step};
+use informer_core::__private::children::{Parent, is_shared};
+use informer_core::__private::reconcile::{ApplyChild, Failure, Inputs, Machine, Procedure, ShareFields, Step};
 use informer_core::operator::Child;
 
 /// One call about the children or the status of a parent.
@@ -91,7 +91,11 @@ impl Session {
 
     pub(crate) async fn apply(&self, child: Child, is_parent_alive: bool) -> Result<AppliedChild, Error> {
         let Session { state, parent, .. } = self;
-        let child = self.drive(|machine| ApplyChild::start(machine, &**state, parent, child, is_parent_alive)).await?;
+        let child = if is_shared(&child) {
+            self.drive(|machine| ShareFields::start(machine, child)).await?
+        } else {
+            self.drive(|machine| ApplyChild::start(machine, &**state, parent, child, is_parent_alive)).await?
+        };
         Ok(AppliedChild {
             tracker: Arc::clone(&state.kinds[child.id.kind].tracker),
             run: Arc::downgrade(&self.run),

@@ -38,3 +38,4 @@ page!(sharding, "sharding.md");
 page!(children, "children.md");
 page!(reconciler, "reconciler.md");
 page!(plan, "plan.md");
+page!(other_objects, "other-objects.md");

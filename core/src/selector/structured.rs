@@ -25,3 +25,27 @@ impl TryFrom<&v1::LabelSelector> for LabelSelector {
         Ok(selector)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn structured_selector_converts_and_never_drops_a_requirement() {
+        for (operator, values, expected) in [
+            ("In", json!(["x"]), Some("a=b,k in (x)")),
+            ("NotIn", json!(["x"]), Some("a=b,k notin (x)")),
+            ("Exists", json!(null), Some("a=b,k")),
+            ("DoesNotExist", json!([]), Some("a=b,!k")),
+            ("NotIn", json!([]), None),
+            ("Exists", json!(["x"]), None),
+            ("in", json!(["x"]), None),
+        ] {
+            let expression = json!({"key": "k", "operator": operator, "values": values});
+            let stated = json!({"matchLabels": {"a": "b"}, "matchExpressions": [expression]});
+            let stated: v1::LabelSelector = serde_json::from_value(stated).unwrap();
+            assert_eq!(LabelSelector::try_from(&stated).ok(), expected.map(|text| text.parse().unwrap()));
+        }
+    }
+}

@@ -14,6 +14,7 @@ mod pruning;
 mod refusals;
 mod requests;
 mod runtimes;
+mod shapes;
 mod statuses;
 
 use crate::failover::until;

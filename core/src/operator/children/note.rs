@@ -149,3 +149,18 @@ impl Notes {
         self.notes.iter().filter(move |(_, (note, _))| !is_kept(note)).map(|(name, _)| name.as_str())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn surplus_notes_are_the_first_unwanted_ones_of_the_longest_series() {
+        let jobs = (0..MAX_KEPT + 2).map(|run| format!("backup-{run}")).chain(["a-1".into()]);
+        let notes: Vec<_> =
+            jobs.map(|job| (format!("{NOTE_PREFIX}{job}"), format!("1 succeeded 0 keep Job/{job} m"))).collect();
+        let notes = Notes::parse(&mut notes.iter().map(|(name, text)| (&**name, &**text)), "m");
+        let wanted = BTreeSet::from(["informer-note-backup-0".into()]);
+        assert_eq!(notes.surplus(&wanted), ["informer-note-backup-1", "informer-note-backup-2"]);
+    }
+}

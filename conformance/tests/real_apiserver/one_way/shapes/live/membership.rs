@@ -1,0 +1,93 @@
+//! `Controller::only`.
+
+use super::*;
+
+fn members(dbs: Controller<Db>) -> Controller<Db> {
+    declare(dbs).only(|db| db.metadata().annotation("out").is_none() && db.spec["class"] != "other")
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn leaving_parent_is_cleaned_up_and_pruned_except_for_its_data() {
+    let site = Site::live("leaving");
+    let operator = site.operator().controller(|dbs| {
+        let reconciler = members(dbs).when(generation_changed()).reconcile(|db, cx| async move {
+            for child in [config_map("db", ""), stateful_set("db", "db", "db"), service("db")] {
+                cx.apply_child(&db, child).await?;
+            }
+            cx.report(&db, |status: &mut Fields| status.bucket = Some("b".into()))?;
+            Ok(End::complete())
+        });
+        reconciler.finalizer("example.com/bucket", |db, cx| async move {
+            cx.delete_children(&db).await?;
+            cx.report(&db, |status: &mut Fields| status.bucket = None)?;
+            Ok(End::complete())
+        })
+    });
+    let running = site.run(&operator);
+    site.create("stranger", json!({"class": "other"}));
+    site.create("leaver", json!({}));
+    site.await_ready("leaver", "True Ready");
+    site.settle(&running);
+    site.annotate("dbs", "leaver", json!({"out": ""}));
+    until("the cleanup's report", || site.get("dbs", "leaver")["status"]["bucket"].is_null());
+    assert!(site.get("dbs", "leaver")["metadata"]["finalizers"].is_null());
+    assert_eq!(
+        ["configmaps", "statefulsets", "services"].map(|it| site.get(it, "db").is_object()),
+        [true, true, false]
+    );
+    running.stop().unwrap();
+
+    site.assert_starts_without_requests(&operator, &[("dbs", "leaver"), ("dbs", "stranger"), ("statefulsets", "db")]);
+    let plan = site.plan(&operator);
+    assert!(plan.is_complete(), "{plan}");
+    assert_eq!(site.get("dbs", "stranger")["metadata"]["managedFields"].as_array().unwrap().len(), 1);
+    assert_eq!([site.events("stranger"), site.events("leaver")].concat(), [""; 0]);
+
+    let _running = site.run(&operator);
+    site.annotate("dbs", "leaver", json!({"out": null}));
+    until("it to join again", || site.get("services", "db").is_object());
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn leaving_parent_frees_its_slot_of_the_rollout() {
+    let site = Site::live("leaving-rollout");
+    let release = |image: &'static str| {
+        site.operator().controller(move |dbs| {
+            members(dbs).rollout(Rollout::new(image).max_parents(1)).reconcile(move |db, cx| async move {
+                cx.apply_child(&db, stateful_set(db.key().name(), image, "none")).await?;
+                Ok(End::complete())
+            })
+        })
+    };
+    let running = site.run(&release("good"));
+    for name in ["a", "b"] {
+        site.create(name, json!({}));
+        site.await_ready(name, "True Ready");
+    }
+    running.stop().unwrap();
+    let running = site.run(&release("broken"));
+    let changed = || {
+        Vec::from_iter(["a", "b"].into_iter().filter(|it| site.get("statefulsets", it)["metadata"]["generation"] == 2))
+    };
+    until("the first change", || !changed().is_empty());
+    site.settle(&running);
+    assert_eq!(changed().len(), 1);
+    site.annotate("dbs", changed()[0], json!({"out": ""}));
+    until("the second change", || changed().len() == 2);
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn selector_beside_a_finalizer_is_warned_about() {
+    log::capture_warnings();
+    let site = Site::live("selected");
+    let done = |_, _| async { Ok(End::complete()) };
+    let selected = || InformerSpec::<Db>::new().labels(&"a=b".parse().unwrap());
+    let operator = site
+        .operator()
+        .controller_with(selected, move |dbs| dbs.named("selected").reconcile(done).finalizer("example.com/a", done));
+    site.settle(&site.run(&operator));
+    assert_eq!(log::lines_with(&["controller selected", "use Controller::only"]).len(), 1);
+}

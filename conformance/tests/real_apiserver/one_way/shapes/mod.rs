@@ -1,0 +1,3 @@
+//! Controllers of objects that are not theirs.
+
+mod live;

@@ -1,0 +1,92 @@
+//! Copies a Secret into each namespace that a `Replication` selects. See `docs/other-objects.md`.
+
+use informer_tokio::prelude::*;
+use k8s_openapi::api::core::v1::{Namespace, Secret};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+/// It can copy any Secret, so only administrators should be allowed to create one.
+#[derive(Deserialize, Serialize)]
+struct Replication {
+    metadata: Metadata,
+    spec: Spec,
+    status: Option<ParentStatus>,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Spec {
+    secret: String,
+    from: String,
+    to: v1::LabelSelector,
+}
+
+impl_object!(Replication, Resource::cluster("example.com", "v1", "replications", "Replication"));
+
+#[tokio::main]
+async fn main() -> std::process::ExitCode {
+    operator().main().await
+}
+
+pub(crate) fn operator() -> Operator {
+    Operator::new("replicator", env!("CARGO_PKG_VERSION")).crd(crd()).controller(|replications| {
+        let namespaces = replications.related(InformerSpec::<Namespace>::new());
+        let lister = namespaces.lister();
+        let replications = replications.reads(&namespaces).fetches::<Secret>().manages_kind::<Secret>();
+        replications.reconcile(move |parent, cx| reconcile(parent, cx, lister.clone()))
+    })
+}
+
+async fn reconcile(
+    parent: Obj<Replication>,
+    cx: Context<Replication>,
+    namespaces: Lister<Namespace>,
+) -> Result<End, ReconcileError> {
+    let Spec { secret, from, to } = &parent.spec;
+    let source = cx.fetch::<Secret>(&Key::new(from, secret)).await?;
+    if source.is_none() {
+        // `End::waiting` would prune nothing, so a namespace that is no longer selected would keep its copy.
+        cx.report_condition(Condition::new("Ready", false, "NoSource", format!("{from}/{secret} does not exist")))?;
+    }
+    for namespace in cx.read_matching(&namespaces, &to.try_into()?)? {
+        let name = namespace.key().name();
+        if name == from || namespace.metadata().is_terminating() {
+            continue;
+        }
+        let Some(source) = &source else {
+            cx.skip_child(&Secret::resource(), &Key::new(name, secret))?;
+            continue;
+        };
+        let copy = json!({
+            "apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": name, "name": secret},
+            "type": source.type_, "data": source.data,
+        });
+        // The library reports and retries a failed apply, so go on with the next namespace. Return any other error with `?`,
+        // and do not `break`: the copies that a complete reconcile has not reached are pruned.
+        _ = cx.apply_child(&parent, Child::new(copy).recreate()).await;
+    }
+    Ok(End::complete())
+}
+
+/// With `kube::CustomResource`, this is `Replication::crd()`.
+fn crd() -> Value {
+    let text = json!({"type": "string"});
+    let expression = json!({"key": text, "operator": text, "values": {"type": "array", "items": text}});
+    let selector = json!({
+        "matchLabels": {"type": "object", "additionalProperties": text},
+        "matchExpressions": {"type": "array", "items": {"type": "object", "properties": expression}},
+    });
+    // A selector whose only member is misspelled would match every namespace.
+    let to = json!({"type": "object", "minProperties": 1, "properties": selector});
+    let fields = json!({"secret": text, "from": text, "to": to});
+    let spec = json!({"type": "object", "required": ["secret", "from", "to"], "properties": fields});
+    let schema = json!({"type": "object", "required": ["spec"], "properties": {"spec": spec}});
+    json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": "replications.example.com"},
+        "spec": {
+            "group": "example.com", "scope": "Cluster", "names": {"kind": "Replication", "plural": "replications"},
+            "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}}],
+        },
+    })
+}

@@ -1,4 +1,4 @@
-//! [`Children`]: the children that one reconcile wants. Pruning closes the set, and needs every call to have succeeded.
+//! [`Children`]: the children that one reconcile wants. Pruning closes the set.
 
 use super::caches::{ChildRef, ChildState};
 use crate::object::Resource;
@@ -13,6 +13,8 @@ use serde_json::Value;
 pub(super) struct Children {
     /// The arguments of `apply_child`.
     pub(super) stated: BTreeMap<ChildRef, Stated>,
+    /// A hash of the fields of each shared object. Those are neither `stated` nor `applied`.
+    pub(super) shared: BTreeMap<ChildRef, u64>,
     /// The arguments of `skip_child`.
     pub(super) skipped: BTreeSet<ChildRef>,
     /// The skipped children that exist on the server, and not in the cache.
@@ -23,6 +25,10 @@ pub(super) struct Children {
     pub(super) lost: BTreeMap<String, String>,
     /// Calls that are in progress, have failed, or were dropped.
     pub(super) unfinished_calls: usize,
+    /// The child of each of those calls that has come as far as naming one.
+    pub(super) unfinished: Vec<ChildRef>,
+    /// The namespaces that have refused a child of a cluster-scoped parent because they are being deleted.
+    pub(super) terminating: BTreeSet<String>,
     pub(super) pruning: Pruning,
     /// Describes the first child that pruning had to leave.
     pub(super) leftover: Option<String>,
@@ -46,10 +52,24 @@ impl Children {
     pub(super) fn state(&mut self, id: &ChildRef, desired: &Desired) -> Result<(), &'static str> {
         self.check_open()?;
         let stated = Stated { fingerprint: desired.fingerprint, keeps_values: desired.keeps_values() };
-        if self.stated.entry(id.clone()).or_insert(stated).fingerprint != desired.fingerprint {
-            return Err("this reconcile has already applied it with other contents");
+        check_same(self.stated.entry(id.clone()).or_insert(stated).fingerprint, desired.fingerprint)
+    }
+
+    pub(super) fn share(&mut self, id: &ChildRef, contents: u64) -> Result<(), &'static str> {
+        self.check_open()?;
+        check_same(*self.shared.entry(id.clone()).or_insert(contents), contents)
+    }
+
+    pub(super) fn finish_call(&mut self, id: &ChildRef) {
+        self.unfinished_calls -= 1;
+        if let Some(index) = self.unfinished.iter().rposition(|other| other == id) {
+            self.unfinished.swap_remove(index);
         }
-        Ok(())
+    }
+
+    /// The namespaces that lack a wanted child.
+    pub(super) fn incomplete_namespaces(&self) -> BTreeSet<String> {
+        self.unfinished.iter().map(|id| id.key.namespace().into()).chain(self.terminating.iter().cloned()).collect()
     }
 
     pub(super) fn skip(&mut self, id: ChildRef) -> Result<(), &'static str> {
@@ -63,7 +83,7 @@ impl Children {
     }
 
     pub(super) fn is_wanted(&self, id: &ChildRef) -> bool {
-        self.stated.contains_key(id) || self.skipped.contains(id)
+        self.stated.contains_key(id) || self.skipped.contains(id) || self.shared.contains_key(id)
     }
 
     pub(super) fn only_skipped(&self) -> impl Iterator<Item = &ChildRef> {
@@ -73,6 +93,10 @@ impl Children {
     fn check_open(&self) -> Result<(), &'static str> {
         if self.pruning == Pruning::NotBegun { Ok(()) } else { Err("call prune_children after the last child") }
     }
+}
+
+fn check_same(earlier: u64, contents: u64) -> Result<(), &'static str> {
+    if earlier == contents { Ok(()) } else { Err("this reconcile has already applied it with other contents") }
 }
 
 /// Several informers, perhaps of different API versions, can hold the same object.

@@ -1,10 +1,10 @@
 //! [`Conclude`]: ends a reconcile as its [`Conclusion`] says.
 //!
 //! ```text
-//! Complete ──────────────────► Pruning ───┐
+//! Complete, or confined ─────► Pruning ───┐
 //! AwaitingRollout ───────────► Restoring ─┼─► ReadingRecord ─► Diagnosing ─► Publishing ─► verdict
 //! Waiting, Paused or Failed ─► Ending ────┘
-//! a cleanup that is complete or given up ─► Warning ─► RemovingFinalizers ─► done
+//! a cleanup that is complete or given up ─► Releasing ─► Warning ─► RemovingFinalizers ─► done
 //! ```
 //!
 //! The status comes last, because its `Ready` shows the rollout that a parent was ready.
@@ -14,6 +14,7 @@ use super::caches::Cached;
 use super::diagnose::Diagnose;
 use super::failure::{ErrorClass, Failure};
 use super::io::{Notice, Request};
+use super::isolation::is_failure_confined;
 use super::machine::{Machine, Outcome, Procedure};
 use super::prune::Prune;
 use super::publish::Publish;
@@ -44,7 +45,8 @@ enum State<'a> {
     Pruning(Option<Prune>),
     Restoring(Option<RestoreChildren>),
     Ending(Option<AskRollout>),
-    /// Holds the parent whose finalizers are removed next.
+    /// These two hold the parent whose finalizers are removed next.
+    Releasing(Prune, Obj<DynamicObject>),
     Warning(Obj<DynamicObject>),
     RemovingFinalizers,
     /// These two hold the readiness of the children.
@@ -57,13 +59,15 @@ enum State<'a> {
 impl<'a> Conclude<'a> {
     /// Ends the reconcile of `cached`. `verdict` is that of the user's function.
     pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached, verdict: Verdict) -> Self {
+        let is_confined = verdict == Verdict::Done && is_failure_confined(machine);
         let mut this = Conclude { cached, conclusion: decide(machine, verdict.clone()), state: State::Done(verdict) };
         let state = match (&machine.run.task, &this.conclusion) {
             (Task::Nothing, _) => return this,
-            (Task::Cleanup(parent), _) => this.end_cleanup(parent.clone(), machine),
-            (_, Conclusion::Complete(_)) => {
-                check_late_call(machine).and_then(|()| Prune::unwanted_children(machine)).map(State::Pruning)
-            }
+            (Task::Cleanup(parent), _) => this.release(parent.clone(), machine),
+            (Task::Release, Conclusion::Complete(_)) => Prune::release(machine).map(Some).map(State::Pruning),
+            (Task::Release, _) => Ok(State::Ending(None)),
+            (_, Conclusion::Complete(_)) => prune(machine),
+            (_, Conclusion::Failed(_)) if is_confined => prune(machine),
             (_, Conclusion::AwaitingRollout(_)) if machine.run.deleted_claim.is_some() => {
                 AskRollout::end(machine, RolloutEnding::Paused).map(State::Ending)
             }
@@ -77,13 +81,25 @@ impl<'a> Conclude<'a> {
         this
     }
 
-    /// Goes on to remove the finalizers if the cleanup is complete or past its deadline.
-    fn end_cleanup(&self, parent: Obj<DynamicObject>, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
+    fn after_cleanup(&self, parent: &Obj<DynamicObject>, machine: &Machine<'_>) -> Result<AfterCleanup, Failure> {
         let deleted_at = parent.to_json()?["metadata"]["deletionTimestamp"].as_str().and_then(rfc3339_seconds);
         let deleted_for = deleted_at.map(|at| machine.clocks.unix.saturating_sub(Duration::from_secs(at)));
         let tried_for = machine.memory.cleanup_since.map(|since| machine.clocks.now.since(since)).unwrap_or_default();
         let deadline = machine.rules.policy.cleanup_deadline;
-        Ok(match self.conclusion.after_cleanup(deadline, deleted_for.unwrap_or_default(), tried_for) {
+        Ok(self.conclusion.after_cleanup(deadline, deleted_for.unwrap_or(tried_for), tried_for))
+    }
+
+    /// Starts the library's own part of a cleanup, unless that of the user has to run again.
+    fn release(&self, parent: Obj<DynamicObject>, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
+        if matches!(self.after_cleanup(&parent, machine)?, AfterCleanup::Wait(_)) {
+            return self.end_cleanup(parent, machine);
+        }
+        Ok(State::Releasing(Prune::release(machine)?, parent))
+    }
+
+    /// Goes on to remove the finalizers if the cleanup is complete or past its deadline.
+    fn end_cleanup(&self, parent: Obj<DynamicObject>, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
+        Ok(match self.after_cleanup(&parent, machine)? {
             AfterCleanup::RemoveFinalizer => State::Warning(parent),
             AfterCleanup::GiveUp(message) => {
                 let warning = Request::Warn { reason: "CleanupAbandoned".into(), action: "Cleanup", message };
@@ -100,11 +116,7 @@ impl<'a> Conclude<'a> {
     fn publish(&mut self, machine: &mut Machine<'_>, result: Result<(), Failure>) -> State<'a> {
         let children = result.and_then(|()| self.conclusion.needs_children().then(|| machine.readiness()).transpose());
         let children = children.unwrap_or_else(|failure| {
-            let failure = machine.run.fail(failure);
-            // The reconciler's own failure matters more.
-            if !matches!(self.conclusion, Conclusion::Failed(_)) {
-                self.conclusion = decide(machine, Verdict::Retry(failure.to_string()));
-            }
+            self.fail(machine, failure);
             self.conclusion.needs_children().then(|| machine.readiness().ok()).flatten()
         });
         let failing_since = machine.memory.failing_since.take();
@@ -118,10 +130,21 @@ impl<'a> Conclude<'a> {
                 machine.memory.failing_since = failing_since.or(Some(machine.clocks.now));
             }
         }
+        if machine.run.is_excluded {
+            return State::Diagnosing(None, None);
+        }
         if Volumes::needs_stored_record(machine, self.cached) {
             return machine.send(Request::ReadParent, State::ReadingRecord(children));
         }
         self.diagnose(machine, children)
+    }
+
+    fn fail(&mut self, machine: &mut Machine<'_>, failure: Failure) {
+        let failure = machine.run.fail(failure);
+        // The reconciler's own failure matters more.
+        if !matches!(self.conclusion, Conclusion::Failed(_)) {
+            self.conclusion = decide(machine, Verdict::Retry(failure.to_string()));
+        }
     }
 
     fn diagnose(&self, machine: &mut Machine<'_>, children: Option<Readiness>) -> State<'a> {
@@ -138,6 +161,14 @@ impl Procedure for Conclude<'_> {
                 State::Pruning(prune) => ready!(prune.advance(machine)),
                 State::Restoring(restore) => ready!(restore.advance(machine)),
                 State::Ending(rollout) => ready!(rollout.advance(machine)).map(drop),
+                State::Releasing(prune, parent) => {
+                    let parent = parent.clone();
+                    if let Err(failure) = ready!(prune.advance(machine)) {
+                        self.fail(machine, failure);
+                    }
+                    self.state = self.end_cleanup(parent, machine)?;
+                    continue;
+                }
                 State::Warning(parent) => {
                     ready!(machine.response())?;
                     let names = machine.rules.policy.finalizers().cloned().collect();
@@ -146,8 +177,9 @@ impl Procedure for Conclude<'_> {
                     continue;
                 }
                 State::RemovingFinalizers => match ready!(machine.response()) {
-                    Ok(_) => return Poll::Ready(Ok(Verdict::Done)),
-                    Err(failure) => Err(failure),
+                    Ok(_) if machine.parent.is_terminating => return Poll::Ready(Ok(Verdict::Done)),
+                    // A parent that stays gets what the cleanup has reported.
+                    result => result.map(drop),
                 },
                 State::ReadingRecord(children) => {
                     let mut parent = ready!(machine.stored_parent())?.unwrap_or_default();
@@ -168,6 +200,10 @@ impl Procedure for Conclude<'_> {
             self.state = self.publish(machine, result);
         }
     }
+}
+
+fn prune<'a>(machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
+    check_late_call(machine).and_then(|()| Prune::unwanted_children(machine)).map(State::Pruning)
 }
 
 /// Fails until the reconciler applies the child of a late call in time, or the spec is edited. It would come late again.

@@ -4,7 +4,7 @@ use super::caches::{Cached, ChildRef};
 use super::warnings::Warnings;
 use crate::controller::Verdict;
 use crate::controller::outcome::describe_failure;
-use crate::object::{Uid, Version};
+use crate::object::{KeyRef, Uid, Version};
 use crate::operator::children::{ChildMemory, Churn, CreatedChildren};
 use crate::operator::pods::Inquiry;
 use crate::operator::status::{DroppedFields, ProgressDelay, StatedFields, StatusDigest, StatusFight, StatusReport};
@@ -106,6 +106,8 @@ pub struct ChildRecord {
     pub(super) churn: Churn,
     /// It was last applied as a StatefulSet whose volumes may be lost.
     pub(super) is_disposable: bool,
+    /// It may have shared fields to withdraw, which the cache need not show yet.
+    pub(super) is_shared: bool,
     /// The current reconcile has used the record.
     is_used: bool,
     pub(super) spared: Option<Box<Spared>>,
@@ -161,6 +163,7 @@ impl ParentMemory {
             core::mem::take(&mut child.is_used)
                 || child.memory.outlasts_object()
                 || child.deleted.is_some()
+                || child.is_shared
                 || is_cached(&child.id)
         });
     }
@@ -191,6 +194,12 @@ impl ParentMemory {
         }
     }
 
+    /// True if a child of any kind has this key.
+    pub(super) fn has_child(&self, key: KeyRef<'_>) -> bool {
+        let find = |kind| self.children.binary_search_by(|it| (it.id.kind, it.id.key.borrowed()).cmp(&(kind, key)));
+        self.children.last().is_some_and(|last| (0..=last.id.kind).any(|kind| find(kind).is_ok()))
+    }
+
     pub(super) fn child(&mut self, id: &ChildRef) -> &mut ChildRecord {
         let index = self.children.binary_search_by(|child| child.id.cmp(id)).unwrap_or_else(|index| {
             self.children.reserve_exact(1);
@@ -210,6 +219,7 @@ impl ChildRecord {
             memory,
             churn: Churn::default(),
             is_disposable: false,
+            is_shared: false,
             is_used: true,
             spared: None,
             deleted: None,

@@ -1,4 +1,4 @@
-//! [`Prune`]: deletes the children that a reconcile does not want.
+//! [`Prune`]: deletes the children that a reconcile does not want, and withdraws such shared fields.
 //!
 //! ```text
 //! ReadingSkipped ─► Examining ─► Gating ─► FindingVolumes ─► ListingPods
@@ -8,10 +8,11 @@
 //! ```
 
 use super::caches::{ChildRef, Unwanted};
-use super::children::{Pruning, is_same_resource};
+use super::children::{Children, Pruning, is_same_resource};
 use super::claims::FindVolumes;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request};
+use super::isolation::{is_failure_confined, spare_replaced};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::memory::Spared;
 use super::pod_inputs::KeepPodInputs;
@@ -21,7 +22,7 @@ use super::skipped::ReadSkipped;
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, ConfirmedParent, Deletion, Leftover, Note};
 use crate::operator::children::{PatchFormat, Proof, Purpose, Stored};
-use crate::operator::rollout::RolloutEvent;
+use crate::operator::rollout::{RolloutEnding, RolloutEvent};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::format;
@@ -39,6 +40,7 @@ pub struct Prune {
     conflicts: u32,
     /// A child that a finalizer or grace period holds.
     terminating: Option<ChildRef>,
+    awaits_deletions: bool,
     failure: Option<Failure>,
 }
 
@@ -66,26 +68,35 @@ impl Prune {
         if machine.parent.is_terminating || machine.run.awaits_rollout() {
             return Ok(None);
         }
-        Prune::start(machine, None).map(Some)
+        candidates(machine).and_then(|candidates| Prune::start(machine, candidates)).map(Some)
     }
 
     /// Starts a call of `delete_children`.
     pub fn all_children(machine: &mut Machine<'_>) -> Result<Self, Failure> {
-        let Some(parent) = machine.parent.confirm_deletion() else {
+        if !machine.is_leaving() {
             return Err(Failure::Refused(format!("{} is not being deleted; use prune_children", machine.parent.key)));
-        };
+        }
         machine.run.children.stated.clear();
-        Prune::start(machine, Some(parent))
+        let candidates = candidates(machine)?;
+        Ok(Prune { awaits_deletions: true, ..Prune::start(machine, candidates)? })
     }
 
-    fn start(machine: &mut Machine<'_>, parent: Option<ConfirmedParent>) -> Result<Self, Failure> {
-        if machine.run.children.unfinished_calls > 0 {
+    /// Takes back what a leaving parent has applied, except for what the garbage collector is going to delete.
+    pub(super) fn release(machine: &mut Machine<'_>) -> Result<Self, Failure> {
+        machine.run.children = Children::default();
+        let candidates = if machine.parent.is_terminating { withdrawals(machine)? } else { candidates(machine)? };
+        Prune::start(machine, candidates)
+    }
+
+    fn start(machine: &mut Machine<'_>, mut candidates: VecDeque<PruneCandidate>) -> Result<Self, Failure> {
+        if machine.run.children.unfinished_calls > 0 && !is_failure_confined(machine) {
             return Err(Failure::Refused(not_pruned(machine, "a call of apply_child has failed, or was not awaited")));
         }
         machine.run.children.pruning = Pruning::Begun;
-        let candidates = candidates(machine)?;
+        spare_replaced(machine, &mut candidates);
+        let parent = machine.parent.confirm_deletion();
         let state = State::ReadingSkipped(ReadSkipped::start(machine));
-        Ok(Prune { candidates, state, parent, conflicts: 0, terminating: None, failure: None })
+        Ok(Prune { candidates, state, parent, conflicts: 0, terminating: None, awaits_deletions: false, failure: None })
     }
 
     /// Sends the request for the first candidate that needs one. An object that is no longer ours counts as gone.
@@ -99,6 +110,12 @@ impl Prune {
                     let patch = ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Write, body };
                     return Ok(machine.send_for_child(id, patch, State::Patching));
                 }
+                Leftover::Withdraw(_) if self.confirmation(machine)?.is_none() => return Ok(State::ConfirmingParent),
+                Leftover::Withdraw(body) => {
+                    let manager = machine.parent.shared_manager(false);
+                    let withdrawal = Request::Share { kind: id.kind, key: id.key.clone(), manager, body: body.clone() };
+                    return Ok(machine.send(withdrawal, State::Patching));
+                }
                 Leftover::Delete(prunable) => {
                     let Some(parent) = self.confirmation(machine)? else { return Ok(State::ConfirmingParent) };
                     let deletion = Deletion::new(stored.object(), Proof::Unwanted(*prunable), parent);
@@ -111,7 +128,7 @@ impl Prune {
         }
         match (self.failure.take(), &self.terminating) {
             (Some(failure), _) => Err(failure),
-            (None, _) if !machine.parent.is_terminating => self.remove_notes(machine),
+            (None, _) if !machine.parent.is_terminating && !self.awaits_deletions => self.remove_notes(machine),
             (None, None) => Ok(State::Ending(None)),
             (None, Some(id)) => {
                 let kind = &machine.caches.resource(id).kind;
@@ -149,7 +166,7 @@ impl Prune {
     /// Forgets the children that are not wanted, in memory and in the parent's notes.
     fn remove_notes(&self, machine: &mut Machine<'_>) -> Result<State, Failure> {
         // A reconciler that has forgotten one child may have forgotten the Jobs of these notes too.
-        if machine.run.children.leftover.is_some() {
+        if machine.run.children.leftover.is_some() || !machine.run.children.incomplete_namespaces().is_empty() {
             return Ok(State::RemovingNotes);
         }
         let notes = unwanted_notes(machine);
@@ -211,16 +228,20 @@ impl Procedure for Prune {
                 }
                 State::Patching => {
                     let result = ready!(machine.response());
+                    machine.memory.child(&self.candidates[0].id).is_shared &= result.is_err();
                     self.settled(machine, result.map(|_| Leftover::Leave))?
                 }
                 State::Rereading => {
                     let result = ready!(reread(machine, &mut self.candidates[0]));
                     self.settled(machine, result)?
                 }
+                State::RemovingNotes if is_failure_confined(machine) => {
+                    State::Ending(AskRollout::end(machine, RolloutEnding::Failed)?)
+                }
                 State::RemovingNotes => {
                     ready!(machine.response())?;
                     machine.run.children.pruning = Pruning::Finished;
-                    State::Ending(AskRollout::end_complete(machine)?)
+                    State::Ending(if machine.run.is_excluded { None } else { AskRollout::end_complete(machine)? })
                 }
                 State::Ending(rollout) => return rollout.advance(machine).map_ok(drop),
             };
@@ -231,20 +252,15 @@ impl Procedure for Prune {
 /// The objects that the parent controls and does not want, with the decisions that the caches allow.
 fn candidates(machine: &mut Machine<'_>) -> Result<VecDeque<PruneCandidate>, Failure> {
     let Machine { caches, parent, .. } = *machine;
-    let mut candidates = VecDeque::new();
+    let mut candidates = withdrawals(machine)?;
     for (kind, cache) in caches.kinds().filter(|(_, cache)| !cache.is_absent()) {
-        let is_wanted = |key: &Key| {
-            let mut same = caches.kinds().filter(|(_, other)| is_same_resource(other.resource(), cache.resource()));
-            same.any(|(kind, _)| machine.run.children.is_wanted(&ChildRef { kind, key: key.clone() }))
-        };
-        for Unwanted { key, uid, cached } in cache.unwanted(parent, &is_wanted)? {
+        for Unwanted { key, uid, cached } in cache.unwanted(parent, &|key| is_wanted(machine, kind, key))? {
             let id = ChildRef { kind, key };
             let record = machine.memory.child(&id);
             if record.spared.as_ref().is_some_and(|spared| spared.uid == uid) && !parent.is_terminating {
                 continue;
             }
-            let mut candidate =
-                PruneCandidate { id, uid, stored: Stored::Missing, decision: Leftover::Read, owns_volumes: false };
+            let mut candidate = PruneCandidate::unread(id, uid);
             if let Some(cached) = cached {
                 candidate.stored = Stored::Cached(cached.to_json()?);
                 candidate.decision = parent.leftover(&candidate.stored, record.memory.was_applied(&candidate.uid));
@@ -253,6 +269,25 @@ fn candidates(machine: &mut Machine<'_>) -> Result<VecDeque<PruneCandidate>, Fai
         }
     }
     Ok(candidates)
+}
+
+/// The objects that may have shared fields which the parent does not want.
+fn withdrawals(machine: &Machine<'_>) -> Result<VecDeque<PruneCandidate>, Failure> {
+    let manager = machine.parent.shared_manager(false);
+    let mut ids: BTreeSet<_> =
+        machine.memory.children.iter().filter(|it| it.is_shared).map(|it| it.id.clone()).collect();
+    for (kind, cache) in machine.caches.kinds() {
+        ids.extend(cache.shared(&manager)?.into_iter().map(|key| ChildRef { kind, key }));
+    }
+    ids.retain(|id| !machine.caches.kind(id.kind).is_absent() && !is_wanted(machine, id.kind, &id.key));
+    let unread = ids.into_iter().map(|id| PruneCandidate::unread(id, String::new()));
+    Ok(unread.map(|candidate| PruneCandidate { is_shared: true, ..candidate }).collect())
+}
+
+fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {
+    let resource = machine.caches.kind(kind).resource();
+    let mut same = machine.caches.kinds().filter(|(_, other)| is_same_resource(other.resource(), resource));
+    same.any(|(kind, _)| machine.run.children.is_wanted(&ChildRef { kind, key: key.clone() }))
 }
 
 /// Reads the next undecided candidate from `first` on. After the last one, it asks the rollout.
@@ -265,7 +300,7 @@ fn examine(machine: &mut Machine<'_>, candidates: &VecDeque<PruneCandidate>, fir
         machine.memory.child(&candidate.id).spared = Some(spared.into());
     }
     // Also for a child that is going to be retained, so that a release which has forgotten it stops at the first parents.
-    if candidates.iter().any(PruneCandidate::is_deletion) {
+    if candidates.iter().any(PruneCandidate::is_deletion) && !machine.run.is_excluded {
         return AskRollout::require_slot(machine, RolloutEvent::Prune).map(State::Gating);
     }
     Ok(State::Gating(None))
@@ -273,6 +308,11 @@ fn examine(machine: &mut Machine<'_>, candidates: &VecDeque<PruneCandidate>, fir
 
 /// Decides from the response to a read.
 fn reread(machine: &mut Machine<'_>, candidate: &mut PruneCandidate) -> Outcome<Leftover> {
+    if candidate.is_shared {
+        let decision = machine.parent.withdrawal(&ready!(machine.object_if_found())?.unwrap_or_default());
+        machine.memory.child(&candidate.id).is_shared = decision != Leftover::Leave;
+        return Poll::Ready(Ok(decision));
+    }
     candidate.stored = ready!(machine.object_with_uid(&candidate.uid))?.map_or(Stored::Missing, Stored::Read);
     let was_applied = machine.memory.child(&candidate.id).memory.was_applied(&candidate.uid);
     Poll::Ready(Ok(machine.parent.leftover(&candidate.stored, was_applied)))
@@ -294,15 +334,15 @@ fn deleted(machine: &mut Machine<'_>, id: &ChildRef, reason: &str) -> Outcome<Le
 }
 
 fn unwanted_notes(machine: &Machine<'_>) -> BTreeSet<String> {
+    let Machine { caches, parent, .. } = *machine;
     // The cache does not show a note that this run has restored.
-    let names = machine.parent.notes.prunable().chain(machine.memory.created.names());
-    let mut names: BTreeSet<String> = names.map(String::from).collect();
-    if !names.is_empty() {
-        for id in machine.run.children.wanted() {
-            names.remove(&Note::name(machine.parent, machine.caches.resource(id), &id.key));
-        }
+    let mut restored = machine.memory.created.names().peekable();
+    if parent.notes.is_empty() && restored.peek().is_none() {
+        return BTreeSet::new();
     }
-    names
+    let wanted = machine.run.children.wanted().map(|id| Note::name(parent, caches.resource(id), &id.key)).collect();
+    let names = parent.notes.prunable().chain(restored).chain(parent.notes.surplus(&wanted));
+    names.filter(|name| !wanted.contains(*name)).map(String::from).collect()
 }
 
 fn not_pruned(machine: &Machine<'_>, why: &str) -> String {

@@ -19,9 +19,22 @@ pub(super) struct PruneCandidate {
     pub(super) decision: Leftover,
     /// It is a custom resource that owns a claim, or a StatefulSet with claims.
     pub(super) owns_volumes: bool,
+    /// Only its shared fields are unwanted.
+    pub(super) is_shared: bool,
 }
 
 impl PruneCandidate {
+    pub(super) fn unread(id: ChildRef, uid: String) -> Self {
+        PruneCandidate {
+            id,
+            uid,
+            stored: Stored::Missing,
+            decision: Leftover::Read,
+            owns_volumes: false,
+            is_shared: false,
+        }
+    }
+
     pub(super) fn is_deletion(&self) -> bool {
         matches!(self.decision, Leftover::Delete(_))
     }
@@ -40,14 +53,17 @@ pub(super) fn retain(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneC
     };
     // Data that stays may need the configuration, such as its password.
     // A plan deletes nothing, so it would wait for ever for a workload that it prunes.
-    let has_users = candidates.iter().any(|candidate| {
+    let users = candidates.iter().filter(|candidate| {
         let has_pods = is_workload(caches.resource(&candidate.id)) && !machine.run.is_plan;
         let is_going = matches!(candidate.decision, Leftover::Delete(_) | Leftover::AwaitDeletion);
         is_going && (holds_data(candidate) || has_pods)
     });
+    let users: Vec<ChildRef> = users.map(|user| user.id.clone()).collect();
     let workloads = workloads(machine);
     for candidate in core::mem::take(candidates) {
         let resource = caches.resource(&candidate.id);
+        let has_users = users.iter().any(|user| may_use(machine, user, &candidate.id));
+        let workloads = Vec::from_iter(workloads.iter().filter(|it| may_use(machine, &it.id, &candidate.id)).cloned());
         let why = match Retention::of(resource) {
             _ if !candidate.is_deletion() => None,
             _ if holds_data(&candidate) => Some("it may hold data; delete it if it is no longer needed".into()),
@@ -61,10 +77,22 @@ pub(super) fn retain(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneC
         };
         let name = candidate.id.key.name();
         let message = format!("{} {name} is no longer applied, and was kept because {why}", resource.kind);
-        machine.notify(Notice::PlanIncomplete(message.clone()));
+        if !machine.run.is_excluded {
+            machine.notify(Notice::PlanIncomplete(message.clone()));
+        } else if machine.memory.warnings.admit(machine.clocks.now, "LeftoverChild", &message) {
+            machine.notify(Notice::Mistake(format!("{} is not a member: {message}", machine.parent.key)));
+        }
         machine.run.children.leftover.get_or_insert(message);
     }
     Ok(())
+}
+
+/// True if `input` is within the reach of `user`. That of a cluster-scoped child other than a Namespace is unknown.
+pub(super) fn may_use(machine: &Machine<'_>, user: &ChildRef, input: &ChildRef) -> bool {
+    let resource = machine.caches.resource(user);
+    let is_namespace = resource.group.is_empty() && resource.plural == "namespaces";
+    let reach = if is_namespace { user.key.name() } else { user.key.namespace() };
+    reach.is_empty() || reach == input.key.namespace()
 }
 
 /// The applied and skipped children that run Pods.

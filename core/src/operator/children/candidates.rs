@@ -1,15 +1,13 @@
 //! Which objects of a managed kind are cached.
 
 use super::marker::ANNOTATION;
+use super::shared;
 use crate::decode::filter::Encoded;
 use crate::object::{Meta, OwnerRef, Resource};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-
-/// The field managers of shared children start with this.
-const SHARED_MANAGER_PREFIX: &str = "informer-shared-";
 
 /// True if the object can be a child of an object of one of the resources `parents`. Any other becomes one only through a write.
 pub fn can_be_child(object: &Encoded<'_>, parents: &[Resource]) -> bool {
@@ -24,7 +22,7 @@ pub fn can_be_child(object: &Encoded<'_>, parents: &[Resource]) -> bool {
         return true;
     }
     let entries = object.metadata_as::<Entries>().unwrap_or_default().managed_fields;
-    entries.iter().any(|entry| entry.manager.starts_with(SHARED_MANAGER_PREFIX) || (is_free && entry.has_anchor()))
+    entries.iter().any(|entry| entry.manager.starts_with(shared::PREFIX) || (is_free && entry.has_anchor()))
 }
 
 #[derive(Default, Deserialize)]

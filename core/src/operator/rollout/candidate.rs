@@ -240,6 +240,12 @@ impl Candidate {
         self.is_noted_as_waiting || (self.ready["status"] == "False" && has_other_reason && self.are_children_ready())
     }
 
+    /// True if an edit was admitted, and no reconcile of it has reported its result.
+    pub(super) fn was_interrupted(&self) -> bool {
+        let admitted = self.state.as_ref().and_then(|state| state.generation);
+        self.ready["observedGeneration"].as_i64().is_some_and(|reported| Some(reported) < admitted)
+    }
+
     /// True if its status shows a failed reconcile of an earlier process.
     pub(super) fn was_failing(&self) -> bool {
         !self.has_failed_here && [RECONCILE_FAILED, NOT_APPLIED].contains(&text(&self.ready["reason"]))

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 const MAX_CHILDREN: usize = 64;
 
 const FORMAT: &str = "1";
-const BLOCKED: &str = "blocked:";
+const BLOCKED_CHILD: &str = "blocked:";
 const BEFORE: &str = "before:";
 const BLAMES: [(&str, Blame); 4] = [
     ("healthy", Blame::Revision),
@@ -131,7 +131,7 @@ impl Notes {
         }
         notes.trial.blame = BLAMES.iter().find(|(name, _)| has(name)).map_or(Blame::Unknown, |(_, blame)| *blame);
         notes.before = value(BEFORE).map(String::from);
-        if let Some((id, Noted::Stored(hash))) = value(BLOCKED).and_then(parse_child) {
+        if let Some((id, Noted::Stored(hash))) = value(BLOCKED_CHILD).and_then(parse_child) {
             notes.blocked = Some((id.into(), hash));
         }
         for (id, noted) in words.filter_map(parse_child) {
@@ -148,7 +148,7 @@ impl Notes {
             .extend(self.numbers().into_iter().filter_map(|(prefix, number)| number.map(|it| format!("{prefix}{it}"))));
         words.extend(BLAMES.iter().filter(|(_, blame)| *blame == self.trial.blame).map(|(name, _)| (*name).into()));
         words.extend(self.before.iter().map(|revision| format!("{BEFORE}{revision}")));
-        words.extend(self.blocked.iter().map(|(id, hash)| format!("{BLOCKED}{id}={hash:016x}")));
+        words.extend(self.blocked.iter().map(|(id, hash)| format!("{BLOCKED_CHILD}{id}={hash:016x}")));
         words.extend(self.children.iter().map(|(id, noted)| match noted {
             Noted::Stored(hash) => format!("{id}={hash:016x}"),
             Noted::Unchanged => format!("{id}=*"),

@@ -27,6 +27,21 @@ macro_rules! __reconciler {
             }
 
             impl<T: Object + Serialize> Controller<T> {
+                /// Reconciles only the parents for which `is_member` is true. The others get no finalizer, status or Event.
+                ///
+                /// When a parent stops being a member, its [cleanup](Reconciler::finalizer) runs, its children are pruned
+                /// unless they hold data, and the finalizer is removed. So two installations with different members need
+                /// different field managers and finalizers. `is_member` must be quick, and depend only on the parent.
+                ///
+                /// # Panics
+                ///
+                /// When the controller is started without [`reconcile`](Self::reconcile).
+                #[must_use]
+                pub fn only(mut self, is_member: impl Fn(&Obj<T>) -> bool + Send + Sync + 'static) -> Self {
+                    self.builder = self.builder.only(is_member);
+                    self
+                }
+
                 /// Sets the reconciler. It receives each parent that is not being deleted, applies its children, and returns how
                 /// it has [ended](End). The library then prunes, and writes the status.
                 ///
@@ -38,7 +53,7 @@ macro_rules! __reconciler {
                     reconciler: impl Fn(Obj<T>, Context<T>) -> $crate::__reconciler!(@returns $($Fut)?) + Send + Sync + 'static,
                 ) -> Reconciler<T> {
                     let resource = self.handle.resource().clone();
-                    let functions = Functions { resource, reconciler: erase(reconciler), cleanup: None };
+                    let functions = Functions::new(&self.builder, resource, erase(reconciler));
                     let policy = Policy { ready_type: Some("Ready".into()), ..Policy::default() };
                     Reconciler { controller: self, policy, functions }
                 }
@@ -51,10 +66,10 @@ macro_rules! __reconciler {
             /// timeout. If a call about a child or an input has failed, so does the reconcile, whatever it returns.
             ///
             /// - A conflict or a lost response is retried for 5 s before `Ready` and `observedGeneration` change.
-            /// - A child that each reconcile states differently, such as a random password without `.create_only()`, is rewritten
+            /// - A child that differs in each reconcile of the same inputs, such as a random password, is rewritten
             ///   three times. Then the reconcile fails.
             /// - In a namespace that is being deleted, the server refuses new children, and the parent waits with
-            ///   `NamespaceTerminating`.
+            ///   `NamespaceTerminating`. For a cluster-scoped parent, `apply_child` skips such a child unless it is create-only.
             /// - A thread cannot be cancelled, so there a timeout changes only the status. If blocking calls in async reconcilers
             ///   leave no thread free for 15 s, `/healthz` fails.
             /// - A claim, or a create-only Secret or ConfigMap, is created only once, unless it has `.recreate()`. An annotation of

@@ -6,6 +6,7 @@ use super::*;
 fn never_wait_child_is_applied_although_the_revision_changes_it() {
     let mut fleet = Fleet::simulated("never-wait", 6);
     fleet.deploy(Release { changes_certificate: true, certificate_never_waits: true, ..Release::of("broken") });
+    fleet.reach(STOPPED);
     for serial in ["1", "2"] {
         fleet.set("serial", serial);
         fleet.rest_at(STOPPED);

@@ -93,7 +93,8 @@ impl Case<'_> {
         let mut notes = if was_waiting { self.notes() } else { Notes::default() };
         self.note_children(&mut notes, event);
         // Its last reconcile may have applied only a part of its spec, which its stored children do not show.
-        let was_unfinished = self.parent.was_failing() || (self.rules.is_automatic && self.parent.was_waiting());
+        let has_ended_early = self.parent.was_waiting() || self.parent.was_interrupted();
+        let was_unfinished = self.parent.was_failing() || (self.rules.is_automatic && has_ended_early);
         notes.was_failing = if was_waiting { earlier.was_failing } else { was_unfinished };
         if !self.rules.is_automatic {
             return notes;

@@ -89,7 +89,7 @@ mod live {
         site.create("db-new", json!({}));
         site.cluster.wait_idle(running.factory()).unwrap();
         assert_eq!(condition(&site.get("dbs", "db-new"), "Ready"), Value::Null);
-        assert_eq!(log::count("its condition Ready belongs to"), 1);
+        assert_eq!(log::lines_with(&[" foreign-ready/", "its condition Ready belongs to"]).len(), 1);
         running.stop().unwrap();
 
         let _running = site.run(&owner);

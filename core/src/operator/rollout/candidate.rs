@@ -213,8 +213,11 @@ impl Candidate {
 
     /// The Unix time since which its stored condition `Ready` is true for the current generation.
     pub(crate) fn ready_since(&self) -> Option<u64> {
-        let is_ready = self.ready["status"] == "True" && self.ready["observedGeneration"].as_i64() == self.generation;
-        self.steady_since().filter(|_| is_ready)
+        self.steady_since().filter(|_| self.ready["status"] == "True" && self.is_generation_observed())
+    }
+
+    pub(super) fn is_generation_observed(&self) -> bool {
+        self.ready["observedGeneration"].as_i64() == self.generation
     }
 
     /// The Unix time since which `Ready` has not been false. A paused parent's is unknown, and a controller may write none.

@@ -24,10 +24,7 @@ fn scaling_a_broken_parent_to_zero_keeps_its_slot() {
 fn release_that_prunes_the_last_workload_stops() {
     let mut fleet = Fleet::simulated("pruned", 6);
     fleet.deploy(Release { forgets_stateful_set: true, prunes_stateful_sets: true, ..Release::of("v2") });
-    fleet.reach(&[("Progressing False", 2), ("Waiting True", 4)]);
-    // A changed input may be what asks for the deletion.
-    fleet.set("probe", "changed");
-    fleet.rest_at(&[("Progressing False", 2), ("Waiting False", 4)]);
+    fleet.rest_at(&[("Progressing False", 2), ("Waiting True", 4)]);
     fleet.deploy(Release::of("v1"));
     fleet.rest_at(&[("Complete True", 6)]);
     assert_eq!(fleet.deleted_sets().len(), 2);

@@ -43,7 +43,8 @@ impl Case<'_> {
             self.slots.forget(self.key);
             return self.wait(notes, event);
         }
-        let is_edited = self.parent.has_pending_edit() || self.withheld_input(&notes, event).is_some();
+        let has_new_edit = self.parent.has_pending_edit() && !self.has_failed_edit(&notes);
+        let is_edited = has_new_edit || self.withheld_input(&notes, event).is_some();
         let (phase, trial) = self.begin_trial(&notes, is_edited);
         let exceeds_limit = match self.rules.is_automatic {
             true => {

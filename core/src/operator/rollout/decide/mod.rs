@@ -66,6 +66,12 @@ impl Case<'_> {
         state.phase == RolloutPhase::Complete && is_implied
     }
 
+    /// True if it begins to wait with an edit that the last revision has failed to apply. Only a further edit may go first.
+    fn has_failed_edit(&self, notes: &Notes) -> bool {
+        let is_complete = self.parent.state.as_ref().is_some_and(|state| state.phase == RolloutPhase::Complete);
+        self.rules.is_automatic && is_complete && notes.was_failing && self.parent.is_generation_observed()
+    }
+
     fn is_released(&self) -> bool {
         self.parent.is_released_for(self.rules.revision())
     }
@@ -146,7 +152,8 @@ impl Case<'_> {
         let before = before.filter(|before| ![completed, UNKNOWN_REVISION].contains(before));
         notes.before = before.filter(|_| self.rules.is_automatic && !phase.is_changing()).map(Into::into);
         // An edit stays pending until it is admitted.
-        let generation = if is_waiting { self.admitted_generation() } else { self.parent.generation };
+        let is_pending = is_waiting && !self.has_failed_edit(&notes);
+        let generation = if is_pending { self.admitted_generation() } else { self.parent.generation };
         RolloutState {
             phase,
             completed: completed.into(),

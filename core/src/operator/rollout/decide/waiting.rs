@@ -37,7 +37,9 @@ impl Case<'_> {
                 return Some(format!("an input of {}", write.id));
             }
             (RolloutEvent::Write(write), _) => write.id.as_str(),
-            (RolloutEvent::MayRollOut | RolloutEvent::Prune | RolloutEvent::End(_), _) => "",
+            (RolloutEvent::MayRollOut | RolloutEvent::End(_), _) => "",
+            // Every wanted child has been applied.
+            (RolloutEvent::Prune, _) => return None,
         };
         let is_later = |child: &StoredChild| child.takes_inputs && !child.is_applied && child.id != refused;
         let has_later_child = self.parent.children.iter().any(is_later);
@@ -50,7 +52,9 @@ impl Case<'_> {
             _ if self.parent.has_pending_edit() && self.parent.is_held() => {
                 return Some(Readiness::in_progress(HELD, "the latest spec is not applied while it is held"));
             }
-            _ if self.parent.has_pending_edit() => (AWAITING_ROLLOUT, "the latest spec is not applied".into()),
+            _ if self.parent.has_pending_edit() && !self.has_failed_edit(notes) => {
+                (AWAITING_ROLLOUT, "the latest spec is not applied".into())
+            }
             (Some(child), _) => (AWAITING_REPAIR, format!("{child} is missing, and is not created")),
             _ if self.parent.lacks_workload() => (AWAITING_REPAIR, "it has no workload, and gets none".into()),
             _ if self.has_stopped_workload(notes) => {

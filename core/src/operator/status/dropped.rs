@@ -75,7 +75,8 @@ impl fmt::Display for DroppedFields {
             })
         };
         let names = abridged(&Vec::from_iter(self.0.iter().map(name)), NAMED_FIELDS);
-        write!(f, "the server has dropped {names}, which the installed CRD lacks; apply the CRDs of this release")
+        let fix = "apply the CRDs of this release, but never over newer ones, whose fields would be lost";
+        write!(f, "the server has dropped {names}, which the installed CRD lacks; {fix}")
     }
 }
 

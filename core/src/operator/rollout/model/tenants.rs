@@ -273,12 +273,12 @@ fn crash_narrows_a_proven_rollout_and_an_eviction_does_not() {
 #[test]
 fn edit_that_has_failed_goes_last_and_its_correction_first() {
     let mut world = fleet();
-    world.happen(DeleteSecret, 3);
+    world.errors[3] = u32::MAX;
     world.happen(Edit, 3);
     world.run_for(60);
+    world.errors[3] = 0;
     world.release_for(Release { config: 2, ..NEXT }, 60);
     assert_eq!(world.upgraded(), [0]);
-    world.happen(RotateSecret, 3);
     world.happen(Edit, 3);
     world.run_for(START_SECONDS);
     assert_eq!(world.upgraded(), [0, 3]);

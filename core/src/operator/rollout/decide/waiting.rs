@@ -34,7 +34,10 @@ impl Case<'_> {
     pub(super) fn withheld_input(&self, notes: &Notes, event: &RolloutEvent) -> Option<String> {
         let refused = match (event, &notes.blocked) {
             (RolloutEvent::Write(write), Some((id, hash))) if *id != write.id || *hash != write.hash => {
-                return Some(format!("an input of {}", write.id));
+                return Some(match self.parent.changed_inputs.first() {
+                    Some(input) if *hash == UNKNOWN_HASH => format!("the input {}", input.id),
+                    Some(_) | None => format!("an input of {}", write.id),
+                });
             }
             (RolloutEvent::Write(write), _) => write.id.as_str(),
             (RolloutEvent::MayRollOut | RolloutEvent::End(_), _) => "",

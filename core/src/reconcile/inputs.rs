@@ -18,13 +18,16 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde_json::Value;
 
+/// The version of an input that does not exist.
+const MISSING: &str = "none";
+
 /// What changes when a tenant edits an input. `None` for the other built-in kinds, which an upgrade may change too.
 pub fn input_version<K: Object>(resource: &Resource, object: Option<Obj<K>>) -> Option<String> {
     let holds_data = resource.group.is_empty() && ["secrets", "configmaps"].contains(&&*resource.plural);
     (holds_data || !is_built_in_group(&resource.group)).then(|| match object {
         Some(object) if holds_data => object.version().as_str().into(),
         Some(object) => object.metadata().generation().unwrap_or(0).to_string(),
-        None => "none".into(),
+        None => MISSING.into(),
     })
 }
 
@@ -46,7 +49,8 @@ pub(super) fn changed_inputs(machine: &Machine<'_>, parent: &Value) -> Vec<Chang
         let (namespace, name) = key.split_once('/').unwrap_or(("", key));
         let read = machine.run.turn.inputs.get(&id);
         let watch = || machine.caches.watch_input(&machine.parent.key, resource, &Key::new(namespace, name));
-        (read.cloned().or_else(watch)? != recorded).then_some(ChangedInput { was_read: read.is_some(), id })
+        let version = read.cloned().or_else(watch).filter(|version| *version != recorded)?;
+        Some(ChangedInput { was_read: read.is_some(), is_missing: version == MISSING, id })
     });
     changes.collect()
 }

@@ -15,7 +15,7 @@ use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::restarts::ReadRestarts;
 use super::state::Admission;
 use super::volumes::Volumes;
-use crate::operator::children::PatchFormat;
+use crate::operator::children::{PatchFormat, count_owned_fields};
 use crate::operator::rollout::{Candidate, Decision, RolloutEnding, RolloutEvent, RolloutPhase, RolloutState};
 use crate::operator::rollout::{Census, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, Restarts, StoredChild, child_id};
 use alloc::boxed::Box;
@@ -361,7 +361,9 @@ fn describe(machine: &Machine<'_>, candidate: &mut Candidate) -> Result<(), Fail
             for (key, object) in objects {
                 let id = child_id(&parent.key, cache.resource(), &key);
                 if !applied.contains(&id) {
-                    let mut stored = StoredChild::new(id, cache.resource(), &object.masked(ROLLOUT_CHILD_FIELDS)?);
+                    let fields = object.masked(ROLLOUT_CHILD_FIELDS)?;
+                    let mut stored = StoredChild::new(id, cache.resource(), &fields);
+                    stored.owned_fields = count_owned_fields(&fields, &parent.manager);
                     let child = caches.child_state(ChildRef { kind, key }, ChildContent::Cached(object));
                     stored.is_ready = caches.readiness(&child)?.is_ready();
                     stored.is_orphan = is_orphan;

@@ -74,6 +74,16 @@ pub(super) fn coverage(body: &Value, live: &Value, manager: &str) -> Coverage {
     metadata.below(|| "f:metadata".into()).max(root.check_members(body, &["apiVersion", "kind", "metadata"]))
 }
 
+/// How many fields `manager` has applied and still owns. A replica count that an autoscaler has taken over counts too.
+pub(crate) fn count_owned_fields(live: &Value, manager: &str) -> u64 {
+    fn count(set: &Value) -> u64 {
+        members(set).map(|(_, below)| 1 + count(below)).sum()
+    }
+    let is_autoscaler =
+        |entry: &Value| entry["subresource"] == "scale" && !text(&entry["manager"]).starts_with("kubectl");
+    count(&union(managed_fields(live).iter().filter(|entry| is_apply_of(entry, manager) || is_autoscaler(entry))))
+}
+
 /// One path in our set, in the other managers' sets and in the cached object. Each is null where it lacks the path.
 #[derive(Clone, Copy)]
 struct Node<'a> {

@@ -53,7 +53,7 @@ pub use apply::{ApplyRequest, ApplyResponse, ApplyStep, CacheEntry};
 pub use candidates::can_be_child;
 pub use child::{Child, Dependents, IntoChild};
 pub(crate) use churn::Churn;
-pub(crate) use coverage::is_built_in_group;
+pub(crate) use coverage::{count_owned_fields, is_built_in_group};
 pub(crate) use created::CreatedChildren;
 pub use deletion::Deletion;
 pub(crate) use deletion::Proof;

@@ -28,7 +28,13 @@ pub const ROLLOUT_FIELDS: FieldMask =
 
 /// What the rules read of a child.
 pub(crate) const ROLLOUT_CHILD_FIELDS: FieldMask = FieldMask(&[
-    ("metadata", FieldMask(&[("annotations", FieldMask(&[("informer-child", FieldMask::ALL)]))])),
+    (
+        "metadata",
+        FieldMask(&[
+            ("annotations", FieldMask(&[("informer-child", FieldMask::ALL)])),
+            ("managedFields", FieldMask::ALL),
+        ]),
+    ),
     ("spec", FieldMask(&[("replicas", FieldMask::ALL)])),
 ]);
 
@@ -73,6 +79,7 @@ pub(crate) struct ChangedInput {
     pub(crate) id: String,
     /// This reconcile has come far enough to read it.
     pub(crate) was_read: bool,
+    pub(crate) is_missing: bool,
 }
 
 /// What the Pods of a parent show. Of its workloads, the greatest value counts.
@@ -97,6 +104,8 @@ pub struct StoredChild {
     pub is_applied: bool,
     /// It has no owner, but [looks like](super::is_restored_child_of) a child of this parent.
     pub is_orphan: bool,
+    /// How many of its fields the controller owns; 0 if it is applied, or if its cache does not show that.
+    pub(crate) owned_fields: u64,
     /// The hash in its annotation; `None` for a Job, which comes and goes by itself.
     pub(super) hash: Option<u64>,
     pub(super) is_workload: bool,
@@ -113,6 +122,7 @@ impl StoredChild {
             is_ready: true,
             is_applied: false,
             is_orphan: false,
+            owned_fields: 0,
             hash: (resource.kind != "Job").then(|| content_hash(object).unwrap_or_default()),
             is_workload: keeps_running(resource),
             has_pods: keeps_running(resource) && object["spec"]["replicas"] != 0,

@@ -38,12 +38,14 @@ pub(super) enum Role {
     Canary,
     /// It has or had the spare slot.
     Spare,
-    /// The revision has changed it, and it runs. So do the next two.
+    /// The revision has changed it, and it runs. So does the next one.
     Success,
     /// It was healthy and untouched.
     Witness,
     /// Its Pods are checked before each admission.
     Sentinel,
+    /// It has had this revision before another one, so this is a rollback.
+    Returning,
 }
 
 impl RolloutRules {
@@ -61,8 +63,11 @@ impl RolloutRules {
     pub(super) fn roles(&self, state: &RolloutState, is_canary: bool) -> Vec<Role> {
         let trial = &state.notes.trial;
         let is_progressing = state.phase == RolloutPhase::Progressing;
+        let is_returning = state.notes.before.as_deref() == Some(self.revision())
+            || (state.completed == self.revision()
+                && (state.target != state.completed || trial.blame == Blame::Withdrawn));
         let blame = match self.is_automatic {
-            true if state.target != self.revision() => return Vec::new(),
+            true if state.target != self.revision() => return Vec::from_iter(is_returning.then_some(Role::Returning)),
             true if trial.is_spare => Blame::Revision,
             true => trial.blame,
             false if is_progressing => Blame::Revision,
@@ -80,7 +85,8 @@ impl RolloutRules {
             (Role::Spare, trial.is_spare),
             (Role::Success, has_succeeded),
             (Role::Witness, has_succeeded && blame == Blame::Revision),
-            (Role::Sentinel, has_succeeded && trial.is_sentinel),
+            (Role::Sentinel, trial.is_sentinel && (has_succeeded || state.phase == RolloutPhase::Waiting)),
+            (Role::Returning, is_returning && self.is_automatic),
         ];
         roles.into_iter().filter_map(|(role, applies)| applies.then_some(role)).collect()
     }

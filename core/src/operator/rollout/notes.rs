@@ -14,6 +14,7 @@ const MAX_CHILDREN: usize = 64;
 const FORMAT: &str = "1";
 const BLOCKED_CHILD: &str = "blocked:";
 const BEFORE: &str = "before:";
+const FIELDS: &str = "fields:";
 const BLAMES: [(&str, Blame); 4] = [
     ("healthy", Blame::Revision),
     ("disrupted", Blame::Disruption),
@@ -55,6 +56,8 @@ pub struct Notes {
     /// The first child that had to wait, with the hash that the reconciler wanted for it.
     pub(super) blocked: Option<(String, u64)>,
     pub(super) children: BTreeMap<String, Noted>,
+    /// How many fields of those the controller has owned.
+    pub(super) fields: BTreeMap<String, u64>,
 }
 
 /// What a parent's attempt at a revision says about that revision. Release 2aa2b9c stores only `was_running` and `has_relapsed`.
@@ -134,6 +137,8 @@ impl Notes {
         if let Some((id, Noted::Stored(hash))) = value(BLOCKED_CHILD).and_then(parse_child) {
             notes.blocked = Some((id.into(), hash));
         }
+        let counts = words.clone().filter_map(|word| word.strip_prefix(FIELDS)?.rsplit_once(':'));
+        notes.fields = counts.filter_map(|(id, count)| Some((id.into(), count.parse().ok()?))).collect();
         for (id, noted) in words.filter_map(parse_child) {
             notes.add(id, noted);
         }
@@ -153,6 +158,7 @@ impl Notes {
             Noted::Stored(hash) => format!("{id}={hash:016x}"),
             Noted::Unchanged => format!("{id}=*"),
         }));
+        words.extend(self.fields.iter().map(|(id, count)| format!("{FIELDS}{id}:{count}")));
         (!words.is_empty()).then(|| format!("{FORMAT} {target} {}", words.join(" ")))
     }
 

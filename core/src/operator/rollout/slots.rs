@@ -161,7 +161,9 @@ impl Slots {
     pub(crate) fn blockers(&self, census: Census<'_>) -> BTreeSet<Key> {
         let overdue = self.overdue(census);
         let is_stopped = overdue > 0 && (overdue >= self.limit(census) || census.old(Role::Canary) > 0);
-        let roles = if is_stopped && census.rules.is_automatic { self.lasting_roles(census) } else { &[] };
+        let is_trying = census.recent(Role::Spare) > 0;
+        let roles =
+            if is_stopped && !is_trying && census.rules.is_automatic { self.lasting_roles(census) } else { &[] };
         roles.iter().flat_map(|role| census.old_keys(*role)).collect()
     }
 

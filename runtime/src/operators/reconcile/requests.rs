@@ -183,7 +183,7 @@ impl Sender<'_> {
     /// The parent may be about to disappear, so the Event is not left to a queue.
     async fn warn(&self, reason: &str, action: &str, warning: &str) {
         let key = &self.parent.key;
-        tracing::warn!(target: LOG_TARGET, "{}: {}", Escaped(key), Escaped(warning));
+        tracing::warn!(target: LOG_TARGET, reason, "{}: {}", Escaped(key), Escaped(warning));
         let event = Event::warning(&self.parent.reference, key.namespace(), reason, action, warning);
         let reporter = Reporter::new(&self.state.event_source, &self.parent.manager);
         let create = async |namespace| self.call(reporter.create(&event, namespace)?).await;

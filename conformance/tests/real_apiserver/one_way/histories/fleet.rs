@@ -176,6 +176,12 @@ impl Fleet {
         _ = api.delete(&Key::new(&self.site.namespace, name), blocking::DeleteOptions::default()).unwrap();
     }
 
+    /// Gives a StatefulSet two replicas, as this client would.
+    pub(super) fn scale(&self, name: &str, manager: &str) {
+        let api = self.observer.client().api_of::<DynamicObject>(StatefulSet::resource()).field_manager(manager);
+        api.scale(&Key::new(&self.site.namespace, name), 2).unwrap();
+    }
+
     /// Brings the Pods of these parents that have this image to `state`, now and later.
     pub(super) fn set_pods(&self, parents: &BTreeSet<String>, image: &str, state: PodState) {
         for name in parents {

@@ -43,6 +43,10 @@ impl Case<'_> {
             self.slots.forget(self.key);
             return self.wait(notes, event);
         }
+        // A parent in a crash loop may be between two crashes.
+        if self.is_rolled_back() && self.own_state().is_none() && self.parent.restarts == Restarts::NotRead {
+            return self.read_own_pods();
+        }
         let has_new_edit = self.parent.has_pending_edit() && !self.has_failed_edit(&notes);
         let is_edited = has_new_edit || self.withheld_input(&notes, event).is_some();
         let (phase, trial) = self.begin_trial(&notes, is_edited);
@@ -118,10 +122,10 @@ impl Case<'_> {
         }
     }
 
-    /// True if it has failed since it left this revision.
+    /// True if it has failed at the revision that is being withdrawn.
     fn goes_back(&self, notes: &Notes) -> bool {
-        let has_failed = notes.is_inherited || notes.unready_since.is_some();
-        has_failed && self.stored_notes().before.as_deref() == Some(self.rules.revision())
+        let has_crashed = self.parent.restarts != Restarts::Hidden && self.is_unsteady();
+        (notes.is_inherited || notes.unready_since.is_some() || has_crashed) && self.is_rolled_back()
     }
 
     fn health(&self, notes: &Notes) -> Health {
@@ -158,12 +162,13 @@ impl Case<'_> {
     }
 
     fn rank(&self, notes: &Notes, is_edited: bool) -> Rank {
+        let lacks_input = self.parent.changed_inputs.iter().any(|input| input.is_missing);
         match self.health(notes) {
             _ if notes.is_inherited => Rank::Inherited,
             Health::Broken => Rank::Broken,
             Health::Unready => Rank::Unready,
             Health::Ready if self.parent.is_canary && !notes.was_failing => Rank::Canary,
-            Health::Ready if is_edited && self.rules.is_automatic => Rank::Edited,
+            Health::Ready if is_edited && self.rules.is_automatic && !lacks_input => Rank::Edited,
             Health::Ready if !notes.was_failing => Rank::Ready,
             Health::Ready if self.rules.is_automatic => Rank::Unready,
             Health::Ready => Rank::Failing,

@@ -86,8 +86,11 @@ impl Case<'_> {
             notes.trial.touch();
         }
         let is_complete = matches!(ending, RolloutEnding::Complete { has_skipped: false, .. });
+        let is_paused = matches!(ending, RolloutEnding::Paused) && !self.parent.has_deleted_claim;
         if self.parent.is_held() {
             self.enter(RolloutPhase::Held, notes)
+        } else if is_paused && self.notes().trial.is_sentinel {
+            self.end_paused_after_change(notes)
         } else if notes.is_inherited && (is_complete || self.parent.has_applied_workloads()) {
             // What has failed is what this revision wants.
             let (phase, trial) = self.begin_trial(&notes, self.parent.has_pending_edit());
@@ -96,6 +99,17 @@ impl Case<'_> {
             self.enter(RolloutPhase::Complete, Notes::default())
         } else {
             self.enter(RolloutPhase::Waiting, notes)
+        }
+    }
+
+    /// It has given up its slot, but its Pods run the revision, so it can relapse.
+    fn end_paused_after_change(&self, notes: Notes) -> Decision {
+        let trial = self.notes().trial;
+        let has_failed = !self.parent.are_children_ready() && !self.census.is_proven();
+        if has_failed || self.slots.awaits_relapse(self.key, self.parent) {
+            self.relapse(trial, &RolloutEnding::Paused)
+        } else {
+            self.enter(RolloutPhase::Waiting, Notes { trial, ..notes })
         }
     }
 
@@ -168,8 +182,12 @@ impl Case<'_> {
 
     /// Its children may be of any revision, so it has completed none.
     fn give_up_slot(&self, has_skipped: bool) -> Decision {
-        let Notes { children, workloads, unready_since, .. } = self.waiting_notes(&RolloutEvent::Prune);
-        let notes = Notes { has_skipped, children, workloads, unready_since, ..Notes::default() };
+        let Notes { children, fields, workloads, unready_since, .. } = self.waiting_notes(&RolloutEvent::Prune);
+        let mut notes = Notes { has_skipped, children, fields, workloads, unready_since, ..Notes::default() };
+        let is_paused = !has_skipped && !self.parent.has_deleted_claim && !self.parent.is_held();
+        if self.rules.is_automatic && is_paused && self.own_state().is_some() && !self.is_released() {
+            notes.trial = Trial { is_sentinel: true, is_spare: self.notes().trial.is_spare, ..Trial::default() };
+        }
         let mut state = self.state_in(self.waiting_phase(), notes);
         state.completed = UNKNOWN_REVISION.into();
         self.store(state)
@@ -186,9 +204,5 @@ impl Case<'_> {
 
     fn relapse_time(&self) -> Duration {
         RELAPSE_TIME.min(self.rules.repair_timeout())
-    }
-
-    fn read_own_pods(&self) -> Decision {
-        Decision { read_pods_of: [self.key.clone()].into(), ..Decision::default() }
     }
 }

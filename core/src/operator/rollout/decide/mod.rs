@@ -72,6 +72,18 @@ impl Case<'_> {
         self.rules.is_automatic && is_complete && notes.was_failing && self.parent.is_generation_observed()
     }
 
+    /// True if this is its previous revision. One that has none, because it is younger, follows the others.
+    fn is_rolled_back(&self) -> bool {
+        match self.parent.state.as_ref().and_then(|state| state.notes.before.as_deref()) {
+            Some(before) => before == self.rules.revision(),
+            None => self.census.count(Role::Returning) > 0,
+        }
+    }
+
+    fn read_own_pods(&self) -> Decision {
+        Decision { read_pods_of: [self.key.clone()].into(), ..Decision::default() }
+    }
+
     fn is_released(&self) -> bool {
         self.parent.is_released_for(self.rules.revision())
     }
@@ -150,6 +162,7 @@ impl Case<'_> {
             Some(_) | None => latest,
         };
         let before = before.filter(|before| ![completed, UNKNOWN_REVISION].contains(before));
+        let before = before.or_else(|| (is_waiting && self.is_rolled_back()).then_some(revision));
         notes.before = before.filter(|_| self.rules.is_automatic && !phase.is_changing()).map(Into::into);
         // An edit stays pending until it is admitted.
         let is_pending = is_waiting && !self.has_failed_edit(&notes);

@@ -6,6 +6,7 @@ use crate::operator::rollout::candidate::{Candidate, StoredChild};
 use crate::operator::rollout::event::{Decision, RolloutEvent};
 use crate::operator::rollout::notes::{Noted, Notes, Trial, can_store};
 use crate::operator::rollout::state::RolloutPhase;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -17,6 +18,9 @@ const AWAITING_REPAIR: &str = "AwaitingRepair";
 
 /// Stands for what the revision would have wanted before an input changed. It differs from every hash.
 const UNKNOWN_HASH: u64 = 0;
+
+/// The most children whose fields are counted, which bounds the size of the notes.
+const MAX_COUNTED: usize = 16;
 
 impl Case<'_> {
     pub(super) fn wait(&self, notes: Notes, event: &RolloutEvent) -> Decision {
@@ -67,7 +71,9 @@ impl Case<'_> {
                 (AWAITING_REPAIR, "its last reconcile was not complete, and is not repeated".into())
             }
             (None, Some(input)) => (AWAITING_ROLLOUT, format!("{input} has changed, and is not applied")),
-            (None, None) => return None,
+            (None, None) => {
+                (AWAITING_REPAIR, format!("{} was edited, and is not repaired", notes.edited(self.parent)?))
+            }
         };
         let mut message = format!("{problem} until its turn in the rollout");
         if obstacle_reason == AWAITING_ROLLOUT && notes.unready_since.is_some() && !self.parent.is_held() {
@@ -107,6 +113,7 @@ impl Case<'_> {
             return notes;
         }
         notes.workloads = earlier.workloads.max(Some(self.parent.running_workloads()));
+        notes.count_fields(self.parent, &earlier);
         // While it waits, `Ready` is also false for what is withheld.
         let since = if was_waiting { earlier.unready_since } else { self.parent.unready_since() };
         notes.unready_since = (!self.is_ready(&notes)).then_some(since.unwrap_or(self.census.now.as_secs()));
@@ -148,6 +155,22 @@ impl Case<'_> {
 }
 
 impl Notes {
+    /// Notes the most fields that the controller has owned of each child that the reconciler does not reach.
+    fn count_fields(&mut self, parent: &Candidate, earlier: &Notes) {
+        let is_unreached = |child: &&StoredChild| {
+            child.owned_fields > 0 && matches!(self.children.get(&child.id), Some(Noted::Stored(_)))
+        };
+        let most = |child: &StoredChild| child.owned_fields.max(earlier.fields.get(&child.id).copied().unwrap_or(0));
+        let counts = parent.children.iter().filter(is_unreached).map(|child| (child.id.clone(), most(child)));
+        self.fields = BTreeMap::from_iter(counts).into_iter().take(MAX_COUNTED).collect();
+    }
+
+    /// A child that has fewer of them now. A client that changes or removes a field takes it from its owner.
+    fn edited<'a>(&self, parent: &'a Candidate) -> Option<&'a str> {
+        let has_fewer = |child: &&StoredChild| self.fields.get(&child.id).is_some_and(|it| child.owned_fields < *it);
+        parent.children.iter().find(has_fewer).map(|child| child.id.as_str())
+    }
+
     /// The children that were stored when `parent` began to wait, and that it no longer has.
     fn missing(&self, parent: &Candidate) -> impl Iterator<Item = &str> {
         let stored = self.children.iter().filter(|(_, noted)| matches!(noted, Noted::Stored(_)));

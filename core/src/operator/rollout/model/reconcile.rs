@@ -426,7 +426,11 @@ impl Reconcile {
         candidate.has_failed_here = world.operator.has_failed.contains(&self.index);
         candidate.restarts = self.restarts;
         if self.parent.recorded_secret.is_some_and(|recorded| recorded != self.parent.secret) {
-            candidate.changed_inputs.push(ChangedInput { id: "secret".into(), was_read: self.has_read_secret });
+            candidate.changed_inputs.push(ChangedInput {
+                id: "secret".into(),
+                was_read: self.has_read_secret,
+                is_missing: self.parent.secret.is_none(),
+            });
         }
         let mut orphans = Vec::new();
         for (kind, resource) in KINDS.iter().enumerate() {

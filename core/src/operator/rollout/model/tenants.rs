@@ -283,3 +283,87 @@ fn edit_that_has_failed_goes_last_and_its_correction_first() {
     world.run_for(START_SECONDS);
     assert_eq!(world.upgraded(), [0, 3]);
 }
+
+#[test]
+fn tenant_without_its_secret_goes_last_and_its_correction_first() {
+    let mut world = fleet();
+    world.happen(DeleteSecret, 3);
+    world.happen(Edit, 3);
+    world.run_for(60);
+    world.release_for(Release { config: 2, ..NEXT }, 60);
+    assert_eq!(world.upgraded(), [0]);
+    world.happen(RotateSecret, 3);
+    world.happen(Edit, 3);
+    world.run_for(START_SECONDS);
+    assert_eq!(world.upgraded(), [0, 3]);
+}
+
+#[test]
+fn parents_that_were_created_during_a_bad_release_go_back_together() {
+    for flaw in [Flaw::NeverReady, Flaw::CrashLoop(55)] {
+        let mut world = fleet();
+        world.release_for(broken(flaw), 1);
+        for index in 3..6 {
+            world.happen(Replace, index);
+        }
+        world.run_for(START_SECONDS + 60);
+        world.happen(TYPO, 3);
+        world.release_for(GOOD, 1);
+        assert_eq!(world.upgraded().len(), 6, "{flaw:?}");
+    }
+}
+
+#[test]
+fn young_parent_that_fails_late_in_a_rollback_does_not_wait() {
+    let mut world = fleet();
+    world.release_for(NEXT, 1);
+    for index in [4, 5] {
+        world.happen(Replace, index);
+    }
+    world.run_for(START_SECONDS + 10);
+    world.happen(TYPO, 4);
+    world.happen(TogglePause, 5);
+    world.release_for(GOOD, 1);
+    world.happen(Incident::Release, 0);
+    world.run_for(START_SECONDS + 10);
+    world.corrupt(5);
+    world.happen(TogglePause, 5);
+    world.run_for(1);
+    assert!(world.has_release(5));
+}
+
+#[test]
+fn parents_between_two_crashes_go_back_together() {
+    let mut world = fleet();
+    world.release_for(broken(Flaw::CrashLoop(1_200)), 1_200 + 3 * START_SECONDS + 10);
+    assert!(world.upgraded().len() == 6 && world.server.iter().all(|parent| parent.is_ready()));
+    world.release_for(GOOD, 1);
+    assert_eq!(world.upgraded(), [0, 1, 2, 3]);
+}
+
+#[test]
+fn holders_that_pause_do_not_hide_a_crash_loop() {
+    for (up, lists_pods) in [(170, true), (55, false)] {
+        let mut world = World::new(1, Setup { lists_pods, ..SETUP });
+        world.deploy(broken(Flaw::CrashLoop(up)));
+        for _ in 0..120 {
+            world.run_for(60);
+            for victim in world.upgraded() {
+                if !world.server[victim].spec.is_paused {
+                    world.happen(TogglePause, victim);
+                }
+            }
+        }
+        // Two have started before the first crash, and one has the spare slot.
+        assert_eq!(world.upgraded(), [0, 1, 2], "up for {up} s");
+    }
+}
+
+#[test]
+fn rollout_is_not_blocked_while_the_spare_parent_tries() {
+    let mut world = fleet();
+    world.happen(TYPO, 0);
+    world.release_for(NEXT, REPAIR_SECONDS + 2 * START_SECONDS);
+    assert_eq!(world.upgraded(), [0, 1]);
+    assert!(world.blockers().is_empty());
+}

@@ -61,7 +61,8 @@ fn notes_that_2aa2b9c_does_not_know_are_stable() {
     let blames = [Blame::Revision, Blame::Disruption, Blame::Earlier, Blame::Withdrawn];
     for (blame, word) in blames.into_iter().zip(["healthy", "disrupted", "broken", "back"]) {
         let message = format!(
-            "1 v2 inherited untouched unsteady spare sentinel failed unready:5 workloads:2 crashed:7 {word} before:a/b=1"
+            "1 v2 inherited untouched unsteady spare sentinel failed unready:5 workloads:2 crashed:7 {word} before:a/b=1 \
+             fields:Role/a:b:9"
         );
         let trial = Trial {
             blame,
@@ -74,7 +75,9 @@ fn notes_that_2aa2b9c_does_not_know_are_stable() {
             ..Trial::default()
         };
         let before = Some("a/b=1".into());
-        let notes = Notes { is_inherited: true, unready_since: Some(5), workloads: Some(2), before, ..trial.into() };
+        let fields = [("Role/a:b".into(), 9)].into();
+        let notes =
+            Notes { is_inherited: true, unready_since: Some(5), workloads: Some(2), before, fields, ..trial.into() };
         assert_eq!(Notes::parse(&message, "v2"), notes);
         assert_eq!(notes.message("v2").unwrap(), message);
     }

@@ -10,6 +10,7 @@ const HISTORIES: &[History] = &[
     ("withdrawn", upgraded_tenant_deletes_its_secret_before_a_rollback, RECONCILER),
     ("scale-up", unready_tenant_edits_while_a_broken_release_is_stuck, RECONCILER),
     ("withheld", waiting_parents_say_what_is_withheld, RECONCILER),
+    ("by-hand", waiting_parent_names_an_edited_child, RECONCILER),
     ("blocked", stopped_rollout_names_its_holder_and_the_command, RECONCILER),
     ("unbumped", new_image_without_a_new_revision_is_reported, RECONCILER),
 ];
@@ -121,6 +122,21 @@ fn waiting_parents_say_what_is_withheld(fleet: &mut Fleet) {
     }
 }
 
+fn waiting_parent_names_an_edited_child(fleet: &mut Fleet) {
+    fleet.install(4);
+    fleet.deploy(patient("broken"));
+    fleet.reach(ONE_STOPPED);
+    fleet.scale("db1", "kubectl");
+    fleet.scale("db2", "kube-controller-manager");
+    let label = json!({"metadata": {"labels": {"team": "a"}}});
+    fleet.site.cluster.patch("statefulsets", &fleet.site.key("db3"), &label).unwrap();
+    fleet.site.await_ready("db1", "False AwaitingRepair: StatefulSet/db1 was edited");
+    fleet.deploy(patient("broken").named("again").with_default_slots());
+    fleet.reach(&[("Progressing False", 1), ("Waiting False", 1), ("Waiting True", 2)]);
+    fleet.deploy(patient("v1"));
+    fleet.reach(&[("Complete True", 4)]);
+}
+
 fn stopped_rollout_names_its_holder_and_the_command(fleet: &mut Fleet) {
     fleet.install(4);
     fleet.set_pods(&names(["db0"]), "v2", PodState::Failing);
@@ -131,7 +147,7 @@ fn stopped_rollout_names_its_holder_and_the_command(fleet: &mut Fleet) {
         site.await_ready(name, &format!("RolloutBlocked: {cause}"));
     }
     until("the Event", || site.events("db1").iter().any(|event| event.contains(&cause)));
-    assert!(!lines_with(&[&cause, "kubectl annotate"]).is_empty());
+    assert!(!lines_with(&[&cause, "kubectl annotate", "RolloutBlocked"]).is_empty());
     let command = commands(&condition(&site.get("dbs", "db1"), "Ready")).remove(0);
     let object = format!("dbs.example.com db0 -n {}", site.namespace);
     assert_eq!(command, format!("kubectl annotate --overwrite {object} informer-rollout=release:v2"));

@@ -16,7 +16,7 @@ use super::report::WriteReport;
 use super::rollout::creation_note;
 use super::state::Task;
 use crate::controller::End;
-use crate::object::{DynamicObject, Meta, Obj, Object};
+use crate::object::{DynamicObject, Meta, Obj, Object, Uid};
 use crate::operator::Readiness;
 use crate::operator::rollout::{CREATION_NOTE, ROLLOUT_FIELDS};
 use crate::operator::status::StatusReport;
@@ -123,16 +123,19 @@ impl<'a> Begin<'a> {
         // A transform may have dropped the list. The cache may also still show a finalizer that was removed.
         let may_be_hidden = cached.is_empty() && machine.parent.is_terminating;
         let has_cleanup = machine.rules.policy.finalizers().any(|own| may_be_hidden || cached.contains(&own.as_str()));
-        if has_cleanup && !machine.run.is_plan {
+        if (has_cleanup || owes_cleanup(machine)) && !machine.run.is_plan {
             return machine.send(Request::ReadParent, State::FindingFinalizers);
         }
         self.report_finalizers(machine, &cached)
     }
 
-    /// Makes this the run of a cleanup, if the parent on the server has one of the controller's finalizers.
+    /// Makes this the run of a cleanup, if the parent on the server has one of the controller's finalizers, or has lost it.
     fn finalizers_found(&mut self, machine: &mut Machine<'_>, live: Obj<DynamicObject>) -> State<'a> {
         let present = Cached::finalizers(&live);
-        if !machine.rules.policy.finalizers().any(|own| present.contains(&own.as_str())) {
+        if machine.rules.policy.finalizers().any(|own| present.contains(&own.as_str())) {
+            // From now on, removing the finalizer by hand means to skip the cleanup.
+            machine.memory.owes_cleanup = None;
+        } else if !owes_cleanup(machine) {
             return self.report_finalizers(machine, &present);
         }
         machine.memory.cleanup_since.get_or_insert(machine.clocks.now);
@@ -185,7 +188,11 @@ impl<'a> Begin<'a> {
 
     fn finish(&mut self, machine: &mut Machine<'_>) -> Result<Option<Begun>, Failure> {
         let function = match machine.run.task {
-            Task::Reconcile => Function::Reconciler,
+            Task::Reconcile => {
+                let finalizer = machine.rules.policy.finalizer.as_ref();
+                machine.memory.owes_cleanup = finalizer.map(|_| Uid::new(&machine.parent.reference.uid));
+                Function::Reconciler
+            }
             Task::Cleanup(_) if machine.rules.policy.finalizer.is_some() => Function::Cleanup,
             Task::Cleanup(_) | Task::Release | Task::Nothing => {
                 machine.run.returned(End::complete());
@@ -260,6 +267,11 @@ impl Procedure for Begin<'_> {
             };
         }
     }
+}
+
+fn owes_cleanup(machine: &Machine<'_>) -> bool {
+    machine.run.is_excluded
+        && machine.memory.owes_cleanup.as_ref().is_some_and(|uid| *uid == *machine.parent.reference.uid)
 }
 
 /// Writes again the notes of created children that an edit has removed, since the reconciler may end before it applies those.

@@ -67,9 +67,9 @@ impl Children {
         }
     }
 
-    /// The namespaces that lack a wanted child.
-    pub(super) fn incomplete_namespaces(&self) -> BTreeSet<String> {
-        self.unfinished.iter().map(|id| id.key.namespace().into()).chain(self.terminating.iter().cloned()).collect()
+    /// True if a wanted child could not be applied.
+    pub(super) fn is_incomplete(&self) -> bool {
+        !self.unfinished.is_empty() || !self.terminating.is_empty()
     }
 
     pub(super) fn skip(&mut self, id: ChildRef) -> Result<(), &'static str> {

@@ -171,6 +171,7 @@ impl Procedure for Conclude<'_> {
                 }
                 State::Warning(parent) => {
                     ready!(machine.response())?;
+                    machine.memory.owes_cleanup = None;
                     let names = machine.rules.policy.finalizers().cloned().collect();
                     let removal = Request::RemoveFinalizers { parent: parent.clone(), names };
                     self.state = machine.send(removal, State::RemovingFinalizers);

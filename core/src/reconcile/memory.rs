@@ -43,6 +43,8 @@ pub struct ParentMemory {
     pub(super) has_succeeded: bool,
     /// The end of the first of the latest failed runs in a row.
     pub(super) failing_since: Option<Time>,
+    /// The uid of a member that has had the finalizer. `kubectl replace` can remove that together with the membership.
+    pub(super) owes_cleanup: Option<Uid>,
     /// When this process first ran the cleanup.
     pub(super) cleanup_since: Option<Time>,
 }

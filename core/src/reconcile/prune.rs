@@ -166,7 +166,7 @@ impl Prune {
     /// Forgets the children that are not wanted, in memory and in the parent's notes.
     fn remove_notes(&self, machine: &mut Machine<'_>) -> Result<State, Failure> {
         // A reconciler that has forgotten one child may have forgotten the Jobs of these notes too.
-        if machine.run.children.leftover.is_some() || !machine.run.children.incomplete_namespaces().is_empty() {
+        if machine.run.children.leftover.is_some() || machine.run.children.is_incomplete() {
             return Ok(State::RemovingNotes);
         }
         let notes = unwanted_notes(machine);

@@ -7,7 +7,7 @@
 use super::apply::{NAME_POLL_INTERVAL, cannot, check_churn, check_installed, open_call, watch};
 use super::caches::{ChildContent, ChildRef, ChildState};
 use super::children::is_same_resource;
-use super::failure::Failure;
+use super::failure::{ErrorClass, Failure};
 use super::io::{Notice, Request};
 use super::machine::{Machine, Outcome, Procedure};
 use crate::operator::children::{ApplyRequest, Child, PatchFormat, Purpose, SharedFields, SharedStep};
@@ -93,6 +93,17 @@ impl ShareFields {
         machine.send(Request::Share { kind, key, manager: self.fields.manager.clone(), body }, State::Applying)
     }
 
+    fn failed(&self, machine: &mut Machine<'_>, failure: Failure) -> Failure {
+        // An object without shared fields may not be cached, so no event shows that it was created or corrected.
+        machine.notify(Notice::RunAfter(NAME_POLL_INTERVAL));
+        // The apply has no version, so its conflict is about a field, and a retry does not end it.
+        if !matches!(self.state, State::Applying) || !failure.is(ErrorClass::Conflict) {
+            return failure;
+        }
+        let why = format!("{}; remove that field from the object, or give it the wanted value", failure.cause());
+        Failure::Refused(cannot(machine, &self.id, &why))
+    }
+
     fn is_at(&self, object: &Value) -> bool {
         self.live["metadata"]["resourceVersion"] == object["metadata"]["resourceVersion"]
     }
@@ -109,9 +120,7 @@ impl Procedure for ShareFields {
                 let is_planned = was_changed && machine.run.is_plan;
                 return Poll::Ready(Ok(Arc::new(ChildState { was_changed, is_planned, ..child })));
             }
-            // An object without shared fields may not be cached, so no event shows that it was created or corrected.
-            let live =
-                ready!(machine.object()).inspect_err(|_| machine.notify(Notice::RunAfter(NAME_POLL_INTERVAL)))?;
+            let live = ready!(machine.object()).map_err(|failure| self.failed(machine, failure))?;
             self.state = match self.state {
                 State::Reading => self.read(machine, live)?,
                 State::Preparing => self.apply(machine),

@@ -134,7 +134,7 @@ fn reload(site: &Site, disruption: Disruption) {
     edit("DDDD");
     site.annotate("deployments", "web", json!({"example.com/reload": null}));
     let running = start();
-    assert!(site.cluster.wait_idle(running.factory()).unwrap().problems.is_empty());
+    assert_eq!(site.cluster.wait_idle(running.factory()).unwrap().problems, [""; 0]);
     assert!(!has_restarted("api") && !has_restarted("web"));
     edit("EEEE");
     until("the member's restart", || has_restarted("api"));

@@ -2,6 +2,7 @@
 
 use super::*;
 use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::core::v1::Namespace;
 
 async fn reconcile(parent: Obj<DynamicObject>, cx: Context<DynamicObject>) -> Result<End, ReconcileError> {
     let spec = parent.parse::<Value>()?["spec"].take();
@@ -70,6 +71,58 @@ fn trouble_in_one_namespace_stays_there() {
         .unwrap();
     state("returned", json!([]), "True");
     until("the rest to be pruned", || !exists(&working, "a"));
+}
+
+/// Labels each of its namespaces, and gives it a ConfigMap.
+async fn claim(team: Obj<DynamicObject>, cx: Context<DynamicObject>) -> Result<End, ReconcileError> {
+    for namespace in team.parse::<Value>()?["spec"]["namespaces"].as_array().unwrap() {
+        let metadata = json!({"name": namespace, "labels": {"team": team.key().name()}});
+        let label = Child::new(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})).shared();
+        if cx.apply_child(&team, label).await.is_ok() {
+            _ = cx
+                .apply_child(&team, placed(config_map("access", team.key().name()), namespace.as_str().unwrap()))
+                .await;
+        }
+    }
+    Ok(End::complete())
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn conflict_on_a_shared_namespace_stops_no_pruning_and_no_swap() {
+    let site = Site::live("teams");
+    let definition = crd().to_string().replace("dbs", "teams").replace("Db", "Team").replace("Namespaced", "Cluster");
+    let operator =
+        Operator::new("teams", "1").crd(serde_json::from_str::<Value>(&definition).unwrap()).controller_with(
+            || InformerSpec::of(Resource::cluster("example.com", "v1", "teams", "Team")),
+            |teams| {
+                let reconciler = teams.manages_kind::<ConfigMap>().manages_kind::<Namespace>().reconcile(claim);
+                reconciler.finalizer("example.com/labels", |_, _| async { Ok(End::complete()) })
+            },
+        );
+    let [one, two] = ["one", "two"].map(|it| site.tenant(it));
+    let assign = |team: &str, namespace: &str| {
+        let spec = json!({"namespaces": [namespace]});
+        site.put(json!({"apiVersion": "example.com/v1", "kind": "Team", "metadata": {"name": team}, "spec": spec}));
+    };
+    let belongs_to = |namespace: &str, team: Value| {
+        site.cluster.get("namespaces", namespace).unwrap().unwrap()["metadata"]["labels"]["team"] == team
+            && site.get_in("configmaps", namespace, "access")["data"]["value"] == team
+    };
+    let running = site.run(&operator);
+    assign("a", &one);
+    assign("b", &two);
+    until("both claims", || belongs_to(&one, json!("a")) && belongs_to(&two, json!("b")));
+    running.stop().unwrap();
+
+    assign("a", &two);
+    assign("b", &one);
+    let _running = site.run(&operator);
+    until("the swap", || belongs_to(&one, json!("b")) && belongs_to(&two, json!("a")));
+
+    assign("a", &one);
+    until("the deselected namespace to be cleared", || belongs_to(&two, Value::Null));
+    assert!(belongs_to(&one, json!("b")));
 }
 
 fn unique() -> u128 {

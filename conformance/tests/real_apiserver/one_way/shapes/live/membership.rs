@@ -47,6 +47,11 @@ fn leaving_parent_is_cleaned_up_and_pruned_except_for_its_data() {
     let _running = site.run(&operator);
     site.annotate("dbs", "leaver", json!({"out": null}));
     until("it to join again", || site.get("services", "db").is_object());
+
+    until("the report", || site.get("dbs", "leaver")["status"]["bucket"] == "b");
+    let replacement = json!({"metadata": {"annotations": {"out": ""}, "finalizers": null}});
+    site.cluster.patch("dbs", &site.key("leaver"), &replacement).unwrap();
+    until("a cleanup without the finalizer", || site.get("dbs", "leaver")["status"]["bucket"].is_null());
 }
 
 #[test]

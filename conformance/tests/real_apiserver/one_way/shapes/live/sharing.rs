@@ -87,6 +87,7 @@ fn shared_object_is_neither_created_nor_forced() {
     site.await_ready("a", "not found");
     Owner::of(&site).create(&site.namespace, config_map("target", "theirs"));
     site.await_ready("a", "conflict with \"owner\"");
+    assert!(site.ready("a").contains("remove that field from the object"));
     await_data(&site, json!({"value": "theirs"}));
 
     // The owner still owns the map that has lost its last key.

@@ -16,7 +16,7 @@ use super::stream::MAX_BYTES_PER_FEED;
 use super::tuning::Tuning;
 use super::{Effect, End, ItemSource, Phase, Reflector, State};
 use crate::object::{Resource, Version};
-use crate::time::{Deadline, Time};
+use crate::time::{Deadline, Duration, Time};
 use crate::wire::{Body, Head, ListEnd, ListParser, RawBatch, Status, Verb, WireError, excerpt};
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -24,6 +24,10 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::hash::BuildHasher;
 use foldhash::fast::FixedState;
+
+/// By default, the server aborts a response after 60 s.
+const SLOW_PAGE: Duration = Duration::from_secs(55);
+const MIN_PAGE_SIZE: usize = 20;
 
 /// A paged list in progress.
 pub(super) struct Listing {
@@ -35,6 +39,8 @@ pub(super) struct Listing {
     limit: u32,
     reader: Option<PageReader>,
     pages: u32,
+    /// How many objects the page in flight has delivered.
+    page_objects: usize,
     /// Hashes of the continue tokens followed so far, to detect a loop.
     tokens: BTreeSet<u64>,
     /// The first page's resource version, which is that of the whole list.
@@ -96,6 +102,10 @@ impl Reflector {
     }
 
     pub(super) fn begin_pages(&mut self, now: Time) {
+        // The server may ignore the limit at any other version.
+        if let Some(limit) = self.memory.reduced_page_size {
+            return self.begin_pages_at(now, Freshness::Latest, limit);
+        }
         let freshness = self.memory.freshness();
         // The watch cache can serve an unpaged list at our version, whereas pages would be read from etcd.
         let limit = if matches!(freshness, Freshness::NotOlder(_)) && !self.memory.uncached {
@@ -128,6 +138,7 @@ impl Reflector {
             limit,
             reader: None,
             pages: 1,
+            page_objects: 0,
             tokens: BTreeSet::new(),
             version: None,
             item_has_version: None,
@@ -138,6 +149,7 @@ impl Reflector {
 
     fn next_page(&mut self, now: Time, mut listing: Listing, token: String) {
         listing.pages += 1;
+        listing.page_objects = 0;
         self.memory.uncached |= listing.freshness == Freshness::Any;
         let mut query = Vec::new();
         if listing.limit > 0 {
@@ -171,6 +183,7 @@ impl Reflector {
                 if listing.item_has_version != Some(true) && !batch.is_empty() {
                     listing.item_has_version = Some(batch.iter().any(|item| !item.version.is_empty()));
                 }
+                listing.page_objects += batch.len();
                 self.effects.extend(listing.meter.count(now, &batch).map(Effect::Progress));
                 self.emit_items(listing.attempt, ItemSource::List, batch);
                 self.state = State::Listing(listing);
@@ -194,10 +207,18 @@ impl Reflector {
         }
         let tuning = &self.config.tuning;
         let delay = listing.exchange.as_ref().map_or(Delay::Step, |exchange| exchange.delay_after_loss(now, tuning));
+        let was_slow = listing.exchange.as_ref().is_some_and(|exchange| now.since(exchange.sent_at) >= SLOW_PAGE);
         match end {
             End::Unsent { reason, message } => self.listing_failed(now, Fault::new(reason, message), Delay::Step),
             End::Refused(text) => {
                 self.listing_failed(now, Fault::new(reason::REFUSED, text), Delay::Refused);
+            }
+            End::Broken(text) if was_slow && listing.page_objects > 0 && self.config.page_size > 0 => {
+                // A quarter leaves room for larger objects. The minimum keeps a stalled connection from making lists slow.
+                let limit = (listing.page_objects / 4).max(MIN_PAGE_SIZE).min(self.config.page_size as usize) as u32;
+                self.memory.reduced_page_size = Some(limit);
+                let text = format!("{text}; the response took too long, so pages now have {limit} objects");
+                self.listing_failed(now, Fault::new(reason::RESET, text), delay);
             }
             End::Broken(text) => self.listing_failed(now, Fault::new(reason::RESET, text), delay),
             End::Closed => {
@@ -278,7 +299,7 @@ impl Reflector {
         }
         let text =
             format!("the server's cache returned version {version}, older than {known}; requesting the newest state");
-        self.report(now, phase, Fault::new(reason::STALE_LIST, text), Some(crate::time::Duration::ZERO));
+        self.report(now, phase, Fault::new(reason::STALE_LIST, text), Some(Duration::ZERO));
         self.memory.needs_latest = true;
         false
     }
@@ -291,6 +312,7 @@ impl Reflector {
             if *mine == attempt {
                 self.memory.version = version.clone();
                 self.memory.needs_latest = false;
+                self.memory.reduced_page_size = None;
                 self.memory.restart_quiet_period(now);
                 self.memory.repeats.forget(Phase::Listing);
                 self.memory.unversioned = self.memory.version.is_empty();
@@ -367,7 +389,7 @@ impl Reflector {
         if listing.pages > 1 && listing.limit > 0 {
             // The continue token expired because paging takes too long, so list without a limit, as client-go does. If
             // the server pages anyway and that token expires too, this shortcut is not taken again.
-            self.report(now, Phase::Listing, fault, Some(crate::time::Duration::ZERO));
+            self.report(now, Phase::Listing, fault, Some(Duration::ZERO));
             self.begin_pages_at(now, listing.freshness.clone(), 0);
             return;
         }

@@ -28,6 +28,8 @@ pub(super) struct Memory {
     pub(super) streaming_disabled: bool,
     /// The server paged a list that a watch cache would have sent whole, so it reads this resource from storage.
     pub(super) uncached: bool,
+    /// Replaces the configured page size after a response that was too large for the server's timeout, until a list succeeds.
+    pub(super) reduced_page_size: Option<u32>,
     /// The last list had no resource version.
     pub(super) unversioned: bool,
     /// Watches and streaming lists rejected with 405 since a watch last opened.
@@ -85,6 +87,7 @@ impl Memory {
             echoed: false,
             streaming_disabled: false,
             uncached: false,
+            reduced_page_size: None,
             unversioned: false,
             rejected_watches: 0,
             probe_with_selectors: false,

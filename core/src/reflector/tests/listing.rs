@@ -1,6 +1,6 @@
 //! The state `Listing`.
 
-use super::harness::{World, config, error_event, event, list, page, status, too_large};
+use super::harness::{World, config, error_event, event, list, object, page, status, too_large};
 use crate::informer::Input;
 use crate::object::VersionRef;
 use crate::reflector::{ListStrategy, Phase};
@@ -149,6 +149,27 @@ fn retry_after_is_capped_at_60s_plus_jitter() {
     let mut world = World::listing();
     world.send_response(200, text);
     world.back_off_in(30_000, 37_500);
+}
+
+#[test]
+fn page_size_shrinks_after_the_server_has_aborted_a_slow_response() {
+    let mut world = World::listing();
+    world.request();
+    for (objects, millis, step, query) in
+        [(200, 1_000, 800, "500&resourceVersion=0"), (200, 30_000, 1_600, "50"), (10, 30_000, 3_200, "20")]
+    {
+        world.head(200);
+        world.pass(millis);
+        world.body("{\"kind\":\"PodList\",\"items\":[");
+        for number in 0..objects {
+            world.body(&(object(&number.to_string(), "1") + ","));
+        }
+        world.pass(millis);
+        world.broken();
+        world.back_off(step);
+        assert_eq!(world.request(), std::format!("/api/v1/pods?limit={query}"));
+    }
+    assert!(world.failure().to_string().contains("pages now have 20 objects"));
 }
 
 #[test]

@@ -94,3 +94,10 @@ fn user_id_and_aggregated_roles_can_be_left_out() {
         assert!(all.contains(text) && !printed.contains(text) && printed.contains("runAsNonRoot: true"), "{printed}");
     }
 }
+
+#[test]
+#[ignore = "needs the example programs"]
+fn container_gets_the_log_filter() {
+    let (manifests, _) = run("operator", "RUST_LOG=debug", "manifests --namespace ops --image a").unwrap();
+    assert_eq!(container(&manifests)["env"], json!([{"name": "RUST_LOG", "value": "debug"}]));
+}

@@ -1,5 +1,6 @@
 //! The commands and flags of an operator's `main`.
 
+use super::logging;
 use super::manifests::ManifestOptions;
 use super::own_flags::{OwnFlags, is_global};
 use clap::builder::FalseyValueParser;
@@ -160,7 +161,9 @@ impl CommandLine {
         arguments.extend(self.namespaces.as_ref().map(|names| with_value("watch-namespace", &names.join(","))));
         arguments.extend(self.has_status_page.then(|| self.spelling("status-page")));
         arguments.extend(self.logs_json.then(|| with_value("log-format", "json")));
-        Ok(ManifestOptions { arguments, variables, ..options })
+        // The container would not start with an invalid one.
+        let log_filter = logging::filter()?.filter(|_| !variables.iter().any(|name| name == "RUST_LOG"));
+        Ok(ManifestOptions { arguments, variables, log_filter: log_filter.map(|it| it.to_string()), ..options })
     }
 
     /// How the library's flag of this name is written.
@@ -235,6 +238,17 @@ mod tests {
         assert!(action("plan") == Action::Plan { as_json: false });
         for line in ["plan --json", "--plan --json", "--json --plan"] {
             assert!(action(line) == Action::Plan { as_json: true }, "{line}");
+        }
+    }
+
+    #[test]
+    fn invalid_value_is_shown_unless_its_flag_is_hidden() {
+        for is_hidden in [true, false] {
+            let pin = Arg::new("pin").long("pin").value_parser(value_parser!(u32)).hide_env_values(is_hidden);
+            let own = Command::new("operator").arg(pin);
+            let error = command(&own).try_get_matches_from(["operator", "run", "--pin=12x4"]).unwrap_err();
+            let message = super::super::own_flags::without_hidden_value(error, own).to_string();
+            assert!(message.contains("--pin") && message.contains("12x4") != is_hidden, "{message}");
         }
     }
 

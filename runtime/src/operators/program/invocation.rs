@@ -2,6 +2,7 @@
 
 use super::command_line::{Action, CommandLine, Listen, command};
 use super::manifests::{DEFAULT_PORT, ManifestOptions, SECRET_SUFFIX};
+use super::own_flags::without_hidden_value;
 use super::{BoxError, Program, Watched, logging};
 use crate::config::{Config, Impersonation};
 use crate::manager::ManagerOptions;
@@ -42,7 +43,8 @@ impl Invocation {
     /// The code with which to exit.
     pub fn parse<F: Args>() -> Result<(Self, F), ExitCode> {
         let own = F::augment_args(Command::new("operator"));
-        let matches = command(&own).try_get_matches().map_err(exit_code)?;
+        let matches =
+            command(&own).try_get_matches().map_err(|error| exit_code(without_hidden_value(error, own.clone())))?;
         let invalid = |why| exit_code(clap::Error::raw(ErrorKind::InvalidValue, format!("{why}\n")));
         let line = CommandLine::of(matches, own).map_err(invalid)?;
         let flags = F::from_arg_matches(&line.flags.grouped()).map_err(exit_code)?;

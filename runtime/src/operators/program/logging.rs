@@ -9,14 +9,17 @@ use tracing_subscriber::{Layer, fmt};
 
 /// Logs to standard error, unless the program has installed a subscriber of its own. `RUST_LOG` replaces `level`.
 pub(super) fn install(level: Level, as_json: bool) -> Result<(), String> {
-    let filter = match std::env::var("RUST_LOG").ok().filter(|filter| !filter.trim().is_empty()) {
-        Some(filter) => filter.parse().map_err(|error| format!("invalid RUST_LOG {filter:?}: {error}"))?,
-        None => Targets::new(),
-    };
+    let filter = filter()?.unwrap_or_default();
     // A filter that names only some targets, or a misspelt level, must not hide every failure.
     let filter = if filter.default_level().is_some() { filter } else { filter.with_default(level) };
     let format = fmt::layer().with_writer(stderr).with_ansi(false);
     let format = if as_json { format.json().flatten_event(true).with_span_list(false).boxed() } else { format.boxed() };
     _ = tracing_subscriber::registry().with(format).with(filter).try_init();
     Ok(())
+}
+
+/// The filter in `RUST_LOG`, if that is set.
+pub(super) fn filter() -> Result<Option<Targets>, String> {
+    let text = std::env::var("RUST_LOG").ok().filter(|text| !text.trim().is_empty());
+    text.map(|text| text.parse().map_err(|error| format!("invalid RUST_LOG {text:?}: {error}"))).transpose()
 }

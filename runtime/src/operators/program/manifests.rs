@@ -47,6 +47,8 @@ pub struct ManifestOptions {
     pub listen_flag: Option<String>,
     /// The environment variables that the container gets from a Secret.
     pub variables: Vec<String>,
+    /// The container's `RUST_LOG`.
+    pub log_filter: Option<String>,
     /// Leaves out `runAsUser`.
     pub omits_user: bool,
     /// Leaves out the roles that extend `view` and `edit`.
@@ -248,10 +250,12 @@ impl<'a> Printer<'a> {
         if !self.options.omits_user {
             container["securityContext"]["runAsUser"] = USER.into();
         }
-        if !self.options.variables.is_empty() {
-            let secret = format!("{}{SECRET_SUFFIX}", self.name);
-            let variable = |name| json!({"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": name}}});
-            container["env"] = self.options.variables.iter().map(variable).collect();
+        let secret = format!("{}{SECRET_SUFFIX}", self.name);
+        let variable = |name| json!({"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": name}}});
+        let mut variables = Vec::from_iter(self.options.variables.iter().map(variable));
+        variables.extend(self.options.log_filter.iter().map(|filter| json!({"name": "RUST_LOG", "value": filter})));
+        if !variables.is_empty() {
+            container["env"] = variables.into();
         }
         let grace_period = self.shutdown_timeout.saturating_add(GRACE_MARGIN).as_secs().min(i32::MAX as u64);
         let pod = json!({"serviceAccountName": self.name, "terminationGracePeriodSeconds": grace_period, "containers": [container]});

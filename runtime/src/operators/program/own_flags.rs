@@ -1,5 +1,6 @@
 //! [`OwnFlags`]: repeats the flags that the operator's author has added, for the container of the Deployment.
 
+use clap::error::{ContextKind, ContextValue};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use std::ffi::{OsStr, OsString};
@@ -42,8 +43,7 @@ impl OwnFlags {
 
     fn is_withheld(&self, arg: &Arg) -> bool {
         let source = self.matches.value_source(arg.get_id().as_str());
-        let is_hidden = (arg.is_hide_set() || arg.is_hide_env_values_set()) && arg.get_action().takes_values();
-        source == Some(ValueSource::EnvVariable) || (is_hidden && source == Some(ValueSource::CommandLine))
+        source == Some(ValueSource::EnvVariable) || (is_hidden(arg) && source == Some(ValueSource::CommandLine))
     }
 
     /// `None` unless `arguments` give each flag the values that it has.
@@ -52,6 +52,20 @@ impl OwnFlags {
         let is_same = |id: &str| again.get_raw(id).map(Vec::from_iter) == self.matches.get_raw(id).map(Vec::from_iter);
         self.own.get_arguments().all(|arg| is_same(arg.get_id().as_str())).then_some(again)
     }
+}
+
+/// Takes the value of a hidden flag out of a parse error, which reaches the Pod's log and its termination message.
+pub(super) fn without_hidden_value(mut error: clap::Error, mut own: Command) -> clap::Error {
+    own.build();
+    let invalid = error.get(ContextKind::InvalidArg).map(ContextValue::to_string);
+    if own.get_arguments().any(|arg| is_hidden(arg) && Some(arg.to_string()) == invalid) {
+        error.insert(ContextKind::InvalidValue, ContextValue::String("<redacted>".into()));
+    }
+    error
+}
+
+fn is_hidden(arg: &Arg) -> bool {
+    (arg.is_hide_set() || arg.is_hide_env_values_set()) && arg.get_action().takes_values()
 }
 
 /// A flag is accepted before and after the command, unless it is required.

@@ -281,7 +281,9 @@ impl<'a> ApplyChild<'a> {
         };
         let is_planned = was_changed && machine.run.is_plan;
         let child = machine.caches.child_state(self.id.clone(), content);
-        let child = Arc::new(ChildState { was_changed, is_contested, is_planned, ..child });
+        let child = ChildState { was_changed, is_contested, is_planned, ..child };
+        let readiness = if machine.rules.concludes { self.kind.final_readiness(&child) } else { None };
+        let child = Arc::new(ChildState { readiness, ..child });
         if was_changed && !is_planned {
             self.kind.changed(&child);
         }

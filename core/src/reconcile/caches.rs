@@ -66,7 +66,7 @@ impl dyn Caches + '_ {
     pub(super) fn child_state(&self, id: ChildRef, content: ChildContent) -> ChildState {
         // A response has the whole object, but using it would hide that later reconciles get only the metadata.
         let content = if self.kind(id.kind).is_metadata_only() { ChildContent::MetadataOnly } else { content };
-        ChildState { id, content, was_changed: false, is_contested: false, is_planned: false }
+        ChildState { id, content, was_changed: false, is_contested: false, is_planned: false, readiness: None }
     }
 
     pub(super) fn cached_child(&self, id: &ChildRef) -> Option<ChildState> {
@@ -112,6 +112,10 @@ pub trait ChildCache: Send + Sync {
     fn watch(&self, parent: &Key, child: &Key);
     /// Judges a child, perhaps by a rule of the user's, and runs its parent when that verdict is due to change.
     fn readiness(&self, child: &ChildState) -> Result<Readiness, Failure>;
+    /// Judges a child if that needs no rule of the user's, and cannot change with time.
+    fn final_readiness(&self, _child: &ChildState) -> Option<Readiness> {
+        None
+    }
     /// Records that `child` is the result of a change, so that a status from before it does not count.
     fn changed(&self, child: &ChildState);
     /// True if the kind's readiness can depend on a schema that should be read now.
@@ -168,6 +172,8 @@ pub struct ChildState {
     pub is_contested: bool,
     /// A plan changes it. It counts as ready, so that the steps which wait for it are planned too.
     pub is_planned: bool,
+    /// Its [final readiness](ChildCache::final_readiness), which a reconcile needs several times.
+    pub readiness: Option<Readiness>,
 }
 
 /// A child in the form that is at hand.
@@ -259,8 +265,12 @@ fn cached_to_json(
     let metadata = json.get_mut("metadata").filter(|metadata| metadata.is_object());
     let metadata = metadata.ok_or_else(|| Failure::Refused(format!("{key} is serialized without metadata")))?;
     let (uid, version) = cached.identity();
-    metadata["uid"] = uid.to_string().into();
-    metadata["resourceVersion"] = version.as_str().into();
+    if metadata["uid"].as_str().is_none_or(|stored| uid != *stored) {
+        metadata["uid"] = uid.to_string().into();
+    }
+    if metadata["resourceVersion"] != version.as_str() {
+        metadata["resourceVersion"] = version.as_str().into();
+    }
     Ok(json)
 }
 

@@ -7,6 +7,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use serde::Deserialize;
 use serde_json::Value;
 
 /// A shorter value, such as `1` or `on`, is a setting, and is in many messages by chance.
@@ -15,6 +16,12 @@ const MIN_BYTES: usize = 4;
 /// The Secrets that one reconcile has read, as JSON.
 #[derive(Clone, Default)]
 pub struct FetchedSecrets(Vec<Arc<[u8]>>);
+
+/// The metadata would cost more to parse than the data.
+#[derive(Default, Deserialize)]
+struct Secret {
+    data: Value,
+}
 
 impl FetchedSecrets {
     /// Adds a Secret.
@@ -31,8 +38,8 @@ impl FetchedSecrets {
         }
         let mut pieces: Vec<String> = Vec::new();
         for secret in &self.0 {
-            let secret: Value = serde_json::from_slice(secret).unwrap_or_default();
-            let encoded = secret["data"].as_object().into_iter().flatten().filter_map(|(_, value)| value.as_str());
+            let Secret { data } = serde_json::from_slice(secret).unwrap_or_default();
+            let encoded = data.as_object().into_iter().flatten().filter_map(|(_, value)| value.as_str());
             for bytes in encoded.filter_map(|text| STANDARD.decode(text).ok()).filter(|bytes| bytes.len() >= MIN_BYTES)
             {
                 let value = String::from_utf8_lossy(&bytes);

@@ -126,6 +126,11 @@ impl<'a> Judge<'a> {
         matches!(self.class, Class::Pod | Class::Custom)
     }
 
+    /// True if a verdict is the library's, and depends only on the object.
+    pub fn is_final(&self) -> bool {
+        self.rule.is_none() && !self.can_settle()
+    }
+
     /// The Unix time of the last write to `object`, if its `managedFields` show it.
     pub fn write_time(&self, object: &Value) -> Option<u64> {
         write_time(object, self.writes)

@@ -173,6 +173,10 @@ impl ChildCache for ChildKind {
         self.tracker.readiness(child)
     }
 
+    fn final_readiness(&self, child: &ChildState) -> Option<Readiness> {
+        if self.tracker.judge().is_final() { self.readiness(child).ok() } else { None }
+    }
+
     fn changed(&self, child: &ChildState) {
         self.tracker.changed(child);
     }

@@ -45,6 +45,9 @@ impl Tracker {
 
     /// It takes the controller's lock, and may call the user's rule.
     pub(super) fn readiness(&self, child: &ChildState) -> Result<Readiness, Failure> {
+        if let Some(known) = &child.readiness {
+            return Ok(known.clone());
+        }
         let key = &child.id.key;
         if child.is_contested {
             return Ok(Readiness::in_progress("Contested", "another client keeps changing it"));

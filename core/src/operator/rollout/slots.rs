@@ -231,7 +231,7 @@ impl Slots {
         let queue = queue.inspect(|_| self.visits.set(self.visits.get() + 1));
         let regular = queue.take_while(|(rank, _)| *rank == Rank::Canary || !has_canary);
         let mut next = Vec::from_iter(regular.map(|(_, key)| (key, Slot::Regular)));
-        let are_all_doubtful = holders == overdue && !census.is_proven() && census.old(Role::Doubtful) == holders;
+        let are_all_doubtful = !census.is_proven() && census.old(Role::Doubtful) == holders;
         if next.is_empty() && are_all_doubtful && self.recent(census, Role::Spare) == 0 {
             next.extend(self.queue.iter().find(|(_, is_witness)| **is_witness).map(|((_, key), _)| (key, Slot::Spare)));
         }
@@ -240,7 +240,7 @@ impl Slots {
 
     /// The roles with which a holder keeps its slot after the repair timeout.
     fn lasting_roles(&self, census: Census<'_>) -> &'static [Role] {
-        let risks_nothing = self.first_rank() >= Some(Rank::Broken) && census.count(Role::Blamed) == 0;
+        let risks_nothing = self.first_rank() >= Some(Rank::Broken);
         if risks_nothing || census.is_proven() {
             &[Role::Blamed]
         } else {

@@ -168,13 +168,17 @@ impl Case<'_> {
         if !self.rules.is_automatic && phase != RolloutPhase::Released {
             return Decision::default();
         }
-        if phase != RolloutPhase::Progressing || trial.blame != Blame::Unknown || trial.is_spare {
+        if phase != RolloutPhase::Progressing || trial.blame != Blame::Unknown {
             return Decision { recheck, ..self.enter_without_edit(phase, trial) };
         }
         // Once it has lost its slot, it must not raise the alert, or go first in the next release.
         let left = self.timeout_left(self.since());
         if left.is_none() && self.phase_without_new_slot().is_some() && self.census.is_proven() {
-            return self.keep_slot(RolloutPhase::Repairing, Trial { blame: Blame::Earlier, ..trial }, recheck);
+            return self.keep_slot(
+                RolloutPhase::Repairing,
+                Trial { blame: Blame::Earlier, is_spare: false, ..trial },
+                recheck,
+            );
         }
         let recheck = recheck.or(left).or(Some(self.rules.repair_timeout()));
         Decision { recheck, ..self.enter_without_edit(phase, trial) }

@@ -37,7 +37,7 @@ impl Case<'_> {
     /// Names an input that has changed, and that may be meant for a child which has to wait.
     pub(super) fn withheld_input(&self, notes: &Notes, event: &RolloutEvent) -> Option<String> {
         let refused = match (event, &notes.blocked) {
-            (RolloutEvent::Write(write), Some((id, hash))) if *id != write.id || *hash != write.hash => {
+            (RolloutEvent::Write(write), Some((_, hash))) if *hash != write.hash => {
                 return Some(match self.parent.changed_inputs.first() {
                     Some(input) if *hash == UNKNOWN_HASH => format!("the input {}", input.id),
                     Some(_) | None => format!("an input of {}", write.id),

@@ -1,13 +1,16 @@
 //! Single decisions. `model` has the histories of whole fleets.
 
 mod admission;
+mod blame;
 mod creation;
 mod ending;
 mod format;
+mod inheritance;
 mod restoration;
 mod settings;
 mod slots;
 mod stuck_pod;
+mod withheld;
 
 use super::notes::{Blame, Noted, Notes, Trial};
 use super::*;
@@ -67,6 +70,8 @@ struct Counts {
     /// These two have had their slots for the repair timeout.
     progressing: usize,
     repairing: usize,
+    /// Further roles that they have had for that long.
+    roles: Vec<&'static str>,
     /// The index values of the parent itself.
     own: Vec<String>,
     calls: Cell<usize>,
@@ -84,13 +89,14 @@ impl ParentCache for Counts {
             "Waiting" => self.waiting,
             "Blamed" => self.progressing,
             "Disrupted" => self.repairing,
-            _ => 0,
+            _ => self.roles.iter().filter(|role| **role == value).count(),
         };
         others + self.own.iter().filter(|own| *own == value).count()
     }
 
-    fn keys(&self, _: &str) -> Vec<Key> {
-        Vec::new()
+    fn keys(&self, value: &str) -> Vec<Key> {
+        let own = self.own.iter().filter(|own| *own == value).map(|_| Key::new("ns", "db"));
+        own.chain(self.roles.contains(&value).then(|| Key::new("ns", "other"))).collect()
     }
 }
 
@@ -101,6 +107,9 @@ struct Fixture {
     key: Key,
     parent: Value,
     children: Vec<StoredChild>,
+    changed_inputs: Vec<ChangedInput>,
+    last_restart: Option<u64>,
+    has_lost_child: bool,
     slots: Slots,
     cache: Counts,
 }
@@ -139,6 +148,9 @@ impl Fixture {
             key: Key::new("ns", "db"),
             parent: json!({"metadata": {"generation": 1, "resourceVersion": "1"}}),
             children: vec![child(&SET, 1), child(&SERVICE, 1)],
+            changed_inputs: Vec::new(),
+            last_restart: None,
+            has_lost_child: false,
             slots: Slots::default(),
             cache: Counts { waiting: 100, ..Counts::default() },
         };
@@ -182,11 +194,27 @@ impl Fixture {
         self.parent["metadata"]["generation"] = 2.into();
     }
 
+    fn change_input(&mut self, was_read: bool) {
+        self.changed_inputs = vec![ChangedInput { id: "secrets/ns/a".into(), was_read, is_missing: false }];
+    }
+
+    fn proven(mut self) -> Self {
+        self.cache.roles.push("Witness");
+        self
+    }
+
+    fn trial_after(&mut self, event: RolloutEvent) -> Trial {
+        self.decide(event);
+        self.state().notes.trial
+    }
+
     fn candidate(&self) -> Candidate {
         let mut candidate = Candidate::new(&self.parent, "RolledOut", "Ready");
         candidate.add_kind(&SET);
         candidate.children = self.children.clone();
-        candidate.restarts = Restarts::Last(None);
+        candidate.restarts = Restarts::Last(self.last_restart);
+        candidate.changed_inputs = self.changed_inputs.clone();
+        candidate.has_lost_child = self.has_lost_child;
         candidate.kubectl_name = "databases db -n ns".into();
         candidate
     }

@@ -1,0 +1,46 @@
+//! What makes a waiting parent unready, and when it stops waiting.
+
+use super::*;
+
+fn waiting() -> Fixture {
+    let mut case = automatic().without_free_slot();
+    assert!(case.decide(change()).obstacle.is_none());
+    case
+}
+
+#[test]
+fn changed_input_is_withheld_unless_every_step_that_can_use_it_has_run() {
+    for (was_read, has_later_child, is_withheld) in [(true, false, false), (false, false, true), (true, true, true)] {
+        let mut case = waiting();
+        case.children[1].takes_inputs = has_later_child;
+        case.change_input(was_read);
+        assert_eq!(case.decide(change()).obstacle.is_some(), is_withheld);
+    }
+}
+
+#[test]
+fn changed_input_of_a_parent_without_pods_waits_only_for_the_repair_timeout() {
+    let mut case = waiting();
+    case.children[0].has_pods = false;
+    case.change_input(false);
+    assert!(!case.decide(change()).is_allowed);
+    case.now += 600;
+    assert!(case.decide(change()).is_allowed);
+}
+
+#[test]
+fn edit_whose_reconcile_was_interrupted_is_withheld() {
+    let mut case = automatic().without_free_slot();
+    case.edit();
+    case.store(&RolloutState { generation: Some(2), ..state(RolloutPhase::Complete, "v1") });
+    assert_eq!(case.decide(change()).obstacle.unwrap().reason(), "AwaitingRepair");
+}
+
+#[test]
+fn child_that_has_lost_a_field_is_named() {
+    let mut case = waiting();
+    case.children[1].owned_fields = 9;
+    assert!(case.decide(change()).obstacle.is_none());
+    case.children[1].owned_fields = 8;
+    assert!(case.decide(change()).obstacle.unwrap().message().starts_with("Service/db was edited"));
+}

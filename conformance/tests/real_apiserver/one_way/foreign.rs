@@ -89,7 +89,8 @@ mod live {
         site.create("db-new", json!({}));
         site.cluster.wait_idle(running.factory()).unwrap();
         assert_eq!(condition(&site.get("dbs", "db-new"), "Ready"), Value::Null);
-        assert_eq!(log::lines_with(&[" foreign-ready/", "its condition Ready belongs to"]).len(), 1);
+        let warnings = log::lines_with(&["its condition Ready belongs to"]);
+        assert_eq!(warnings.len(), 1, "{warnings:#?}");
         running.stop().unwrap();
 
         let _running = site.run(&owner);

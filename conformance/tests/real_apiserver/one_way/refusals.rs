@@ -58,7 +58,8 @@ mod live {
     #[ignore = "needs a live cluster"]
     fn dropped_403_is_logged_once_with_the_missing_declaration() {
         capture_warnings();
-        let site = Site::live("forbidden");
+        // A shared cluster would report the denials to the next test that waits until it is idle.
+        let site = Site::on(live_cluster(), "forbidden", true);
         site.cluster.apply(ACCOUNT).unwrap();
         let operator = site.operator().options(|_| ManagerOptions::new().handle_signals(false).check_needs(true));
         let operator = operator.controller(|dbs: Controller<Db>| {

@@ -79,7 +79,8 @@ fn new_parent_without_a_finalizer_costs_two_writes() {
 fn edit_is_reported_while_the_parent_cannot_be_read(site: &Site) {
     let _running = site.run(&operator(site));
     site.create("a", json!({"replicas": 1}));
-    until("the status", || !site.ready("a").starts_with("outdated"));
+    // An earlier edit may conflict with this write of the status, and a conflict needs a read.
+    site.await_ready("a", "True Ready");
     site.cluster.inject(Fault::fail(503).method("GET").resource("dbs").name("a").always());
     site.edit("a", json!({"replicas": 2}));
     until("the new status", || !site.ready("a").starts_with("outdated"));

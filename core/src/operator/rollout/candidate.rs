@@ -259,9 +259,9 @@ impl Candidate {
         self.ready["observedGeneration"].as_i64().is_some_and(|reported| Some(reported) < admitted)
     }
 
-    /// True if its status shows a failed reconcile of an earlier process.
+    /// True if its status shows a failed reconcile.
     pub(super) fn was_failing(&self) -> bool {
-        !self.has_failed_here && [RECONCILE_FAILED, NOT_APPLIED].contains(&text(&self.ready["reason"]))
+        [RECONCILE_FAILED, NOT_APPLIED].contains(&text(&self.ready["reason"]))
     }
 
     fn has_workload(&self) -> bool {

@@ -107,7 +107,11 @@ impl Case<'_> {
         self.note_children(&mut notes, event);
         // Its last reconcile may have applied only a part of its spec, which its stored children do not show.
         let has_ended_early = self.parent.was_waiting() || self.parent.was_interrupted();
-        let was_unfinished = self.parent.was_failing() || (self.rules.is_automatic && has_ended_early);
+        let was_unfinished = match self.rules.is_automatic {
+            true => self.parent.was_failing() || has_ended_early,
+            // In the older form, this revision may report a failure before it has written any notes.
+            false => self.parent.was_failing() && !self.parent.has_failed_here,
+        };
         notes.was_failing = if was_waiting { earlier.was_failing } else { was_unfinished };
         if !self.rules.is_automatic {
             return notes;

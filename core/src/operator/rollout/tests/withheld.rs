@@ -44,3 +44,13 @@ fn child_that_has_lost_a_field_is_named() {
     case.children[1].owned_fields = 8;
     assert!(case.decide(change()).obstacle.unwrap().message().starts_with("Service/db was edited"));
 }
+
+#[test]
+fn earlier_failure_counts_after_a_failed_write_of_the_notes() {
+    let mut case = automatic().without_free_slot();
+    case.set_ready("False", "ReconcileFailed");
+    let mut candidate = case.candidate();
+    candidate.has_failed_here = true;
+    let key = case.key.clone();
+    assert!(case.with_slots(|slots, census| census.decide(&key, &candidate, &change(), slots)).obstacle.is_some());
+}

@@ -222,12 +222,14 @@ fn decide(machine: &Machine<'_>, verdict: Verdict) -> Conclusion {
 
     let run = &*machine.run;
     let call = run.failed_call.as_ref();
-    let is_transient =
-        call.is_some_and(|call| matches!(call.class, Conflict | OutcomeUnknown | Unavailable | TryAgain));
+    let is_transient = match call {
+        Some(call) => matches!(call.class, Conflict | OutcomeUnknown | Unavailable | TryAgain),
+        None => machine.traffic.is_last_request_transient,
+    };
     let mut conclusion = Conclusion::of(ReconcileFacts {
         returned: run.end.clone().filter(|_| verdict == Verdict::Done).ok_or(verdict),
         failed_call: call.map(|call| call.message.clone()),
-        is_transient: is_transient || machine.traffic.is_last_request_transient,
+        is_transient,
         failing_for: machine.memory.failing_since.map(|since| machine.clocks.now.since(since)).unwrap_or_default(),
         is_namespace_terminating: call.is_some_and(|call| call.is_namespace_terminating),
         awaits_deletion: call.is_some_and(|call| call.awaits_deletion),

@@ -6,7 +6,6 @@ use super::retention::PruneCandidate;
 use crate::controller::End;
 use crate::operator::children::{Retention, is_workload};
 use alloc::collections::VecDeque;
-use alloc::string::String;
 
 /// True if the reconciler has read all inputs and stated all children, and nothing has failed but applies of shared fields,
 /// or those of a cluster-scoped parent in known namespaces.
@@ -19,7 +18,7 @@ pub(super) fn is_failure_confined(machine: &Machine<'_>) -> bool {
     is_complete && run.failed_call.is_some() && confined > 0 && confined == run.children.unfinished_calls
 }
 
-/// Takes out the children that a failed apply may have been meant to replace: those in its namespace or in none, and
+/// Takes out the children that a failed apply may have been meant to replace: those in its namespace or the parent's scope, and
 /// everything beside an unwanted workload or data, which may be moving between namespaces.
 ///
 /// Withdrawals stay, because the failed apply of another parent may be waiting for one.
@@ -34,7 +33,7 @@ pub(super) fn spare_replaced(machine: &Machine<'_>, candidates: &mut VecDeque<Pr
     if spared.contains("") {
         return candidates.retain(|candidate| candidate.is_shared);
     }
-    spared.insert(String::new());
+    spared.insert(machine.parent.key.namespace().into());
     for PruneCandidate { id, stored, .. } in candidates.iter().filter(|candidate| !candidate.is_shared) {
         let resource = machine.caches.resource(id);
         if is_workload(resource) || Retention::of_child(resource, stored.object()) == Retention::HoldsData {

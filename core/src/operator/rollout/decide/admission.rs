@@ -44,8 +44,9 @@ impl Case<'_> {
             return self.wait(notes, event);
         }
         // A parent in a crash loop may be between two crashes.
-        if self.is_rolled_back() && self.own_state().is_none() && self.parent.restarts == Restarts::NotRead {
-            return self.read_own_pods();
+        let may_have_crashed = self.is_rolled_back() && self.own_state().is_none() && !self.goes_back(&notes);
+        if may_have_crashed && self.parent.restarts == Restarts::NotRead {
+            return self.read_pods_for_admission();
         }
         let has_new_edit = self.parent.has_pending_edit() && !self.has_failed_edit(&notes);
         let is_edited = has_new_edit || self.withheld_input(&notes, event).is_some();
@@ -64,11 +65,15 @@ impl Case<'_> {
         match self.slots.request(self.census, self.key, rank, is_witness) {
             None => self.wait(notes, event),
             Some(_) if self.rules.is_automatic && self.parent.restarts == Restarts::NotRead => {
-                let sentinels = self.census.keys(Role::Sentinel).into_iter().take(SENTINELS);
-                Decision { read_pods_of: sentinels.chain([self.key.clone()]).collect(), ..Decision::default() }
+                self.read_pods_for_admission()
             }
             Some(slot) => self.admit(phase, Trial { is_spare: slot == Slot::Spare, ..trial }),
         }
+    }
+
+    fn read_pods_for_admission(&self) -> Decision {
+        let sentinels = self.census.keys(Role::Sentinel).into_iter().take(SENTINELS);
+        Decision { read_pods_of: sentinels.chain([self.key.clone()]).collect(), ..Decision::default() }
     }
 
     /// The phase in which the parent goes ahead, if it needs no slot or has one.

@@ -99,3 +99,17 @@ fn way_back_outlasts_a_wait_between_two_slots() {
         assert_eq!(case.state().message(), "v1 -> v3");
     }
 }
+
+#[test]
+fn rollback_reads_the_sentinels_for_a_ready_parent_and_no_pods_for_an_unready_one() {
+    for (is_ready, lists) in [(true, 2), (false, 0)] {
+        let mut case = completed().at("v1");
+        case.cache.roles.push("Sentinel");
+        case.children[0].is_ready = is_ready;
+        let mut candidate = case.candidate();
+        candidate.restarts = Restarts::NotRead;
+        let key = case.key.clone();
+        let decision = case.with_slots(|slots, census| census.decide(&key, &candidate, &change(), slots));
+        assert_eq!((decision.read_pods_of.len(), decision.is_allowed), (lists, !is_ready));
+    }
+}

@@ -125,6 +125,27 @@ fn conflict_on_a_shared_namespace_stops_no_pruning_and_no_swap() {
     assert!(belongs_to(&one, json!("b")));
 }
 
+#[test]
+#[ignore = "needs a live cluster"]
+fn namespaced_parent_prunes_nothing_after_a_failure_on_another_namespace() {
+    let site = Site::live("labeller");
+    let _running = site.run(&site.operator().controller(|dbs| {
+        declare(dbs).manages_kind::<Namespace>().reconcile(|db, cx| async move {
+            let metadata = json!({"name": db.spec["target"], "labels": {"db": "a"}});
+            let label = Child::new(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata}));
+            if cx.apply_child(&db, label.shared().keep()).await.is_ok() {
+                cx.apply_child(&db, service("a")).await?;
+            }
+            Ok(End::complete())
+        })
+    }));
+    site.create("a", json!({"target": site.tenant("target")}));
+    site.await_ready("a", "True Ready");
+    site.edit("a", json!({"target": "labeller-absent"}));
+    site.await_ready("a", "not found");
+    assert!(site.get("services", "a").is_object());
+}
+
 fn unique() -> u128 {
     std::time::UNIX_EPOCH.elapsed().unwrap().as_micros()
 }

@@ -32,6 +32,8 @@ pub(super) struct Children {
     pub(super) pruning: Pruning,
     /// Describes the first child that pruning had to leave.
     pub(super) leftover: Option<String>,
+    /// After a failed apply, pruning has left something that `Reconciler::prune_other_namespaces` would remove.
+    pub(super) has_unreached: bool,
 }
 
 pub(super) struct Stated {

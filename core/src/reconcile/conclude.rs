@@ -14,7 +14,7 @@ use super::caches::Cached;
 use super::diagnose::Diagnose;
 use super::failure::{ErrorClass, Failure};
 use super::io::{Notice, Request};
-use super::isolation::is_failure_confined;
+use super::isolation::{UNREACHED, is_failure_confined};
 use super::machine::{Machine, Outcome, Procedure};
 use super::prune::Prune;
 use super::publish::Publish;
@@ -119,6 +119,11 @@ impl<'a> Conclude<'a> {
             self.fail(machine, failure);
             self.conclusion.needs_children().then(|| machine.readiness().ok()).flatten()
         });
+        if let (Conclusion::Failed(Verdict::Retry(error)), true) =
+            (&mut self.conclusion, machine.run.children.has_unreached)
+        {
+            *error = format!("{error}; {UNREACHED}");
+        }
         let failing_since = machine.memory.failing_since.take();
         match &self.conclusion {
             Conclusion::Complete(_) | Conclusion::AwaitingRollout(_) => {}

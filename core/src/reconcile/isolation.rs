@@ -1,13 +1,24 @@
-//! Confines failed applies to their namespaces, so that the others are still pruned, and shared fields are still withdrawn.
+//! What may still be pruned or withdrawn when a reconciler returns complete after a failed apply.
+//!
+//! The reconciler may have left its loop at the failure, so a child that it has not stated may still be wanted.
+//!
+//! | What is not stated | Is removed |
+//! |---|---|
+//! | A child | With `prune_other_namespaces`, unless a failed apply may have been meant to replace it |
+//! | Shared fields | With that option or after a failed shared apply, except in a namespace where a child's apply has failed |
 
 use super::caches::ChildRef;
 use super::machine::Machine;
 use super::retention::PruneCandidate;
 use crate::controller::End;
 use crate::operator::children::{Retention, is_workload};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 
-/// True if the reconciler has read all inputs and stated all children, and nothing has failed but applies of shared fields,
+/// Follows the error in `Ready`.
+pub(super) const UNREACHED: &str = "other namespaces were not pruned; if the reconciler goes on after each error, \
+    Reconciler::prune_other_namespaces allows that";
+
+/// True if the reconciler has read all inputs and returned complete, and nothing has failed but applies of shared fields,
 /// or those of a cluster-scoped parent in known namespaces.
 pub(super) fn is_failure_confined(machine: &Machine<'_>) -> bool {
     let run = &*machine.run;
@@ -18,11 +29,33 @@ pub(super) fn is_failure_confined(machine: &Machine<'_>) -> bool {
     is_complete && run.failed_call.is_some() && confined > 0 && confined == run.children.unfinished_calls
 }
 
+/// Takes out the candidates that may still be wanted, because not all children could be applied.
+pub(super) fn spare_after_failure(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneCandidate>) {
+    spare_replaced(machine, candidates);
+    let children = &machine.run.children;
+    if children.unfinished.is_empty() {
+        return;
+    }
+    let is_shared = |id: &ChildRef| children.shared.contains_key(id);
+    let failed = children.unfinished.iter().filter(|id| !is_shared(id));
+    let mut skipped: BTreeSet<&str> = failed.map(|id| id.key.namespace()).collect();
+    if !skipped.is_empty() {
+        // The fields of a cluster-scoped object may be stated for any namespace.
+        skipped.insert("");
+    }
+    candidates.retain(|candidate| !skipped.contains(namespace_of(machine, &candidate.id)));
+    if !machine.rules.policy.prunes_other_namespaces {
+        // Two parents that swap shared objects each wait for the other's withdrawal.
+        let may_withdraw = children.unfinished.iter().any(is_shared);
+        let count = candidates.len();
+        candidates.retain(|candidate| candidate.is_shared && may_withdraw);
+        machine.run.children.has_unreached = candidates.len() < count;
+    }
+}
+
 /// Takes out the children that a failed apply may have been meant to replace: those in its namespace or the parent's scope, and
 /// everything beside an unwanted workload or data, which may be moving between namespaces.
-///
-/// Withdrawals stay, because the failed apply of another parent may be waiting for one.
-pub(super) fn spare_replaced(machine: &Machine<'_>, candidates: &mut VecDeque<PruneCandidate>) {
+fn spare_replaced(machine: &Machine<'_>, candidates: &mut VecDeque<PruneCandidate>) {
     let children = &machine.run.children;
     let mut spared = children.terminating.clone();
     spared.extend(children.unfinished.iter().map(|id| namespace_of(machine, id).into()));

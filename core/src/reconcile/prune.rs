@@ -12,7 +12,7 @@ use super::children::{Children, Pruning, is_same_resource};
 use super::claims::FindVolumes;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request};
-use super::isolation::{is_failure_confined, spare_replaced};
+use super::isolation::{is_failure_confined, spare_after_failure};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::memory::Spared;
 use super::pod_inputs::KeepPodInputs;
@@ -93,7 +93,7 @@ impl Prune {
             return Err(Failure::Refused(not_pruned(machine, "a call of apply_child has failed, or was not awaited")));
         }
         machine.run.children.pruning = Pruning::Begun;
-        spare_replaced(machine, &mut candidates);
+        spare_after_failure(machine, &mut candidates);
         let parent = machine.parent.confirm_deletion();
         let state = State::ReadingSkipped(ReadSkipped::start(machine));
         Ok(Prune { candidates, state, parent, conflicts: 0, terminating: None, awaits_deletions: false, failure: None })

@@ -16,6 +16,8 @@ pub struct Policy {
     pub owns_condition: bool,
     /// The kinds that may be pruned although they hold data.
     pub prunable: Vec<Resource>,
+    /// The reconciler goes on after each failed apply, so what it has not stated in other namespaces is unwanted.
+    pub prunes_other_namespaces: bool,
     /// The finalizer that the cleanup belongs to.
     pub finalizer: Option<String>,
     /// Finalizers of earlier releases.

@@ -33,7 +33,7 @@ pub(crate) fn operator() -> Operator {
         let namespaces = replications.related(InformerSpec::<Namespace>::new());
         let lister = namespaces.lister();
         let replications = replications.reads(&namespaces).fetches::<Secret>().manages_kind::<Secret>();
-        replications.reconcile(move |parent, cx| reconcile(parent, cx, lister.clone()))
+        replications.reconcile(move |parent, cx| reconcile(parent, cx, lister.clone())).prune_other_namespaces()
     })
 }
 
@@ -62,7 +62,7 @@ async fn reconcile(
             "type": source.type_, "data": source.data,
         });
         // The library reports and retries a failed apply, so go on with the next namespace. Return any other error with `?`,
-        // and do not `break`: the copies that a complete reconcile has not reached are pruned.
+        // and do not `break`: `prune_other_namespaces` deletes the copies that the loop has not reached.
         _ = cx.apply_child(&parent, Child::new(copy).recreate()).await;
     }
     Ok(End::complete())

@@ -173,6 +173,16 @@ macro_rules! __reconciler {
                     self
                 }
 
+                /// Lets a cluster-scoped parent prune its other namespaces while `apply_child` fails in some. By default, no
+                /// child is pruned after a failure.
+                ///
+                /// Use it only if the reconciler ignores such an error, goes on with **all** other namespaces, and returns
+                /// [`End::complete`]. If it leaves its loop early, the children that it has not reached are deleted.
+                pub fn prune_other_namespaces(mut self) -> Self {
+                    self.policy.prunes_other_namespaces = true;
+                    self
+                }
+
                 /// Renames the condition `Ready`, for a second controller of the same parents, or for a kind that is not yours. That
                 /// also leaves `status.observedGeneration` to the main controller.
                 pub fn condition_type(mut self, name: &str) -> Self {

@@ -26,7 +26,9 @@ fn trouble_in_one_namespace_stays_there() {
     let operator = Operator::new("grids", "1").crd(serde_json::from_str::<Value>(&definition).unwrap());
     let _running = site.run(&operator.controller_with(
         || InformerSpec::of(Resource::cluster("example.com", "v1", "grids", "Grid")),
-        |grids| grids.manages_kind::<ConfigMap>().manages_kind::<Deployment>().reconcile(reconcile),
+        |grids| {
+            grids.manages_kind::<ConfigMap>().manages_kind::<Deployment>().reconcile(reconcile).prune_other_namespaces()
+        },
     ));
     let [taken, working, plain, ending] = ["taken", "working", "plain", "ending"].map(|it| site.tenant(it));
     let map = |namespace: &str, name: &str| placed(config_map(name, ""), namespace);
@@ -97,7 +99,9 @@ fn conflict_on_a_shared_namespace_stops_no_pruning_and_no_swap() {
             || InformerSpec::of(Resource::cluster("example.com", "v1", "teams", "Team")),
             |teams| {
                 let reconciler = teams.manages_kind::<ConfigMap>().manages_kind::<Namespace>().reconcile(claim);
-                reconciler.finalizer("example.com/labels", |_, _| async { Ok(End::complete()) })
+                reconciler
+                    .prune_other_namespaces()
+                    .finalizer("example.com/labels", |_, _| async { Ok(End::complete()) })
             },
         );
     let [one, two] = ["one", "two"].map(|it| site.tenant(it));
@@ -144,6 +148,63 @@ fn namespaced_parent_prunes_nothing_after_a_failure_on_another_namespace() {
     site.edit("a", json!({"target": "labeller-absent"}));
     site.await_ready("a", "not found");
     assert!(site.get("services", "a").is_object());
+}
+
+/// Gives each of its namespaces a ConfigMap, and then a label.
+async fn guard(zone: Obj<DynamicObject>, cx: Context<DynamicObject>) -> Result<End, ReconcileError> {
+    let spec = zone.parse::<Value>()?["spec"].take();
+    for namespace in spec["namespaces"].as_array().unwrap() {
+        let name = if spec["invalidIn"] == *namespace { "INVALID" } else { "deny-all" };
+        let policy = Child::new(placed(config_map(name, ""), namespace.as_str().unwrap()));
+        let metadata = json!({"name": namespace, "labels": {"guarded": "yes"}});
+        let label = Child::new(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})).shared();
+        let [first, second] = if spec["labelFirst"] == true { [label, policy] } else { [policy, label] };
+        if cx.apply_child(&zone, first).await.is_ok() {
+            cx.apply_child(&zone, second).await?;
+        } else if spec["breaks"] == true {
+            break;
+        }
+    }
+    Ok(End::complete())
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn failed_apply_costs_nothing_that_the_reconciler_has_not_reached() {
+    let site = Site::live("unreached");
+    let definition = crd().to_string().replace("dbs", "zones").replace("Db", "Zone").replace("Namespaced", "Cluster");
+    let run = |adjust: fn(Reconciler<DynamicObject>) -> Reconciler<DynamicObject>| {
+        site.run(&Operator::new("zones", "1").crd(serde_json::from_str::<Value>(&definition).unwrap()).controller_with(
+            || InformerSpec::of(Resource::cluster("example.com", "v1", "zones", "Zone")),
+            move |zones| {
+                let reconciler = zones.manages_kind::<ConfigMap>().manages_kind::<Namespace>().reconcile(guard);
+                adjust(reconciler.finalizer("example.com/labels", |_, _| async { Ok(End::complete()) }))
+            },
+        ))
+    };
+    let state = |spec: Value, expected: &str| {
+        let metadata = json!({"name": site.namespace});
+        site.put(json!({"apiVersion": "example.com/v1", "kind": "Zone", "metadata": metadata, "spec": spec}));
+        site.await_global("zones", expected);
+    };
+    let has_policy = |namespace: &str| site.get_in("configmaps", namespace, "deny-all").is_object();
+    let has_label = |namespace: &str| {
+        site.cluster.get("namespaces", namespace).unwrap().unwrap()["metadata"]["labels"]["guarded"] == "yes"
+    };
+    let [one, two] = ["one", "two"].map(|it| site.tenant(it));
+    let running = run(|it| it);
+    state(json!({"namespaces": [one, two]}), "True");
+    state(json!({"namespaces": ["absent", one, two], "breaks": true}), "prune_other_namespaces");
+    assert!(has_policy(&one) && has_label(&one));
+    state(json!({"namespaces": ["absent", one], "breaks": false, "labelFirst": true}), "prune_other_namespaces");
+    assert!(has_policy(&two) && !has_label(&two));
+    state(json!({"namespaces": [one, two], "labelFirst": false, "invalidIn": one}), "INVALID");
+    assert!(has_label(&one) && has_label(&two));
+    running.stop().unwrap();
+
+    let _running = run(Reconciler::prune_other_namespaces);
+    state(json!({"namespaces": [one], "invalidIn": one}), "INVALID");
+    assert!(has_policy(&one) && has_label(&one) && !has_policy(&two) && !has_label(&two));
 }
 
 fn unique() -> u128 {

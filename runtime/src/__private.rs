@@ -23,6 +23,7 @@ pub use crate::observe::panics::PanicSite;
 pub use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
 pub use crate::program::{AnyOperator, Placement, Program, Watched, heartbeat};
 pub use crate::reconcile::{Pending, SendRequest, run_blocking};
+pub use informer_core::__private::decode::Misfits;
 pub use informer_core::__private::reconcile::Policy;
 pub use serde_json::Value as Json;
 #[cfg(feature = "main")]

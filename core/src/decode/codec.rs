@@ -2,7 +2,7 @@
 
 use super::filter::Filter;
 use super::managed_fields::{strip_json, strip_protobuf};
-use super::parent::{Probe, decode_with};
+use super::parent::{Misfits, Probe, decode_with};
 use crate::object::{DecodeError, Object, Resource, Schema, repair_utf8};
 use crate::wire::Accept;
 use alloc::borrow::Cow;
@@ -40,6 +40,7 @@ struct Options {
     keep_managed_fields: bool,
     /// Present if the objects are the parents of a `Reconciler`.
     parent_probe: Option<Probe>,
+    misfits: Misfits,
 }
 
 impl<T> Clone for Codec<T> {
@@ -66,6 +67,7 @@ impl<T: Object> Codec<T> {
             metadata_only: T::is_metadata_only(),
             keep_managed_fields: true,
             parent_probe: None,
+            misfits: Misfits::Reject,
         };
         Codec { resource, build: Arc::new(build), same: T::is_same, filter: None, options }
     }
@@ -146,7 +148,7 @@ impl<T> Codec<T> {
     /// If the JSON does not fit the type, or the transform rejects it.
     pub fn build(&self, json: &[u8]) -> Result<T, DecodeError> {
         match self.options.parent_probe {
-            Some(probe) => decode_with(json, probe, &|json| self.build_exactly(json)),
+            Some(probe) => decode_with(json, probe, self.options.misfits, &|json| self.build_exactly(json)),
             None => self.build_exactly(json),
         }
     }
@@ -168,7 +170,8 @@ impl<T> Codec<T> {
 }
 
 /// Makes `codec` read the status in JSON as `decode_parent` does. `probe` is that of `T`.
-pub fn decode_as_parents<T>(codec: &mut Codec<T>, probe: Probe) {
+pub fn decode_as_parents<T>(codec: &mut Codec<T>, probe: Probe, misfits: Misfits) {
+    codec.options.misfits = misfits;
     codec.options.parent_probe = Some(probe);
 }
 

@@ -54,8 +54,11 @@ pub struct ParentMemory {
 pub(super) enum ReadyOwner {
     #[default]
     Unknown,
-    /// With a hash of what it says.
-    Ours(u64),
+    /// With a hash of what it says, and the Unix time of its last transition.
+    Ours {
+        statement: u64,
+        since: Option<u64>,
+    },
     Foreign,
 }
 

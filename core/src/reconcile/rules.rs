@@ -1,5 +1,6 @@
 //! [`Rules`]: how the reconciles of one controller differ from those of another.
 
+use crate::decode::parent::Misfits;
 use crate::object::{Key, Resource};
 use crate::operator::children::is_built_in_group;
 use crate::operator::volumes::is_stateful_set;
@@ -18,6 +19,8 @@ pub struct Policy {
     pub prunable: Vec<Resource>,
     /// The reconciler goes on after each failed apply, so what it has not stated in other namespaces is unwanted.
     pub prunes_other_namespaces: bool,
+    /// What becomes of a stored status value that does not fit its type.
+    pub misfits: Misfits,
     /// The finalizer that the cleanup belongs to.
     pub finalizer: Option<String>,
     /// Finalizers of earlier releases.

@@ -7,7 +7,7 @@
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
-use super::foreign::{ready_owner, statement};
+use super::foreign::{is_restored, ready_owner, ready_since, statement};
 use super::io::{Limitation, Notice, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::memory::{ReadyOwner, StatusRecord};
@@ -145,10 +145,17 @@ impl WriteStatus {
     /// Takes `Ready` out of the write if `live` shows that it is another operator's.
     fn yield_foreign_ready(&mut self, machine: &mut Machine<'_>) {
         let Some(next) = self.yielding_statement(machine) else { return };
-        let last = if let ReadyOwner::Ours(last) = machine.memory.ready { last } else { next };
+        let (last, since) = match machine.memory.ready {
+            ReadyOwner::Ours { statement, since } => (statement, since),
+            ReadyOwner::Unknown | ReadyOwner::Foreign => (next, None),
+        };
         // The operator of the other parents may not have seen this one yet.
         let is_reserved = machine.caches.has_foreign_parents() && condition(&self.live, "Ready").is_null();
         let owner = ready_owner(&self.live, &machine.parent.manager, [last, next]);
+        // Unlike an operator, a backup tool does not write it back again and again.
+        let is_defended = machine.memory.ready == ReadyOwner::Foreign
+            || machine.memory.status_fight.flagged(machine.clocks.now).is_some();
+        let owner = owner.filter(|owner| is_defended || !is_restored(&self.live, owner, [last, next], since));
         let Some(owner) = owner.or(is_reserved.then_some("another operator")) else { return };
         let message = format!(
             "{} {}: its condition Ready belongs to {owner:?}, so it stays, new objects get none, and failures are Events. If the kind is \
@@ -286,7 +293,9 @@ impl WriteStatus {
     fn remember_settled(&mut self, machine: &mut Machine<'_>, digest: Option<StatusDigest>) {
         self.fields = self.write.stated_fields().or(self.fields.take());
         machine.memory.status_fight.stated(&self.write);
-        machine.memory.ready = self.yielding_statement(machine).map_or(machine.memory.ready, ReadyOwner::Ours);
+        if let Some(statement) = self.yielding_statement(machine) {
+            machine.memory.ready = ReadyOwner::Ours { statement, since: ready_since(&self.live) };
+        }
         let record = self.remember(machine);
         record.fingerprint = Some(self.fingerprint);
         record.digest = digest;

@@ -62,6 +62,35 @@ mod live {
 
     #[test]
     #[ignore = "needs a live cluster"]
+    fn restored_ready_stays_ours_although_the_crd_is_not_declared() {
+        let site = Site::live("restored-ready");
+        let declare = |dbs: Controller<Db>| dbs.reconcile(reconcile);
+        let running = site.run(&site.operator().controller(declare));
+        let backups = [("original", "True"), ("original-failing", "False")].map(|(name, ready)| {
+            site.create(name, json!({}));
+            site.await_ready(name, ready);
+            site.get("dbs", name)["status"].take()
+        });
+        running.stop().unwrap();
+        // Timestamps have whole seconds.
+        std::thread::sleep(Duration::from_secs(1));
+        for (name, status) in [("same", &backups[0]), ("now-failing", &backups[0]), ("recovered", &backups[1])] {
+            site.create(name, json!({}));
+            site.cluster.patch("dbs", &site.key(name), &json!({"status": status})).unwrap();
+        }
+
+        let operator = Operator::new("db-operator", "1").namespaces([&site.namespace]).controller(declare);
+        let _running = site.run(&operator.options(|it| it.leader_election(LeaderElection::new("restored-ready"))));
+        site.await_ready("now-failing", "False ReconcileFailed");
+        site.await_ready("recovered", "True Ready");
+        site.edit("same", json!({"size": 2}));
+        site.await_ready("same", "True Ready");
+        site.create("new", json!({}));
+        site.await_ready("new", "True Ready");
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
     fn ready_of_another_operator_stays_unless_the_crd_is_declared() {
         log::capture_warnings();
         let site = Site::live("foreign-ready");

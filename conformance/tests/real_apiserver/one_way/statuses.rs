@@ -32,13 +32,31 @@ async fn complete<T>(_: Obj<T>, _: Context<T>) -> Result<End, ReconcileError> {
     Ok(End::complete())
 }
 
+/// The default status in the printed CRD.
+fn default(operator: Operator) -> Value {
+    let printed: Value = serde_saphyr::from_str(&crds(&operator).unwrap()).unwrap();
+    printed.pointer(ROOT).unwrap()["properties"]["status"]["default"].clone()
+}
+
+/// Its status requires no field.
+fn lax_crd() -> Value {
+    let mut crd = crd();
+    crd.pointer_mut(ROOT).unwrap()["properties"]["status"]["required"] = json!([]);
+    crd
+}
+
+#[test]
+fn crds_are_printed_although_the_setup_or_a_declaration_needs_the_pod() {
+    let base = Operator::new("db-operator", "1").crd(lax_crd()).setup(|_| panic!("POD_NAME is not set"));
+    let working = base.clone().controller(|dbs: Controller<Db>| dbs.reconcile(complete));
+    assert_eq!(default(working), json!({"observedGeneration": 0}));
+    assert_eq!(default(base.controller(|_: Controller<Db>| panic!("POD_NAME is not set"))), Value::Null);
+}
+
 #[test]
 fn default_status_needs_a_controller_that_raises_it_and_a_schema_that_accepts_it() {
     type Adjust = fn(Reconciler<Db>) -> Reconciler<Db>;
-    let default = |operator: Operator| {
-        let printed: Value = serde_saphyr::from_str(&crds(&operator).unwrap()).unwrap();
-        printed.pointer(ROOT).unwrap()["properties"]["status"]["default"].clone()
-    };
+    let crd = lax_crd;
     let base = |crd: Value| Operator::new("db-operator", "1").crd(crd);
     let with = |operator: Operator, adjust: Adjust| operator.controller(move |dbs| adjust(dbs.reconcile(complete)));
     let unobserved = json!({"observedGeneration": 0});
@@ -55,6 +73,8 @@ fn default_status_needs_a_controller_that_raises_it_and_a_schema_that_accepts_it
         ("", rules, json!([{"rule": "!has(self.status) || self.status.members > 0"}]), Value::Null),
         ("/properties/status", rules, json!([{"rule": "has(self.conditions)"}]), Value::Null),
         ("/properties/status/properties", "id", frozen, Value::Null),
+        ("/properties/status", "required", json!(["members"]), Value::Null),
+        ("/properties/status/properties", "observedGeneration", json!({"type": "integer", "minimum": 1}), Value::Null),
         ("/properties/status", "default", json!({}), json!({})),
         ("/properties/status", "required", json!(["conditions"]), json!({"observedGeneration": 0, "conditions": []})),
     ] {
@@ -196,8 +216,13 @@ mod live {
             Ok(seeing(json!(parent.status).to_string()))
         }
         let kind = Kind::new("links", Some(json!({"url": {"type": "string"}})));
-        let _running = kind.run(|parents| parents.reconcile(link));
+        kind.run(|parents| parents.reconcile(link)).stop().unwrap();
         kind.create();
+        assert!(
+            serde_json::from_value::<Parent<Link>>(kind.get()).unwrap().status.is_none(),
+            "as a typed call sees it"
+        );
+        let _running = kind.run(|parents| parents.reconcile(link));
         assert_eq!(kind.await_message("null")["url"], Value::Null);
         kind.assert_at_rest();
         kind.patch(json!({"spec": {"url": "u"}}));
@@ -226,38 +251,61 @@ mod live {
         Ok(seeing(seen))
     }
 
-    fn newer_variant_stays_stored_and_hides_no_id<T: Object + Serialize>(plural: &'static str) {
+    fn newer_variant_stops_the_reconciler_but_not_the_cleanup<T: Object + Serialize>(plural: &'static str) {
         let fields = json!({"id": {"type": "string"}, "phase": {"type": "string"}, "size": {"type": "integer"}});
         let kind = Kind::new(plural, Some(fields));
-        let _running =
-            kind.run::<T>(|it| it.rollout(Rollout::new("v1")).reconcile(resize).finalizer(FINALIZER, resize));
+        let strict = |it: Controller<T>| {
+            it.when(generation_changed()).rollout(Rollout::new("v1")).reconcile(resize).finalizer(FINALIZER, resize)
+        };
+        let running = kind.run(strict);
         kind.create();
         kind.await_message(" Running");
-        kind.patch(json!({"status": {"id": "b-1", "phase": "Migrating"}}));
+        let migrate = || {
+            kind.patch(json!({"status": {"id": "b-1", "phase": "Migrating"}}));
+            eventually("Ready to name the field and the option", || {
+                let ready = condition(&kind.get(), "Ready").to_string();
+                let is_named =
+                    ready.contains("status.phase does not fit") && ready.contains("Reconciler::lenient_status");
+                if is_named { Ok(()) } else { Err(ready) }
+            });
+        };
+        migrate();
+        kind.patch(json!({"status": {"phase": "Running"}}));
+        kind.await_message("b-1 Running");
+        migrate();
         kind.patch(json!({"spec": {"size": 2}}));
+        until("the edit to be seen", || kind.get()["status"]["observedGeneration"] == 2);
+        assert_eq!(kind.get()["status"]["size"], Value::Null);
+        running.stop().unwrap();
+
+        let running = kind.run::<T>(|it| it.rollout(Rollout::new("v1")).reconcile(resize).lenient_status());
         let status = kind.await_message("b-1 Running");
         assert_eq!(json!([status["id"], status["phase"], status["size"]]), json!(["b-1", "Migrating", 2]));
         kind.assert_at_rest();
+        running.stop().unwrap();
+
+        let _running = kind.run(strict);
+        migrate();
         kind.delete();
         assert_eq!(kind.await_message("b-1 Running")["phase"], "Migrating");
     }
 
     #[test]
     #[ignore = "needs a live cluster"]
-    fn newer_variant_in_parent_status_stays_stored_and_hides_no_id() {
-        newer_variant_stays_stored_and_hides_no_id::<Parent<ParentStatus<Older>>>("rollbacks");
+    fn newer_variant_in_parent_status_stops_the_reconciler_but_not_the_cleanup() {
+        newer_variant_stops_the_reconciler_but_not_the_cleanup::<Parent<ParentStatus<Older>>>("rollbacks");
     }
 
     #[test]
     #[ignore = "needs a live cluster"]
-    fn newer_variant_in_own_status_type_stays_stored_and_hides_no_id() {
+    fn newer_variant_in_own_status_type_stops_the_reconciler_but_not_the_cleanup() {
         #[derive(Deserialize, Serialize)]
         struct Own {
             conditions: Vec<Condition>,
             #[serde(flatten)]
             fields: Older,
         }
-        newer_variant_stays_stored_and_hides_no_id::<Parent<Own>>("downgrades");
+        newer_variant_stops_the_reconciler_but_not_the_cleanup::<Parent<Own>>("downgrades");
     }
 
     #[test]

@@ -1,10 +1,10 @@
-//! Decodes the parent of a `Reconciler`, which sees as much of a written status as fits its type.
+//! Decodes the parent of a `Reconciler`, and fills in what its status lacks.
 //!
 //! | Stored | Decoded |
 //! |---|---|
 //! | Only the CRD's default | No status |
 //! | A status that does not fit, and has nothing for the type but `Ready`, `observedGeneration` and empty values | No status |
-//! | A value that does not fit, such as a newer enum variant | As if it were missing |
+//! | A value that does not fit, such as a newer enum variant | An error. With [`Misfits::Ignore`], or during a deletion, as if it were missing |
 //! | No value for a required field | A stand-in: an empty value, or an enum's first variant |
 //!
 //! A reconcile writes only what it changes, so the server keeps its values. Outside the status, every error stays one.
@@ -27,29 +27,113 @@ use serde_json::{Value, json};
 /// Each edit deserializes the object again. A field takes one edit, or a few if it needs a stand-in.
 const MAX_EDITS: usize = 2_000;
 
+/// A member of a status that makes `ParentStatus` ignore misfits, since serde cannot pass an option to a nested type. It is
+/// added only in memory, and `ParentStatus` removes it.
+pub(crate) const IGNORE_MISFITS: &str = "informer:ignore-misfits";
+
+/// The library writes these members of a status whatever the type is, so they must not lock a parent out.
+const LIBRARY_MEMBERS: [&str; 2] = ["conditions", "observedGeneration"];
+
+/// What becomes of a stored status value that does not fit its type.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Misfits {
+    /// It is an error.
+    #[default]
+    Reject,
+    /// It counts as missing.
+    Ignore,
+}
+
 /// Decodes a parent as the cache of its `Reconciler` does.
-pub fn decode_parent<T: Object>(json: &[u8], resource: &Resource) -> Result<T, DecodeError> {
-    decode_with(json, probe::<T>, &|json| T::decode(json, resource))
+pub fn decode_parent<T: Object>(json: &[u8], resource: &Resource, misfits: Misfits) -> Result<T, DecodeError> {
+    decode_with(json, probe::<T>, misfits, &|json| T::decode(json, resource))
+}
+
+/// Decodes as much of an undecodable parent as fits, also of its spec. The result must not be reconciled.
+pub fn approximate_parent<T: Object>(json: &[u8], resource: &Resource) -> Option<T> {
+    let mut parent = decode_json(json).ok()?;
+    fit(&mut parent, "", &Value::Null, probe::<T>)?;
+    T::decode(parent.to_string().as_bytes(), resource).ok()
 }
 
 /// Like [`decode_parent`], with another function in place of [`Object::decode`].
 pub(super) fn decode_with<T>(
     json: &[u8],
     probe: Probe,
+    misfits: Misfits,
     decode: &dyn Fn(&[u8]) -> Result<T, DecodeError>,
 ) -> Result<T, DecodeError> {
     if let Some(Ok(parent)) = without_default_status(json).map(|json| decode(json.as_bytes())) {
         return Ok(parent);
     }
-    decode(json).or_else(|error| decode(with_fitting_status(json, probe).ok_or(error)?.as_bytes()))
+    decode(json).or_else(|error| decode(make_decodable(json, probe, misfits, error)?.as_bytes()))
 }
 
 /// Decodes the user's fields of a status. `defaults` has the first choice of stand-ins.
-pub fn decode_status_fields<F: DeserializeOwned>(mut fields: Value, defaults: &Value) -> Result<F, DecodeError> {
-    decode_json(fields.to_string().as_bytes()).or_else(|error| {
+pub fn decode_status_fields<F: DeserializeOwned>(
+    stored: &Value,
+    defaults: &Value,
+    misfits: Misfits,
+) -> Result<F, DecodeError> {
+    decode_json(stored.to_string().as_bytes()).or_else(|error| {
+        let mut fields = stored.clone();
         fit(&mut fields, "", defaults, probe::<F>).ok_or(error)?;
+        if misfits == Misfits::Reject {
+            check_kept(stored, &fields)?;
+        }
         decode_json(fields.to_string().as_bytes())
     })
+}
+
+/// True unless the type of `probe` refuses this status.
+pub(crate) fn accepts_status(probe: Probe, status: &Value) -> bool {
+    probe(&json!({"status": status})).err().is_none_or(|misfit| !misfit.is_within("/status"))
+}
+
+/// Edits the status of a parent that has failed to decode with `error`.
+fn make_decodable(json: &[u8], probe: Probe, misfits: Misfits, error: DecodeError) -> Result<String, DecodeError> {
+    let Some(stored) = decode_json::<Value>(json).ok().filter(|it| it["status"].is_object()) else { return Err(error) };
+    // Without its cleanup, a parent with a finalizer could not be deleted.
+    let is_lenient = misfits == Misfits::Ignore || stored["metadata"]["deletionTimestamp"].is_string();
+    if is_lenient && probe(&stored).is_err() {
+        let mut marked = stored.clone();
+        marked["status"][IGNORE_MISFITS] = true.into();
+        if probe(&marked).is_ok() {
+            return Ok(marked.to_string());
+        }
+    }
+    let fitted = with_fitting_status(stored.clone(), probe).ok_or(error)?;
+    if let Some(status) = fitted.get("status").filter(|_| !is_lenient) {
+        check_kept(&stored["status"], status)?;
+    }
+    Ok(fitted.to_string())
+}
+
+/// Fails unless `fitted` has each of the user's values in the status `stored`.
+fn check_kept(stored: &Value, fitted: &Value) -> Result<(), DecodeError> {
+    for (name, value) in stored.as_object().into_iter().flatten() {
+        if let Some(path) = first_change(value, &fitted[name]).filter(|_| !LIBRARY_MEMBERS.contains(&name.as_str())) {
+            return Err(DecodeError::new(format_args!(
+                "status.{name}{path} does not fit its type, and may be from a newer release; correct it, or accept it \
+                 with #[serde(other)] or Reconciler::lenient_status"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// The path of the first value of `stored` that `fitted` lacks or replaces.
+fn first_change(stored: &Value, fitted: &Value) -> Option<String> {
+    match (stored, fitted) {
+        (Value::Object(members), Value::Object(_)) => {
+            members.iter().find_map(|(name, value)| Some(format!(".{name}{}", first_change(value, &fitted[name])?)))
+        }
+        (Value::Array(items), Value::Array(_)) => {
+            let mut items = items.iter().enumerate();
+            items.find_map(|(index, item)| Some(format!("[{index}]{}", first_change(item, &fitted[index])?)))
+        }
+        _ => (!stored.is_null() && stored != fitted).then(String::new),
+    }
 }
 
 /// Removes the status if it is only the default of the CRD.
@@ -66,9 +150,8 @@ fn without_default_status(json: &[u8]) -> Option<String> {
     (status["observedGeneration"] == 0 && !is_written).then(|| parent.to_string())
 }
 
-/// Edits the status of a parent that has failed to decode. `None` if that cannot help.
-fn with_fitting_status(json: &[u8], probe: Probe) -> Option<String> {
-    let mut parent: Value = decode_json(json).ok()?;
+/// Edits or removes the status until it fits. `None` if that cannot help.
+fn with_fitting_status(mut parent: Value, probe: Probe) -> Option<Value> {
     let misfit = probe(&parent).err()?;
     let mut bare = parent.clone();
     let status = bare.as_object_mut()?.remove("status")?;
@@ -77,12 +160,12 @@ fn with_fitting_status(json: &[u8], probe: Probe) -> Option<String> {
         .status_fields
         .is_some_and(|fields| !names.clone().any(|name| fields.contains(&name) && is_needed(name, &status[name])));
     if is_unread && probe(&bare).is_ok() {
-        return Some(bare.to_string());
+        return Some(bare);
     }
     match fit(&mut parent, "/status", &Value::Null, probe) {
-        Some(()) => Some(parent.to_string()),
+        Some(()) => Some(parent),
         // Any other member may be the id of something that a reconciler without it would create again.
-        None => names.all(|name| name == "conditions").then(|| bare.to_string()),
+        None => names.all(|name| name == "conditions").then_some(bare),
     }
 }
 
@@ -100,7 +183,7 @@ fn fit(document: &mut Value, root: &str, defaults: &Value, probe: Probe) -> Opti
     let mut untried: BTreeMap<String, Vec<Value>> = BTreeMap::new();
     let mut last_stand_in = String::new();
     for _ in 0..MAX_EDITS {
-        let Some(misfit) = probe(document).err().filter(|it| it.pointer == root || is_below(&it.pointer, root)) else {
+        let Some(misfit) = probe(document).err().filter(|it| it.is_within(root)) else {
             return Some(());
         };
         // serde buffers flattened fields and tagged enums, so their errors point only to the container.

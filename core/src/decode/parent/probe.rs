@@ -44,6 +44,11 @@ impl Misfit {
         self.pointer.clone() + &member.map(|(name, _)| segment(name)).unwrap_or_default()
     }
 
+    /// True if it is the value at this pointer, or a part of that.
+    pub(super) fn is_within(&self, root: &str) -> bool {
+        self.pointer.strip_prefix(root).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    }
+
     fn inside(mut self, name: &str) -> Self {
         self.pointer.insert_str(0, &segment(name));
         self.status_fields = self.fields.take().filter(|_| name == "status");

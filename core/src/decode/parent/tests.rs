@@ -22,9 +22,13 @@ struct With<V> {
     value: V,
 }
 
-/// The status that the type `S` sees, or the error.
 fn seen_in<S: DeserializeOwned + Serialize>(parent: Value) -> Value {
-    let parent = decode_with::<Parent<S>>(parent.to_string().as_bytes(), probe::<Parent<S>>, &decode_json);
+    seen_with::<S>(&parent, Misfits::Ignore)
+}
+
+/// The status that the type `S` sees, or the error.
+fn seen_with<S: DeserializeOwned + Serialize>(parent: &Value, misfits: Misfits) -> Value {
+    let parent = decode_with::<Parent<S>>(parent.to_string().as_bytes(), probe::<Parent<S>>, misfits, &decode_json);
     parent.map_or_else(|error| error.to_string().into(), |parent| json!(parent.status))
 }
 
@@ -126,8 +130,45 @@ fn failed_first_reconcile_leaves_no_status_for_a_type_with_required_fields() {
     let has_status = |volumes: Value, condition: &str| {
         let parent =
             json!({"status": {"observedGeneration": 1, "volumes": volumes, "conditions": [{"type": condition}]}});
-        with_fitting_status(parent.to_string().as_bytes(), probe::<BTreeMap<String, Provisioned>>).unwrap() != "{}"
+        with_fitting_status(parent, probe::<BTreeMap<String, Provisioned>>).unwrap() != json!({})
     };
     assert!(!has_status(json!([]), "Ready"));
     assert!(has_status(json!(["v-1"]), "Ready") && has_status(json!([]), "RolledOut"));
+}
+
+fn strictly<V: DeserializeOwned + Serialize>(value: Value) -> Value {
+    seen_with::<With<V>>(&stored("f:status", &json!({"id": "a", "value": value})), Misfits::Reject)
+}
+
+#[test]
+fn misfit_is_an_error_that_names_its_field() {
+    for (error, field) in [
+        (strictly::<Phase>(json!("Newer")), "value"),
+        (strictly::<Option<Phase>>(json!("Newer")), "value"),
+        (strictly::<u8>(json!(300)), "value"),
+        (strictly::<Vec<Phase>>(json!(["Done", "Newer"])), "value[1]"),
+        (strictly::<With<Phase>>(json!({"value": "Newer"})), "value.value"),
+        (strictly::<Option<With<SocketAddr>>>(json!({"id": "b"})), "value"),
+    ] {
+        assert!(error.as_str().unwrap().starts_with(&format!("status.{field} does not fit")), "{error}");
+    }
+}
+
+#[test]
+fn misfits_exclude_missing_values_other_variants_and_members_of_the_library() {
+    #[derive(Deserialize, Serialize)]
+    enum Open {
+        New,
+        #[serde(other)]
+        Unknown,
+    }
+    #[derive(Deserialize, Serialize)]
+    #[serde(deny_unknown_fields)]
+    struct Closed {
+        id: String,
+    }
+    assert_eq!(strictly::<u8>(Value::Null)["value"], 0);
+    assert_eq!(strictly::<With<Open>>(json!({"value": "Newer"}))["value"], json!({"id": "", "value": "Unknown"}));
+    let parent = stored("f:status", &json!({"id": "a", "observedGeneration": 1, "conditions": [{"type": "Ready"}]}));
+    assert_eq!(seen_with::<Closed>(&parent, Misfits::Reject), json!({"id": "a"}));
 }

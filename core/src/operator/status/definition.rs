@@ -1,7 +1,8 @@
 //! Adds to a CustomResourceDefinition what the library's status needs.
 
+use crate::decode::parent::{Probe, accepts_status};
 use crate::object::Condition;
-use crate::operator::json::{items, members, remove};
+use crate::operator::json::{items, members, remove, text};
 use alloc::format;
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -12,9 +13,11 @@ const KEEPS_UNKNOWN: &str = "x-kubernetes-preserve-unknown-fields";
 /// Gives each version the status subresource, the schema of the conditions, and printer columns for them.
 ///
 /// Deployers take an object without a status for ready. So if a controller raises `observedGeneration`, that starts at 0.
-pub fn complete_definition(definition: &mut Value, raises_generation: bool) {
+/// `types` are those that the controllers decode the objects as.
+pub fn complete_definition(definition: &mut Value, raises_generation: bool, types: &[Probe]) {
     let mut schemas = items(&definition["spec"]["versions"]).iter().map(|it| &it["schema"]["openAPIV3Schema"]);
-    let gets_default = raises_generation && schemas.all(accepts_default_status);
+    let gets_default =
+        raises_generation && schemas.all(|root| accepts_default_status(root) && is_default_complete(root, types));
     let versions = definition.pointer_mut("/spec/versions").and_then(Value::as_array_mut);
     for version in versions.into_iter().flatten().filter(|version| version.is_object()) {
         object_at(version, &["subresources", "status"]);
@@ -27,11 +30,7 @@ pub fn complete_definition(definition: &mut Value, raises_generation: bool) {
             }
             let status = object_at(root, &["properties", "status"]);
             if gets_default {
-                status["default"] = json!({"observedGeneration": 0});
-                // The user's type has to decode the response to a create.
-                if items(&status["required"]).contains(&"conditions".into()) {
-                    status["default"]["conditions"] = json!([]);
-                }
+                status["default"] = default_status(status);
             }
             complete_status_schema(status);
         }
@@ -39,12 +38,35 @@ pub fn complete_definition(definition: &mut Value, raises_generation: bool) {
     }
 }
 
+fn default_status(schema: &Value) -> Value {
+    let mut status = json!({"observedGeneration": 0});
+    if items(&schema["required"]).contains(&"conditions".into()) {
+        status["conditions"] = json!([]);
+    }
+    status
+}
+
+/// True if the default status has all that the user's schema and types require. The response to a create contains it.
+fn is_default_complete(root: &Value, types: &[Probe]) -> bool {
+    let schema = &root["properties"]["status"];
+    let mut status = default_status(schema);
+    for (name, field) in members(&schema["properties"]).filter(|(_, field)| !field["default"].is_null()) {
+        status[name] = field["default"].clone();
+    }
+    items(&schema["required"]).iter().all(|name| !status[text(name)].is_null())
+        && types.iter().all(|probe| accepts_status(*probe, &status))
+}
+
 /// False if the status has a default, or a rule might refuse ours or the first change to it. Only the server can tell.
 fn accepts_default_status(root: &Value) -> bool {
     const RULES: [&str; 6] = ["x-kubernetes-validations", "allOf", "anyOf", "oneOf", "not", "minProperties"];
     let status = &root["properties"]["status"];
     let is_frozen = |field: &Value| !field["default"].is_null() && field.to_string().contains("oldSelf");
+    let needs_a_condition = items(&status["required"]).contains(&"conditions".into())
+        && status["properties"]["conditions"]["minItems"].as_u64() > Some(0);
     status["default"].is_null()
+        && !needs_a_condition
+        && status["properties"]["observedGeneration"]["minimum"].as_f64().is_none_or(|minimum| minimum <= 0.0)
         && RULES.iter().all(|rule| status[rule].is_null() && !root[rule].to_string().contains("status"))
         && !members(&status["properties"]).any(|(_, field)| is_frozen(field))
 }
@@ -110,7 +132,7 @@ mod tests {
             "additionalPrinterColumns": [{"name": "Ready", "jsonPath": ".status.id"}],
         });
         let mut definition = json!({"spec": {"versions": [version]}});
-        complete_definition(&mut definition, true);
+        complete_definition(&mut definition, true, &[]);
         let version = &definition["spec"]["versions"][0];
         assert_eq!(version["subresources"], json!({"scale": {}, "status": {}}));
         let status = &version["schema"]["openAPIV3Schema"]["properties"]["status"];
@@ -120,7 +142,7 @@ mod tests {
         assert_eq!(Vec::from_iter(columns), ["Reason", "Rollout", "Revision", "Ready", "Age"]);
 
         let mut again = definition.clone();
-        complete_definition(&mut again, true);
+        complete_definition(&mut again, false, &[]);
         assert_eq!(again, definition);
     }
 }

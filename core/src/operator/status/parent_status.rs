@@ -1,7 +1,7 @@
 //! [`ParentStatus`]: a ready-made type for the status of a custom resource.
 
 use super::report::with_defaults;
-use crate::decode::parent::decode_status_fields;
+use crate::decode::parent::{IGNORE_MISFITS, Misfits, decode_status_fields};
 use crate::object::Condition;
 use crate::operator::json::to_json;
 use alloc::vec::Vec;
@@ -13,7 +13,8 @@ use serde_json::{Map, Value};
 /// The status of a custom resource: its conditions, `observedGeneration`, and your own fields `F`, to which it dereferences.
 ///
 /// A field that is not stored yet has its default, so a release can add one. A value that does not fit, such as an enum
-/// variant of a newer release, reads as `None` or the default, and stays stored. Change the fields with `cx.report`.
+/// variant of a newer release, is an error unless the enum has an `#[serde(other)]` variant. Change the fields with
+/// `cx.report`.
 ///
 /// ```
 /// use informer_core::operator::ParentStatus;
@@ -76,12 +77,13 @@ impl<F> Serialize for ParentStatus<F> {
 
 impl<'de, F: Default + DeserializeOwned + Serialize> Deserialize<'de> for ParentStatus<F> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let stored = Stored::deserialize(deserializer)?;
+        let mut stored = Stored::deserialize(deserializer)?;
+        let misfits = if stored.fields.remove(IGNORE_MISFITS).is_some() { Misfits::Ignore } else { Misfits::Reject };
         if stored.fields.is_empty() {
             return Ok(ParentStatus { stored, fields: F::default() });
         }
         let defaults = to_json(&F::default()).map_err(D::Error::custom)?;
-        let fields = decode_status_fields(with_defaults(defaults.clone(), stored.fields.iter()), &defaults);
+        let fields = decode_status_fields(&with_defaults(defaults.clone(), stored.fields.iter()), &defaults, misfits);
         Ok(ParentStatus { stored, fields: fields.map_err(D::Error::custom)? })
     }
 }
@@ -123,8 +125,14 @@ mod tests {
     }
 
     #[test]
-    fn field_of_the_wrong_type_has_its_default() {
-        let status: ParentStatus<Fields> = serde_json::from_value(json!({"members": "three", "leader": 1})).unwrap();
-        assert_eq!((status.members, status.leader, &json!(status)["members"]), (0, 1, &json!("three")));
+    fn field_of_the_wrong_type_has_its_default_only_if_misfits_are_ignored() {
+        let stored = json!({"members": "three", "leader": 1});
+        let error = serde_json::from_value::<ParentStatus<Fields>>(stored.clone()).unwrap_err();
+        assert!(alloc::format!("{error}").starts_with("status.members does not fit"), "{error}");
+
+        let mut marked = stored.clone();
+        marked[IGNORE_MISFITS] = true.into();
+        let status: ParentStatus<Fields> = serde_json::from_value(marked).unwrap();
+        assert_eq!((status.members, status.leader, json!(status)), (0, 1, stored));
     }
 }

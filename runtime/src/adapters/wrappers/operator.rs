@@ -63,8 +63,8 @@ macro_rules! operator {
             ///
             /// If that controller writes `observedGeneration`, the status also gets the default `{observedGeneration: 0}`, so that
             /// `helm install --wait` waits for a new parent. The reconciler sees no status then. The default is left out if the status
-            /// has its own, or if a rule might refuse it: one on the whole status, one at the root that mentions the status, or one with
-            /// `oldSelf` on a field that has a default.
+            /// has its own, if its schema or type requires a field, or if a rule might refuse it: one on the whole status, one at the
+            /// root that mentions the status, or one with `oldSelf` on a field that has a default.
             pub fn crd(mut self, definition: impl Serialize) -> Self {
                 self.program.add_definition(&definition);
                 self
@@ -88,7 +88,7 @@ macro_rules! operator {
                 spec: impl Fn() -> InformerSpec<T> + Send + Sync + 'static,
                 declare: impl Fn(Controller<T>) -> Reconciler<T> + Send + Sync + 'static,
             ) -> Self {
-                self.program.parents.push($crate::__private::resource_of(&spec()));
+                self.program.add_parents::<T>($crate::__private::resource_of(&spec()));
                 self.setups.push(Arc::new(move |manager, placement| start(manager, placement, spec(), &declare)));
                 self
             }
@@ -101,7 +101,7 @@ macro_rules! operator {
                 spec: impl Fn() -> InformerSpec<T> + Send + Sync + 'static,
                 declare: impl Fn(Controller<T>) -> Reconciler<T> + Send + Sync + 'static,
             ) -> Self {
-                self.program.parents.push($crate::__private::resource_of(&spec()));
+                self.program.add_parents::<T>($crate::__private::resource_of(&spec()));
                 let spec = Arc::new(spec);
                 let declare = Arc::new(declare);
                 self.setups.push(Arc::new(move |manager, placement| {
@@ -165,9 +165,11 @@ macro_rules! operator {
 
             /// Calls `setup` with each new manager, to add [tasks](Manager::add_task), checks or other controllers.
             ///
-            /// The commands `crds`, `manifests`, `check` and `plan` call it too, and run no task. So open ports and connections in a task.
+            /// The commands `manifests`, `check` and `plan` call it too, and run no task. So open ports and connections in a task.
             pub fn setup(mut self, setup: impl Fn(&mut Manager) -> Result<(), ManagerError> + Send + Sync + 'static) -> Self {
-                self.setups.push(Arc::new(move |manager, _| setup(manager)));
+                self.setups.push(Arc::new(move |manager, placement| {
+                    if placement.skips_setup { Ok(()) } else { setup(manager) }
+                }));
                 self
             }
 

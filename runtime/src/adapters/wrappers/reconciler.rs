@@ -33,6 +33,9 @@ macro_rules! __reconciler {
                 /// unless they hold data, and the finalizer is removed. So two installations with different members need
                 /// different field managers and finalizers. `is_member` must be quick, and depend only on the parent.
                 ///
+                /// If a parent does not decode, `is_member` sees it with empty values in place of those that do not fit. That
+                /// decides only whether the error is shown on it.
+                ///
                 /// # Panics
                 ///
                 /// When the controller is started without [`reconcile`](Self::reconcile).
@@ -83,7 +86,8 @@ macro_rules! __reconciler {
             /// The `Ready` and `observedGeneration` of a built-in kind stay as they are. So do those of a custom kind that
             /// [`Operator::crd`](crate::Operator::crd) does not declare, while another field manager owns the parent's `Ready`. Once that
             /// was seen, new parents get none either. A failure is
-            /// then the warning Event `ReconcileFailed`, and `cx.report` still works.
+            /// then the warning Event `ReconcileFailed`, and `cx.report` still works. A `Ready` that a backup tool has restored stays
+            /// yours: that is one with an `observedGeneration` which says what yours does, or is not true and older than its object.
             ///
             /// A change of the status runs the reconciler again. After 100 such runs in a row that have each changed it again, or 20 if the
             /// value has six digits as a time does, the next waits for 100 ms.
@@ -92,12 +96,13 @@ macro_rules! __reconciler {
             /// Values of four bytes or more in a Secret that is fetched, parsed as a child, or the parent are removed from errors, conditions,
             /// Events, and decode errors in reported fields. Other fields, your own log lines and the panic hook's output stay as they are.
             ///
-            /// A status type of your own works in place of `ParentStatus`. It sees as much of the stored status as fits:
+            /// A status type of your own works in place of `ParentStatus`. The library fills in what the stored status lacks:
             ///
             /// - The [default of the CRD](crate::Operator::crd) is no status. Neither is one that lacks a required field, and has nothing
             ///   for the type but `Ready`, `observedGeneration` and empty values. A rollout's condition makes it one, so test a field instead.
-            /// - A value that does not fit, such as an enum variant of a newer release, counts as missing. It stays stored until the
-            ///   reconciler changes that field, or the item of a list that contains it.
+            /// - A value that does not fit, such as an enum variant of a newer release, stops that parent, and `Ready` names the
+            ///   field. An `#[serde(other)]` variant accepts it. During a deletion, and with [`lenient_status`](Self::lenient_status),
+            ///   it counts as missing.
             /// - A missing required field is empty, zero, or the first variant of its enum. If its type accepts no such value, and other
             ///   fields of yours are stored, the parent is not reconciled, and `Ready` names the field. An `Option` avoids that.
             ///
@@ -180,6 +185,17 @@ macro_rules! __reconciler {
                 /// [`End::complete`]. If it leaves its loop early, the children that it has not reached are deleted.
                 pub fn prune_other_namespaces(mut self) -> Self {
                     self.policy.prunes_other_namespaces = true;
+                    self
+                }
+
+                /// Reads a stored status value that does not fit its type as missing: as `None`, the default, or the first variant
+                /// of an enum. By default, such a parent is not reconciled.
+                ///
+                /// After a rollback, the reconciler may then **repeat a step that the status has recorded**, so prefer an
+                /// `#[serde(other)]` variant. The value stays stored until the reconciler changes that field, or the item of a list
+                /// that contains it. The option applies to all users of the parents' informer, and not to calls of the client.
+                pub fn lenient_status(mut self) -> Self {
+                    self.policy.misfits = __private::Misfits::Ignore;
                     self
                 }
 

@@ -617,7 +617,8 @@ impl<T: Send + Sync + 'static> InformerDriver<T> {
                 Output::Decode(mut job) => {
                     self.wake();
                     if let Some(probe) = self.inner.parent_probe.get() {
-                        informer_core::__private::decode::decode_as_parents(&mut self.codec, *probe);
+                        let misfits = self.inner.misfits.get().copied().unwrap_or_default();
+                        informer_core::__private::decode::decode_as_parents(&mut self.codec, *probe, misfits);
                     }
                     job.hash_for(&self.codec);
                     // If an index is removed during the decode, this may be the last reference to its function.

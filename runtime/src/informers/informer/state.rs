@@ -9,7 +9,7 @@ use crate::handler::Channel;
 use crate::observe::Observed;
 use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
-use informer_core::__private::decode::{Filter, Probe};
+use informer_core::__private::decode::{Filter, Misfits, Probe};
 use informer_core::Resource;
 use informer_core::informer::HandlerId;
 use informer_core::informer::registry::Scope;
@@ -64,6 +64,8 @@ pub(crate) struct Inner<T> {
     pub(crate) registry: Weak<dyn RegistryRef<T>>,
     /// Set once a `Reconciler` has these objects as its parents. Another user may have created the informer.
     pub(crate) parent_probe: OnceLock<Probe>,
+    /// Set once one of those reconcilers has chosen other than the default.
+    pub(crate) misfits: OnceLock<Misfits>,
     /// The client-side filter, once the informer has started.
     pub(super) filter: Mutex<Option<Filter>>,
     /// The name of the format of saved objects.
@@ -121,6 +123,7 @@ impl<T: Send + Sync + 'static> Inner<T> {
             shard: spec.config.reflector.shard,
             registry,
             parent_probe: OnceLock::new(),
+            misfits: OnceLock::new(),
             filter: Mutex::new(None),
             schema: spec.saved_as().to_string(),
             next_handler: AtomicU64::new(1),

@@ -15,7 +15,7 @@ use crate::reconcile::read_source::ReadSource;
 use crate::reconcile::run::Membership;
 use crate::sync::Arc;
 use crate::workqueue::RateLimiter;
-use informer_core::__private::decode::probe;
+use informer_core::__private::decode::{Misfits, probe};
 use informer_core::__private::reconcile::Policy;
 use informer_core::__private::rollout::RolloutRules;
 use informer_core::controller::{Mapper, Predicate, Readiness, Rollout, itself};
@@ -291,6 +291,9 @@ impl<T: Object> ControllerBuilder<T> {
         self.settings.reconcile_undecodable = true;
         self.settings.skips_deletions = true;
         self.settings.replaces_slow_workers = true;
+        if policy.misfits != Misfits::default() {
+            self.primary.0.misfits.get_or_init(|| policy.misfits);
+        }
         self.settings.policy = Some(policy);
         self.primary.0.parent_probe.get_or_init(|| probe::<T>);
         self

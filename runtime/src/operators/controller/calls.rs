@@ -8,7 +8,7 @@ use crate::observe::ChildChange;
 use crate::reconcile::session::Session;
 use crate::reconcile::{AppliedChild, Pending, SendRequest};
 use crate::sync::Arc;
-use informer_core::__private::decode::{decode_parent, decode_status_fields};
+use informer_core::__private::decode::{Misfits, decode_parent, decode_status_fields};
 use informer_core::__private::readiness::{READINESS_FIELDS, RECONCILE_FAILED};
 use informer_core::__private::reconcile::{Cached, MayRollOut, Prune, SetStatus};
 use informer_core::__private::status::{StatusReport, StatusUpdate};
@@ -182,7 +182,7 @@ fn report_edit(
 type RoundTrip = fn(&[u8]) -> Result<Value, String>;
 
 fn round_trip<T: Object + Serialize>(json: &[u8]) -> Result<Value, String> {
-    let parent: T = decode_parent(json, &T::resource()).map_err(|error| error.to_string())?;
+    let parent: T = decode_parent(json, &T::resource(), Misfits::Ignore).map_err(|error| error.to_string())?;
     serde_json::to_value(&parent as &dyn erased_serde::Serialize).map_err(|error| error.to_string())
 }
 
@@ -245,20 +245,24 @@ impl<T> Context<T> {
 impl<T: Object> Context<T> {
     /// Changes fields of the parent's status. The library writes them when the reconcile ends, however it ends.
     ///
-    /// `edit` receives the stored fields, with defaults for those that are missing or do not fit. Only what it changes is
+    /// `edit` receives the stored fields, with defaults for those that are missing. Only what it changes is
     /// written, so a field stays until it is set to `None`. To write at once, call `set_status(&parent, (), [])` afterwards.
     ///
     /// # Errors
     ///
-    /// If `F` is not a struct, the parent's type lacks a reported field, or the controller was not started with `Controller::reconcile`.
+    /// If `F` is not a struct, a stored value does not fit it, the parent's type lacks a reported field, or the
+    /// controller was not started with `Controller::reconcile`.
     pub fn report<F>(&self, parent: &Obj<T>, edit: impl FnOnce(&mut F)) -> Result<(), Error>
     where
         T: Serialize,
         F: Default + DeserializeOwned + Serialize,
     {
         let (stored, defaults) = reported_fields(self.reconcile(), parent, &F::default())?;
-        let mut fields: F =
-            report(self.reconcile(), |_| decode_status_fields(stored, &defaults).map_err(|error| error.to_string()))?;
+        let scope = self.reconcile().filter(|_| !parent.metadata().is_terminating());
+        let misfits = scope.map_or(Misfits::Ignore, ReconcileScope::misfits);
+        let mut fields: F = report(self.reconcile(), |_| {
+            decode_status_fields(&stored, &defaults, misfits).map_err(|error| error.to_string())
+        })?;
         let before = serde_json::to_vec(&fields as &dyn erased_serde::Serialize);
         edit(&mut fields);
         report_edit(self.reconcile(), before, &fields)?;

@@ -11,8 +11,10 @@ use crate::reconcile::SendRequest;
 use crate::reconcile::run::{ActiveRun, AnyParent, Membership};
 use crate::reconcile::session::Session;
 use crate::sync::Arc;
-use informer_core::__private::decode::decode_parent;
-use informer_core::__private::reconcile::{Begin, Begun, Conclude, Function, WriteReport, dynamic};
+use informer_core::__private::decode::{Misfits, approximate_parent, decode_parent};
+use informer_core::__private::reconcile::{
+    Begin, Begun, Cached, Conclude, Function, WriteReport, dynamic, has_foreign_ready,
+};
 use informer_core::controller::{End, Outcome, Overdue, ReconcileError, Verdict};
 use informer_core::store::Lookup;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource};
@@ -42,6 +44,9 @@ pub(super) type Concluding = Pin<Box<dyn Future<Output = Verdict> + Send>>;
 /// Calls the user's function for one parent, given its newer state if there is one.
 type Invoke = Box<dyn FnOnce(Begun) -> UserFuture<End> + Send>;
 
+/// Applies `Controller::only` to a parent that does not decode. It returns `None` if too little of the parent fits.
+type TestMembership = Box<dyn FnOnce(&Obj<DynamicObject>) -> Option<bool> + Send>;
+
 impl<T: Object + Serialize> Functions<T> {
     /// The functions of a controller without a cleanup.
     pub fn new(builder: &ControllerBuilder<T>, resource: Resource, reconciler: UserFunction<T>) -> Self {
@@ -54,13 +59,10 @@ impl<T: Object + Serialize> Functions<T> {
         let parent = match cx.lookup(key) {
             Lookup::Present(parent) => parent,
             Lookup::Gone => return done(),
-            // Only the finalizer can show that it has been a member.
-            Lookup::Undecodable(object)
-                if self.only.is_some() && !has_finalizer(&scope, &object.metadata().finalizers) =>
-            {
-                return done();
+            Lookup::Undecodable(object) => {
+                let test = self.membership_test().filter(|_| !has_finalizer(&scope, &object.metadata().finalizers));
+                return fail_undecodable(scope, client, object.error().into(), test);
             }
-            Lookup::Undecodable(object) => return fail_undecodable(scope, client, object.error().into()),
         };
         let cached = Arc::new(parent.clone());
         let functions = Arc::clone(self);
@@ -68,8 +70,15 @@ impl<T: Object + Serialize> Functions<T> {
         reconcile(scope, client, cached, is_member, Box::new(move |begun| functions.invoke(begun, parent, cx)))
     }
 
+    fn membership_test(&self) -> Option<TestMembership> {
+        let only = self.only.clone()?;
+        let resource = self.resource.clone();
+        Some(Box::new(move |stored| Some(only(&Obj::of(approximate_parent(stored.json().as_bytes(), &resource)?)?))))
+    }
+
     fn invoke(&self, begun: Begun, cached: Obj<T>, cx: Context<T>) -> UserFuture<End> {
-        let parent = match begun.newer.map(|newer| self.decode(&newer)) {
+        let misfits = cx.scope.as_deref().map(ReconcileScope::misfits).unwrap_or_default();
+        let parent = match begun.newer.map(|newer| self.decode(&newer, misfits)) {
             Some(Ok(newer)) => newer,
             Some(Err(error)) => return failed(error),
             None => cached,
@@ -81,8 +90,8 @@ impl<T: Object + Serialize> Functions<T> {
         }
     }
 
-    fn decode(&self, newer: &Obj<DynamicObject>) -> Result<Obj<T>, Error> {
-        match decode_parent(newer.json().as_bytes(), &self.resource) {
+    fn decode(&self, newer: &Obj<DynamicObject>, misfits: Misfits) -> Result<Obj<T>, Error> {
+        match decode_parent(newer.json().as_bytes(), &self.resource, misfits) {
             Ok(object) => Ok(Obj::new(newer.key(), newer.uid(), newer.version().to_version(), object)),
             Err(error) => Err(Error::Context(undecodable(&error))),
         }
@@ -127,11 +136,25 @@ fn reconcile(
     })
 }
 
-fn fail_undecodable(scope: Arc<ReconcileScope>, client: Arc<dyn SendRequest>, error: String) -> UserFuture<Outcome> {
+/// Shows `error` on the parent. With a `test`, it leaves a parent that may be someone else's.
+fn fail_undecodable(
+    scope: Arc<ReconcileScope>,
+    client: Arc<dyn SendRequest>,
+    error: String,
+    test: Option<TestMembership>,
+) -> UserFuture<Outcome> {
     Box::pin(async move {
-        let resource = scope.state().ok_or(Error::Stopped)?.rules.parents.clone();
+        let state = scope.state().ok_or(Error::Stopped)?;
+        let resource = state.rules.parents.clone();
         let get = Verbs::new(resource.clone(), "").get::<DynamicObject>(scope.run.key.borrowed(), None)?;
         let parent = Arc::new(dynamic(&client.send_request(get.undecoded()).await?, &resource).map_err(Error::from)?);
+        if let Some(test) = test {
+            let is_member = test(&parent).unwrap_or(state.rules.policy.owns_condition);
+            // The value that does not fit may be the one that assigns the parent to another installation.
+            if !is_member || has_foreign_ready(&parent.to_json().map_err(Error::from)?, state.manager()) {
+                return Ok(Outcome::done());
+            }
+        }
         activate(&scope, client, parent.clone())?.drive(|machine| Ok(Begin::undecodable(machine, &*parent))).await?;
         Err(ReconcileError::give_up(undecodable(&error)))
     })

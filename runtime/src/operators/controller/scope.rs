@@ -19,6 +19,7 @@ use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
 use informer_core::__private::controller::{HoldReason, ParentWrite, message_mut};
+use informer_core::__private::decode::Misfits;
 use informer_core::controller::Verdict;
 use informer_core::{Key, KeyRef, Resource};
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -54,6 +55,11 @@ impl ReconcileScope {
     /// `None` if the controller keeps no such state, or has stopped.
     pub(super) fn state(&self) -> Option<Arc<OperatorState>> {
         self.shared.operator.upgrade()
+    }
+
+    /// What the controller does with a status value that does not fit its type.
+    pub(super) fn misfits(&self) -> Misfits {
+        self.state().map(|state| state.rules.policy.misfits).unwrap_or_default()
     }
 
     /// True if the write was to the reconciled object.

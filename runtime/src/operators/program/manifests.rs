@@ -2,6 +2,7 @@
 
 use super::{AnyOperator, BoxError, Program, yaml};
 use crate::config::Config;
+use crate::guard;
 use crate::informer::namespaces::checked_names;
 use crate::manager::lifecycle::exploration::AnyManager;
 use crate::manager::{ManagerCore, ManagerOptions};
@@ -80,12 +81,17 @@ pub fn crds<O: AnyOperator>(operator: &O) -> Result<String, BoxError> {
     if definitions.is_empty() {
         return Err("this operator has no CRD; pass it to Operator::crd".into());
     }
-    match declare(&mut operator, UNKNOWN_NAMESPACE) {
-        Ok(mut manager) => definitions = operator.program().definitions_for(manager.parts().0)?,
-        // A `setup` may need something that only the operator's Pod has.
+    operator.program().skips_setup = true;
+    let declared = guard::call(|| -> Result<Vec<Value>, BoxError> {
+        let mut manager = declare(&mut operator, UNKNOWN_NAMESPACE)?;
+        Ok(operator.program().definitions_for(manager.parts().0)?)
+    });
+    match declared.unwrap_or_else(|panic| Err(panic.into())) {
+        Ok(with_defaults) => definitions = with_defaults,
+        // A declaration may need something that only the operator's Pod has.
         Err(error) => writeln!(
             std::io::stderr(),
-            "warning: the CRDs get no default status, because the setup has failed: {error}"
+            "warning: the CRDs get no default status, because a declaration has failed: {error}"
         )?,
     }
     Ok(yaml::documents(&operator.program().marked(definitions))?)

@@ -26,10 +26,11 @@ use crate::informer::namespaces::checked_names;
 use crate::leader::LeaderElection;
 use crate::manager::lifecycle::exploration::AnyManager;
 use crate::manager::{ManagerCore, ManagerError, ManagerOptions};
+use informer_core::__private::decode::{Probe, probe};
 use informer_core::__private::needs::mark_release;
 use informer_core::__private::status::complete_definition;
-use informer_core::Resource;
 use informer_core::operator::Need;
+use informer_core::{Object, Resource};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -54,14 +55,24 @@ pub struct Program {
     /// Applied in order, after the defaults.
     pub adjustments: Vec<AdjustOptions>,
     /// The resources that have a controller.
-    pub parents: Vec<Resource>,
+    parents: Vec<ParentKind>,
     /// The arguments of `need`.
     pub needed: Vec<Need>,
     /// The arguments of `waive`.
     pub waived: Vec<Need>,
     /// The explorer runs a sharded controller whole.
     pub ignores_shards: bool,
+    /// The command `crds` leaves out `Operator::setup`, which may need what only the operator's Pod has.
+    skips_setup: bool,
     definitions: Vec<Result<Value, String>>,
+}
+
+/// The parents of one controller.
+#[derive(Clone)]
+struct ParentKind {
+    resource: Resource,
+    /// That of their type.
+    probe: Probe,
 }
 
 /// The namespaces of an operator.
@@ -86,6 +97,8 @@ pub struct Placement {
     pub own_parents: Vec<Resource>,
     /// A sharded controller runs whole.
     pub ignores_shards: bool,
+    /// The functions of `Operator::setup` are not called.
+    pub skips_setup: bool,
 }
 
 impl Program {
@@ -101,8 +114,14 @@ impl Program {
             needed: Vec::new(),
             waived: Vec::new(),
             ignores_shards: false,
+            skips_setup: false,
             definitions: Vec::new(),
         }
+    }
+
+    /// Records that a controller reconciles `resource` as the type `T`.
+    pub fn add_parents<T: Object>(&mut self, resource: Resource) {
+        self.parents.push(ParentKind { resource, probe: probe::<T> });
     }
 
     /// Adds a CustomResourceDefinition.
@@ -144,9 +163,10 @@ impl Program {
             let mut definition =
                 definition.map_err(|why| Error::InvalidSpec(format!("invalid argument of Operator::crd: {why}")))?;
             let is_defined = |kind: &Resource| defines(&definition, kind);
-            if self.parents.iter().any(is_defined) {
+            let types = Vec::from_iter(self.parents.iter().filter(|it| is_defined(&it.resource)).map(|it| it.probe));
+            if !types.is_empty() {
                 let raises_generation = observed_parents.iter().any(is_defined);
-                complete_definition(&mut definition, raises_generation);
+                complete_definition(&mut definition, raises_generation, &types);
             }
             definitions.push(definition);
         }
@@ -205,10 +225,11 @@ impl Program {
         let namespaces = names.map(checked_names).transpose();
         let is_own = |kind: &&Resource| self.definitions.iter().flatten().any(|definition| defines(definition, kind));
         Ok(Placement {
-            own_parents: self.parents.iter().filter(is_own).cloned().collect(),
+            own_parents: self.parents.iter().map(|it| &it.resource).filter(is_own).cloned().collect(),
             name: self.name.clone(),
             namespaces: namespaces.map_err(|error| ManagerError::InvalidOptions(error.to_string()))?,
             ignores_shards: self.ignores_shards,
+            skips_setup: self.skips_setup,
         })
     }
 }

@@ -7,7 +7,7 @@ use crate::clock::system_wall_clock;
 use crate::informer::InformerHandle;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex};
-use informer_core::__private::decode::decode_parent;
+use informer_core::__private::decode::{Misfits, decode_parent};
 use informer_core::__private::reconcile::{Cached, ChildCache, Failure, FleetCache};
 use informer_core::__private::rollout::{
     Census, ParentCache, ROLLOUT_FIELDS, RolloutPhase, RolloutRules, RolloutState, Slots,
@@ -69,7 +69,8 @@ impl<T: Object + Serialize> Parents for Indexed<T> {
     }
 
     fn as_cached(&self, object: &Value) -> Option<Value> {
-        Obj::of(decode_parent::<T>(object.to_string().as_bytes(), &self.resource).ok()?)?.masked(ROLLOUT_FIELDS).ok()
+        let parent = decode_parent::<T>(object.to_string().as_bytes(), &self.resource, Misfits::Ignore).ok()?;
+        Obj::of(parent)?.masked(ROLLOUT_FIELDS).ok()
     }
 }
 

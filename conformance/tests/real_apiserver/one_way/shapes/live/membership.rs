@@ -96,3 +96,23 @@ fn selector_beside_a_finalizer_is_warned_about() {
     site.settle(&site.run(&operator));
     assert_eq!(log::lines_with(&["controller selected", "use Controller::only"]).len(), 1);
 }
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn undecodable_spec_shows_only_on_a_member() {
+    let site = Site::live("undecodable-members");
+    let operator = site.operator().controller(|dbs: Controller<StrictDb>| {
+        dbs.only(|db| db.key().name() != "outsider").reconcile(|_, _| async { Ok(End::complete()) })
+    });
+    site.run(&operator).stop().unwrap();
+    for name in ["outsider", "claimed", "member"] {
+        site.create(name, json!({"size": 1_000}));
+    }
+    let theirs = json!({"type": "Ready", "status": "True", "reason": "Theirs"});
+    site.cluster.patch("dbs", &site.key("claimed"), &json!({"status": {"conditions": [theirs]}})).unwrap();
+    let running = site.run(&operator);
+    site.await_ready("member", "cannot decode this object: spec.size");
+    site.cluster.wait_idle(running.factory()).unwrap();
+    assert_eq!(["outsider", "claimed"].map(|name| condition(&site.get("dbs", name), "Ready")), [Value::Null, theirs]);
+    assert_eq!([site.events("outsider"), site.events("claimed")].concat(), [""; 0]);
+}

@@ -42,6 +42,7 @@ mod share;
 mod skipped;
 mod state;
 mod status;
+mod status_change;
 mod volumes;
 mod warnings;
 

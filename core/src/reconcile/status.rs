@@ -11,10 +11,10 @@ use super::foreign::{is_restored, ready_owner, ready_since, statement};
 use super::io::{Limitation, Notice, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::memory::{ReadyOwner, StatusRecord};
-use crate::controller::echoes::StatusChange;
+use super::status_change::status_change;
 use crate::object::{Uid, Version};
 use crate::operator::children::{PatchFormat, Refusal, Rival};
-use crate::operator::json::{items, members, text};
+use crate::operator::json::text;
 use crate::operator::plan::stored_version;
 use crate::operator::ready_notes::{ReadyNotes, condition};
 use crate::operator::status::{DroppedFields, MigrationStep, ParentMigration, StatedFields, StatusDigest, StatusFight};
@@ -22,8 +22,7 @@ use crate::operator::status::{StatusSource, StatusStep, StatusTurn, StatusUpdate
 use crate::wire::rfc3339;
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::{String, ToString};
-use alloc::vec::Vec;
+use alloc::string::ToString;
 use core::mem;
 use core::task::{Poll, ready};
 use serde_json::Value;
@@ -231,7 +230,11 @@ impl WriteStatus {
             (state, Ok(live)) => {
                 if live["status"] != self.live["status"] {
                     self.has_changed = true;
-                    machine.notify(Notice::StatusChanged(status_change(&self.live, &live)));
+                    machine.notify(Notice::StatusChanged(status_change(
+                        &self.live,
+                        &live,
+                        machine.clocks.unix.as_secs(),
+                    )));
                 }
                 self.live = live;
                 if matches!(state, State::Claiming) {
@@ -347,25 +350,4 @@ impl Procedure for WriteStatus {
         }
         Poll::Ready(Ok(Written { has_changed: self.has_changed, dropped }))
     }
-}
-
-/// Describes one part of the status that differs between two states of a parent, by preference a time.
-fn status_change(before: &Value, after: &Value) -> StatusChange {
-    let describe = |field: String, value: &Value| {
-        let digits = value.to_string().bytes().filter(u8::is_ascii_digit).count();
-        StatusChange { field, may_be_clock: digits >= "235959".len() }
-    };
-    let mut changes = Vec::new();
-    for new in items(&after["status"]["conditions"]).iter().filter(|new| condition(before, text(&new["type"])) != *new)
-    {
-        changes
-            .push(describe(format!("the message or state of the condition {}", text(&new["type"])), &new["message"]));
-    }
-    for (name, new) in
-        members(&after["status"]).filter(|(name, new)| *name != "conditions" && before["status"][name] != **new)
-    {
-        changes.push(describe(format!("status.{name}"), new));
-    }
-    let change = changes.into_iter().max_by_key(|change| change.may_be_clock);
-    change.unwrap_or_else(|| describe("the status".into(), &Value::Null))
 }

@@ -35,7 +35,7 @@ mod live {
         let _running = site.run(&site.operator().controller(|dbs: Controller<Db>| {
             dbs.reconcile(|db, cx| async move {
                 if db.key().name() == "phases" {
-                    cx.report(&db, |status: &mut Fields| status.members = (status.members + 1).min(20))?;
+                    cx.report(&db, |status: &mut Fields| status.members = (status.members + 100_000).min(4_000_000))?;
                     return Ok(End::complete());
                 }
                 RUNS.fetch_add(1, Relaxed);
@@ -45,7 +45,7 @@ mod live {
         site.create("phases", json!({}));
         site.create("clock", json!({}));
         until("the warning", || log::count("restless/clock changes the message or state of the condition Ready") == 1);
-        until("the last phase", || site.get("dbs", "phases")["status"]["members"] == 20);
+        until("the last phase", || site.get("dbs", "phases")["status"]["members"] == 4_000_000);
         std::thread::sleep(Duration::from_secs(2));
         assert!(RUNS.load(Relaxed) < 35, "{RUNS:?}");
         assert_eq!(log::count("restless/phases"), 0);

@@ -23,7 +23,7 @@ const REPORTED_RUN: u32 = FREE_RUNS + 2;
 pub struct StatusChange {
     /// Its name, for people.
     pub(crate) field: String,
-    /// Its value has enough digits to be a time.
+    /// Its value may be the current time.
     pub(crate) may_be_clock: bool,
 }
 

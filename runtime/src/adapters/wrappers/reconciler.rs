@@ -89,8 +89,8 @@ macro_rules! __reconciler {
             /// then the warning Event `ReconcileFailed`, and `cx.report` still works. A `Ready` that a backup tool has restored stays
             /// yours: that is one with an `observedGeneration` which says what yours does, or is not true and older than its object.
             ///
-            /// A change of the status runs the reconciler again. After 100 such runs in a row that have each changed it again, or 20 if the
-            /// value has six digits as a time does, the next waits for 100 ms.
+            /// A change of the status runs the reconciler again. After 100 such runs in a row that have each changed it again, or 20 if a
+            /// field gets a time near the current one or a condition's message has six digits, the next waits for 100 ms.
             /// That doubles up to a minute, or up to a longer `requeue_after`, and a warning names the field.
             ///
             /// Values of four bytes or more in a Secret that is fetched, parsed as a child, or the parent are removed from errors, conditions,

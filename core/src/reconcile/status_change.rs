@@ -1,0 +1,92 @@
+//! Describes what a write has changed in a status, and whether that may only be the current time.
+
+use crate::controller::echoes::StatusChange;
+use crate::operator::json::{items, members, text};
+use crate::operator::ready_notes::condition;
+use crate::wire::rfc3339_seconds;
+use alloc::format;
+use alloc::vec::Vec;
+use serde_json::Value;
+
+/// A reconciler may read the clock at its start, and can run for this long by default.
+const NEAR_SECONDS: u64 = 300;
+
+/// A Unix time can count seconds, milliseconds, microseconds or nanoseconds.
+const UNITS_PER_SECOND: [f64; 4] = [1.0, 1e3, 1e6, 1e9];
+
+/// Describes one part of the status that differs between two states of a parent, by preference a time. `now` is in Unix
+/// seconds.
+pub(super) fn status_change(before: &Value, after: &Value, now: u64) -> StatusChange {
+    let mut changes = Vec::new();
+    for new in items(&after["status"]["conditions"]) {
+        let type_ = text(&new["type"]);
+        if condition(before, type_) != new {
+            // A message can have a time or a duration in any format.
+            let may_be_clock = text(&new["message"]).bytes().filter(u8::is_ascii_digit).count() >= "235959".len();
+            changes
+                .push(StatusChange { field: format!("the message or state of the condition {type_}"), may_be_clock });
+        }
+    }
+    for (name, new) in members(&after["status"]) {
+        let old = &before["status"][name];
+        if name != "conditions" && old != new {
+            changes.push(StatusChange { field: format!("status.{name}"), may_be_clock: has_new_time(old, new, now) });
+        }
+    }
+    let change = changes.into_iter().max_by_key(|change| change.may_be_clock);
+    change.unwrap_or_else(|| StatusChange { field: "the status".into(), may_be_clock: false })
+}
+
+/// True if a changed value in `new` is a time near `now`.
+fn has_new_time(old: &Value, new: &Value, now: u64) -> bool {
+    let is_near = |seconds: u64| seconds.abs_diff(now) <= NEAR_SECONDS;
+    let is_unix_time = |number: f64| UNITS_PER_SECOND.iter().any(|units| is_near((number / units) as u64));
+    match new {
+        _ if old == new => false,
+        Value::Object(members) => members.iter().any(|(name, new)| has_new_time(&old[name], new, now)),
+        Value::Array(items) => items.iter().enumerate().any(|(index, new)| has_new_time(&old[index], new, now)),
+        Value::Number(number) => number.as_f64().is_some_and(is_unix_time),
+        Value::String(text) => {
+            let mut numbers = text.split(|it: char| !it.is_ascii_digit()).filter_map(|digits| digits.parse().ok());
+            let mut dates = text.char_indices().filter_map(|(start, _)| leading_date(&text[start..]));
+            numbers.any(is_unix_time) || dates.any(is_near)
+        }
+        Value::Null | Value::Bool(_) => false,
+    }
+}
+
+/// The Unix time with which `text` starts, as in `2026-01-02 03:04:05.678+02:00`. Without an offset, it is in UTC.
+fn leading_date(text: &str) -> Option<u64> {
+    let date = text.get(..10).filter(|date| date.as_bytes()[4] == b'-')?;
+    let local = rfc3339_seconds(&format!("{date}T{}Z", text.get(11..19)?))?;
+    let zone = text[19..].trim_start_matches(|it: char| it.is_ascii_digit() || ". ".contains(it));
+    let offset = zone.get(1..6).and_then(|offset| rfc3339_seconds(&format!("1970-01-01T{offset}:00Z"))).unwrap_or(0);
+    if zone.starts_with('-') { local.checked_add(offset) } else { local.checked_sub(offset) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn field_is_a_clock_only_if_it_changes_to_a_time_near_now() {
+        let now = rfc3339_seconds("2026-01-02T03:04:05Z").unwrap();
+        let before = json!({"status": {"field": {"started": now}}});
+        for (value, expected) in [
+            (json!(123_456), false),
+            (json!("binlog.000123:45678901"), false),
+            (json!("2025-01-02T03:04:05Z"), false),
+            (json!({"started": now, "offset": 123_456}), false),
+            (json!({"started": now + 1}), true),
+            (json!([now * 1_000]), true),
+            (json!(format!("{now}.123")), true),
+            (json!("2026-01-02T03:04:05.678Z"), true),
+            (json!("geprüft 2026-01-02 05:04:05.678 +02:00"), true),
+            (json!("2026-01-01T22:04:05-05:00"), true),
+        ] {
+            let change = status_change(&before, &json!({"status": {"field": value}}), now);
+            assert_eq!(change.may_be_clock, expected, "{value}");
+        }
+    }
+}

@@ -152,15 +152,10 @@ impl Volumes {
         let mut findings = Vec::new();
         for set in &self.sets {
             let Some((oldest, claim)) = set.claims.iter().min_by_key(|(_, claim)| claim.created) else { continue };
-            for name in machine.memory.created.secrets().filter(|name| set.requires(name)) {
-                let key = Key::new(set.key.namespace(), name);
-                let mut kinds = machine.caches.kinds().filter(|(_, cache)| *cache.resource() == SECRETS);
-                let secret =
-                    kinds.find_map(|(kind, _)| latest(machine, &ChildRef { kind, key: key.clone() }, SECRET_FIELDS));
-                if let Some(why) =
-                    secret.and_then(|secret| NewSecret::judge(&secret, claim, |name| self.requires(name)))
-                {
-                    let finding = why.describe(&set.key, name, &oldest.key);
+            let secrets = set.generated_secrets(machine);
+            for secret in &secrets {
+                if let Some(why) = NewSecret::judge(secret, claim, &secrets, |name| self.requires(name)) {
+                    let finding = why.describe(&set.key, text(&secret["metadata"]["name"]), &oldest.key);
                     findings.push((why, finding));
                 }
             }
@@ -178,6 +173,16 @@ impl Volumes {
 }
 
 impl Set {
+    /// The create-only Secrets that it requires.
+    fn generated_secrets(&self, machine: &Machine<'_>) -> Vec<Value> {
+        let read = |name: &str| {
+            let key = Key::new(self.key.namespace(), name);
+            let mut kinds = machine.caches.kinds().filter(|(_, cache)| *cache.resource() == SECRETS);
+            kinds.find_map(|(kind, _)| latest(machine, &ChildRef { kind, key: key.clone() }, SECRET_FIELDS))
+        };
+        machine.memory.created.secrets().filter(|name| self.requires(name)).filter_map(read).collect()
+    }
+
     fn requires(&self, secret: &str) -> bool {
         requires(&self.object, &SECRETS, secret)
     }

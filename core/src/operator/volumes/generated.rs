@@ -49,6 +49,13 @@ impl Generated {
         text
     }
 
+    /// True if the Secret with this metadata was already in use, and was inherited along with `claim`.
+    fn was_added_beside(&self, other: &Value, claim: &Claim) -> bool {
+        // A Secret without the note is from an earlier release, or was accepted.
+        self.predecessors.iter().any(|name| other["name"] == **name)
+            && Generated::read(other).is_none_or(|other| other.at <= claim.created || other.at < self.parent_created)
+    }
+
     fn read(metadata: &Value) -> Option<Self> {
         let mut words = text(&metadata["annotations"][GENERATED]).strip_prefix("1 ")?.split(' ');
         Some(Generated {
@@ -73,13 +80,20 @@ pub(crate) enum NewSecret {
 
 impl NewSecret {
     /// `is_required` says whether a StatefulSet of the parent still requires the Secret of a name.
-    pub(crate) fn judge(secret: &Value, claim: &Claim, is_required: impl Fn(&str) -> bool) -> Option<Self> {
+    /// `neighbours` are the generated Secrets that the claim's StatefulSet requires.
+    pub(crate) fn judge(
+        secret: &Value,
+        claim: &Claim,
+        neighbours: &[Value],
+        is_required: impl Fn(&str) -> bool,
+    ) -> Option<Self> {
         let generated = Generated::read(&secret["metadata"])?;
         let claim_age = generated.at.checked_sub(claim.created)?;
         let owners = items(&secret["metadata"]["ownerReferences"]);
         let outlives_parent = owners.iter().all(|owner| owner["controller"] != true);
         let is_renewal = generated.predecessors.iter().any(|name| secret["metadata"]["name"] == **name);
-        let is_inherited = is_renewal || claim.created < generated.parent_created;
+        let has_old_password = neighbours.iter().any(|other| generated.was_added_beside(&other["metadata"], claim));
+        let is_inherited = is_renewal || (claim.created < generated.parent_created && !has_old_password);
         match generated.predecessors.into_iter().find(|name| !is_required(name)) {
             Some(old) if outlives_parent => Some(NewSecret::Replaces(old)),
             None if outlives_parent && is_inherited => Some(NewSecret::InheritsClaim),

@@ -54,7 +54,9 @@ fn generated_secret_is_judged_by_its_note_and_not_by_its_restore() {
     let mut secret =
         json!({"metadata": {"creationTimestamp": "2026-01-01T00:00:00Z", "annotations": {GENERATED: note}}});
     let judge = |secret: &Value, created, is_old_required| {
-        NewSecret::judge(secret, &Claim { volume: "pv".into(), created, is_terminating: false }, |_| is_old_required)
+        NewSecret::judge(secret, &Claim { volume: "pv".into(), created, is_terminating: false }, &[], |_| {
+            is_old_required
+        })
     };
     assert_eq!(judge(&secret, 601, false), None);
     assert_eq!(judge(&secret, 599, true), None);
@@ -63,4 +65,20 @@ fn generated_secret_is_judged_by_its_note_and_not_by_its_restore() {
     assert_eq!(judge(&secret, 599, false), Some(NewSecret::Replaces("old".into())));
     secret["metadata"]["ownerReferences"] = json!([{"controller": true}]);
     assert_eq!(judge(&secret, 299, false), Some(NewSecret::Added));
+}
+
+#[test]
+fn secret_beside_an_inherited_password_is_only_added() {
+    let secret = |name: &str, at, predecessors: &[&str]| {
+        let predecessors = predecessors.iter().map(|name| (*name).into()).collect();
+        let annotations = json!({GENERATED: Generated { at, parent_created: 300, predecessors }.text()});
+        json!({"metadata": {"name": name, "creationTimestamp": "2026-01-01T00:00:00Z", "annotations": annotations}})
+    };
+    let claim = Claim { volume: "pv".into(), created: 100, is_terminating: false };
+    let judge = |predecessors, old| NewSecret::judge(&secret("new", 600, predecessors), &claim, &[old], |_| true);
+    assert_eq!(judge(&["old"], secret("old", 99, &[])), Some(NewSecret::Added));
+    assert_eq!(judge(&["old"], json!({"metadata": {"name": "old"}})), Some(NewSecret::Added));
+    assert_eq!(judge(&["old"], secret("old", 300, &[])), Some(NewSecret::InheritsClaim), "both are new");
+    assert_eq!(judge(&["new", "old"], secret("old", 99, &[])), Some(NewSecret::InheritsClaim), "it was renewed");
+    assert_eq!(judge(&[], secret("old", 99, &[])), Some(NewSecret::InheritsClaim), "the new parent has missed it");
 }

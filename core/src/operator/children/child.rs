@@ -42,8 +42,11 @@ use serde_json::Value;
 ///
 /// # Labels and annotations of the parent
 ///
-/// If you copy them, this library's notes and the marks of ownership of kubectl, Helm, Argo CD, Flux and kapp are left out, in
-/// templates too. Selectors and the labels of Pods stay as you state them, and so does a mark that the stored child already has.
+/// If you copy them, some are left out, in templates too: this library's notes, the annotations of ownership of kubectl, Helm,
+/// Argo CD and kapp, and the labels by which kubectl, Argo CD and kapp delete objects. A selector that names such a label gets a
+/// warning. Selectors and the labels of Pods stay as you state them, and so does a mark that the stored child already has.
+///
+/// The labels of Helm and Flux are applied, except in a stored claim template or Job template that lacks them.
 ///
 /// # Limits
 ///

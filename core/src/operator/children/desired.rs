@@ -35,6 +35,7 @@ const REPLICAS: &str = "/spec/replicas";
 const RESTARTED_AT: &str = "/spec/template/metadata/annotations/kubectl.kubernetes.io~1restartedAt";
 
 /// A child that is ready to be applied.
+#[derive(Clone)]
 pub struct Desired {
     /// The child's key.
     pub key: Key,
@@ -64,6 +65,7 @@ pub struct Desired {
 }
 
 /// A child with all the marks that it has copied from its parent, as release 2aa2b9c applies it.
+#[derive(Clone)]
 pub(super) struct Copies {
     pub(super) marks: Vec<CopiedMark>,
     /// With the released fields, and without the marker.
@@ -72,7 +74,7 @@ pub(super) struct Copies {
 }
 
 /// The annotations that are written with a child, but are neither hashed nor compared.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Records {
     pub(super) fields: Option<String>,
     pub(super) parent: Option<String>,

@@ -30,6 +30,11 @@ fn is_mark(name: &str, value: &str) -> bool {
     }
 }
 
+/// True for the marks by which no deployer finds what to delete. Helm and Flux keep their own lists of objects.
+fn is_harmless_label(name: &str) -> bool {
+    name == "app.kubernetes.io/managed-by" || name.contains(".toolkit.fluxcd.io/")
+}
+
 /// A hash of the name and value of each mark of a parent. A value can be as large as the parent.
 pub(super) struct Marks(Vec<u64>);
 
@@ -43,6 +48,10 @@ impl Marks {
     pub(super) fn copies_in(&self, value: &Value) -> Vec<CopiedMark> {
         let below = |step: &str, copy: CopiedMark| CopiedMark { map: format!("/{step}{}", copy.map), ..copy };
         let mut copies = Vec::new();
+        // A requirement in a selector's `matchExpressions`.
+        if !self.0.is_empty() && value["operator"].is_string() && is_mark(text(&value["key"]), "") {
+            copies.push(CopiedMark { map: String::new(), name: text(&value["key"]).into() });
+        }
         for (name, member) in members(value) {
             let is_parents = || self.0.contains(&FixedState::default().hash_one((name.as_str(), text(member))));
             if name.starts_with(NOTE_PREFIX) || (is_mark(name, text(member)) && is_parents()) {
@@ -59,6 +68,7 @@ impl Marks {
 }
 
 /// One mark of the parent in a child.
+#[derive(Clone)]
 pub(super) struct CopiedMark {
     /// The JSON pointer of the map that has it.
     pub(super) map: String,
@@ -69,6 +79,18 @@ impl CopiedMark {
     /// True if it is in the child's own metadata.
     pub(super) fn is_on_child(&self) -> bool {
         self.map.starts_with("/metadata/")
+    }
+
+    /// True for a label that a new child keeps. Release 6c87e37 left it out, so a stored child may lack it.
+    pub(super) fn is_harmless(&self) -> bool {
+        is_harmless_label(&self.name)
+    }
+
+    /// True if it is in a selector that may be meant for other objects than Pods.
+    pub(super) fn may_select_children(&self, body: &Value) -> bool {
+        let has_pods = body["kind"] == "Service" || !body["spec"]["template"].is_null();
+        let selects_pods = has_pods && ["/spec/selector", "/spec/template/"].iter().any(|it| self.map.starts_with(it));
+        !selects_pods && ["/match", "/selector", "Selector"].iter().any(|part| self.map.contains(part))
     }
 
     /// False for a selector, and for what may be a Pod's label, because any other child may select by that.

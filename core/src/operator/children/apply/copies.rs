@@ -1,5 +1,7 @@
 //! Keeps the parent's marks out of a child, except where the stored child has them. Earlier releases applied them, and to
 //! remove one would restart Pods, change an immutable field or take a rollout slot.
+//!
+//! A harmless label is applied as stated, except in a stored template that lacks it, for the same reasons.
 
 use super::{Apply, ApplyEvent};
 use crate::operator::children::desired::Desired;
@@ -11,14 +13,28 @@ use alloc::format;
 use serde_json::Value;
 
 impl Desired {
-    /// Leaves out the copied marks that `live` lacks.
+    /// Leaves out the copied marks that `live` lacks. It is null for a new child.
     pub(super) fn match_copies(&mut self, parent: &Parent, live: &Value) {
         let live = if self.options.create_only { &Value::Null } else { live };
+        // The controller of a custom child may pass a new label on to its Pods, so that waits for another change.
+        if self.copies.is_some() && !live.is_null() && !self.is_built_in() {
+            let mut unchanged = self.clone();
+            unchanged.match_some(parent, live, |_| true);
+            if content_hash(live) == Some(unchanged.hash()) {
+                *self = unchanged;
+                return;
+            }
+        }
+        self.match_some(parent, live, |mark| !mark.is_harmless() || !(live.is_null() || mark.is_on_child()));
+    }
+
+    /// Leaves out the chosen marks that `live` lacks, unless the contents are already those that it was applied with.
+    pub(super) fn match_some(&mut self, parent: &Parent, live: &Value, is_chosen: impl Fn(&CopiedMark) -> bool) {
         let Some(copies) = self.copies.as_ref().filter(|_| content_hash(live) != Some(self.hash())) else { return };
         let mut body = copies.body.clone();
         // The marker also shows the copies that a cache or a webhook has dropped.
         if content_hash(live) != Some(copies.marker_hash) {
-            for mark in copies.marks.iter().filter(|mark| self.may_leave_out(mark)) {
+            for mark in copies.marks.iter().filter(|mark| is_chosen(mark) && self.may_leave_out(mark)) {
                 mark.match_stored(&mut body, live);
             }
         }
@@ -36,10 +52,10 @@ impl Desired {
 }
 
 impl Apply<'_> {
-    /// Warns once about the first copy that can still do harm.
+    /// Warns once about the first copy that can still do harm, by preference in a selector.
     pub(super) fn warn_about_copies(&mut self) {
         let Some(copies) = self.desired.copies.as_ref().filter(|_| !self.memory.has_warned) else { return };
-        let warning = copies.marks.iter().find_map(|mark| {
+        let warnings = copies.marks.iter().filter(|mark| !mark.is_harmless()).filter_map(|mark| {
             let CopiedMark { map, name } = mark;
             let stated = copies.body.pointer(map).and_then(|map| map.get(name));
             let is_stored = stated.is_some() && stated == mark.stored(&copies.body, self.stored.object());
@@ -47,14 +63,19 @@ impl Apply<'_> {
                 "a change of what is copied there restarts its Pods"
             } else if mark.is_on_child() && is_stored && self.desired.may_leave_out(mark) {
                 "the parent's deployer may delete it while it has that"
-            } else if map.ends_with("/matchLabels") && copies.body["spec"]["template"].is_null() {
-                "of new children, that selects only Pods"
+            } else if mark.may_select_children(&copies.body) {
+                "that label is left out of new children, so this selector matches only Pods"
             } else {
                 return None;
             };
             let child = format!("{} {}", self.setting.resource.kind, self.desired.key);
-            Some(format!("{child} copies its parent's {name} to {map}: {harm}; copy only the keys that it needs"))
+            Some((
+                mark,
+                format!("{child} copies its parent's {name} to {map}: {harm}; copy only the keys that it needs"),
+            ))
         });
+        let first = warnings.min_by_key(|(mark, _)| !mark.may_select_children(&copies.body));
+        let warning = first.map(|(_, warning)| warning);
         self.memory.has_warned = warning.is_some();
         self.events.extend(warning.map(ApplyEvent::Warning));
     }

@@ -255,8 +255,9 @@ impl<'a> Apply<'a> {
             return self.succeed(ChildObject::Cached);
         }
         self.templates.with_copies = self.template_hash();
-        self.desired.match_copies(self.setting.parent, &Value::Null);
+        self.desired.match_some(self.setting.parent, &Value::Null, |_| true);
         self.templates.without_copies = self.template_hash();
+        self.desired.match_copies(self.setting.parent, &Value::Null);
         self.hash = self.desired.hash();
         self.recall_job();
         if let CacheEntry::Deleted(last_state) = &cached {

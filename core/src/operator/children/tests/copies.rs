@@ -119,3 +119,50 @@ fn job_with_copies_does_not_run_again() {
         assert_eq!(server.child, Value::Null);
     }
 }
+
+const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
+
+#[test]
+fn label_of_helm_reaches_a_new_child() {
+    let mut server = sets();
+    server.parent["metadata"]["labels"][MANAGED_BY] = "Helm".into();
+    server.apply(copying(&server)).unwrap();
+    let labels = json!({"app": "a", MANAGED_BY: "Helm"});
+    assert_eq!(server.child["metadata"]["labels"], labels);
+    assert_eq!(server.child["spec"]["volumeClaimTemplates"][0]["metadata"]["labels"], labels);
+}
+
+#[test]
+fn label_of_helm_is_added_to_a_stored_child_only_where_that_restarts_nothing() {
+    for (mut server, is_added_at_once) in [(sets(), true), (server("example.com", "clusters", "Cluster"), false)] {
+        server.parent["metadata"]["labels"][MANAGED_BY] = "Helm".into();
+        let mut apply = |labels: &Value, size: u8| {
+            let copy = json!({"metadata": {"name": "c", "labels": labels}});
+            let spec = json!({"spec": {"size": size, "volumeClaimTemplates": [copy]}});
+            server.restart_controller();
+            server.apply(server.child(merged(copy, &spec))).unwrap();
+            assert_eq!(server.child["spec"]["volumeClaimTemplates"][0]["metadata"]["labels"], json!({"app": "a"}));
+            server.child["metadata"]["labels"] == *labels
+        };
+        apply(&json!({"app": "a"}), 1);
+        let labels = json!({"app": "a", MANAGED_BY: "Helm"});
+        assert_eq!([1, 2, 2].map(|size| apply(&labels, size)), [is_added_at_once, true, true]);
+        assert_eq!(server.requests, [""; 0]);
+    }
+}
+
+#[test]
+fn selector_gets_a_warning_if_it_names_a_label_that_is_left_out() {
+    for (selector, warnings) in [
+        (json!({"matchLabels": {PART_OF: "set"}}), 1),
+        (json!({PART_OF: "set"}), 1),
+        (json!({"matchExpressions": [{"key": PART_OF, "operator": "Exists"}]}), 1),
+        (json!({"matchLabels": {MANAGED_BY: "Helm"}}), 0),
+    ] {
+        let mut server = server("example.com", "monitors", "Monitor");
+        server.parent["metadata"]["labels"][MANAGED_BY] = "Helm".into();
+        server.apply(server.child(json!({"spec": {"selector": selector}}))).unwrap();
+        assert_eq!(server.child["spec"]["selector"], selector);
+        assert_eq!(server.events.iter().filter(|event| matches!(event, ApplyEvent::Warning(_))).count(), warnings);
+    }
+}

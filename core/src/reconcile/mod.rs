@@ -23,6 +23,7 @@ mod foreign;
 mod inputs;
 mod io;
 mod isolation;
+mod left_claims;
 mod machine;
 mod memory;
 #[cfg(test)]

@@ -3,31 +3,38 @@
 //! That is an ordinary stage of an update, so it does not make the parent unready. The Pod's replacement changes the status of
 //! its workload, which runs the parent again.
 
+use super::caches::{ChildRef, ChildState};
 use super::failure::Failure;
-use super::io::Request;
+use super::io::{Notice, Request};
 use super::machine::{Machine, Outcome};
 use super::retention::{PruneCandidate, may_use, workloads};
-use crate::operator::children::{Retention, is_built_in_group, pod_selector, requires};
+use crate::controller::ending::WAITING_INTERVAL;
+use crate::operator::Readiness;
+use crate::operator::children::{Retention, is_built_in_group, mentions, requires};
 use crate::operator::json::{hash, items, text};
 use crate::operator::pods::{PODS, Workload};
 use alloc::collections::VecDeque;
+use alloc::format;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::mem;
 use core::task::{Poll, ready};
 use serde_json::Value;
 
 /// A part of pruning. It lists Pods, because a ReplicaSet does not update its own, and because admission adds references such
-/// as the `imagePullSecrets` of a ServiceAccount.
+/// as the `imagePullSecrets` of a ServiceAccount. A Pod also shows the template that it was made from.
 #[derive(Default)]
 pub(super) struct KeepPodInputs {
-    lists: Vec<Request>,
-    is_listing: bool,
+    /// Each workload, with the selector of its Pods.
+    unlisted: Vec<(Arc<ChildState>, String)>,
+    listing: Option<Arc<ChildState>>,
     /// A hash of the workloads' versions.
     versions: u64,
 }
 
 impl KeepPodInputs {
-    /// Takes out the candidates that have to stay whatever a list would show.
+    /// Takes out the candidates that a Pod has needed while the workloads were as they are now.
     pub(super) fn start(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneCandidate>) -> Result<Self, Failure> {
         let mut this = KeepPodInputs::default();
         let is_guarded = machine.rules.protects_data && !machine.parent.is_terminating;
@@ -36,54 +43,85 @@ impl KeepPodInputs {
         }
         for child in workloads(machine) {
             let resource = machine.caches.resource(&child.id);
-            let is_its_input = |it: &PruneCandidate| is_input(machine, it) && may_use(machine, &child.id, &it.id);
-            if !is_built_in_group(&resource.group) || child.is_planned || !candidates.iter().any(is_its_input) {
+            let has_inputs = candidates.iter().any(|candidate| is_input_of(machine, &child.id, candidate));
+            if !is_built_in_group(&resource.group) || child.is_planned || !has_inputs {
                 continue;
             }
             let object = child.object()?;
-            if (Workload { kind: &resource.kind, object: &object }).may_use_earlier_template() {
-                candidates.retain(|candidate| !is_its_input(candidate));
-            }
+            let workload = Workload { kind: &resource.kind, object: &object };
             this.versions ^= hash(&object["metadata"]["resourceVersion"]);
-            if let Some(labels) = pod_selector(&object).filter(|_| !machine.run.is_plan) {
-                let namespace = child.id.key.namespace().into();
-                this.lists.push(Request::List {
-                    resource: PODS,
-                    namespace,
-                    labels,
-                    fields: String::new(),
-                    may_be_stale: false,
-                });
+            if !machine.run.is_plan || workload.may_use_earlier_template() {
+                this.unlisted.extend(workload.selector().map(|labels| (Arc::clone(&child), labels)));
             }
         }
         candidates.retain(|candidate| machine.memory.child(&candidate.id).needed_at != Some(this.versions));
         Ok(this)
     }
 
-    /// Takes out the candidates that a Pod requires.
+    /// Takes out the candidates that a Pod or its replacement needs.
     pub(super) fn advance(
         &mut self,
         machine: &mut Machine<'_>,
         candidates: &mut VecDeque<PruneCandidate>,
     ) -> Outcome<()> {
         loop {
-            if self.is_listing {
-                let pods = ready!(machine.object_if_permitted())?.unwrap_or_default();
-                candidates.retain(|candidate| {
-                    let id = &candidate.id;
-                    let needs = |pod| may_restart(pod) && requires(pod, machine.caches.resource(id), id.key.name());
-                    let is_beside = |pod: &&Value| pod["metadata"]["namespace"] == id.key.namespace();
-                    let is_needed =
-                        is_input(machine, candidate) && items(&pods["items"]).iter().filter(is_beside).any(needs);
-                    machine.memory.child(id).needed_at = is_needed.then_some(self.versions);
-                    !is_needed
-                });
+            if let Some(child) = &self.listing {
+                let list = ready!(machine.object_if_permitted())?;
+                self.listed(machine, child, list.as_ref(), candidates)?;
             }
-            let next = self.lists.pop().filter(|_| candidates.iter().any(|candidate| is_input(machine, candidate)));
-            let Some(list) = next else { return Poll::Ready(Ok(())) };
-            self.is_listing = machine.send(list, true);
+            let next = self.unlisted.pop().filter(|_| candidates.iter().any(|candidate| is_input(machine, candidate)));
+            let Some((child, labels)) = next else { return Poll::Ready(Ok(())) };
+            let namespace = child.id.key.namespace().into();
+            let list = Request::List { resource: PODS, namespace, labels, fields: String::new(), may_be_stale: false };
+            self.listing = machine.send(list, Some(child));
         }
     }
+
+    /// Decides from the Pods of `child`. `list` is `None` without the permission.
+    fn listed(
+        &self,
+        machine: &mut Machine<'_>,
+        child: &ChildState,
+        list: Option<&Value>,
+        candidates: &mut VecDeque<PruneCandidate>,
+    ) -> Result<(), Failure> {
+        let caches = machine.caches;
+        let object = child.object()?;
+        let workload = Workload { kind: &caches.resource(&child.id).kind, object: &object };
+        let pods = list.map(|list| items(&list["items"])).unwrap_or_default();
+        let is_held_back = workload.may_use_earlier_template();
+        for candidate in mem::take(candidates) {
+            let resource = caches.resource(&candidate.id);
+            let name = candidate.id.key.name();
+            let needs = |pod| match is_held_back {
+                true => mentions(pod, resource, name),
+                false => may_restart(pod) && requires(pod, resource, name),
+            };
+            if !is_input_of(machine, &child.id, &candidate) {
+                candidates.push_back(candidate);
+            } else if pods.iter().any(needs) {
+                machine.memory.child(&candidate.id).needed_at = Some(self.versions);
+            } else if is_held_back && !workload.shows_earlier_templates(pods) {
+                let obstacle =
+                    if list.is_some() { "no Pod shows that now" } else { "checking that needs `list` on Pods" };
+                let message = format!(
+                    "{} {name} is no longer applied, and was kept because an earlier template of {} {} may name it; {obstacle}",
+                    resource.kind,
+                    workload.kind,
+                    child.id.key.name(),
+                );
+                machine.run.warnings.push(Readiness::failed("LeftoverChild", message));
+                machine.notify(Notice::RunAfter(WAITING_INTERVAL));
+            } else {
+                candidates.push_back(candidate);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_input_of(machine: &Machine<'_>, workload: &ChildRef, candidate: &PruneCandidate) -> bool {
+    is_input(machine, candidate) && may_use(machine, workload, &candidate.id)
 }
 
 fn is_input(machine: &Machine<'_>, candidate: &PruneCandidate) -> bool {

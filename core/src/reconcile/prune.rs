@@ -13,6 +13,7 @@ use super::claims::FindVolumes;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request};
 use super::isolation::{is_failure_confined, spare_after_failure};
+use super::left_claims::warn_of_left_claims;
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::memory::Spared;
 use super::pod_inputs::KeepPodInputs;
@@ -165,11 +166,14 @@ impl Prune {
 
     /// Forgets the children that are not wanted, in memory and in the parent's notes.
     fn remove_notes(&self, machine: &mut Machine<'_>) -> Result<State, Failure> {
+        let notes = unwanted_notes(machine);
+        if machine.run.children.unfinished.is_empty() {
+            warn_of_left_claims(machine, &notes);
+        }
         // A reconciler that has forgotten one child may have forgotten the Jobs of these notes too.
         if machine.run.children.leftover.is_some() || machine.run.children.is_incomplete() {
             return Ok(State::RemovingNotes);
         }
-        let notes = unwanted_notes(machine);
         if !notes.is_empty() && self.confirmation(machine)?.is_none() {
             return Ok(State::ConfirmingParent);
         }

@@ -69,6 +69,7 @@ impl<'a> Publish<'a> {
         let mut ready = conclusion.ready(children);
         let has_failed = matches!(conclusion, Conclusion::Failed(_) | Conclusion::Retrying(_));
         let mut data = Volumes::report(machine, cached, has_failed);
+        data.warnings.append(&mut machine.run.warnings);
         if let Some(ready) = &mut ready {
             if let Some(cause) = pod_problem {
                 name_cause(ready, conclusion, cause);

@@ -38,6 +38,8 @@ pub struct Reconcile {
     pub(super) inputs: u64,
     /// A fresh read has found a claim that is being deleted. This is the message with its rescue.
     pub(super) deleted_claim: Option<String>,
+    /// Each one becomes an Event at the end of the reconcile.
+    pub(super) warnings: Vec<Readiness>,
     /// What the user's function has returned.
     pub(super) end: Option<End>,
     pub(super) has_ended: bool,

@@ -225,7 +225,8 @@ fn inputs_of_a_running_pod_stay_until_it_is_replaced() {
         let config = format!("{name}-v{version}");
         let mut child = workload(kind, name, &container(&json!({"envFrom": [{"configMapRef": {"name": config}}]})));
         child["spec"] = with(child["spec"].take(), &members);
-        namespace.apply_db(name, json!({"children": [config_map(&config, ""), child]}));
+        let unused = config_map(&format!("{config}-unused"), "");
+        namespace.apply_db(name, json!({"children": [config_map(&config, ""), unused, child]}));
     };
     let partition = |first: u32| json!({"replicas": 2, "updateStrategy": {"rollingUpdate": {"partition": first}}});
     for version in [1, 2] {
@@ -243,6 +244,9 @@ fn inputs_of_a_running_pod_stay_until_it_is_replaced() {
             await_ready(&namespace, name, "Ready: ");
         }
         await_ready(&namespace, "manual", if version == 1 { "Ready: " } else { "InProgress" });
+    }
+    for object in ["cm/partition-v1-unused", "cm/cron-v1-unused"] {
+        wait_for(object, || namespace.get(object).is_null());
     }
     let old = ["cm/partition-v1", "cm/manual-v1", "cm/replicas-v1", "cm/cron-v1", "secret/pull-v1"];
     for object in old {

@@ -6,6 +6,7 @@ mod endings;
 mod finalizers;
 mod foreign;
 mod histories;
+mod leftovers;
 pub(crate) mod log;
 mod losses;
 mod mistakes;

@@ -42,6 +42,12 @@ impl Parent {
         self.is_orphaning || marker.is_none_or(|marker| marker.keep && owner.api_version == self.reference.api_version)
     }
 
+    /// True if `live` is a child of this parent that is never pruned, and is not being deleted.
+    pub(crate) fn keeps(&self, live: &Value) -> bool {
+        let is_kept = Marker::of(live).is_some_and(|marker| marker.keep && self.wrote(&marker));
+        is_kept && live["metadata"]["deletionTimestamp"].is_null()
+    }
+
     /// Decides about one object. `was_applied` is true if this process has applied it, under the same uid.
     pub fn leftover(&self, stored: &Stored, was_applied: bool) -> Leftover {
         let live = stored.object();

@@ -119,6 +119,12 @@ impl Notes {
         creations.map(|(name, (_, text))| (name.as_str(), text.as_str()))
     }
 
+    /// The name of the claim whose creation the annotation `name` records.
+    pub(crate) fn created_claim(&self, name: &str) -> Option<&str> {
+        let (_, text) = self.notes.get(name).filter(|(note, _)| *note == Note::Created)?;
+        text.split(' ').nth(4)?.strip_prefix("PersistentVolumeClaim/")
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.notes.is_empty()
     }

@@ -52,23 +52,34 @@ pub(crate) fn is_workload(resource: &Resource) -> bool {
 
 /// True if the Pods of `workload` cannot start without the ConfigMap, Secret or ServiceAccount of this name.
 pub(crate) fn requires(workload: &Value, resource: &Resource, name: &str) -> bool {
-    let holders: &[&str] = match &*resource.plural {
+    refers(&workload["spec"], holders(resource), &|reference| {
+        reference["optional"] != true && is_named(reference, name)
+    })
+}
+
+/// Like [`requires`], and an optional reference counts too.
+pub(crate) fn mentions(workload: &Value, resource: &Resource, name: &str) -> bool {
+    refers(&workload["spec"], holders(resource), &|reference| is_named(reference, name))
+}
+
+/// The members of a Pod's spec that refer to an object of this kind.
+fn holders(resource: &Resource) -> &'static [&'static str] {
+    match &*resource.plural {
         "configmaps" => &["configMap", "configMapRef", "configMapKeyRef"],
         "secrets" => &["secret", "secretRef", "secretKeyRef", "imagePullSecrets", "nodePublishSecretRef", "azureFile"],
         _ => &["serviceAccountName"],
-    };
-    refers(&workload["spec"], holders, name)
+    }
 }
 
-fn refers(value: &Value, holders: &[&str], name: &str) -> bool {
-    let is_required = |reference: &Value| {
-        reference["optional"] != true
-            && [reference, &reference["name"], &reference["secretName"]].contains(&&name.into())
-    };
-    items(value).iter().any(|item| refers(item, holders, name))
+fn is_named(reference: &Value, name: &str) -> bool {
+    [reference, &reference["name"], &reference["secretName"]].contains(&&name.into())
+}
+
+fn refers(value: &Value, holders: &[&str], counts: &dyn Fn(&Value) -> bool) -> bool {
+    items(value).iter().any(|item| refers(item, holders, counts))
         || members(value).any(|(member, value)| {
-            let is_named = || is_required(value) || items(value).iter().any(is_required);
-            (holders.contains(&member.as_str()) && is_named()) || refers(value, holders, name)
+            let has_reference = || counts(value) || items(value).iter().any(counts);
+            (holders.contains(&member.as_str()) && has_reference()) || refers(value, holders, counts)
         })
 }
 

@@ -77,6 +77,11 @@ impl Needs {
                 self.add_optional(&resource, &["list"], kind, why);
             }
         }
+        let is_cron_job = |kind: &&KindUse| kind.resource.group == "batch" && kind.resource.plural == "cronjobs";
+        for kind in controller.children.iter().filter(|_| controller.has_reconciler).filter(is_cron_job) {
+            let why = format!("the controller {} checks what the Pods of its CronJobs use", controller.name);
+            self.add_optional(&pods::PODS, &["list"], kind, why);
+        }
         for kind in &controller.fetched {
             let does = format!("fetches {}", kind.resource);
             self.add_watch(kind, &because(NotReady, &does));

@@ -40,6 +40,7 @@ mod rollout;
 mod rollout_reports;
 mod rules;
 mod share;
+mod shared_apply;
 mod skipped;
 mod state;
 mod status;

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! ReadingSkipped ─► Examining ─► Gating ─► FindingVolumes ─► ListingPods
-//!    ─► ConfirmingParent ─► Deleting, Patching ─► RemovingNotes ─► Ending
+//!    ─► ConfirmingParent ─► Deleting, Patching, Withdrawing ─► RemovingNotes ─► Ending
 //!                             ▲ └─ conflict ─► Rereading ─┐
 //!                             └───────────────────────────┘
 //! ```
@@ -19,6 +19,7 @@ use super::memory::Spared;
 use super::pod_inputs::KeepPodInputs;
 use super::retention::{PruneCandidate, retain};
 use super::rollout::AskRollout;
+use super::shared_apply::SharedApply;
 use super::skipped::ReadSkipped;
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, ConfirmedParent, Deletion, Leftover, Note};
@@ -57,6 +58,7 @@ enum State {
         reason: String,
     },
     Patching,
+    Withdrawing(Box<SharedApply>),
     Rereading,
     RemovingNotes,
     Ending(Option<AskRollout>),
@@ -111,11 +113,9 @@ impl Prune {
                     let patch = ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Write, body };
                     return Ok(machine.send_for_child(id, patch, State::Patching));
                 }
-                Leftover::Withdraw(_) if self.confirmation(machine)?.is_none() => return Ok(State::ConfirmingParent),
-                Leftover::Withdraw(body) => {
-                    let manager = machine.parent.shared_manager(false);
-                    let withdrawal = Request::Share { kind: id.kind, key: id.key.clone(), manager, body: body.clone() };
-                    return Ok(machine.send(withdrawal, State::Patching));
+                Leftover::Withdraw if self.confirmation(machine)?.is_none() => return Ok(State::ConfirmingParent),
+                Leftover::Withdraw => {
+                    return Ok(State::Withdrawing(SharedApply::withdraw(machine, id, stored.object())));
                 }
                 Leftover::Delete(prunable) => {
                     let Some(parent) = self.confirmation(machine)? else { return Ok(State::ConfirmingParent) };
@@ -232,6 +232,10 @@ impl Procedure for Prune {
                 }
                 State::Patching => {
                     let result = ready!(machine.response());
+                    self.settled(machine, result.map(|_| Leftover::Leave))?
+                }
+                State::Withdrawing(apply) => {
+                    let result = ready!(apply.advance(machine));
                     machine.memory.child(&self.candidates[0].id).is_shared &= result.is_err();
                     self.settled(machine, result.map(|_| Leftover::Leave))?
                 }
@@ -313,7 +317,8 @@ fn examine(machine: &mut Machine<'_>, candidates: &VecDeque<PruneCandidate>, fir
 /// Decides from the response to a read.
 fn reread(machine: &mut Machine<'_>, candidate: &mut PruneCandidate) -> Outcome<Leftover> {
     if candidate.is_shared {
-        let decision = machine.parent.withdrawal(&ready!(machine.object_if_found())?.unwrap_or_default());
+        candidate.stored = ready!(machine.object_if_found())?.map_or(Stored::Missing, Stored::Read);
+        let decision = machine.parent.withdrawal(candidate.stored.object());
         machine.memory.child(&candidate.id).is_shared = decision != Leftover::Leave;
         return Poll::Ready(Ok(decision));
     }

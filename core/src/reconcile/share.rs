@@ -8,10 +8,12 @@ use super::apply::{NAME_POLL_INTERVAL, cannot, check_churn, check_installed, ope
 use super::caches::{ChildContent, ChildRef, ChildState};
 use super::children::is_same_resource;
 use super::failure::{ErrorClass, Failure};
-use super::io::{Notice, Request};
+use super::io::Notice;
 use super::machine::{Machine, Outcome, Procedure};
+use super::shared_apply::SharedApply;
 use crate::operator::children::{ApplyRequest, Child, PatchFormat, Purpose, SharedFields, SharedStep};
 use crate::operator::json::{hash, managed_fields};
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::sync::Arc;
 use core::task::{Poll, ready};
@@ -31,7 +33,7 @@ pub struct ShareFields {
 enum State {
     Reading,
     Preparing,
-    Applying,
+    Applying(Box<SharedApply>),
     Done { was_changed: bool },
 }
 
@@ -84,20 +86,17 @@ impl ShareFields {
         }
     }
 
-    /// The uid keeps the apply from creating an object that was deleted since the read.
     fn apply(&mut self, machine: &mut Machine<'_>) -> State {
         machine.memory.child(&self.id).is_shared = !self.fields.keep;
-        let ChildRef { kind, key } = self.id.clone();
-        let mut body = self.fields.body.take();
-        body["metadata"]["uid"] = self.live["metadata"]["uid"].clone();
-        machine.send(Request::Share { kind, key, manager: self.fields.manager.clone(), body }, State::Applying)
+        let manager = self.fields.manager.clone();
+        State::Applying(SharedApply::start(machine, &self.id, manager, self.fields.body.take(), &self.live))
     }
 
     fn failed(&self, machine: &mut Machine<'_>, failure: Failure) -> Failure {
         // An object without shared fields may not be cached, so no event shows that it was created or corrected.
         machine.notify(Notice::RunAfter(NAME_POLL_INTERVAL));
         // The apply has no version, so its conflict is about a field, and a retry does not end it.
-        if !matches!(self.state, State::Applying) || !failure.is(ErrorClass::Conflict) {
+        if !matches!(&self.state, State::Applying(apply) if apply.is_applying()) || !failure.is(ErrorClass::Conflict) {
             return failure;
         }
         let why = format!("{}; remove that field from the object, or give it the wanted value", failure.cause());
@@ -120,11 +119,13 @@ impl Procedure for ShareFields {
                 let is_planned = was_changed && machine.run.is_plan;
                 return Poll::Ready(Ok(Arc::new(ChildState { was_changed, is_planned, ..child })));
             }
-            let live = ready!(machine.object()).map_err(|failure| self.failed(machine, failure))?;
+            let response =
+                if let State::Applying(apply) = &mut self.state { apply.advance(machine) } else { machine.object() };
+            let live = ready!(response).map_err(|failure| self.failed(machine, failure))?;
             self.state = match self.state {
                 State::Reading => self.read(machine, live)?,
                 State::Preparing => self.apply(machine),
-                State::Applying | State::Done { .. } => {
+                State::Applying(_) | State::Done { .. } => {
                     let was_changed = !self.is_at(&live);
                     self.live = live;
                     State::Done { was_changed }

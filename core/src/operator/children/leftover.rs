@@ -21,8 +21,8 @@ pub enum Leftover {
     AwaitDeletion,
     /// The object is kept. Send this merge patch, without which the garbage collector may not find its owner.
     Patch(Value),
-    /// The object is shared. Send this empty apply.
-    Withdraw(Value),
+    /// The object is shared. Withdraw our fields.
+    Withdraw,
     /// Delete it.
     Delete(Prunable),
 }

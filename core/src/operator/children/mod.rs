@@ -45,6 +45,7 @@ mod shared;
 mod step;
 #[cfg(test)]
 mod tests;
+mod withdrawal;
 
 pub(crate) use apply::Alteration;
 pub(crate) use apply::{Applied, ApplyEvent, ApplyFailure, ChildObject};
@@ -78,3 +79,4 @@ pub(crate) use selector::pod_selector;
 pub(crate) use shared::{SharedFields, SharedStep};
 pub use shared::{is_shared, shared_managers};
 pub(crate) use step::Stored;
+pub(crate) use withdrawal::{abandonment, emptying};

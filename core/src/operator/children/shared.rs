@@ -80,7 +80,9 @@ impl SharedFields {
         remove(&mut fields["metadata"], "name");
         remove(&mut fields, "apiVersion");
         remove(&mut fields, "kind");
-        if is_applied(&fields, live, set) && unstated(set, &fields).is_null() {
+        // Once the CRD drops the version of an entry, everyone's applies fail. An apply moves ours to the current one.
+        let is_current = ours.is_none_or(|entry| entry["apiVersion"] == self.body["apiVersion"]);
+        if is_applied(&fields, live, set) && unstated(set, &fields).is_null() && is_current {
             return SharedStep::Done;
         }
         // The entry from before `keep` was added or removed would conflict with the new one.
@@ -110,11 +112,8 @@ impl Parent {
     /// Decides about a shared object that is no longer applied. `live` is from the server, or null.
     pub(crate) fn withdrawal(&self, live: &Value) -> Leftover {
         let manager = self.shared_manager(false);
-        if !managed_fields(live).iter().any(|entry| is_apply_of(entry, &manager)) {
-            return Leftover::Leave;
-        }
-        let metadata = json!({"name": live["metadata"]["name"], "uid": live["metadata"]["uid"]});
-        Leftover::Withdraw(json!({"apiVersion": live["apiVersion"], "kind": live["kind"], "metadata": metadata}))
+        let has_fields = managed_fields(live).iter().any(|entry| is_apply_of(entry, &manager));
+        if has_fields { Leftover::Withdraw } else { Leftover::Leave }
     }
 }
 

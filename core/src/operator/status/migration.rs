@@ -22,7 +22,8 @@ pub(crate) enum MigrationStep {
     Done,
 }
 
-/// The migration of one version of a parent.
+/// The migration of one version of a parent, or of a shared object.
+#[derive(Clone)]
 pub(crate) struct ParentMigration {
     live: Value,
     manager: String,

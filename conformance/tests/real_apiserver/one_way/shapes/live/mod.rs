@@ -6,6 +6,7 @@ mod isolation;
 mod membership;
 mod owner;
 mod sharing;
+mod withdrawals;
 
 use super::super::*;
 use crate::harness::eventually;

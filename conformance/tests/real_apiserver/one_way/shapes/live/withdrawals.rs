@@ -1,0 +1,150 @@
+//! Shared fields whose plain apply the server refuses.
+
+use super::*;
+use crate::http::Endpoint;
+use k8s_openapi::api::core::v1::Pod;
+
+/// The kind of another operator, with objects on which the databases of the same names share fields.
+struct Engines {
+    site: Site,
+    owner: Endpoint,
+    group: String,
+}
+
+impl Engines {
+    fn new(namespace: &str) -> Self {
+        let site = Site::live(namespace);
+        let owner = Endpoint(Config::from_kubeconfig(site.cluster.kubeconfig().unwrap(), None).unwrap());
+        let engines = Engines { site, owner, group: format!("{namespace}.example.com") };
+        engines.serve(&["v1", "v1beta1"]);
+        engines
+    }
+
+    fn serve(&self, versions: &[&str]) {
+        let fields = json!({"podLabels": {"type": "object", "additionalProperties": {"type": "string"}}, "size": {"type": "integer"}});
+        let schema = json!({"type": "object", "properties": {"spec": {"type": "object", "properties": fields}}});
+        let version = |name: &&str| json!({"name": name, "served": true, "storage": *name == "v1", "schema": {"openAPIV3Schema": schema}});
+        let mut crd = claims::engine_crd();
+        crd["metadata"]["name"] = format!("engines.{}", self.group).into();
+        crd["spec"]["group"] = self.group.as_str().into();
+        crd["spec"]["versions"] = versions.iter().map(version).collect();
+        self.site.put(crd);
+    }
+
+    fn run(&self, version: &str) -> RunningOperator<Factory> {
+        let resource = Resource::dynamic(&self.group, version, "engines", "Engine", true);
+        self.site.run(&self.site.operator().controller(move |dbs: Controller<Db>| {
+            let engines = dbs.related(InformerSpec::<DynamicObject>::of(resource.clone()));
+            let version = resource.api_version();
+            let reconciler = dbs.manages(&engines).reconcile(move |db, cx| {
+                let fields = engine(&version, db.key().name(), &db.spec["share"]);
+                async move {
+                    if fields["spec"].is_object() {
+                        cx.apply_child(&db, Child::new(fields).shared()).await?;
+                    }
+                    Ok(End::complete())
+                }
+            });
+            reconciler.finalizer("example.com/fields", |_, _| async { Ok(End::complete()) })
+        }))
+    }
+
+    fn path(&self, name: &str) -> String {
+        format!("/apis/{}/v1/namespaces/{}/engines/{name}?fieldManager=owner", self.group, self.site.namespace)
+    }
+
+    /// True if the server accepts this apply of the owner's.
+    fn applies(&self, name: &str, spec: Value) -> bool {
+        let body = engine(&format!("{}/v1", self.group), name, &spec);
+        self.owner.ask("APPLY", &self.path(name), &body.to_string()).status < 300
+    }
+
+    /// Returns the engine's spec once its database has shared these fields.
+    fn share(&self, name: &str, fields: Value) -> Value {
+        self.site.create(name, json!({"share": fields}));
+        self.site.await_ready(name, "True Ready");
+        self.owner.must("GET", &self.path(name), "")["spec"].take()
+    }
+}
+
+fn engine(version: &str, name: &str, spec: &Value) -> Value {
+    json!({"apiVersion": version, "kind": "Engine", "metadata": {"name": name}, "spec": spec})
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn shared_entry_migrates_before_or_after_the_crd_drops_its_version() {
+    for (namespace, is_early) in [("migrating-early", true), ("migrating-late", false)] {
+        let engines = Engines::new(namespace);
+        let labels = json!({"podLabels": {"ours": "1"}});
+        let running = engines.run("v1beta1");
+        for name in ["stays", "withdrawn"] {
+            until("the engine", || engines.applies(name, json!({"size": 1})));
+            engines.share(name, labels.clone());
+        }
+        running.stop().unwrap();
+        engines.site.edit("withdrawn", json!({"share": null}));
+        if !is_early {
+            engines.serve(&["v1"]);
+            until("the owner's applies to fail", || !engines.applies("stays", json!({"size": 1})));
+        }
+
+        let _running = engines.run("v1");
+        for name in ["stays", "withdrawn"] {
+            until("the migration", || !engines.owner.ask("GET", &engines.path(name), "").body.contains("v1beta1"));
+            assert!(engines.applies(name, json!({"size": 2})));
+        }
+        assert_eq!(engines.share("stays", labels), json!({"size": 2, "podLabels": {"ours": "1"}}));
+        for name in ["stays", "withdrawn"] {
+            assert_eq!(engines.share(name, json!(false)), json!({"size": 2}));
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn only_key_of_the_owners_empty_map_is_withdrawn() {
+    let engines = Engines::new("emptied");
+    let _running = engines.run("v1");
+    until("the engine", || engines.applies("emptied", json!({"podLabels": {}})));
+    for rest in [json!({"size": 1}), json!(false)] {
+        assert_eq!(engines.share("emptied", json!({"podLabels": {"k": "v"}}))["podLabels"]["k"], "v");
+        assert_eq!(engines.share("emptied", rest)["podLabels"], json!({}));
+    }
+    assert_eq!(engines.site.events("emptied"), [""; 0]);
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn impossible_withdrawal_warns_and_lets_the_parent_go() {
+    let site = Site::live("deadlines");
+    let pod = |name: &str, spec| json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec});
+    let _running = site.run(&site.operator().controller_with(
+        || InformerSpec::<DynamicObject>::of(Pod::resource()),
+        move |pods| {
+            let members = pods.only(|pod| pod.metadata().annotation("out").is_none()).manages_kind::<Pod>();
+            let reconciler = members.reconcile(move |parent, cx| async move {
+                let deadline = pod(parent.key().name(), json!({"activeDeadlineSeconds": 600}));
+                cx.apply_child(&parent, Child::new(deadline).shared()).await?;
+                Ok(End::complete())
+            });
+            reconciler.finalizer("example.com/deadline", |_, _| async { Ok(End::complete()) })
+        },
+    ));
+    until("the default account", || site.get("serviceaccounts", "default").is_object());
+    for name in ["pod-deleted", "pod-leaving"] {
+        site.put(placed(pod(name, json!({"containers": [{"name": "a", "image": "a"}]})), &site.namespace));
+        until("the deadline", || site.get("pods", name)["spec"]["activeDeadlineSeconds"] == 600);
+    }
+    site.cluster.delete("pods", &site.key("pod-deleted")).unwrap();
+    site.annotate("pods", "pod-leaving", json!({"out": ""}));
+    for name in ["pod-deleted", "pod-leaving"] {
+        until("the finalizer to go", || site.get("pods", name)["metadata"]["finalizers"].is_null());
+        assert!(
+            site.events(name).iter().any(|event| event.starts_with("FieldsAbandoned: ")),
+            "{:?}",
+            site.events(name)
+        );
+        assert!(!site.get("pods", name).to_string().contains("informer-shared-"));
+    }
+}

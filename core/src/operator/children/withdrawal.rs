@@ -1,0 +1,112 @@
+//! The patches that end a field manager's part in a shared object, if the server refuses the apply for that.
+
+use super::fieldset::{ListKeys, is_apply_of, unstated};
+use super::step::guarded;
+use crate::operator::json::{is_empty, is_leaf, items, managed_fields, members, union};
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use serde_json::{Value, json};
+
+/// The merge patch that removes the entry of `manager`, and leaves its fields.
+pub(crate) fn abandonment(live: &Value, manager: &str) -> Value {
+    let others = Vec::from_iter(managed_fields(live).iter().filter(|entry| !is_apply_of(entry, manager)));
+    // The server ignores an empty list.
+    let entries = if others.is_empty() { json!([{}]) } else { json!(others) };
+    guarded(json!({"metadata": {"managedFields": entries}}), live)
+}
+
+/// The JSON Patch that empties each map or list which stays, but loses all of its contents when `manager` applies `body`.
+///
+/// In that apply, Kubernetes 1.34 turns it into null, which the schema of a custom resource refuses.
+pub(crate) fn emptying(live: &Value, manager: &str, body: &Value) -> Option<Value> {
+    let (ours, others): (Vec<_>, Vec<_>) = managed_fields(live).iter().partition(|entry| is_apply_of(entry, manager));
+    let root = Node { live, stated: body, dropped: &unstated(&union(ours), body), others: &union(others) };
+    let mut operations = Vec::new();
+    root.add_operations("", &mut operations);
+    if operations.is_empty() {
+        return None;
+    }
+    let version = &live["metadata"]["resourceVersion"];
+    operations.push(json!({"op": "replace", "path": "/metadata/resourceVersion", "value": version}));
+    Some(operations.into())
+}
+
+/// One place in the stored object, in the applied body, and in two field sets.
+struct Node<'a> {
+    live: &'a Value,
+    stated: &'a Value,
+    /// What the apply gives up.
+    dropped: &'a Value,
+    /// What other managers own.
+    others: &'a Value,
+}
+
+impl<'a> Node<'a> {
+    fn add_operations(&self, pointer: &str, operations: &mut Vec<Value>) {
+        if self.dropped.is_null() || self.is_removed() {
+            return;
+        }
+        let contents = self.contents();
+        if !contents.is_empty() && is_empty(self.stated) && contents.iter().all(|(_, node)| node.is_removed()) {
+            let empty = if self.live.is_array() { json!([]) } else { json!({}) };
+            operations.push(json!({"op": "replace", "path": pointer, "value": empty}));
+        }
+        for (segment, node) in contents {
+            node.add_operations(&format!("{pointer}/{segment}"), operations);
+        }
+    }
+
+    fn is_removed(&self) -> bool {
+        let is_unowned = !self.dropped.is_null() && self.others.is_null() && self.stated.is_null();
+        let is_dropped_whole = is_leaf(self.dropped) || !self.dropped["."].is_null();
+        is_unowned && (is_dropped_whole || self.contents().iter().all(|(_, node)| node.is_removed()))
+    }
+
+    /// Each stored member or item, with its segment of a JSON pointer.
+    fn contents(&self) -> Vec<(String, Node<'a>)> {
+        let below =
+            |live, stated, step: &str| Node { live, stated, dropped: &self.dropped[step], others: &self.others[step] };
+        let mut contents = Vec::new();
+        for (name, live) in members(self.live) {
+            let segment = name.replace('~', "~0").replace('/', "~1");
+            contents.push((segment, below(live, &self.stated[name], &format!("f:{name}"))));
+        }
+        let keys = ListKeys::of(self.dropped);
+        let stated_steps = keys.steps_of(items(self.stated));
+        for (index, step) in keys.steps_of(items(self.live)).into_iter().enumerate() {
+            let stated =
+                stated_steps.iter().position(|other| *other == step).map_or(&Value::Null, |at| &self.stated[at]);
+            contents.push((index.to_string(), below(&self.live[index], stated, step.unwrap_or_default())));
+        }
+        contents
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn emptying_takes_only_maps_whose_contents_are_ours_alone() {
+        let key = json!({"f:k": {}});
+        let pool = |labels: &Value| json!({r#"k:{"name":"p"}"#: {".": {}, "f:name": {}, "f:labels": labels}});
+        let ours = json!({"f:ours": key, "f:both": key, "f:mixed": key, "f:unowned": key, "f:pools": pool(&key)});
+        let theirs = json!({"f:ours": {}, "f:both": key, "f:mixed": {}, "f:pools": pool(&json!({}))});
+        let entries = [("us", ours), ("owner", theirs)]
+            .map(|(name, set)| json!({"manager": name, "operation": "Apply", "fieldsV1": {"f:spec": set}}));
+        let map = json!({"k": "v"});
+        let spec = json!({
+            "both": map, "mixed": {"k": "v", "default": "v"}, "ours": map, "pools": [{"name": "p", "labels": map}], "unowned": map,
+        });
+        let live = json!({"metadata": {"managedFields": entries}, "spec": spec});
+        let paths =
+            |body| Value::from_iter(items(&emptying(&live, "us", &body).unwrap()).iter().map(|it| it["path"].clone()));
+        assert_eq!(paths(json!({})), json!(["/spec/ours", "/spec/pools/0/labels", "/metadata/resourceVersion"]));
+        assert_eq!(
+            paths(json!({"spec": {"ours": {"other": "v"}, "pools": spec["pools"], "unowned": {}}})),
+            json!(["/spec/unowned", "/metadata/resourceVersion"])
+        );
+        assert_eq!(emptying(&live, "us", &json!({"spec": spec})), None);
+    }
+}

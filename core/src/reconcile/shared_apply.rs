@@ -1,0 +1,158 @@
+//! [`SharedApply`]: one apply to a shared object, which sets or withdraws fields, and the ways past its refusal.
+//!
+//! ```text
+//! Applying ─┬─ an entry names a dropped API version ─► Probing ─► Repairing ─► Applying
+//!           ├─ invalid, and it would leave an empty map ────────► Repairing ─► Applying
+//!           └─ an invalid withdrawal ─► Abandoning ─► Warning
+//! ```
+
+use super::caches::ChildRef;
+use super::failure::{ErrorClass, Failure};
+use super::io::Request;
+use super::machine::{Machine, Outcome, Procedure};
+use crate::operator::children::{ApplyRequest, PatchFormat, Purpose, Refusal, abandonment, emptying};
+use crate::operator::status::{MigrationStep, ParentMigration};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::String;
+use core::mem;
+use core::task::{Poll, ready};
+use serde_json::{Value, json};
+
+/// Its result is the object as it was last seen.
+pub(super) struct SharedApply {
+    id: ChildRef,
+    manager: String,
+    body: Value,
+    live: Value,
+    is_withdrawal: bool,
+    /// Each repair is tried once.
+    has_migrated: bool,
+    has_emptied: bool,
+    state: State,
+}
+
+enum State {
+    Applying,
+    Probing(ParentMigration),
+    Repairing,
+    /// Holds the warning.
+    Abandoning(String),
+    Warning,
+}
+
+impl SharedApply {
+    /// Applies `body` to `live`, which is from the server.
+    pub(super) fn start(
+        machine: &mut Machine<'_>,
+        id: &ChildRef,
+        manager: String,
+        mut body: Value,
+        live: &Value,
+    ) -> Box<Self> {
+        // The uid keeps the apply from creating an object that was deleted since the read.
+        body["metadata"]["uid"] = live["metadata"]["uid"].clone();
+        let this = SharedApply {
+            id: id.clone(),
+            manager,
+            body,
+            live: live.clone(),
+            is_withdrawal: false,
+            has_migrated: false,
+            has_emptied: false,
+            state: State::Applying,
+        };
+        this.apply(machine);
+        Box::new(this)
+    }
+
+    /// Withdraws the parent's fields from `live`.
+    pub(super) fn withdraw(machine: &mut Machine<'_>, id: &ChildRef, live: &Value) -> Box<Self> {
+        let body = json!({"apiVersion": live["apiVersion"], "kind": live["kind"], "metadata": {"name": id.key.name()}});
+        let mut this = SharedApply::start(machine, id, machine.parent.shared_manager(false), body, live);
+        this.is_withdrawal = true;
+        this
+    }
+
+    /// True if the last request was the apply itself.
+    pub(super) fn is_applying(&self) -> bool {
+        matches!(self.state, State::Applying)
+    }
+
+    fn apply(&self, machine: &mut Machine<'_>) -> State {
+        let ChildRef { kind, key } = self.id.clone();
+        machine
+            .send(Request::Share { kind, key, manager: self.manager.clone(), body: self.body.clone() }, State::Applying)
+    }
+
+    fn patch(&self, machine: &mut Machine<'_>, format: PatchFormat, body: Value, state: State) -> State {
+        let purpose = if matches!(state, State::Probing(_)) { Purpose::Probe } else { Purpose::Write };
+        machine.send_for_child(&self.id, ApplyRequest::Patch { format, purpose, body }, state)
+    }
+
+    fn migrate(&self, machine: &mut Machine<'_>, mut migration: ParentMigration) -> State {
+        match migration.step() {
+            MigrationStep::Probe(patch) => self.patch(machine, PatchFormat::Merge, patch, State::Probing(migration)),
+            MigrationStep::Patch(patch) => self.patch(machine, PatchFormat::Merge, patch, State::Repairing),
+            MigrationStep::Done => self.apply(machine),
+        }
+    }
+
+    fn refused(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
+        let refusal = failure.refusal();
+        if refusal == Refusal::DroppedVersion && !mem::replace(&mut self.has_migrated, true) {
+            return Ok(self.migrate(machine, ParentMigration::new(&self.live, &self.manager)));
+        }
+        // A webhook, a policy or a role may allow it later. The server's own validation does not change.
+        if !matches!(refusal, Refusal::Invalid(_)) {
+            return Err(failure);
+        }
+        if let Some(patch) = emptying(&self.live, &self.manager, &self.body).filter(|_| !self.has_emptied) {
+            self.has_emptied = true;
+            return Ok(self.patch(machine, PatchFormat::Json, patch, State::Repairing));
+        }
+        if !self.is_withdrawal {
+            return Err(failure);
+        }
+        let kind = &machine.caches.resource(&self.id).kind;
+        let warning = format!(
+            "the shared fields of {kind} {} stay, because they cannot be removed: {}",
+            self.id.key,
+            failure.cause()
+        );
+        Ok(self.patch(machine, PatchFormat::Merge, abandonment(&self.live, &self.manager), State::Abandoning(warning)))
+    }
+}
+
+impl Procedure for SharedApply {
+    type Output = Value;
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Value> {
+        loop {
+            self.state = match &self.state {
+                State::Applying | State::Repairing => match ready!(machine.object()) {
+                    // Dry runs do not see each other, so the apply would be refused again.
+                    Ok(live) if self.is_applying() || (machine.run.is_plan && self.has_emptied) => {
+                        return Poll::Ready(Ok(live));
+                    }
+                    Ok(live) => {
+                        self.live = live;
+                        self.apply(machine)
+                    }
+                    Err(failure) => self.refused(machine, failure)?,
+                },
+                State::Probing(migration) => {
+                    let probed = ready!(machine.object())?;
+                    let mut migration = migration.clone();
+                    migration.probed(&probed);
+                    self.migrate(machine, migration)
+                }
+                State::Abandoning(warning) => match ready!(machine.response()) {
+                    Err(failure) if !failure.is(ErrorClass::Rejected) => Err(failure)?,
+                    Ok(_) | Err(_) => machine.warn("FieldsAbandoned", warning.clone(), State::Warning),
+                },
+                State::Warning => return machine.response().map_ok(|_| self.live.take()),
+            };
+        }
+    }
+}

@@ -56,7 +56,7 @@ pub mod leader {
 pub mod needs {
     pub use crate::operator::needs::{
         Access, ControllerUse, Differences, ExpectedVersion, Findings, KindUse, Needs, Permission, PolicyRule, Reason,
-        RulesReview, Served, Severity, StatusUse, mark_release, roles,
+        RulesReview, Served, Severity, StatusUse, Suspect, Usage, mark_release, roles,
     };
 }
 

@@ -18,6 +18,7 @@ mod tests;
 
 pub use declarations::{ControllerUse, StatusUse};
 pub use definition::{Differences, ExpectedVersion, Served, mark_release};
+pub use denials::{Suspect, Usage};
 pub use need::{KindUse, Need};
 pub use permission::{Access, Permission, RulesReview};
 pub use report::{CheckReport, Findings};
@@ -35,7 +36,7 @@ use serde_json::Value;
 pub enum Severity {
     /// It logs a warning, and does without.
     Optional,
-    /// It logs a warning. Only some reconcilers need it, so it is ready until it has sent such a request.
+    /// It logs a warning. Only some reconcilers need it, so it is ready unless such a request fails everywhere.
     Warning,
     /// It is not ready, so a rolling update stops. It may still lead, so that a restart does not turn a partial fault into an outage.
     NotReady,

@@ -5,7 +5,7 @@ use super::running::ControllerCore;
 use crate::factory::FactoryCore;
 use crate::informer::AnyCache;
 use crate::sync::Arc;
-use informer_core::__private::needs::{ControllerUse, KindUse, Needs, StatusUse};
+use informer_core::__private::needs::{ControllerUse, KindUse, Needs, StatusUse, Usage};
 use informer_core::__private::reconcile::PODS;
 use informer_core::operator::Need;
 use std::collections::BTreeSet;
@@ -42,6 +42,13 @@ impl ControllerCore {
         };
         let sources = self.state.lock().caches.all.clone();
         sources.iter().filter(is_forbidden).filter_map(|cache| cache.kind_use()).collect()
+    }
+
+    /// Adds what its parents show about the permissions.
+    pub(crate) fn add_usage(&self, usage: &mut Usage) {
+        if let Some(state) = self.scope.operator.upgrade() {
+            crate::reconcile::usage::add_usage(&state, usage);
+        }
     }
 
     /// A source that is not among `own_caches` may belong to another cluster or account, so it is left out.

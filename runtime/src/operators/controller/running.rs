@@ -482,7 +482,7 @@ impl ControllerCore {
         let now = self.clock.now();
         backoff.apply(&mut run, &verdict, |key, failures| self.retry_delay(now, key, failures));
         let trigger = run.source();
-        let operator = self.scope.operator.upgrade().inspect(|state| state.finish_reads(run.key(), &verdict));
+        let operator = self.scope.operator.upgrade().inspect(|state| state.finish_requests(run.key(), &verdict));
         let mut state = self.state.lock();
         if let Some(position) = state.running.iter().position(|running| running.key == *run.key()) {
             state.running.remove(position);

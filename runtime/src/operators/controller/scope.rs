@@ -4,6 +4,7 @@
 //! reconcile is cancelled. It also records:
 //!
 //! - `Retry-After`, for the delay before the next attempt;
+//! - refused requests, so that the manager knows which missing permissions a parent needs;
 //! - writes to the parent (the reconciled object), so that later calls know its newest version, and their echoes are
 //!   recognised;
 //! - every write, under `read_own_writes`, so that the key does not run again before the caches contain it.
@@ -116,6 +117,14 @@ impl RequestScope for ReconcileScope {
 
     fn report(&self, report: &RequestReport) {
         *self.retry_after.lock() = report.retry_after;
+        if matches!(report.code, Some(401 | 403))
+            && !self.run.has_ended()
+            && let Some(state) = self.state()
+        {
+            for request in report.permissions() {
+                state.request_refused(&self.run.key, request);
+            }
+        }
         self.run.traffic.lock().is_last_request_transient =
             report.code.is_none_or(|code| matches!(code, 409 | 429 | 500..));
         if let Some(written) = report.written.as_ref().filter(|written| self.is_parent(written)) {

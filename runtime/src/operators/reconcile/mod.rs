@@ -18,6 +18,7 @@ pub(crate) mod run;
 pub(crate) mod session;
 pub(crate) mod state;
 mod tracker;
+pub(crate) mod usage;
 
 pub use applied::AppliedChild;
 pub use host::{Pending, SendRequest, run_blocking};

@@ -12,6 +12,7 @@ use crate::informer::pace::DiagnosisPace;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
 use informer_core::__private::controller::{Dependencies, Query};
+use informer_core::__private::needs::Permission;
 use informer_core::__private::readiness::ReadinessRule;
 use informer_core::__private::reconcile::SharedPace;
 use informer_core::__private::reconcile::{
@@ -61,6 +62,16 @@ pub(crate) struct KeyRecord {
     pub(crate) active: Option<ActiveRun>,
     /// The newest is first.
     pub(super) runs: VecDeque<RunRecord>,
+    pub(super) refused: Option<Box<RefusedRequests>>,
+}
+
+/// The requests of one key that have got a 401 or 403, without the names of objects.
+#[derive(Default)]
+pub(super) struct RefusedRequests {
+    /// Those of the running reconcile.
+    pub(super) current: BTreeSet<Permission>,
+    /// Those of the last one that has ended.
+    pub(super) last: BTreeSet<Permission>,
 }
 
 #[cfg_attr(not(feature = "http-server"), allow(dead_code))]
@@ -112,8 +123,17 @@ impl OperatorState {
         self.records.lock().iter().filter_map(|(key, record)| Some((key.clone(), record.memory.clone()?))).collect()
     }
 
-    /// Call it before the key can run again.
-    pub(crate) fn finish_reads(&self, key: &Key, verdict: &Verdict) {
+    /// Records that a request in the reconcile of `key` has got a 401 or 403.
+    pub(crate) fn request_refused(&self, key: &Key, mut request: Permission) {
+        request.access.name.clear();
+        self.records.lock().entry(key.clone()).or_default().refused.get_or_insert_default().current.insert(request);
+    }
+
+    /// Replaces the reads and refused requests of the previous run. Call it before the key can run again.
+    pub(crate) fn finish_requests(&self, key: &Key, verdict: &Verdict) {
+        if let Some(refused) = self.records.lock().get_mut(key).and_then(|record| record.refused.as_mut()) {
+            refused.last = std::mem::take(&mut refused.current);
+        }
         let succeeded = matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
         self.remove_reads(key, |dependencies| dependencies.finish(key, succeeded));
     }

@@ -19,7 +19,7 @@ static CLUSTER: LazyLock<Cluster> = LazyLock::new(|| {
     cluster.run_pods(|_| PodState::Ready).unwrap();
     // The check of owner references learns of a later CRD only after up to 30 s.
     let printed = |name| informer_runtime::__private::crds(&Sites::new(name).operator()).unwrap();
-    let mut definitions = Vec::from(["readme", "lacking", "sharded", "refusals", "rivals"].map(printed));
+    let mut definitions = Vec::from(["readme", "lacking", "sharded", "refusals", "rivals", "partial"].map(printed));
     definitions.push(include_str!("../../../../../examples/deploy/crd.yaml").into());
     cluster.apply(&definitions.join("\n---\n")).unwrap();
     cluster

@@ -142,6 +142,43 @@ fn replica_that_cannot_write_the_status_does_not_reconcile() {
     await_ready_with(&SITES, "unrecorded/shop", "True");
 }
 
+#[test]
+#[ignore = "needs a live cluster and kubectl"]
+fn refused_write_of_an_optional_kind_is_forgotten_if_no_parent_needs_it_or_it_works_elsewhere() {
+    let sites = Sites::new("partial");
+    let operator = sites.base().controller_with(sites.spec(), |sites| {
+        let deployments = sites.related(InformerSpec::<DynamicObject>::of(Deployment::resource()).optional());
+        sites.manages(&deployments).reconcile(deploy)
+    });
+    let config = install_in("partial", &operator);
+    let role = roles(&operator, "partial").into_iter().find(|role| role["kind"] == "ClusterRole").unwrap();
+    withhold(&operator, &config, &role, "deployments", "patch");
+    for namespace in ["granted", "denied"] {
+        create_namespace(namespace, "baseline");
+    }
+    kubectl("create role deployer --verb patch --resource deployments --namespace granted", "");
+    kubectl(
+        "create rolebinding deployer --role deployer --serviceaccount partial:site-operator --namespace granted",
+        "",
+    );
+    let replica = Checked::start(&operator, &config);
+    replica.await_ready_leader();
+    CLUSTER.apply(&sites.object("denied", "shop")).unwrap();
+    replica.await_unmet_need();
+    CLUSTER.delete(&sites.plural(), "denied/shop").unwrap();
+    replica.await_ready_leader();
+
+    for (namespace, ready) in [("granted", "True"), ("denied", "forbidden")] {
+        CLUSTER.apply(&sites.object(namespace, "shop")).unwrap();
+        await_ready_with(&sites, &format!("{namespace}/shop"), ready);
+    }
+    assert_stays_ready(&replica);
+    drop(replica);
+    let restarted = Checked::start(&operator, &config);
+    restarted.await_ready_leader();
+    assert_stays_ready(&restarted);
+}
+
 /// The server accepts a token for up to 10 s after the deletion of its account.
 #[test]
 #[ignore = "needs a live cluster and kubectl"]

@@ -1,7 +1,7 @@
 //! [`NeedsCheck`]: asks the server whether a replica can work, for as long as that is in doubt.
 //!
 //! All needs are in doubt until one complete check has passed. A permission is in doubt again from when a request that takes it
-//! is refused, until a review allows it. A check that gets no answer keeps the problems of the last one.
+//! is refused, until a review allows it or no parent needs it. A check that gets no answer keeps the problems of the last one.
 
 use super::inspection::{Inspected, explain, inspect};
 use crate::guard;
@@ -9,7 +9,7 @@ use crate::leader::host::Host;
 use crate::manager::handle::ManagerHandle;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, Signal};
-use informer_core::__private::needs::{Access, Findings, KindUse, Severity};
+use informer_core::__private::needs::{Access, Findings, KindUse, Severity, Usage};
 use informer_core::Escaped;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -169,7 +169,11 @@ impl Refused {
         if self.requests.is_empty() {
             return false;
         }
-        let result = explain(host, &manager.0.needs(), &self.requests).await;
+        let mut usage = Usage::default();
+        for controller in manager.gather(|factory| factory.controllers()) {
+            controller.add_usage(&mut usage);
+        }
+        let result = explain(host, &manager.0.needs(), &self.requests, &usage).await;
         self.is_rejected = result.as_ref().is_err_and(|error| error.has_status(401));
         if let Ok(findings) = result {
             self.requests = findings.denied.iter().map(|permission| permission.access.clone()).collect();

@@ -4,7 +4,7 @@ use crate::api::Operation;
 use crate::error::Error;
 use crate::leader::host::Host;
 use informer_core::__private::needs::{
-    Access, Differences, ExpectedVersion, Findings, Needs, Permission, RulesReview, Served, Severity,
+    Access, Differences, ExpectedVersion, Findings, Needs, Permission, RulesReview, Served, Severity, Suspect, Usage,
 };
 use informer_core::wire::Verb;
 use serde_json::{Value, json};
@@ -55,15 +55,20 @@ pub(crate) async fn inspect(host: &dyn Host, needs: &Needs, limit: Severity) -> 
 }
 
 /// Finds the missing permissions behind `refused` requests. A quota, a policy and a tenant's Role respond with 403 too.
-pub(super) async fn explain(host: &dyn Host, needs: &Needs, refused: &BTreeSet<Access>) -> Result<Findings, Error> {
+pub(super) async fn explain(
+    host: &dyn Host,
+    needs: &Needs,
+    refused: &BTreeSet<Access>,
+    usage: &Usage,
+) -> Result<Findings, Error> {
     let mut inspection = Inspection::new(host);
-    'suspects: for places in needs.suspects(refused) {
-        for (permission, _) in &places {
+    'suspects: for Suspect { declared, elsewhere } in needs.suspects(refused, usage) {
+        for permission in declared.iter().map(|(permission, _)| *permission).chain(&elsewhere).collect::<Vec<_>>() {
             if inspection.is_allowed(permission).await? {
                 continue 'suspects;
             }
         }
-        inspection.findings.add_denials(&places);
+        inspection.findings.add_denials(&declared);
     }
     Ok(inspection.findings)
 }

@@ -8,7 +8,7 @@
 use crate::client::Client;
 use crate::driver::Driver;
 use crate::shared::{Inner, Message, spawn_failed};
-use informer_runtime::__private::{FactoryCatchUp, wait_stopped, with_factory_client};
+use informer_runtime::__private::{FactoryCatchUp, set_run_driver, wait_stopped, with_factory_client};
 use informer_runtime::factory::{FactoryCore, FactoryOptions};
 use informer_runtime::sync::Arc;
 use informer_runtime::sync::mailbox::Inbox;
@@ -104,6 +104,12 @@ impl Inner {
             })
         });
         thread.unwrap_or_else(|error| spawn_failed(name, &error));
+        let inner = Arc::downgrade(self);
+        set_run_driver(&self.core, move |drive| {
+            if let Some(inner) = inner.upgrade() {
+                inner.send_to_driver(Message::Start(drive));
+            }
+        });
         self.core.take_unstarted().into_iter().for_each(|drive| self.send_to_driver(Message::Start(drive)));
     }
 

@@ -38,6 +38,7 @@ use crate::controller::ControllerBuilder;
 use crate::error::Error;
 use crate::events::acked::{ItemSource, Items};
 use crate::factory::{FactoryCore, FactoryOptions};
+use crate::informer::driver::Drive;
 use crate::sync::Lives;
 use std::any::Any;
 use std::sync::Arc;
@@ -51,6 +52,11 @@ pub fn client_settings(config: &Config) -> ClientSettings {
 /// Makes the adapter's client available to the factory's reconcilers.
 pub fn with_factory_client(options: FactoryOptions, client: impl Any + Send + Sync) -> FactoryOptions {
     FactoryOptions { client: Some(Arc::new(client)), ..options }
+}
+
+/// Lets a factory that has started run a further driver by itself.
+pub fn set_run_driver(factory: &FactoryCore, run: impl Fn(Box<dyn Drive>) + Send + Sync + 'static) {
+    factory.registry().set_run_driver(Arc::new(run));
 }
 
 /// The blocking iterator over `source`.

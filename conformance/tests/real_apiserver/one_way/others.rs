@@ -144,8 +144,8 @@ mod live {
 
         let running = site.run(&operator(&site));
         site.await_ready("db", "True Ready");
-        let _late = running.factory().informer_with(all_config_maps(&site)());
-        site.runtime.block_on(async { running.factory().start() });
+        let late = running.factory().informer_with(all_config_maps(&site)());
+        until("the late informer to sync without a start", || late.has_synced());
         assert_eq!(cached(&site, &running), [1, site.list("configmaps").len()]);
     }
 

@@ -15,6 +15,12 @@ impl AsyncFactory {
     /// Spawns the queued tasks, and a driver for each informer requested since the last start.
     pub fn start(self: &Arc<Self>, spawner: &Spawner) {
         self.spawn_queued(spawner);
+        let factory = Arc::downgrade(self);
+        self.core.registry().set_run_driver(std::sync::Arc::new(move |informer| {
+            if let Some(factory) = factory.upgrade() {
+                factory.spawn_driver(informer);
+            }
+        }));
         self.core.take_unstarted().into_iter().for_each(|informer| self.spawn_driver(informer));
     }
 

@@ -48,7 +48,12 @@ pub(crate) struct InformerRegistry {
 struct Members {
     informers: Registry<Member>,
     unstarted: Vec<Unstarted>,
+    /// Set by the factory's start.
+    run_driver: Option<RunDriver>,
 }
+
+/// Passes a driver to the adapter's thread or executor.
+pub(crate) type RunDriver = std::sync::Arc<dyn Fn(Box<dyn Drive>) + Send + Sync>;
 
 /// One registered informer and its users.
 struct Member {
@@ -162,17 +167,19 @@ impl InformerRegistry {
         let mut unused_spec = Some(spec);
         let mut duplicates = Vec::new();
         let mut members = self.members.lock();
-        let Members { informers, unstarted } = &mut *members;
+        let Members { informers, unstarted, .. } = &mut *members;
         // A stop sets its flag before it takes `unstarted` under this lock, so either it finds this informer or the flag is
         // seen here.
         if self.is_stopping() {
             return Err(Error::Stopped);
         }
+        let mut expects_running = false;
         // A start sets its flag under this lock too, so a driver never misses a demand.
         while let Some(Member { status, .. }) = informers.get::<T>(&scope)
             && !status.stopped.load(Ordering::Acquire)
             && !status.demand.lock().include(&demand, status.started.load(Ordering::Acquire))
         {
+            expects_running |= status.demand.lock().would_share_unfiltered(&demand);
             scope.instance += 1;
         }
         // Replace an informer whose driver died. Its handles report that it has stopped, and its leases no longer count.
@@ -205,6 +212,9 @@ impl InformerRegistry {
         let handle = member.handle.downcast_ref::<InformerHandle<T>>().expect("the registry keeps types apart").clone();
         drop(members);
         drop(dead);
+        if expects_running {
+            self.start_now(&handle.0.status);
+        }
         duplicates.into_iter().for_each(drop_catching_panic);
         for setting in ignored.into_iter().chain(unused_spec.iter().flat_map(InformerSpec::ignored_if_shared)) {
             shared.observe(&Observed::Ignored(&format!("{}: {setting}", handle.0.status.subject)));
@@ -252,6 +262,24 @@ impl InformerRegistry {
 
     pub(crate) fn has_unstarted(&self) -> bool {
         !self.members.lock().unstarted.is_empty()
+    }
+
+    pub(crate) fn set_run_driver(&self, run_driver: RunDriver) {
+        self.members.lock().run_driver = Some(run_driver);
+    }
+
+    /// Starts one informer, whose user has no reason to call `start`: it has requested a type and scope that are running.
+    fn start_now(&self, status: &Arc<Status>) {
+        let mut members = self.members.lock();
+        let Some(run_driver) = members.run_driver.clone() else { return };
+        let Some(index) = members.unstarted.iter().position(|it| Arc::ptr_eq(&it.status, status)) else { return };
+        status.started.store(true, Ordering::Release);
+        let informer = members.unstarted.remove(index);
+        drop(members);
+        if self.consistent_first_lists {
+            status.freshness.request(Round::now());
+        }
+        run_driver(informer.drive);
     }
 
     /// Takes the drivers of the informers requested since the last start. Empty after a stop.

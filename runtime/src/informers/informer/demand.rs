@@ -13,6 +13,11 @@ pub(crate) enum Demand {
 }
 
 impl Demand {
+    /// True if the user of `other` would share this informer, were it not for the library's own filter.
+    pub(crate) fn would_share_unfiltered(&self, other: &Demand) -> bool {
+        matches!((self, other), (Demand::ChildrenOf(_), Demand::All | Demand::ChildrenOf(_)))
+    }
+
     /// Adds the demand of another user. Returns false if that user needs another informer.
     pub(crate) fn include(&mut self, other: &Demand, has_started: bool) -> bool {
         match (&mut *self, other) {

@@ -253,6 +253,19 @@ mod tests {
     }
 
     #[test]
+    fn manifests_pass_on_a_flag_of_a_required_group() {
+        let flags = ["bucket", "folder"];
+        let base = Command::new("operator").args(flags.map(|name| Arg::new(name).long(name)));
+        let grouped = base.clone().group(clap::ArgGroup::new("target").args(flags).required(true));
+        let conditional = base.mut_arg("bucket", |arg| arg.required_unless_present("folder"));
+        for own in [grouped, conditional] {
+            let matches = command(&own).try_get_matches_from("operator --folder f manifests --image op:1".split(' '));
+            let options = CommandLine::of(matches.unwrap(), own).unwrap().manifest_options().unwrap();
+            assert_eq!(options.arguments, ["--folder=f", "run"]);
+        }
+    }
+
+    #[test]
     fn manifests_pass_on_the_flags_that_were_given() {
         let given =
             "--zone a --fast manifests -vv --peers b,c --image db:1 --operator-image op:2 --watch-namespace x,y";

@@ -1,6 +1,6 @@
 //! [`OwnFlags`]: repeats the flags that the operator's author has added, for the container of the Deployment.
 
-use clap::error::{ContextKind, ContextValue};
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use std::ffi::{OsStr, OsString};
@@ -19,9 +19,14 @@ impl OwnFlags {
 
     /// The arguments of the container, and the variables for the values that may be secrets. `program` parses them.
     pub(super) fn for_container(&self, program: Command) -> Result<(Vec<OsString>, Vec<String>), String> {
+        // clap checks a required group, and any other condition among flags, only with those before the command.
+        let before = self.given(|arg| !is_global(arg));
+        let error = self.own.clone().no_binary_name(true).try_get_matches_from(before).err();
+        let all_precede = error.is_some_and(|error| error.kind() == ErrorKind::MissingRequiredArgument);
+        let follows = |arg: &Arg| is_global(arg) && !all_precede;
         let with_command = |is_shown: &dyn Fn(&Arg) -> bool| {
-            let before = self.given(|arg| is_shown(arg) && !is_global(arg));
-            [before, vec!["run".into()], self.given(|arg| is_shown(arg) && is_global(arg))].concat()
+            let before = self.given(|arg| is_shown(arg) && !follows(arg));
+            [before, vec!["run".into()], self.given(|arg| is_shown(arg) && follows(arg))].concat()
         };
         if self.parse_again(program, with_command(&|_| true)).is_none() {
             return Err(

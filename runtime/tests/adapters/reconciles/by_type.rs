@@ -162,6 +162,21 @@ fn fetch_of_a_namespaced_kind_needs_a_namespace() {
 }
 
 #[test]
+fn late_informer_of_a_managed_kind_fills_without_a_start() {
+    with_cluster(|cluster| {
+        cluster.set_input("theirs", "1");
+        let factory = Factory::new(cluster.factory.client().clone());
+        let controller =
+            Controller::new(factory.informer::<Widget>()).field_manager("test").manages_kind::<ConfigMap>();
+        let _running = controller.start(|_, _| reconcile!(Ok(Outcome::done())));
+        factory.start();
+        let maps = factory.informer_of::<informer_core::DynamicObject>(ConfigMap::resource());
+        until(|| maps.has_synced());
+        assert!(maps.lister().get(&Key::new("ns", "theirs")).is_some());
+    });
+}
+
+#[test]
 fn manages_kind_shares_one_cache_of_the_parents_namespace_among_shards() {
     with_cluster(|cluster| {
         let mut manager =

@@ -51,7 +51,7 @@ impl Driver<'_> {
         let phase = parent["status"]["phase"].as_u64().unwrap_or(0) + 1;
         self.report(parent, "phase", phase.min(spec["phases"].as_u64().unwrap_or(1)).into());
         if spec["clock"] == true {
-            self.report(parent, "checked", format!("{:09}", self.world.now.since(Time::ZERO).as_millis()).into());
+            self.report(parent, "checked", format!("{}", unix_time(self.world.now).as_millis()).into());
         }
         let has_applied = self.apply_children(spec)?;
         if self.world.is_outside_down || (!has_applied && self.world.rng.below(2) == 0) {
@@ -141,7 +141,7 @@ impl Driver<'_> {
     fn step<R>(&mut self, step: impl FnOnce(Machine<'_>) -> R) -> R {
         let now = self.world.now;
         let leader = &mut self.world.leader;
-        let clocks = Clocks { now, unix: now.since(Time::ZERO) };
+        let clocks = Clocks { now, unix: unix_time(now) };
         let inputs = Inputs { caches: self.caches, parent: self.parent, clocks, traffic: self.traffic.clone() };
         let result = step(Machine::new(&mut self.run, &mut leader.memory, inputs));
         for notice in self.run.take_notices() {
@@ -153,4 +153,9 @@ impl Driver<'_> {
         }
         result
     }
+}
+
+/// Near the epoch, every small counter would be the current time.
+fn unix_time(now: Time) -> Duration {
+    Duration::from_secs(1_800_000_000) + now.since(Time::ZERO)
 }

@@ -16,8 +16,9 @@ impl Desired {
     /// Leaves out the copied marks that `live` lacks. It is null for a new child.
     pub(super) fn match_copies(&mut self, parent: &Parent, live: &Value) {
         let live = if self.options.create_only { &Value::Null } else { live };
-        // The controller of a custom child may pass a new label on to its Pods, so that waits for another change.
-        if self.copies.is_some() && !live.is_null() && !self.is_built_in() {
+        // A workload gets a harmless label with its next change. The write would raise a Deployment's generation, and the
+        // controller of a custom resource may pass the label on to its Pods.
+        if !live.is_null() && self.copies.as_ref().is_some_and(|copies| copies.is_workload) {
             let mut unchanged = self.clone();
             unchanged.match_some(parent, live, |_| true);
             if content_hash(live) == Some(unchanged.hash()) {

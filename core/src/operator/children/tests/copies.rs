@@ -134,7 +134,11 @@ fn label_of_helm_reaches_a_new_child() {
 
 #[test]
 fn label_of_helm_is_added_to_a_stored_child_only_where_that_restarts_nothing() {
-    for (mut server, is_added_at_once) in [(sets(), true), (server("example.com", "clusters", "Cluster"), false)] {
+    for (mut server, is_added_at_once) in [
+        (server("", "services", "Service"), true),
+        (sets(), false),
+        (server("example.com", "clusters", "Cluster"), false),
+    ] {
         server.parent["metadata"]["labels"][MANAGED_BY] = "Helm".into();
         let mut apply = |labels: &Value, size: u8| {
             let copy = json!({"metadata": {"name": "c", "labels": labels}});

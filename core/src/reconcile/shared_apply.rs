@@ -3,14 +3,16 @@
 //! ```text
 //! Applying ─┬─ an entry names a dropped API version ─► Probing ─► Repairing ─► Applying
 //!           ├─ invalid, and it would leave an empty map ────────► Repairing ─► Applying
-//!           └─ an invalid withdrawal ─► Abandoning ─► Warning
+//!           └─ an invalid withdrawal ─► Abandoning ─► Warning ─► Applying, for the other fields
 //! ```
 
 use super::caches::ChildRef;
 use super::failure::{ErrorClass, Failure};
 use super::io::Request;
 use super::machine::{Machine, Outcome, Procedure};
-use crate::operator::children::{ApplyRequest, PatchFormat, Purpose, Refusal, abandonment, emptying};
+use crate::operator::children::{
+    ApplyRequest, PatchFormat, Purpose, Refusal, abandonment, emptying, is_built_in_group,
+};
 use crate::operator::status::{MigrationStep, ParentMigration};
 use alloc::boxed::Box;
 use alloc::format;
@@ -29,7 +31,16 @@ pub(super) struct SharedApply {
     /// Each repair is tried once.
     has_migrated: bool,
     has_emptied: bool,
+    abandoned: Abandoned,
     state: State,
+}
+
+/// The fields that a withdrawal has given up.
+#[derive(Clone, Copy, PartialEq)]
+enum Abandoned {
+    Nothing,
+    Refused,
+    All,
 }
 
 enum State {
@@ -60,6 +71,7 @@ impl SharedApply {
             is_withdrawal: false,
             has_migrated: false,
             has_emptied: false,
+            abandoned: Abandoned::Nothing,
             state: State::Applying,
         };
         this.apply(machine);
@@ -103,7 +115,7 @@ impl SharedApply {
         if refusal == Refusal::DroppedVersion && !mem::replace(&mut self.has_migrated, true) {
             return Ok(self.migrate(machine, ParentMigration::new(&self.live, &self.manager)));
         }
-        // A webhook, a policy or a role may allow it later. The server's own validation does not change.
+        // A webhook, a policy or a role may allow it later.
         if !matches!(refusal, Refusal::Invalid(_)) {
             return Err(failure);
         }
@@ -111,16 +123,21 @@ impl SharedApply {
             self.has_emptied = true;
             return Ok(self.patch(machine, PatchFormat::Json, patch, State::Repairing));
         }
-        if !self.is_withdrawal {
+        let resource = machine.caches.resource(&self.id);
+        // The rule of a CRD may depend on other fields, so a parent that stays keeps trying.
+        if !self.is_withdrawal || !(is_built_in_group(&resource.group) || machine.is_leaving()) {
             return Err(failure);
         }
-        let kind = &machine.caches.resource(&self.id).kind;
+        let is_first = self.abandoned == Abandoned::Nothing;
+        self.abandoned = if is_first { Abandoned::Refused } else { Abandoned::All };
+        let patch = abandonment(&self.live, &self.manager, is_first.then_some(&refusal));
+        let kind = &resource.kind;
         let warning = format!(
-            "the shared fields of {kind} {} stay, because they cannot be removed: {}",
+            "shared fields of {kind} {} stay, because they cannot be removed: {}",
             self.id.key,
             failure.cause()
         );
-        Ok(self.patch(machine, PatchFormat::Merge, abandonment(&self.live, &self.manager), State::Abandoning(warning)))
+        Ok(self.patch(machine, PatchFormat::Merge, patch, State::Abandoning(warning)))
     }
 }
 
@@ -147,11 +164,21 @@ impl Procedure for SharedApply {
                     migration.probed(&probed);
                     self.migrate(machine, migration)
                 }
-                State::Abandoning(warning) => match ready!(machine.response()) {
-                    Err(failure) if !failure.is(ErrorClass::Rejected) => Err(failure)?,
-                    Ok(_) | Err(_) => machine.warn("FieldsAbandoned", warning.clone(), State::Warning),
-                },
-                State::Warning => return machine.response().map_ok(|_| self.live.take()),
+                State::Abandoning(warning) => {
+                    match ready!(machine.object()) {
+                        Ok(live) => self.live = live,
+                        Err(failure) if failure.is(ErrorClass::Rejected) => self.abandoned = Abandoned::All,
+                        Err(failure) => Err(failure)?,
+                    }
+                    machine.warn("FieldsAbandoned", warning.clone(), State::Warning)
+                }
+                State::Warning => {
+                    ready!(machine.response())?;
+                    if self.abandoned == Abandoned::All {
+                        return Poll::Ready(Ok(self.live.take()));
+                    }
+                    self.apply(machine)
+                }
             };
         }
     }

@@ -1,6 +1,7 @@
 //! The patches that end a field manager's part in a shared object, if the server refuses the apply for that.
 
-use super::fieldset::{ListKeys, is_apply_of, unstated};
+use super::fieldset::{ListKeys, is_apply_of, select, subtract, unstated};
+use super::refusal::Refusal;
 use super::step::guarded;
 use crate::operator::json::{is_empty, is_leaf, items, managed_fields, members, union};
 use alloc::format;
@@ -8,11 +9,25 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde_json::{Value, json};
 
-/// The merge patch that removes the entry of `manager`, and leaves its fields.
-pub(crate) fn abandonment(live: &Value, manager: &str) -> Value {
-    let others = Vec::from_iter(managed_fields(live).iter().filter(|entry| !is_apply_of(entry, manager)));
+/// The merge patch by which `manager` gives up the fields that `refusal` names, or else all, and leaves their values.
+pub(crate) fn abandonment(live: &Value, manager: &str, refusal: Option<&Refusal>) -> Value {
+    let mut entries = managed_fields(live).to_vec();
+    entries.retain_mut(|entry| {
+        if !is_apply_of(entry, manager) {
+            return true;
+        }
+        let owned = entry["fieldsV1"].clone();
+        for cause in refusal.map(Refusal::causes).unwrap_or_default() {
+            let path = Vec::from_iter(cause.members().iter().map(|name| format!("f:{name}")));
+            let mut enclosing = (1..=path.len()).rev().map(|length| select(&owned, &path[..length]));
+            subtract(&mut entry["fieldsV1"], &enclosing.find(|part| !part.is_null()).unwrap_or_default());
+        }
+        entry["fieldsV1"] != owned && !is_leaf(&entry["fieldsV1"])
+    });
     // The server ignores an empty list.
-    let entries = if others.is_empty() { json!([{}]) } else { json!(others) };
+    if entries.is_empty() {
+        entries.push(json!({}));
+    }
     guarded(json!({"metadata": {"managedFields": entries}}), live)
 }
 

@@ -124,7 +124,8 @@ fn impossible_withdrawal_warns_and_lets_the_parent_go() {
         move |pods| {
             let members = pods.only(|pod| pod.metadata().annotation("out").is_none()).manages_kind::<Pod>();
             let reconciler = members.reconcile(move |parent, cx| async move {
-                let deadline = pod(parent.key().name(), json!({"activeDeadlineSeconds": 600}));
+                let mut deadline = pod(parent.key().name(), json!({"activeDeadlineSeconds": 600}));
+                deadline["metadata"]["labels"] = json!({"limited": "yes"});
                 cx.apply_child(&parent, Child::new(deadline).shared()).await?;
                 Ok(End::complete())
             });
@@ -146,5 +147,6 @@ fn impossible_withdrawal_warns_and_lets_the_parent_go() {
             site.events(name)
         );
         assert!(!site.get("pods", name).to_string().contains("informer-shared-"));
+        assert!(site.get("pods", name)["metadata"]["labels"].is_null(), "the other fields are withdrawn");
     }
 }

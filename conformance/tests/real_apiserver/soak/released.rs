@@ -1,7 +1,7 @@
 //! A replica of the released example operator. It is not part of this test binary: `conformance/soak` builds it in place of
 //! that release's `operator.rs`.
 
-use example_operator::tasks::{Operator, Release};
+use example_operator::tasks::{Release, declare};
 use informer_tokio::prelude::*;
 use std::env;
 use std::process::ExitCode;
@@ -22,20 +22,21 @@ async fn main() -> ExitCode {
     // Without a node no Deployment becomes ready, so each App would keep its slot until the timeout.
     let mut release = Release::new(None);
     release.rollout = release.rollout.repair_timeout(Duration::from_secs(1));
+    let release = Arc::new(release);
+    let start = move |apps| declare(Controller::new(apps).field_manager("app-operator"), Arc::clone(&release)).start();
     let manager = match env::var("REPLICA_SHARDS") {
         Ok(shards) => {
             let mut manager = Manager::new(client, ManagerOptions::new()).unwrap();
-            let operator = Operator::with_release(manager.factory(), release);
             let sharding = Sharding::new("apps", shards.parse().unwrap()).identity(&identity);
             let spec = move || InformerSpec::new().namespace(&namespace);
-            manager.sharded(sharding, spec, move |apps, _| _ = Arc::clone(&operator).start(apps)).unwrap();
+            manager.sharded(sharding, spec, move |apps, _| _ = start(apps)).unwrap();
             manager
         }
         Err(_) => {
             let election = LeaderElection::new("app-operator").identity(&identity);
             let manager = Manager::new(client, ManagerOptions::new().leader_election(election)).unwrap();
             let apps = manager.factory().informer_with(InformerSpec::new().namespace(&namespace));
-            Operator::with_release(manager.factory(), release).start(apps);
+            start(apps);
             manager
         }
     };

@@ -15,10 +15,12 @@ const HISTORIES: &[History] = &[
     ("unbumped", new_image_without_a_new_revision_is_reported, RECONCILER),
 ];
 
-const TAKEOVERS: &[History] = &[
+const TAKEOVERS: &[History] = &[("alternating", releases_alternate_during_a_good_rollout, RECONCILER)];
+
+/// These need a release that lets a tenant's fault stop a rollout, and does not report `RolloutBlocked`.
+const TAKEOVERS_WITH_2AA2B9C: &[History] = &[
     ("left-typo", previous_release_has_left_a_tenant_in_the_slot, RECONCILER),
     ("left-secret", previous_release_has_left_a_relapse_without_a_secret, RECONCILER),
-    ("alternating", releases_alternate_during_a_good_rollout, RECONCILER),
     ("stopped", previous_release_keeps_a_broken_one_stopped_and_rolls_it_back, RECONCILER),
 ];
 
@@ -36,6 +38,12 @@ fn good_release_gets_past_careless_tenants() {
 #[ignore = "needs a live cluster, and INFORMER_RELEASED from conformance/released"]
 fn previous_release_and_this_one_take_over_from_each_other() {
     run_side_by_side(TAKEOVERS);
+}
+
+#[test]
+#[ignore = "needs a live cluster, and INFORMER_RELEASED from `conformance/released 2aa2b9c`"]
+fn release_2aa2b9c_and_this_one_take_over_stopped_rollouts() {
+    run_side_by_side(TAKEOVERS_WITH_2AA2B9C);
 }
 
 /// No test outlasts its repair timeout.

@@ -151,6 +151,37 @@ mod live {
 
     #[test]
     #[ignore = "needs a live cluster"]
+    fn reconcile_that_reads_a_late_informer_before_its_list_prunes_nothing() {
+        let site = Site::live("others-late");
+        put(&site, config_map("input", ""));
+        let running = site.run(&operator(&site));
+        site.create("db", json!({"config": "output"}));
+        site.await_ready("db", "True Ready");
+        running.stop().unwrap();
+        let output = site.get("configmaps", "output");
+        site.edit("db", json!({"edited": true}));
+
+        static FACTORY: Mutex<Option<Factory>> = Mutex::new(None);
+        let operator = site.operator().setup(|manager| {
+            *FACTORY.lock().unwrap() = Some(manager.factory().clone());
+            Ok(())
+        });
+        let _running = site.run(&operator.controller(|dbs| {
+            declare(dbs).reconcile(|db, cx| async move {
+                let spec = InformerSpec::<DynamicObject>::of(ConfigMap::resource()).namespace(db.key().namespace());
+                let maps = FACTORY.lock().unwrap().as_ref().unwrap().informer_with(spec).lister();
+                if maps.get(&Key::new(db.key().namespace(), "input")).is_some() {
+                    cx.apply_child(&db, config_map("output", "ours")).await?;
+                }
+                Ok(End::complete())
+            })
+        }));
+        site.await_ready("db", "True Ready");
+        assert_eq!(site.get("configmaps", "output"), output);
+    }
+
+    #[test]
+    #[ignore = "needs a live cluster"]
     fn controllers_of_two_kinds_share_one_cache_of_their_children() {
         let site = Site::live("others-two");
         put(&site, config_map("theirs", ""));

@@ -173,13 +173,13 @@ impl InformerRegistry {
         if self.is_stopping() {
             return Err(Error::Stopped);
         }
-        let mut expects_running = false;
+        let mut is_late = false;
         // A start sets its flag under this lock too, so a driver never misses a demand.
         while let Some(Member { status, .. }) = informers.get::<T>(&scope)
             && !status.stopped.load(Ordering::Acquire)
             && !status.demand.lock().include(&demand, status.started.load(Ordering::Acquire))
         {
-            expects_running |= status.demand.lock().would_share_unfiltered(&demand);
+            is_late |= status.demand.lock().would_share_unfiltered(&demand);
             scope.instance += 1;
         }
         // Replace an informer whose driver died. Its handles report that it has stopped, and its leases no longer count.
@@ -190,6 +190,7 @@ impl InformerRegistry {
             let mut spec = unused_spec.take().expect("the closure runs at most once");
             let mut status = Status::new(&subject, spec.config.fed);
             status.is_auxiliary = spec.is_auxiliary;
+            status.is_late = is_late;
             status.demand = Mutex::new(demand);
             let status = Arc::new(status);
             let inner =
@@ -212,7 +213,8 @@ impl InformerRegistry {
         let handle = member.handle.downcast_ref::<InformerHandle<T>>().expect("the registry keeps types apart").clone();
         drop(members);
         drop(dead);
-        if expects_running {
+        if is_late {
+            handle.0.fail_early_readers();
             self.start_now(&handle.0.status);
         }
         duplicates.into_iter().for_each(drop_catching_panic);

@@ -37,7 +37,8 @@ pub(crate) trait AnyCache: Send + Sync {
     fn has_version(&self, key: &Key, version: &Version) -> bool;
     /// The version of each object, followed by those of the objects that do not decode.
     fn versions(&self) -> Vec<(String, String)>;
-    /// Fails every reconcile that reads the cache while it [is skipped](super::freshness::Freshness::is_skipped).
+    /// Fails every reconcile that reads the cache while it [is skipped](super::freshness::Freshness::is_skipped), or
+    /// [is late](Status::is_late) and has not synced.
     fn fail_early_readers(&self);
 }
 
@@ -173,7 +174,8 @@ impl<T: Send + Sync + 'static> AnyCache for Inner<T> {
     fn fail_early_readers(&self) {
         let status = Arc::clone(&self.status);
         self.store.on_every_read(Box::new(move || {
-            if status.freshness.is_skipped()
+            let is_filling = status.is_late && !status.synced.load(Ordering::Acquire);
+            if (status.freshness.is_skipped() || is_filling)
                 && let Some(scope) = current_scope()
             {
                 scope.read_too_early(&status.subject);

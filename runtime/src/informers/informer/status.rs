@@ -21,6 +21,8 @@ pub(crate) struct Status {
     /// It reads from a custom source, and not from the API server.
     pub(crate) has_custom_source: AtomicBool,
     pub(crate) demand: Mutex<Demand>,
+    /// Its user has requested a type and scope that were running, and so may take it for synced.
+    pub(crate) is_late: bool,
     pub(crate) started: AtomicBool,
     pub(crate) synced: AtomicBool,
     pub(crate) stopped: AtomicBool,
@@ -104,6 +106,7 @@ impl Status {
             is_auxiliary: false,
             has_custom_source: AtomicBool::new(false),
             demand: Mutex::new(Demand::All),
+            is_late: false,
             started: AtomicBool::new(false),
             synced: AtomicBool::new(false),
             stopped: AtomicBool::new(false),

@@ -8,7 +8,6 @@ use super::marks::CopiedMark;
 use super::note::NOTE_PREFIX;
 use super::parent::Parent;
 use super::release::Released;
-use super::retention::is_workload;
 use crate::object::{Key, Resource};
 use crate::operator::json::{hash, items, members, normalize, normalize_numbers, remove, text};
 use crate::selector::LabelSelector;
@@ -72,7 +71,6 @@ pub(super) struct Copies {
     /// With the released fields, and without the marker.
     pub(super) body: Value,
     pub(super) marker_hash: u64,
-    pub(super) is_workload: bool,
 }
 
 /// The annotations that are written with a child, but are neither hashed nor compared.
@@ -123,12 +121,7 @@ impl Desired {
         };
         let with_copies = (!marks.is_empty()).then(|| body.clone());
         desired.fingerprint = desired.set_contents(body, parent)?;
-        desired.copies = with_copies.map(|body| Copies {
-            marks,
-            body,
-            marker_hash: desired.hash(),
-            is_workload: is_workload(resource),
-        });
+        desired.copies = with_copies.map(|body| Copies { marks, body, marker_hash: desired.hash() });
         Ok((desired, resource))
     }
 

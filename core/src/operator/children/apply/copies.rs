@@ -16,9 +16,10 @@ impl Desired {
     /// Leaves out the copied marks that `live` lacks. It is null for a new child.
     pub(super) fn match_copies(&mut self, parent: &Parent, live: &Value) {
         let live = if self.options.create_only { &Value::Null } else { live };
-        // A workload gets a harmless label with its next change. The write would raise a Deployment's generation, and the
-        // controller of a custom resource may pass the label on to its Pods.
-        if !live.is_null() && self.copies.as_ref().is_some_and(|copies| copies.is_workload) {
+        // A stored child gets a harmless label with its next change, because a Pod template may have its labels or its
+        // `resourceVersion`. A Service gets it at once, because monitors select by it.
+        let is_service = self.body["apiVersion"] == "v1" && self.body["kind"] == "Service";
+        if self.copies.is_some() && !live.is_null() && !is_service {
             let mut unchanged = self.clone();
             unchanged.match_some(parent, live, |_| true);
             if content_hash(live) == Some(unchanged.hash()) {

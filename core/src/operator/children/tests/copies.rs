@@ -137,6 +137,7 @@ fn label_of_helm_is_added_to_a_stored_child_only_where_that_restarts_nothing() {
     for (mut server, is_added_at_once) in [
         (server("", "services", "Service"), true),
         (sets(), false),
+        (server("", "configmaps", "ConfigMap"), false),
         (server("example.com", "clusters", "Cluster"), false),
     ] {
         server.parent["metadata"]["labels"][MANAGED_BY] = "Helm".into();

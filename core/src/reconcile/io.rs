@@ -103,6 +103,8 @@ pub enum Limitation {
     DroppedFields,
     /// Another manager owns the `Ready` of a parent.
     ForeignReady,
+    /// That manager may also be a backup tool.
+    UnclearReady,
     /// A release changes workloads, and has the revision of its predecessor.
     UnchangedRevision,
     /// The server refuses the migration of `managedFields`.

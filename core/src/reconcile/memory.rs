@@ -59,6 +59,11 @@ pub(super) enum ReadyOwner {
         statement: u64,
         since: Option<u64>,
     },
+    /// Another manager has written it, with the generation `observed`. It may be a copy of ours.
+    Unclear {
+        observed: Option<i64>,
+        outdated_since: Option<Time>,
+    },
     Foreign,
 }
 

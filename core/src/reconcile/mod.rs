@@ -56,7 +56,7 @@ pub use caches::ClaimCache;
 pub use caches::{Cached, Caches, ChildCache, ChildContent, ChildRef, ChildState, FleetCache, KeyAndObject, Unwanted};
 pub use conclude::Conclude;
 pub use failure::{DriverError, ErrorClass, Failure};
-pub use foreign::has_foreign_ready;
+pub use foreign::{has_foreign_ready, has_own_status};
 pub use inputs::input_version;
 pub use io::{ChildEffect, Limitation, Notice, Request, Response, decode_masked, dynamic};
 pub use machine::{Inputs, Machine, Procedure, Step, Traffic};

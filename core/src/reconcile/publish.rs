@@ -181,7 +181,8 @@ fn second_installation(machine: &mut Machine<'_>) -> Option<Condition> {
 }
 
 fn shows_ready(machine: &Machine<'_>) -> bool {
-    machine.rules.writes_ready() && machine.memory.ready != ReadyOwner::Foreign && !machine.run.is_excluded
+    let is_left = matches!(machine.memory.ready, ReadyOwner::Foreign | ReadyOwner::Unclear { .. });
+    machine.rules.writes_ready() && !is_left && !machine.run.is_excluded
 }
 
 /// Keeps the stored message in `ready` if only a child's progress has changed, and schedules the run that writes it.

@@ -7,7 +7,7 @@
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
-use super::foreign::{is_restored, ready_owner, ready_since, statement};
+use super::foreign::{leaves_ready, ready_since, statement};
 use super::io::{Limitation, Notice, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::memory::{ReadyOwner, StatusRecord};
@@ -16,7 +16,7 @@ use crate::object::{Uid, Version};
 use crate::operator::children::{PatchFormat, Refusal, Rival};
 use crate::operator::json::text;
 use crate::operator::plan::stored_version;
-use crate::operator::ready_notes::{ReadyNotes, condition};
+use crate::operator::ready_notes::ReadyNotes;
 use crate::operator::status::{DroppedFields, MigrationStep, ParentMigration, StatedFields, StatusDigest, StatusFight};
 use crate::operator::status::{StatusSource, StatusStep, StatusTurn, StatusUpdate, StatusWrite};
 use crate::wire::rfc3339;
@@ -87,7 +87,8 @@ impl WriteStatus {
         let is_unchanged = |last: &StatusRecord| {
             last.version == *stored_version(version.as_str()) && last.lists == machine.caches.parent_lists()
         };
-        if !may_be_stale && last.is_some_and(is_unchanged) {
+        let awaits_owner = matches!(machine.memory.ready, ReadyOwner::Unclear { outdated_since: Some(_), .. });
+        if !may_be_stale && !awaits_owner && last.is_some_and(is_unchanged) {
             return Ok(None);
         }
 
@@ -143,28 +144,10 @@ impl WriteStatus {
 
     /// Takes `Ready` out of the write if `live` shows that it is another operator's.
     fn yield_foreign_ready(&mut self, machine: &mut Machine<'_>) {
-        let Some(next) = self.yielding_statement(machine) else { return };
-        let (last, since) = match machine.memory.ready {
-            ReadyOwner::Ours { statement, since } => (statement, since),
-            ReadyOwner::Unknown | ReadyOwner::Foreign => (next, None),
-        };
-        // The operator of the other parents may not have seen this one yet.
-        let is_reserved = machine.caches.has_foreign_parents() && condition(&self.live, "Ready").is_null();
-        let owner = ready_owner(&self.live, &machine.parent.manager, [last, next]);
-        // Unlike an operator, a backup tool does not write it back again and again.
-        let is_defended = machine.memory.ready == ReadyOwner::Foreign
-            || machine.memory.status_fight.flagged(machine.clocks.now).is_some();
-        let owner = owner.filter(|owner| is_defended || !is_restored(&self.live, owner, [last, next], since));
-        let Some(owner) = owner.or(is_reserved.then_some("another operator")) else { return };
-        let message = format!(
-            "{} {}: its condition Ready belongs to {owner:?}, so it stays, new objects get none, and failures are Events. If the kind is \
-             yours, pass it to Operator::crd; otherwise call condition_type or without_status. This is reported once",
-            machine.rules.parents, machine.parent.key
-        );
-        machine.notify(Notice::Limited(Limitation::ForeignReady, message));
-        machine.memory.ready = ReadyOwner::Foreign;
-        self.write.leave("Ready");
-        self.write.leave(&ReadyNotes::condition_type("Ready"));
+        if self.yielding_statement(machine).is_some_and(|next| leaves_ready(machine, &self.live, next)) {
+            self.write.leave("Ready");
+            self.write.leave(&ReadyNotes::condition_type("Ready"));
+        }
     }
 
     /// What the write says in a `Ready` that it would leave to another operator.

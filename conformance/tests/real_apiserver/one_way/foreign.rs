@@ -79,14 +79,25 @@ mod live {
             site.cluster.patch("dbs", &site.key(name), &json!({"status": status})).unwrap();
         }
 
+        // Nothing shows that this one is a copy.
+        site.create("lookalike-failing", json!({}));
+        let mut status = backups[0].clone();
+        status["conditions"][0]["lastTransitionTime"] =
+            site.get("dbs", "lookalike-failing")["metadata"]["creationTimestamp"].take();
+        site.cluster.patch("dbs", &site.key("lookalike-failing"), &json!({"status": status})).unwrap();
+
         let operator = Operator::new("db-operator", "1").namespaces([&site.namespace]).controller(declare);
         let _running = site.run(&operator.options(|it| it.leader_election(LeaderElection::new("restored-ready"))));
         site.await_ready("now-failing", "False ReconcileFailed");
         site.await_ready("recovered", "True Ready");
         site.edit("same", json!({"size": 2}));
         site.await_ready("same", "True Ready");
+        until("the Event", || !site.events("lookalike-failing").is_empty());
+        assert_eq!(site.get("dbs", "lookalike-failing")["status"], status);
         site.create("new", json!({}));
         site.await_ready("new", "True Ready");
+        site.edit("lookalike-failing", json!({"size": 2}));
+        site.await_ready("lookalike-failing", "False ReconcileFailed");
     }
 
     #[test]

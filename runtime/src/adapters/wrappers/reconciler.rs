@@ -86,8 +86,10 @@ macro_rules! __reconciler {
             /// The `Ready` and `observedGeneration` of a built-in kind stay as they are. So do those of a custom kind that
             /// [`Operator::crd`](crate::Operator::crd) does not declare, while another field manager owns the parent's `Ready`. Once that
             /// was seen, new parents get none either. A failure is
-            /// then the warning Event `ReconcileFailed`, and `cx.report` still works. A `Ready` that a backup tool has restored stays
-            /// yours: that is one with an `observedGeneration` which says what yours does, or is not true and older than its object.
+            /// then the warning Event `ReconcileFailed`, and `cx.report` still works.
+            ///
+            /// A restored `Ready` is yours if it is older than its object, and reads like one of this controller's. If it could be
+            /// yours or another operator's, it stays until nobody has updated it for 10 s after an edit, and new parents get theirs.
             ///
             /// A change of the status runs the reconciler again. After 100 such runs in a row that have each changed it again, or 20 if a
             /// field gets a time near the current one or a condition's message has six digits, the next waits for 100 ms.

@@ -13,7 +13,7 @@ use crate::reconcile::session::Session;
 use crate::sync::Arc;
 use informer_core::__private::decode::{Misfits, approximate_parent, decode_parent};
 use informer_core::__private::reconcile::{
-    Begin, Begun, Cached, Conclude, Function, WriteReport, dynamic, has_foreign_ready,
+    Begin, Begun, Cached, Conclude, Function, WriteReport, dynamic, has_foreign_ready, has_own_status,
 };
 use informer_core::controller::{End, Outcome, Overdue, ReconcileError, Verdict};
 use informer_core::store::Lookup;
@@ -149,9 +149,12 @@ fn fail_undecodable(
         let get = Verbs::new(resource.clone(), "").get::<DynamicObject>(scope.run.key.borrowed(), None)?;
         let parent = Arc::new(dynamic(&client.send_request(get.undecoded()).await?, &resource).map_err(Error::from)?);
         if let Some(test) = test {
-            let is_member = test(&parent).unwrap_or(state.rules.policy.owns_condition);
+            let stored = parent.to_json().map_err(Error::from)?;
+            // A former member cannot be released until it decodes.
+            let is_member =
+                has_own_status(&stored, state.manager()) || test(&parent).unwrap_or(state.rules.policy.owns_condition);
             // The value that does not fit may be the one that assigns the parent to another installation.
-            if !is_member || has_foreign_ready(&parent.to_json().map_err(Error::from)?, state.manager()) {
+            if !is_member || has_foreign_ready(&stored, state.manager()) {
                 return Ok(Outcome::done());
             }
         }

@@ -102,7 +102,8 @@ fn selector_beside_a_finalizer_is_warned_about() {
 fn undecodable_spec_shows_only_on_a_member() {
     let site = Site::live("undecodable-members");
     let operator = site.operator().controller(|dbs: Controller<StrictDb>| {
-        dbs.only(|db| db.key().name() != "outsider").reconcile(|_, _| async { Ok(End::complete()) })
+        dbs.only(|db| db.key().name() != "outsider" && db.metadata().annotation("out").is_none())
+            .reconcile(|_, _| async { Ok(End::complete()) })
     });
     site.run(&operator).stop().unwrap();
     for name in ["outsider", "claimed", "member"] {
@@ -115,4 +116,10 @@ fn undecodable_spec_shows_only_on_a_member() {
     site.cluster.wait_idle(running.factory()).unwrap();
     assert_eq!(["outsider", "claimed"].map(|name| condition(&site.get("dbs", name), "Ready")), [Value::Null, theirs]);
     assert_eq!([site.events("outsider"), site.events("claimed")].concat(), [""; 0]);
+
+    site.edit("member", json!({"size": 1}));
+    site.await_ready("member", "True Ready");
+    let leaving = json!({"metadata": {"annotations": {"out": ""}}, "spec": {"size": 1_000}});
+    site.cluster.patch("dbs", &site.key("member"), &leaving).unwrap();
+    site.await_ready("member", "cannot decode this object: spec.size");
 }

@@ -11,7 +11,7 @@ use super::failure::{ErrorClass, Failure};
 use super::io::Request;
 use super::machine::{Machine, Outcome, Procedure};
 use crate::operator::children::{
-    ApplyRequest, PatchFormat, Purpose, Refusal, abandonment, emptying, is_built_in_group,
+    ApplyRequest, PatchFormat, Purpose, Refusal, abandonment, emptying, is_built_in_group, refuses_own_field,
 };
 use crate::operator::status::{MigrationStep, ParentMigration};
 use alloc::boxed::Box;
@@ -125,7 +125,8 @@ impl SharedApply {
         }
         let resource = machine.caches.resource(&self.id);
         // The rule of a CRD may depend on other fields, so a parent that stays keeps trying.
-        if !self.is_withdrawal || !(is_built_in_group(&resource.group) || machine.is_leaving()) {
+        let is_final = is_built_in_group(&resource.group) || machine.is_leaving();
+        if !self.is_withdrawal || !is_final || !refuses_own_field(&self.live, &self.manager, &refusal) {
             return Err(failure);
         }
         let is_first = self.abandoned == Abandoned::Nothing;

@@ -9,6 +9,23 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde_json::{Value, json};
 
+/// True if `refusal` is about a field of `manager`, or one that contains it. Any other only depends on those, as a mount does on
+/// its volume, and may still change.
+pub(crate) fn refuses_own_field(live: &Value, manager: &str, refusal: &Refusal) -> bool {
+    let owned = union(managed_fields(live).iter().filter(|entry| is_apply_of(entry, manager)));
+    refusal.causes().iter().any(|cause| has_path(&owned, &cause.members()))
+}
+
+/// `names` leave out the items of lists.
+fn has_path(set: &Value, names: &[&str]) -> bool {
+    let Some((name, rest)) = names.split_first() else { return true };
+    is_leaf(set)
+        || members(set).any(|(step, below)| match step.strip_prefix("f:") {
+            Some(member) => member == *name && has_path(below, rest),
+            None => step != "." && has_path(below, names),
+        })
+}
+
 /// The merge patch by which `manager` gives up the fields that `refusal` names, or else all, and leaves their values.
 pub(crate) fn abandonment(live: &Value, manager: &str, refusal: Option<&Refusal>) -> Value {
     let mut entries = managed_fields(live).to_vec();

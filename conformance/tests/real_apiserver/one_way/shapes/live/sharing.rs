@@ -142,3 +142,26 @@ fn fields_on_the_parent_need_no_finalizer_and_random_ones_stop() {
     site.edit("a", json!({"out": true}));
     until("the withdrawal", || site.get("dbs", "a")["spec"] == json!({"size": 1, "out": true}));
 }
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn volume_is_withdrawn_once_the_mount_of_another_parent_is_gone() {
+    let site = Site::live("sharing-order");
+    site.put(placed(deployment("web", "none"), &site.namespace));
+    let original = site.get("deployments", "web")["spec"].take();
+    let _running = site.run(&operator(&site));
+    for (name, pod) in [
+        ("volume", json!({"volumes": [{"name": "v", "emptyDir": {}}]})),
+        ("mount", json!({"containers": [{"name": "db", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}]})),
+    ] {
+        let spec = json!({"template": {"spec": pod}});
+        let fields = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": spec});
+        site.create(name, json!({"share": [fields]}));
+        site.await_ready(name, "True Ready");
+    }
+    site.cluster.delete("dbs", &site.key("volume")).unwrap();
+    site.await_ready("volume", "volumeMounts");
+    site.cluster.delete("dbs", &site.key("mount")).unwrap();
+    until("both deletions", || site.list("dbs").is_empty());
+    assert_eq!(site.get("deployments", "web")["spec"], original);
+}

@@ -14,8 +14,7 @@ const NEAR_SECONDS: u64 = 300;
 /// A Unix time can count seconds, milliseconds, microseconds or nanoseconds.
 const UNITS_PER_SECOND: [f64; 4] = [1.0, 1e3, 1e6, 1e9];
 
-/// Describes one part of the status that differs between two states of a parent, by preference a time. `now` is in Unix
-/// seconds.
+/// Describes one part of the status that differs between two states of a parent. `now` is in Unix seconds.
 pub(super) fn status_change(before: &Value, after: &Value, now: u64) -> StatusChange {
     let mut changes = Vec::new();
     for new in items(&after["status"]["conditions"]) {
@@ -27,24 +26,26 @@ pub(super) fn status_change(before: &Value, after: &Value, now: u64) -> StatusCh
                 .push(StatusChange { field: format!("the message or state of the condition {type_}"), may_be_clock });
         }
     }
-    for (name, new) in members(&after["status"]) {
-        let old = &before["status"][name];
-        if name != "conditions" && old != new {
-            changes.push(StatusChange { field: format!("status.{name}"), may_be_clock: has_new_time(old, new, now) });
-        }
-    }
+    let changed =
+        members(&after["status"]).filter(|(name, new)| *name != "conditions" && before["status"][name] != **new);
+    let fields = changed.map(|(name, new)| StatusChange {
+        field: format!("status.{name}"),
+        may_be_clock: changes_only_times(&before["status"][name], new, now),
+    });
+    // A step that also records its time is progress.
+    changes.extend(fields.min_by_key(|change| change.may_be_clock));
     let change = changes.into_iter().max_by_key(|change| change.may_be_clock);
     change.unwrap_or_else(|| StatusChange { field: "the status".into(), may_be_clock: false })
 }
 
-/// True if a changed value in `new` is a time near `now`.
-fn has_new_time(old: &Value, new: &Value, now: u64) -> bool {
+/// True if each changed value in `new` is a time near `now`.
+fn changes_only_times(old: &Value, new: &Value, now: u64) -> bool {
     let is_near = |seconds: u64| seconds.abs_diff(now) <= NEAR_SECONDS;
     let is_unix_time = |number: f64| UNITS_PER_SECOND.iter().any(|units| is_near((number / units) as u64));
     match new {
-        _ if old == new => false,
-        Value::Object(members) => members.iter().any(|(name, new)| has_new_time(&old[name], new, now)),
-        Value::Array(items) => items.iter().enumerate().any(|(index, new)| has_new_time(&old[index], new, now)),
+        _ if old == new => true,
+        Value::Object(members) => members.iter().all(|(name, new)| changes_only_times(&old[name], new, now)),
+        Value::Array(items) => items.iter().enumerate().all(|(index, new)| changes_only_times(&old[index], new, now)),
         Value::Number(number) => number.as_f64().is_some_and(is_unix_time),
         Value::String(text) => {
             let mut numbers = text.split(|it: char| !it.is_ascii_digit()).filter_map(|digits| digits.parse().ok());
@@ -78,6 +79,7 @@ mod tests {
             (json!("binlog.000123:45678901"), false),
             (json!("2025-01-02T03:04:05Z"), false),
             (json!({"started": now, "offset": 123_456}), false),
+            (json!({"started": now + 1, "offset": 123_456}), false),
             (json!({"started": now + 1}), true),
             (json!([now * 1_000]), true),
             (json!(format!("{now}.123")), true),

@@ -51,6 +51,14 @@ fn crds_are_printed_although_the_setup_or_a_declaration_needs_the_pod() {
     let working = base.clone().controller(|dbs: Controller<Db>| dbs.reconcile(complete));
     assert_eq!(default(working), json!({"observedGeneration": 0}));
     assert_eq!(default(base.controller(|_: Controller<Db>| panic!("POD_NAME is not set"))), Value::Null);
+
+    static NAME: OnceLock<&str> = OnceLock::new();
+    let dependent = Operator::new("db-operator", "1").crd(lax_crd()).setup(|_| {
+        NAME.get_or_init(|| "dbs");
+        Ok(())
+    });
+    let dependent = dependent.controller(|dbs: Controller<Db>| dbs.named(NAME.get().unwrap()).reconcile(complete));
+    assert_eq!(default(dependent), json!({"observedGeneration": 0}));
 }
 
 #[test]

@@ -166,6 +166,7 @@ macro_rules! operator {
             /// Calls `setup` with each new manager, to add [tasks](Manager::add_task), checks or other controllers.
             ///
             /// The commands `manifests`, `check` and `plan` call it too, and run no task. So open ports and connections in a task.
+            /// `crds` calls it only if a controller's declaration fails without it.
             pub fn setup(mut self, setup: impl Fn(&mut Manager) -> Result<(), ManagerError> + Send + Sync + 'static) -> Self {
                 self.setups.push(Arc::new(move |manager, placement| {
                     if placement.skips_setup { Ok(()) } else { setup(manager) }

@@ -91,8 +91,8 @@ macro_rules! __reconciler {
             /// A restored `Ready` is yours if it is older than its object, and reads like one of this controller's. If it could be
             /// yours or another operator's, it stays until nobody has updated it for 10 s after an edit, and new parents get theirs.
             ///
-            /// A change of the status runs the reconciler again. After 100 such runs in a row that have each changed it again, or 20 if a
-            /// field gets a time near the current one or a condition's message has six digits, the next waits for 100 ms.
+            /// A change of the status runs the reconciler again. After 100 such runs in a row that have each changed it again, or 20 if
+            /// only times near the current one change or a condition's message has six digits, the next waits for 100 ms.
             /// That doubles up to a minute, or up to a longer `requeue_after`, and a warning names the field.
             ///
             /// Values of four bytes or more in a Secret that is fetched, parsed as a child, or the parent are removed from errors, conditions,

@@ -81,13 +81,11 @@ pub fn crds<O: AnyOperator>(operator: &O) -> Result<String, BoxError> {
     if definitions.is_empty() {
         return Err("this operator has no CRD; pass it to Operator::crd".into());
     }
-    operator.program().skips_setup = true;
-    let declared = guard::call(|| -> Result<Vec<Value>, BoxError> {
-        let mut manager = declare(&mut operator, UNKNOWN_NAMESPACE)?;
-        Ok(operator.program().definitions_for(manager.parts().0)?)
-    });
-    match declared.unwrap_or_else(|panic| Err(panic.into())) {
-        Ok(with_defaults) => definitions = with_defaults,
+    let mut without_setup = operator.clone();
+    without_setup.program().skips_setup = true;
+    // The setup runs only if a declaration depends on it.
+    match with_defaults(without_setup).or_else(|_| with_defaults(operator.clone())) {
+        Ok(completed) => definitions = completed,
         // A declaration may need something that only the operator's Pod has.
         Err(error) => writeln!(
             std::io::stderr(),
@@ -95,6 +93,14 @@ pub fn crds<O: AnyOperator>(operator: &O) -> Result<String, BoxError> {
         )?,
     }
     Ok(yaml::documents(&operator.program().marked(definitions))?)
+}
+
+/// The CRDs with the default statuses, which depend on the declarations.
+fn with_defaults<O: AnyOperator>(mut operator: O) -> Result<Vec<Value>, BoxError> {
+    guard::call(|| {
+        let mut manager = declare(&mut operator, UNKNOWN_NAMESPACE)?;
+        Ok(operator.program().definitions_for(manager.parts().0)?)
+    })?
 }
 
 fn declare<O: AnyOperator>(operator: &mut O, namespace: &str) -> Result<O::Manager, BoxError> {

@@ -133,11 +133,11 @@ pub(super) fn leaves_ready(machine: &mut Machine<'_>, live: &Value, next: u64) -
     true
 }
 
-/// True if the controller `manager` has given the `Ready` of `parent` its generation.
+/// True if the controller `manager` has given the `Ready` of `parent` its generation or its reason.
 fn is_maintained(parent: &Value, manager: &str) -> bool {
     let ours = managed_fields(parent).iter().filter(|entry| entry["manager"] == status_manager(manager));
-    ours.map(|entry| &entry["fieldsV1"]["f:status"]["f:conditions"][READY_ITEM])
-        .any(|set| !set["f:observedGeneration"].is_null())
+    let mut owned = ours.map(|entry| &entry["fieldsV1"]["f:status"]["f:conditions"][READY_ITEM]);
+    owned.any(|set| !set["f:observedGeneration"].is_null() || !set["f:reason"].is_null())
 }
 
 /// An operator follows the edits of a parent, and a backup tool does not.

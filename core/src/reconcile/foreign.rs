@@ -71,14 +71,17 @@ impl Origin {
         let says_the_same = statement(stored) == success || ours.contains(&statement(stored));
         let created = rfc3339_seconds(text(&parent["metadata"]["creationTimestamp"]));
         let is_copy = ready_since(parent).is_some_and(|since| Some(since) < created.max(own_since));
+        let is_outdated = stored["observedGeneration"] != parent["metadata"]["generation"];
+        let is_unready = stored["status"] != "True";
         match is_copy {
             // The library writes it in each condition.
             _ if stored["observedGeneration"].is_null() => Origin::Foreign,
             true if says_the_same || LIBRARY_REASONS.contains(&text(&stored["reason"])) => Origin::Restored,
             // `End::waiting` can give ours any reason.
-            true if stored["status"] != "True" => Origin::Unclear,
+            true if is_unready => Origin::Unclear,
             // The name shows another operator that uses this library.
-            false if says_the_same && !owner.ends_with(&status_manager("")) => Origin::Unclear,
+            false if owner.ends_with(&status_manager("")) => Origin::Foreign,
+            false if says_the_same || (is_unready && is_outdated) => Origin::Unclear,
             true | false => Origin::Foreign,
         }
     }
@@ -182,9 +185,13 @@ mod tests {
             let ready = json!({
                 "type": "Ready", "status": status, "reason": reason, "lastTransitionTime": since, "observedGeneration": 1,
             });
-            let parent = json!({"metadata": {"creationTimestamp": created}, "status": {"conditions": [ready]}});
+            let parent =
+                json!({"metadata": {"creationTimestamp": created, "generation": 1}, "status": {"conditions": [ready]}});
             assert_eq!(Origin::of(&parent, owner, [0; 2], own_since), expected, "{owner}: {parent}");
         }
+        let waiting = json!({"type": "Ready", "status": "False", "reason": "NoBucket", "observedGeneration": 1});
+        let edited = json!({"metadata": {"generation": 2}, "status": {"conditions": [waiting]}});
+        assert_eq!(Origin::of(&edited, "either", [0; 2], None), Origin::Unclear);
     }
 
     #[test]

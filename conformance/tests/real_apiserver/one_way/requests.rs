@@ -114,7 +114,7 @@ fn parent_that_was_interrupted_after_its_first_child_needs_no_slot(site: &Site) 
     until("the StatefulSet", || !site.get("statefulsets", "a").is_null());
     running.stop().unwrap();
     site.cluster.clear_faults();
-    assert_eq!(site.get("dbs", "a")["status"], json!({"observedGeneration": 0}));
+    assert_eq!(site.get("dbs", "a")["status"], Value::Null);
     assert!(site.get("services", "a").is_null());
 
     let _running = site.run(&operator(site));

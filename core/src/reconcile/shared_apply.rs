@@ -3,7 +3,7 @@
 //! ```text
 //! Applying ─┬─ an entry names a dropped API version ─► Probing ─► Repairing ─► Applying
 //!           ├─ invalid, and it would leave an empty map ────────► Repairing ─► Applying
-//!           └─ an invalid withdrawal ─► Abandoning ─► Warning ─► Applying, for the other fields
+//!           └─ an impossible removal ─► Abandoning ─► Warning ─► Applying, for the other fields
 //! ```
 
 use super::caches::ChildRef;
@@ -12,14 +12,19 @@ use super::io::Request;
 use super::machine::{Machine, Outcome, Procedure};
 use crate::operator::children::{
     ApplyRequest, PatchFormat, Purpose, Refusal, abandonment, emptying, is_built_in_group, refuses_own_field,
+    refuses_stated_field,
 };
 use crate::operator::status::{MigrationStep, ParentMigration};
+use crate::time::Duration;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use core::mem;
 use core::task::{Poll, ready};
 use serde_json::{Value, json};
+
+/// How long a leaving parent retries a withdrawal that the rule of a CRD refuses. The rule may depend on other fields.
+const RULE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Its result is the object as it was last seen.
 pub(super) struct SharedApply {
@@ -110,6 +115,17 @@ impl SharedApply {
         }
     }
 
+    /// True if the server's validation refuses the removal of our fields, and a retry would not help.
+    fn may_abandon(&self, machine: &Machine<'_>, refusal: &Refusal) -> bool {
+        let has_retried =
+            machine.memory.failing_since.is_some_and(|since| machine.clocks.now.since(since) >= RULE_TIMEOUT);
+        let is_final =
+            is_built_in_group(&machine.caches.resource(&self.id).group) || (machine.is_leaving() && has_retried);
+        let is_about_removal =
+            self.is_withdrawal || (self.abandoned == Abandoned::Nothing && !refuses_stated_field(&self.body, refusal));
+        is_final && is_about_removal && refuses_own_field(&self.live, &self.manager, refusal)
+    }
+
     fn refused(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
         let refusal = failure.refusal();
         if refusal == Refusal::DroppedVersion && !mem::replace(&mut self.has_migrated, true) {
@@ -123,16 +139,13 @@ impl SharedApply {
             self.has_emptied = true;
             return Ok(self.patch(machine, PatchFormat::Json, patch, State::Repairing));
         }
-        let resource = machine.caches.resource(&self.id);
-        // The rule of a CRD may depend on other fields, so a parent that stays keeps trying.
-        let is_final = is_built_in_group(&resource.group) || machine.is_leaving();
-        if !self.is_withdrawal || !is_final || !refuses_own_field(&self.live, &self.manager, &refusal) {
+        if !self.may_abandon(machine, &refusal) {
             return Err(failure);
         }
         let is_first = self.abandoned == Abandoned::Nothing;
         self.abandoned = if is_first { Abandoned::Refused } else { Abandoned::All };
         let patch = abandonment(&self.live, &self.manager, is_first.then_some(&refusal));
-        let kind = &resource.kind;
+        let kind = &machine.caches.resource(&self.id).kind;
         let warning = format!(
             "shared fields of {kind} {} stay, because they cannot be removed: {}",
             self.id.key,
@@ -168,7 +181,9 @@ impl Procedure for SharedApply {
                 State::Abandoning(warning) => {
                     match ready!(machine.object()) {
                         Ok(live) => self.live = live,
-                        Err(failure) if failure.is(ErrorClass::Rejected) => self.abandoned = Abandoned::All,
+                        Err(failure) if self.is_withdrawal && failure.is(ErrorClass::Rejected) => {
+                            self.abandoned = Abandoned::All
+                        }
                         Err(failure) => Err(failure)?,
                     }
                     machine.warn("FieldsAbandoned", warning.clone(), State::Warning)

@@ -16,6 +16,14 @@ pub(crate) fn refuses_own_field(live: &Value, manager: &str, refusal: &Refusal) 
     refusal.causes().iter().any(|cause| has_path(&owned, &cause.members()))
 }
 
+/// True if `refusal` may be about a field that `body` states.
+pub(crate) fn refuses_stated_field(body: &Value, refusal: &Refusal) -> bool {
+    refusal.causes().iter().any(|cause| {
+        let stated = cause.members().into_iter().fold(body, |it, name| if it.is_array() { it } else { &it[name] });
+        !stated.is_null()
+    })
+}
+
 /// `names` leave out the items of lists.
 fn has_path(set: &Value, names: &[&str]) -> bool {
     let Some((name, rest)) = names.split_first() else { return true };

@@ -126,6 +126,9 @@ fn impossible_withdrawal_warns_and_lets_the_parent_go() {
             let reconciler = members.reconcile(move |parent, cx| async move {
                 let mut deadline = pod(parent.key().name(), json!({"activeDeadlineSeconds": 600}));
                 deadline["metadata"]["labels"] = json!({"limited": "yes"});
+                if parent.metadata().annotation("unlimited").is_some() {
+                    deadline["spec"].take();
+                }
                 cx.apply_child(&parent, Child::new(deadline).shared()).await?;
                 Ok(End::complete())
             });
@@ -133,10 +136,13 @@ fn impossible_withdrawal_warns_and_lets_the_parent_go() {
         },
     ));
     until("the default account", || site.get("serviceaccounts", "default").is_object());
-    for name in ["pod-deleted", "pod-leaving"] {
+    for name in ["pod-deleted", "pod-leaving", "pod-staying"] {
         site.put(placed(pod(name, json!({"containers": [{"name": "a", "image": "a"}]})), &site.namespace));
         until("the deadline", || site.get("pods", name)["spec"]["activeDeadlineSeconds"] == 600);
     }
+    site.annotate("pods", "pod-staying", json!({"unlimited": ""}));
+    until("the warning", || site.events("pod-staying").iter().any(|event| event.starts_with("FieldsAbandoned: ")));
+    assert_eq!(site.get("pods", "pod-staying")["metadata"]["labels"], json!({"limited": "yes"}));
     site.cluster.delete("pods", &site.key("pod-deleted")).unwrap();
     site.annotate("pods", "pod-leaving", json!({"out": ""}));
     for name in ["pod-deleted", "pod-leaving"] {

@@ -14,6 +14,8 @@ const MAX_OTHER_NAMESPACES: usize = 16;
 pub struct Usage {
     /// The requests that have got a 401 or 403 in the latest reconcile of a parent that still exists.
     pub refused: BTreeSet<Permission>,
+    /// The latest successful request of each verb and resource, with the name of its object.
+    pub succeeded: Vec<Permission>,
     /// The namespaces of the parents.
     pub parents: BTreeSet<String>,
     /// Each kind of children, with the namespaces in which one is applied.
@@ -76,13 +78,15 @@ impl Needs {
 }
 
 impl Usage {
-    /// `access` in the namespaces that have such a child, and then in those of the parents.
+    /// `access` where it has last worked, in the namespaces that have such a child, and then in those of the parents.
     fn likely_grants(&self, access: &Access) -> Vec<Permission> {
         let kinds =
             self.children.iter().filter(|(kind, _)| kind.group == access.group && kind.plural == access.resource);
         let namespaces = kinds.flat_map(|(_, namespaces)| namespaces).chain(&self.parents);
         let permission = |namespace: &String| Permission { namespace: namespace.clone(), access: access.clone() };
-        namespaces.take(MAX_OTHER_NAMESPACES).map(permission).collect()
+        let succeeded =
+            self.succeeded.iter().filter(|it| Access { name: String::new(), ..it.access.clone() } == *access);
+        succeeded.cloned().chain(namespaces.take(MAX_OTHER_NAMESPACES).map(permission)).collect()
     }
 }
 

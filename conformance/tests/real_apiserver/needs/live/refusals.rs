@@ -177,6 +177,13 @@ fn refused_write_of_an_optional_kind_is_forgotten_if_no_parent_needs_it_or_it_wo
     let restarted = Checked::start(&operator, &config);
     restarted.await_ready_leader();
     assert_stays_ready(&restarted);
+
+    CLUSTER.apply(&sites.object("granted", "blog")).unwrap();
+    await_ready_with(&sites, "granted/blog", "True");
+    kubectl(&format!("delete {} --all --namespace granted", sites.plural()), "");
+    CLUSTER.apply(&sites.object("denied", "blog")).unwrap();
+    await_ready_with(&sites, "denied/blog", "forbidden");
+    assert_stays_ready(&restarted);
 }
 
 /// The server accepts a token for up to 10 s after the deletion of its account.

@@ -7,7 +7,7 @@ use crate::guard;
 use crate::sync::{Mutex, OnceLock};
 use informer_core::__private::needs::{Access, Needs, Permission, Severity};
 use informer_core::Escaped;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Outside a test nothing takes the entries, so they are bounded.
 const MAX_ENTRIES: usize = 100;
@@ -22,6 +22,8 @@ pub(crate) struct Audit {
     logged: Mutex<BTreeSet<Forbidden>>,
     /// The declared requests that have got a 401 or 403, without the names of objects. The check takes them.
     pub(super) refused: Mutex<BTreeSet<Access>>,
+    /// The latest successful request of each declared verb and resource.
+    pub(super) succeeded: Mutex<BTreeMap<Access, Permission>>,
 }
 
 /// The requests that share one warning about a 403.
@@ -47,6 +49,10 @@ impl Audit {
             if needs.covers(&permission) {
                 if matches!(request.code, Some(401 | 403)) {
                     self.refused.lock().insert(Access { name: String::new(), ..permission.access });
+                } else if matches!(request.code, Some(200..300)) {
+                    self.succeeded
+                        .lock()
+                        .insert(Access { name: String::new(), ..permission.access.clone() }, permission);
                 }
                 continue;
             }

@@ -170,6 +170,7 @@ impl Refused {
             return false;
         }
         let mut usage = Usage::default();
+        usage.succeeded.extend(manager.0.hooks.audit.succeeded.lock().values().cloned());
         for controller in manager.gather(|factory| factory.controllers()) {
             controller.add_usage(&mut usage);
         }

@@ -29,7 +29,7 @@ pub(super) fn statement(condition: &Value) -> u64 {
 
 /// The other field manager that owns the `Ready` of `parent`. `ours` are the [`statement`]s of the controller `manager`: its last
 /// one, and the next.
-pub(super) fn ready_owner<'a>(parent: &'a Value, manager: &str, ours: [u64; 2]) -> Option<&'a str> {
+fn ready_owner<'a>(parent: &'a Value, manager: &str, ours: [u64; 2]) -> Option<&'a str> {
     let stored = Some(condition(parent, "Ready")).filter(|stored| !stored.is_null())?;
     let is_ours = |entry: &Value| entry["manager"] == manager || entry["manager"] == status_manager(manager);
     let status = |entry: &'a Value| &entry["fieldsV1"]["f:status"];
@@ -49,13 +49,24 @@ pub(super) fn ready_owner<'a>(parent: &'a Value, manager: &str, ours: [u64; 2]) 
 }
 
 /// The Unix time at which the `Ready` of `parent` got its status.
-pub(super) fn ready_since(parent: &Value) -> Option<u64> {
+fn ready_since(parent: &Value) -> Option<u64> {
     rfc3339_seconds(text(&condition(parent, "Ready")["lastTransitionTime"]))
+}
+
+/// When the controller `manager` last wrote the status of `parent`, if it has written `Ready` there and `owner` came later.
+fn last_own_write(parent: &Value, manager: &str, owner: &str) -> Option<u64> {
+    let time_of = |name: &str, member: &str| {
+        let entries = managed_fields(parent).iter().filter(|entry| entry["manager"] == name);
+        let owning = entries.filter(|entry| !entry["fieldsV1"]["f:status"][member].is_null());
+        owning.filter_map(|entry| rfc3339_seconds(text(&entry["time"]))).max()
+    };
+    time_of(&status_manager(manager), "f:observedGeneration")
+        .filter(|ours| Some(*ours) <= time_of(owner, "f:conditions"))
 }
 
 /// Where a `Ready` that another field manager owns has come from.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Origin {
+enum Origin {
     /// It is a copy of ours.
     Restored,
     /// It may be a copy of ours, or another operator's.
@@ -64,8 +75,8 @@ pub(super) enum Origin {
 }
 
 impl Origin {
-    /// Judges the `Ready` of `parent`, which has this [`ready_owner`]. `own_since` is the [`ready_since`] of our last one.
-    pub(super) fn of(parent: &Value, owner: &str, ours: [u64; 2], own_since: Option<u64>) -> Self {
+    /// Judges the `Ready` of `parent`, which has this [`ready_owner`]. At `own_since`, it was still ours.
+    fn of(parent: &Value, owner: &str, ours: [u64; 2], own_since: Option<u64>) -> Self {
         let stored = condition(parent, "Ready");
         let success = statement(&json!({"status": "True", "reason": "Ready"}));
         let says_the_same = statement(stored) == success || ours.contains(&statement(stored));
@@ -101,18 +112,16 @@ pub fn has_own_status(parent: &Value, manager: &str) -> bool {
 
 /// Decides whether a write leaves the `Ready` of `live` as it is. `next` is the [`statement`] that it would write.
 pub(super) fn leaves_ready(machine: &mut Machine<'_>, live: &Value, next: u64) -> bool {
-    let (last, since) = match machine.memory.ready {
-        ReadyOwner::Ours { statement, since } => (statement, since),
-        ReadyOwner::Unknown | ReadyOwner::Unclear { .. } | ReadyOwner::Foreign => (next, None),
-    };
+    let manager = &*machine.parent.manager;
+    let last = if let ReadyOwner::Ours(last) = machine.memory.ready { last } else { next };
     // Unlike an operator, a backup tool does not write it back again and again.
     let is_defended = machine.memory.ready == ReadyOwner::Foreign
         || machine.memory.status_fight.flagged(machine.clocks.now).is_some();
     // The operator of the other parents may not have seen this one yet.
     let is_reserved = machine.caches.has_foreign_parents() && condition(live, "Ready").is_null();
-    let (owner, origin) = match ready_owner(live, &machine.parent.manager, [last, next]) {
+    let (owner, origin) = match ready_owner(live, manager, [last, next]) {
         Some(owner) if is_defended => (owner, Origin::Foreign),
-        Some(owner) => (owner, Origin::of(live, owner, [last, next], since)),
+        Some(owner) => (owner, Origin::of(live, owner, [last, next], last_own_write(live, manager, owner))),
         None if is_reserved => ("another operator", Origin::Foreign),
         None => return false,
     };
@@ -153,7 +162,7 @@ fn clarify(machine: &mut Machine<'_>, live: &Value) -> Origin {
         _ if is_maintained(live, &machine.parent.manager) => return Origin::Restored,
         ReadyOwner::Unclear { observed: before, .. } if before < observed => return Origin::Foreign,
         ReadyOwner::Unclear { outdated_since, .. } => outdated_since,
-        ReadyOwner::Unknown | ReadyOwner::Ours { .. } | ReadyOwner::Foreign => None,
+        ReadyOwner::Unknown | ReadyOwner::Ours(_) | ReadyOwner::Foreign => None,
     };
     let outdated_since = (observed != live["metadata"]["generation"].as_i64()).then(|| earlier.unwrap_or(now));
     machine.memory.ready = ReadyOwner::Unclear { observed, outdated_since };

@@ -54,11 +54,8 @@ pub struct ParentMemory {
 pub(super) enum ReadyOwner {
     #[default]
     Unknown,
-    /// With a hash of what it says, and the Unix time of its last transition.
-    Ours {
-        statement: u64,
-        since: Option<u64>,
-    },
+    /// With a hash of what it says.
+    Ours(u64),
     /// Another manager has written it, with the generation `observed`. It may be a copy of ours.
     Unclear {
         observed: Option<i64>,

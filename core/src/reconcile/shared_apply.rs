@@ -190,7 +190,7 @@ impl Procedure for SharedApply {
                 }
                 State::Warning => {
                     ready!(machine.response())?;
-                    if self.abandoned == Abandoned::All {
+                    if self.abandoned == Abandoned::All || machine.run.is_plan {
                         return Poll::Ready(Ok(self.live.take()));
                     }
                     self.apply(machine)

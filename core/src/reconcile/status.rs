@@ -7,7 +7,7 @@
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
-use super::foreign::{leaves_ready, ready_since, statement};
+use super::foreign::{leaves_ready, statement};
 use super::io::{Limitation, Notice, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::memory::{ReadyOwner, StatusRecord};
@@ -279,9 +279,7 @@ impl WriteStatus {
     fn remember_settled(&mut self, machine: &mut Machine<'_>, digest: Option<StatusDigest>) {
         self.fields = self.write.stated_fields().or(self.fields.take());
         machine.memory.status_fight.stated(&self.write);
-        if let Some(statement) = self.yielding_statement(machine) {
-            machine.memory.ready = ReadyOwner::Ours { statement, since: ready_since(&self.live) };
-        }
+        machine.memory.ready = self.yielding_statement(machine).map_or(machine.memory.ready, ReadyOwner::Ours);
         let record = self.remember(machine);
         record.fingerprint = Some(self.fingerprint);
         record.digest = digest;

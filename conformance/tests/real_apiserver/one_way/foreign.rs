@@ -90,6 +90,15 @@ mod live {
         let _running = site.run(&operator.options(|it| it.leader_election(LeaderElection::new("restored-ready"))));
         site.await_ready("now-failing", "False ReconcileFailed");
         site.await_ready("recovered", "True Ready");
+        site.create("in-place", json!({}));
+        site.await_ready("in-place", "True Ready");
+        let created = site.get("dbs", "in-place")["metadata"]["creationTimestamp"].take();
+        std::thread::sleep(Duration::from_secs(1));
+        site.edit("in-place", json!({"size": 2}));
+        site.await_ready("in-place", "True Ready");
+        let waiting = json!({"type": "Ready", "status": "False", "reason": "NoBucket", "observedGeneration": 2, "lastTransitionTime": created});
+        site.cluster.patch("dbs", &site.key("in-place"), &json!({"status": {"conditions": [waiting]}})).unwrap();
+        site.await_ready("in-place", "True Ready");
         site.edit("same", json!({"size": 2}));
         site.await_ready("same", "True Ready");
         until("the Event", || !site.events("lookalike-failing").is_empty());

@@ -88,7 +88,7 @@ macro_rules! __reconciler {
             /// was seen, new parents get none either. A failure is
             /// then the warning Event `ReconcileFailed`, and `cx.report` still works.
             ///
-            /// A restored `Ready` is yours if it is older than its object, and reads like one of this controller's. If it could be
+            /// A restored `Ready` is yours if it is older than its object or your last write, and reads like one of yours. If it could be
             /// yours or another operator's, it stays until nobody has updated it for 10 s after an edit, and new parents get theirs.
             ///
             /// A change of the status runs the reconciler again. After 100 such runs in a row that have each changed it again, or 20 if

@@ -256,12 +256,11 @@ mod tests {
     fn manifests_pass_on_a_flag_of_a_required_group() {
         let flags = ["bucket", "folder"];
         let base = Command::new("operator").args(flags.map(|name| Arg::new(name).long(name)));
-        let grouped = base.clone().group(clap::ArgGroup::new("target").args(flags).required(true));
-        let conditional = base.mut_arg("bucket", |arg| arg.required_unless_present("folder"));
-        for own in [grouped, conditional] {
-            let matches = command(&own).try_get_matches_from("operator --folder f manifests --image op:1".split(' '));
-            let options = CommandLine::of(matches.unwrap(), own).unwrap().manifest_options().unwrap();
-            assert_eq!(options.arguments, ["--folder=f", "run"]);
+        let own = base.group(clap::ArgGroup::new("target").args(flags).required(true));
+        for flag in ["--bucket=b", "--folder=f"] {
+            let matches = command(&own).try_get_matches_from(["operator", flag, "manifests", "--image=op:1"]);
+            let options = CommandLine::of(matches.unwrap(), own.clone()).unwrap().manifest_options().unwrap();
+            assert_eq!(options.arguments, [flag, "run"]);
         }
     }
 

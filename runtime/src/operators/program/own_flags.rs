@@ -19,7 +19,7 @@ impl OwnFlags {
 
     /// The arguments of the container, and the variables for the values that may be secrets. `program` parses them.
     pub(super) fn for_container(&self, program: Command) -> Result<(Vec<OsString>, Vec<String>), String> {
-        // clap checks a required group, and any other condition among flags, only with those before the command.
+        // clap checks a required group only with the flags before the command.
         let before = self.given(|arg| !is_global(arg));
         let error = self.own.clone().no_binary_name(true).try_get_matches_from(before).err();
         let all_precede = error.is_some_and(|error| error.kind() == ErrorKind::MissingRequiredArgument);

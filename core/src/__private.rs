@@ -60,6 +60,14 @@ pub mod needs {
     };
 }
 
+/// Projections.
+pub mod projection {
+    pub use crate::decode::codec::projection_of;
+    pub use crate::object::no_metadata::NoMetadata;
+    pub use crate::object::projection::Projection;
+    pub use crate::object::protobuf::UnknownField;
+}
+
 /// Plans.
 pub mod plan {
     pub use crate::operator::plan::{

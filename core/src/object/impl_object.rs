@@ -3,7 +3,8 @@
 /// Implements [`Object`](crate::Object) for a struct that has the field `metadata`.
 ///
 /// The field's type is [`Metadata`](crate::object::Metadata), unless a third argument names another. A type that derives
-/// `kube::CustomResource` needs only the feature `kube`.
+/// `kube::CustomResource` needs only the feature `kube`. For some of the fields of another type, use
+/// [`projection!`](crate::projection), which reads protobuf and guards against writes that erase the other fields.
 ///
 /// ```
 /// use informer_core::object::Metadata;

@@ -41,8 +41,10 @@ mod json_text;
 mod meta;
 mod metadata;
 mod metadata_only;
+pub(crate) mod no_metadata;
 mod owner;
 mod presized;
+pub(crate) mod projection;
 pub(crate) mod protobuf;
 mod resource;
 mod string_map;
@@ -79,13 +81,15 @@ use triomphe::ThinArc;
 ///
 /// The feature `k8s-openapi` implements it for the types of that crate. The feature `kube` implements it for every
 /// `kube::Resource`, including those derived with `kube::CustomResource`. For your own type, use
-/// [`impl_object!`](crate::impl_object). [`DynamicObject`] holds the JSON of any kind.
+/// [`impl_object!`](crate::impl_object), or [`projection!`](crate::projection) if it has some of the fields of another
+/// type. [`DynamicObject`] holds the JSON of any kind.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` does not implement `Object`, so its Kubernetes resource is unknown",
     note = "k8s-openapi's types implement it with the feature `k8s-openapi` of informer-core, informer-tokio or informer-blocking, \
             and kube's types, including those derived with `kube::CustomResource`, with the feature `kube`",
     note = "for your own struct with a field `metadata: Metadata`, add `impl_object!({Self}, Resource::namespaced(group, version, \
             plural, kind));`. `DynamicObject` holds any kind",
+    note = "for a struct with some of the fields of a kind such as `Pod`, add `projection!({Self} of Pod);`",
     note = "for a type of another major version of kube or k8s-openapi, use `informer_kube::adapt_kube!` or `informer_of::<Foreign<{Self}>>(resource)`"
 )]
 pub trait Object: DeserializeOwned + Send + Sync + 'static {
@@ -97,12 +101,16 @@ pub trait Object: DeserializeOwned + Send + Sync + 'static {
     const DYNAMIC: bool = false;
 
     /// True if informers may request protobuf, which is faster and skips the fields that the type does not name. It is set
-    /// for the types of `k8s-openapi` and `kube`; set it on your own struct for a built-in kind.
+    /// for the types of `k8s-openapi` and `kube`, and for their [projections](crate::projection).
     ///
     /// JSON is still used without the feature `protobuf`, for custom resources, and if the type reads a field that this
     /// library does not know. Protobuf goes straight to `Deserialize`, so leave it unset if you override
     /// [`decode`](Object::decode).
     const PROTOBUF: bool = false;
+
+    /// Set by [`projection!`](crate::projection).
+    #[doc(hidden)]
+    const PROJECTION: Option<projection::Projection> = None;
 
     /// The resource under which the server serves this type.
     ///

@@ -16,7 +16,6 @@ pub mod __shown {
     pub use crate::sharding::Sharding;
     pub use crate::{Config, Error};
     pub use informer_core::controller::{Child, End, Outcome, Plan, Readiness, ReconcileError, Rollout};
-    pub use informer_core::impl_object;
     pub use informer_core::listener::Notification;
     pub use informer_core::object::{
         Condition, DynamicObject, Key, Meta, Metadata, MetadataOnly, Obj, Object, Resource,
@@ -24,6 +23,7 @@ pub mod __shown {
     pub use informer_core::operator::{CheckReport, Need, ParentStatus};
     pub use informer_core::selector::{FieldSelector, LabelSelector, ShardBy};
     pub use informer_core::store::Lookup;
+    pub use informer_core::{impl_object, projection};
     #[cfg(feature = "metrics")]
     pub use prometheus_client;
 }

@@ -9,5 +9,6 @@ pub use crate::exports::{
 };
 pub use crate::exports::{End, Need, ParentStatus, Readiness, Rollout, impl_object};
 pub use crate::exports::{LeaderElection, ManagerOptions, RunWhen};
+pub use crate::exports::{LossyObjectMeta, projection};
 pub use crate::exports::{ShardBy, Sharding};
 pub use std::time::Duration;

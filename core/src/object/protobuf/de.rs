@@ -17,42 +17,57 @@ use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 #[derive(Clone, Copy)]
 pub(super) struct Value<'node, 'a> {
     pub(super) node: &'node Node<'a>,
-    /// Present during a [coverage](super::coverage) check. Set to true if the type reads more than the tables describe.
-    pub(super) uncovered: Option<&'a Cell<bool>>,
+    /// Present during a [coverage](super::coverage) check.
+    pub(super) findings: Option<&'a Findings>,
+}
+
+/// What a coverage check has learned about a type.
+#[derive(Default)]
+pub(super) struct Findings {
+    /// The type reads more than the tables describe.
+    pub(super) is_uncovered: Cell<bool>,
+    /// The fields of the struct at the end of the probed path.
+    pub(super) wanted: Cell<&'static [&'static str]>,
 }
 
 impl<'a> Value<'_, 'a> {
     /// Opens this node as an object. `wanted` is `None` if the type accepts any member.
     #[inline]
-    fn members(self, wanted: Option<&[&str]>) -> Result<ObjectAccess<'a>, Invalid> {
+    fn members(self, wanted: Option<&'static [&'static str]>) -> Result<ObjectAccess<'a>, Invalid> {
         let (message, bytes, root) = if let Node::Struct(message, bytes) = *self.node {
             (message, bytes, None)
         } else if let Node::Root(kind, bytes) = *self.node {
             (kind.message, bytes, Some(kind))
         } else if let Node::Map(map) = *self.node {
-            return Ok(ObjectAccess { source: MapInput::Map(map), value: Node::Null, uncovered: self.uncovered });
+            return Ok(ObjectAccess { source: MapInput::Map(map), value: Node::Null, findings: self.findings });
         } else {
             return Err(Invalid);
         };
-        if let Some(uncovered) = self.uncovered {
-            uncovered.set(uncovered.get() || !covers(message, wanted));
+        if let Some(findings) = self.findings {
+            findings.is_uncovered.set(findings.is_uncovered.get() || !covers(message, wanted));
             // The end of the probed path. Failing here keeps user code from seeing a made-up value.
             if bytes.is_empty() {
+                findings.wanted.set(wanted.unwrap_or_default());
                 return Err(Invalid);
             }
         }
         Ok(ObjectAccess {
             source: MapInput::Message(Members::new(message, bytes, root)),
             value: Node::Null,
-            uncovered: self.uncovered,
+            findings: self.findings,
         })
     }
+}
+
+/// True if the JSON of `message` can have the member `name`. Protobuf leaves out the type of an object.
+pub(super) fn is_member(message: &Message, name: &str) -> bool {
+    matches!(name, "apiVersion" | "kind") || message.has(name)
 }
 
 #[cold]
 fn covers(message: &Message, wanted: Option<&[&str]>) -> bool {
     match wanted {
-        Some(names) => names.iter().all(|name| matches!(*name, "apiVersion" | "kind") || message.has(name)),
+        Some(names) => names.iter().all(|name| is_member(message, name)),
         // `Metadata` and kube's `PartialObjectMeta` use `flatten`, and metadata is the same in all releases of the tables.
         None => {
             message.has("managedFields")
@@ -106,8 +121,8 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Invalid> {
         // serde_json's `RawValue`, which keeps every member.
-        if let Some(uncovered) = self.uncovered.filter(|_| name.starts_with('$')) {
-            uncovered.set(true);
+        if let Some(findings) = self.findings.filter(|_| name.starts_with('$')) {
+            findings.is_uncovered.set(true);
         }
         visitor.visit_newtype_struct(self)
     }
@@ -116,7 +131,7 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
         // Protobuf does not distinguish `null` from `[]`.
         let node = if matches!(self.node, Node::Null) { &Node::List(Repeated::EMPTY) } else { self.node };
         let Node::List(list) = *node else { return Err(Invalid) };
-        let mut access = ListAccess { rest: list, uncovered: self.uncovered };
+        let mut access = ListAccess { rest: list, findings: self.findings };
         let value = visitor.visit_seq(&mut access)?;
         if access.rest.len == 0 { Ok(value) } else { Err(Invalid) }
     }
@@ -146,7 +161,7 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Invalid> {
-        if self.uncovered.is_some() { Err(Invalid) } else { visitor.visit_unit() }
+        if self.findings.is_some() { Err(Invalid) } else { visitor.visit_unit() }
     }
 
     serde::forward_to_deserialize_any! {
@@ -158,7 +173,7 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
 struct ObjectAccess<'a> {
     source: MapInput<'a>,
     value: Node<'a>,
-    uncovered: Option<&'a Cell<bool>>,
+    findings: Option<&'a Findings>,
 }
 
 enum MapInput<'a> {
@@ -172,7 +187,7 @@ impl<'a> ObjectAccess<'a> {
             MapInput::Message(members) => loop {
                 let Some(name) = members.next(&mut self.value)? else { return Ok(None) };
                 // A rejected `null` must not end a coverage check early.
-                if self.uncovered.is_none() || !matches!(self.value, Node::Null) {
+                if self.findings.is_none() || !matches!(self.value, Node::Null) {
                     return Ok(Some(name.into()));
                 }
             },
@@ -197,14 +212,14 @@ impl<'de> MapAccess<'de> for ObjectAccess<'de> {
     }
 
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Invalid> {
-        seed.deserialize(Value { node: &self.value, uncovered: self.uncovered })
+        seed.deserialize(Value { node: &self.value, findings: self.findings })
     }
 }
 
 /// Gives serde the elements of a list.
 struct ListAccess<'a> {
     rest: Repeated<'a>,
-    uncovered: Option<&'a Cell<bool>>,
+    findings: Option<&'a Findings>,
 }
 
 impl<'de> SeqAccess<'de> for ListAccess<'de> {
@@ -214,7 +229,7 @@ impl<'de> SeqAccess<'de> for ListAccess<'de> {
         if self.rest.len == 0 {
             return Ok(None);
         }
-        seed.deserialize(Value { node: &self.rest.next_element()?, uncovered: self.uncovered }).map(Some)
+        seed.deserialize(Value { node: &self.rest.next_element()?, findings: self.findings }).map(Some)
     }
 
     /// Exact, so that a cached `Vec` has no spare capacity.

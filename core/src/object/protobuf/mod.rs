@@ -19,10 +19,14 @@ mod tables {
 mod timestamp;
 mod validate;
 
+pub use coverage::UnknownField;
+
 use super::{DecodeError, Object, Resource};
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use core::fmt;
 use core::hash::{Hash, Hasher};
+use coverage::Coverage;
 use de::Value;
 use node::Node;
 use schema::Kind;
@@ -53,12 +57,12 @@ impl Schema {
     pub(super) fn negotiate<T: DeserializeOwned>(resource: &Resource, metadata_only: bool) -> Option<Self> {
         let schema =
             if metadata_only { Schema::metadata() } else { Schema::find(&resource.api_version(), &resource.kind) };
-        schema.filter(|Schema(kind)| kind.negotiable && coverage::is_covered(kind, |value| drop(T::deserialize(value))))
+        schema.filter(|Schema(kind)| kind.negotiable && coverage_of::<T>(kind).is_complete)
     }
 
     /// Decodes one object. After `None`, decode [`to_json`](Self::to_json) instead, which succeeds or explains the error.
     pub fn deserialize<T: DeserializeOwned>(self, bytes: &[u8]) -> Option<T> {
-        T::deserialize(Value { node: &Node::Root(self.0, bytes), uncovered: None }).ok()
+        T::deserialize(Value { node: &Node::Root(self.0, bytes), findings: None }).ok()
     }
 
     /// True if `T` is certain to decode these bytes. It is much cheaper than decoding, but knows only common cases.
@@ -72,12 +76,22 @@ impl Schema {
     ///
     /// If the bytes are malformed. The message starts with the path of the field.
     pub fn to_json(self, bytes: &[u8]) -> Result<String, DecodeError> {
-        let value = Value { node: &Node::Root(self.0, bytes), uncovered: None };
+        let value = Value { node: &Node::Root(self.0, bytes), findings: None };
         match serde_path_to_error::deserialize::<_, serde_json::Value>(value) {
             Ok(json) => Ok(json.to_string()),
             Err(error) => Err(DecodeError::new(error.to_string().escape_debug())),
         }
     }
+}
+
+/// The fields that `T` reads and the schema of `resource` lacks.
+pub(super) fn unknown_fields<T: DeserializeOwned>(resource: &Resource) -> Vec<UnknownField> {
+    let schema = Schema::find(&resource.api_version(), &resource.kind).filter(|Schema(kind)| kind.negotiable);
+    schema.map(|Schema(kind)| coverage_of::<T>(kind).unknown).unwrap_or_default()
+}
+
+fn coverage_of<T: DeserializeOwned>(kind: &'static Kind) -> Coverage {
+    coverage::check(kind, |value| drop(T::deserialize(value)))
 }
 
 impl PartialEq for Schema {

@@ -1,6 +1,9 @@
 //! The types of the generated tables, which say how each protobuf field appears in JSON.
 #![cfg_attr(not(feature = "protobuf"), allow(dead_code))]
 
+use alloc::vec;
+use alloc::vec::Vec;
+
 /// A built-in kind and its top-level message.
 pub(super) struct Kind {
     pub(super) api_version: &'static str,
@@ -21,6 +24,15 @@ impl Message {
             (Shape::Inline, Type::Struct(inner)) => inner.has(name),
             _ => field.name == name,
         })
+    }
+
+    /// The names of the members that the JSON form can have.
+    pub(super) fn names(&self) -> Vec<&'static str> {
+        let names = self.0.iter().flat_map(|field| match (field.shape, &field.element) {
+            (Shape::Inline, Type::Struct(inner)) => inner.names(),
+            _ => vec![field.name],
+        });
+        names.collect()
     }
 }
 

@@ -49,6 +49,7 @@ pub mod __private {
     pub use crate::api::event_queue::EventQueues;
     pub use crate::api::finalizer::{FinalizerEdit, Stored};
     pub use crate::api::pager::Pager;
+    pub use crate::api::projection::remember as remember_projection;
     pub use informer_core::controller::ReconcileError;
 }
 

@@ -26,6 +26,7 @@ mod pager;
 mod path;
 pub(crate) mod plan_log;
 mod planned_write;
+pub(crate) mod projection;
 mod refused;
 mod report;
 mod request;

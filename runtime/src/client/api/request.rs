@@ -175,6 +175,7 @@ impl ApiRequest {
     }
 
     pub(super) fn with_json(mut self, body: &(impl Serialize + ?Sized)) -> Result<Self, Error> {
+        self.check_body_type(std::any::type_name_of_val(body))?;
         self.body = body::encode(body).map_err(|error| self.unserializable(error))?;
         Ok(self)
     }

@@ -77,6 +77,7 @@ impl Verbs {
         object: &(impl Serialize + ?Sized),
     ) -> Built<T> {
         let request = ApiRequest::object(Verb::Update, &self.resource, key, subresource)?.with_object(object)?;
+        request.check_api_type(T::PROJECTION)?;
         Ok(self.write(request.check_update::<T>(object)?))
     }
 

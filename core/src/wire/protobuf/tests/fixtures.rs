@@ -3,11 +3,11 @@
 
 use super::*;
 use crate::decode::Codec;
-use crate::object::Schema;
 use crate::object::protobuf::META_VERSION;
 use crate::object::protobuf::reader::field;
+use crate::object::{Meta, Schema};
 use crate::wire::protobuf::envelope::Envelope;
-use k8s_openapi::api::core::v1::{Event, Pod, Secret, Service};
+use k8s_openapi::api::core::v1::{Event, Pod, PodStatus, ResourceRequirements, Secret, Service};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::{env, format, fs, println};
@@ -70,4 +70,48 @@ fn typed_objects_equal_their_json() {
     compare::<Secret>(&folder);
     compare::<Service>(&folder);
     compare::<Event>(&folder);
+}
+
+#[test]
+#[ignore = "needs the Go module k8s.io/api"]
+fn projection_reads_the_values_of_the_whole_object() {
+    #[derive(Deserialize)]
+    struct Projected {
+        metadata: LossyObjectMeta,
+        spec: Spec,
+        status: Option<PodStatus>,
+    }
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Spec {
+        node_name: Option<String>,
+        priority: Option<i32>,
+        containers: Vec<Container>,
+        /// Their fields are those of an inline message.
+        ephemeral_containers: Vec<Container>,
+    }
+    #[derive(Deserialize)]
+    struct Container {
+        name: String,
+        resources: Option<ResourceRequirements>,
+    }
+    crate::projection!(Projected of Pod);
+
+    let schema = Projected::protobuf_schema(&Projected::resource()).unwrap();
+    for folder in ["v0.33.0", "v0.36.1", "v0.37.2"].map(testdata) {
+        let [protobuf, json] = ["pb", "json"].map(|end| fs::read(folder.join(format!("core.v1.Pod.{end}"))).unwrap());
+        let whole = Pod::decode(&json, &PODS).unwrap();
+        let spec = whole.spec.unwrap();
+        let from_protobuf = schema.deserialize(Envelope::parse(&protobuf).unwrap().object).unwrap();
+        for pod in [from_protobuf, Projected::decode(&json, &PODS).unwrap()] {
+            assert_eq!(pod.metadata.identity(), whole.metadata.identity());
+            assert!(pod.metadata.labels().eq(whole.metadata.labels()));
+            assert!(pod.metadata.owners().eq(whole.metadata.owners()));
+            assert_eq!(pod.spec.node_name, spec.node_name);
+            assert_eq!(pod.spec.priority, spec.priority);
+            assert_eq!(pod.spec.containers[0].resources, spec.containers[0].resources);
+            assert_eq!(pod.spec.ephemeral_containers[0].name, spec.ephemeral_containers.as_ref().unwrap()[0].name);
+            assert_eq!(pod.status, whole.status);
+        }
+    }
 }

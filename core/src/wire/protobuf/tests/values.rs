@@ -92,3 +92,35 @@ fn typed_transform_keeps_protobuf_and_json_transform_does_not() {
     let rewriting = codec.map_json(|json| Ok(json.to_vec()));
     assert!(!rewriting.accept().prefers_protobuf() && rewriting.build_protobuf(&pod("a", "1", "::1")).is_err());
 }
+
+#[test]
+#[allow(dead_code, reason = "only the names of the fields matter")]
+fn unknown_fields_of_a_projection_have_their_paths() {
+    #[derive(Deserialize)]
+    struct Projected {
+        spec: Spec,
+        status: Option<k8s_openapi::api::core::v1::PodStatus>,
+    }
+    #[derive(Deserialize)]
+    struct Spec {
+        volumes: Vec<Volume>,
+    }
+    /// Except for `name`, its fields are those of an inline message.
+    #[derive(Deserialize)]
+    struct Volume {
+        name: String,
+        host_path: Option<Source>,
+        secret: Option<Source>,
+    }
+    #[derive(Deserialize)]
+    struct Source {
+        path: String,
+    }
+    crate::projection!(Projected of k8s_openapi::api::core::v1::Pod, without metadata);
+
+    let unknown = Projected::PROJECTION.unwrap().unknown_fields(&Projected::resource());
+    let paths = Vec::from_iter(unknown.iter().map(|field| field.prefix.clone() + field.name));
+    assert_eq!(paths, ["spec.volumes[].host_path", "spec.volumes[].secret.path"]);
+    assert!(unknown[0].known.contains(&"hostPath"));
+    assert_eq!(Projected::protobuf_schema(&PODS), None);
+}

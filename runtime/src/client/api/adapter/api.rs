@@ -7,7 +7,8 @@ macro_rules! __api_type {
         /// Reads and writes the objects of one resource on the server, bypassing all caches.
         ///
         /// A key is a `&Key`, or `&object.key()` for a cached object. Create, update and apply add `apiVersion` and `kind`
-        /// if the body lacks them. Writes return the object as the server stored it.
+        /// if the body lacks them. Writes return the object as the server stored it. A type that is declared with
+        /// `projection!` is refused as the body of an update, an apply or a patch.
         ///
         /// A 401 is retried once with refreshed credentials. A 429 or 5xx with `Retry-After` is retried after that delay,
         /// up to 10 times and within the [timeout](Client::timeout). So is a read whose connection is reset or closed.
@@ -120,14 +121,14 @@ macro_rules! __api_type {
 
             /// Replaces an object, which must carry the `resourceVersion` that it replaces.
             ///
-            /// **A field that the type of `object` lacks is erased.** That includes `generateName` if the type uses this
-            /// crate's `LossyObjectMeta` instead of `Metadata`. With a partial type, use [`apply`](Self::apply) or
-            /// [`merge_patch`](Self::merge_patch).
+            /// **A field that the type of `object` lacks is erased**, such as the `data` of a Secret. That includes
+            /// `generateName` if the type uses `LossyObjectMeta` instead of `Metadata`. Declare a partial type with
+            /// `projection!`, so that this call is refused, and write with [`merge_patch`](Self::merge_patch).
             ///
             /// # Errors
             ///
             /// [`Error::is_conflict`] if the object has changed since that version. [`Error::is_not_sent`] if `object` is
-            /// [metadata-only](Object::is_metadata_only).
+            /// [metadata-only](Object::is_metadata_only), or if it or `T` is declared with `projection!`.
             #[doc(alias = "replace")]
             pub $($async)? fn update(
                 &self,
@@ -137,7 +138,7 @@ macro_rules! __api_type {
                 self.client.execute(self.verbs.update(key.borrowed(), None, object)?)$(.$await)?
             }
 
-            /// Replaces the status of an object.
+            /// Replaces the status of an object. **A status field that the type of `object` lacks is erased.**
             ///
             /// # Errors
             ///

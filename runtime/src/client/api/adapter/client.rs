@@ -91,6 +91,7 @@ macro_rules! __client_methods {
 
             /// The API for `resource`, for a type such as `DynamicObject` that has no fixed resource.
             pub fn api_of<T: Object>(&self, resource: Resource) -> Api<T> {
+                $crate::api::adapter::__private::remember_projection(T::PROJECTION);
                 let verbs = Verbs::new(resource, &self.settings.field_manager);
                 Api { client: self.clone(), verbs, object: PhantomData }
             }

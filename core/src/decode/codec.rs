@@ -3,6 +3,7 @@
 use super::filter::Filter;
 use super::managed_fields::{strip_json, strip_protobuf};
 use super::parent::{Misfits, Probe, decode_with};
+use crate::object::projection::Projection;
 use crate::object::{DecodeError, Object, Resource, Schema, repair_utf8};
 use crate::wire::Accept;
 use alloc::borrow::Cow;
@@ -37,6 +38,7 @@ struct Options {
     /// Present if protobuf is accepted.
     schema: Option<Schema>,
     metadata_only: bool,
+    projection: Option<Projection>,
     keep_managed_fields: bool,
     /// Present if the objects are the parents of a `Reconciler`.
     parent_probe: Option<Probe>,
@@ -65,6 +67,7 @@ impl<T: Object> Codec<T> {
         let options = Options {
             schema: T::protobuf_schema(&resource),
             metadata_only: T::is_metadata_only(),
+            projection: T::PROJECTION,
             keep_managed_fields: true,
             parent_probe: None,
             misfits: Misfits::Reject,
@@ -173,6 +176,11 @@ impl<T> Codec<T> {
 pub fn decode_as_parents<T>(codec: &mut Codec<T>, probe: Probe, misfits: Misfits) {
     codec.options.misfits = misfits;
     codec.options.parent_probe = Some(probe);
+}
+
+/// The projection that `codec` decodes, before any transform.
+pub fn projection_of<T>(codec: &Codec<T>) -> Option<Projection> {
+    codec.options.projection
 }
 
 /// The filter that a decode job applies before it builds an object with `codec`.

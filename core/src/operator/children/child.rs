@@ -310,12 +310,23 @@ impl From<Value> for Child {
 
 impl<K: Object + Serialize> From<&K> for Child {
     fn from(object: &K) -> Self {
+        if let Some(projection) = K::PROJECTION {
+            return Child::refused_projection(projection.name());
+        }
         let (api_version, kind) = object.api_version_and_kind();
         Child::typed(object, &api_version, &kind)
     }
 }
 
 impl Child {
+    fn refused_projection(name: &str) -> Self {
+        let why = alloc::format!(
+            "{name} is a projection, so applying it could erase the fields that it lacks; apply the whole child as json!, or \
+             change single fields with merge_patch"
+        );
+        Child { body: Err(why), options: Options::default() }
+    }
+
     fn typed(object: &dyn erased_serde::Serialize, api_version: &str, kind: &str) -> Self {
         let mut body = to_json(object);
         if let Ok(Value::Object(fields)) = &mut body {

@@ -4,6 +4,7 @@ mod packed;
 #[cfg(test)]
 mod tests;
 
+use informer_core::__private::projection::Projection;
 use informer_core::object::{DecodeError, Schema};
 use informer_core::{LossyObjectMeta, Object, Resource};
 use packed::Packed;
@@ -77,6 +78,7 @@ impl<T: Object> Object for Compact<T> {
     type Meta = LossyObjectMeta;
     const DYNAMIC: bool = T::DYNAMIC;
     const PROTOBUF: bool = T::PROTOBUF;
+    const PROJECTION: Option<Projection> = T::PROJECTION;
 
     fn resource() -> Resource {
         T::resource()

@@ -2,6 +2,7 @@
 
 pub(crate) mod catch_up;
 mod options;
+mod projection;
 mod refcount;
 pub(crate) mod registry;
 pub(crate) mod supervisor;

@@ -200,6 +200,24 @@ fn check_readable(scope: Option<&ReconcileScope>, parent: &dyn Cached, round_tri
     }
 }
 
+/// A report writes defaults for the fields that it does not see, and replaces whole lists. So a projection must keep all of the
+/// status, which it shows by keeping a field that no type names.
+fn check_whole_status(parent: &dyn Cached, round_trip: RoundTrip) -> Result<(), Error> {
+    const UNNAMED: &str = "informer:unnamed";
+    let mut parent = parent.to_json()?;
+    if parent["status"].is_null() || parent["status"].is_object() {
+        parent["status"][UNNAMED] = true.into();
+    }
+    if round_trip(parent.to_string().as_bytes()).is_ok_and(|decoded| decoded["status"][UNNAMED] == true) {
+        return Ok(());
+    }
+    Err(Error::Context(
+        "cannot report a status: the parent is a projection, so that could erase the fields that it lacks; give it the \
+         field `status: Option<ParentStatus<F>>`, or use merge_patch_status"
+            .into(),
+    ))
+}
+
 impl<T> Context<T> {
     /// Leaves a child as it is for this reconcile: `prune_children` does not delete it, and reads it unless it is cached.
     ///
@@ -251,12 +269,16 @@ impl<T: Object> Context<T> {
     /// # Errors
     ///
     /// If `F` is not a struct, a stored value does not fit it, the parent's type lacks a reported field, or the
-    /// controller was not started with `Controller::reconcile`.
+    /// controller was not started with `Controller::reconcile`. Also if the parent is a projection whose status is not a
+    /// `ParentStatus`.
     pub fn report<F>(&self, parent: &Obj<T>, edit: impl FnOnce(&mut F)) -> Result<(), Error>
     where
         T: Serialize,
         F: Default + DeserializeOwned + Serialize,
     {
+        if const { T::PROJECTION.is_some() } {
+            check_whole_status(parent, round_trip::<T>)?;
+        }
         let (stored, defaults) = reported_fields(self.reconcile(), parent, &F::default())?;
         let scope = self.reconcile().filter(|_| !parent.metadata().is_terminating());
         let misfits = scope.map_or(Misfits::Ignore, ReconcileScope::misfits);

@@ -30,6 +30,7 @@ enum Start {
 
 /// Implements `ContextExt::fetch`.
 pub fn fetch<T, K: Object>(cx: &Context<T>, key: &Key, client: Arc<dyn SendRequest>) -> Pending<'static, Option<K>> {
+    crate::api::projection::remember(K::PROJECTION);
     let resource = K::resource();
     let key = if resource.namespaced { key.clone() } else { Key::new("", key.name()) };
     let json = finish(start(cx, &resource, &key), resource, key.clone(), client);

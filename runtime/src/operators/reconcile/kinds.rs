@@ -61,6 +61,8 @@ pub(super) trait Objects: Send + Sync {
 }
 
 pub(crate) fn child_kind<K: Object + Serialize>(informer: &InformerHandle<K>) -> ChildKind {
+    // Repair, readiness and the protection of data in a prune read fields that a projection may lack.
+    const { assert!(K::PROJECTION.is_none(), "a projection cannot be the cache of children: use manages_kind()") };
     let owner = |child: &Obj<K>| {
         let uid = child.metadata().owners().find(|owner| owner.controller).map(|owner| owner.uid);
         let mut values = match uid {

@@ -24,6 +24,7 @@ mod fixtures;
 mod manager;
 mod outage;
 mod plan;
+mod projection;
 mod readiness;
 mod validation;
 

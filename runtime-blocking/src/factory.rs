@@ -8,13 +8,15 @@
 use crate::client::Client;
 use crate::driver::Driver;
 use crate::shared::{Inner, Message, spawn_failed};
-use informer_runtime::__private::{FactoryCatchUp, set_run_driver, wait_stopped, with_factory_client};
+use informer_runtime::__private::{
+    CatchUpWait, Wait, block_on_wait, mark_started, set_run_driver, wait_stopped, with_factory_client,
+};
 use informer_runtime::factory::{FactoryCore, FactoryOptions};
 use informer_runtime::sync::Arc;
 use informer_runtime::sync::mailbox::Inbox;
 use informer_runtime::{Error, guard};
 use std::fmt;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Creates, starts and stops informers that share a client. There is one informer per type and scope, however often it is
 /// requested.
@@ -93,6 +95,7 @@ impl Drop for StopOnDrop {
 impl Inner {
     fn start(self: &Arc<Self>) {
         if !self.core.has_unstarted() {
+            mark_started(&self.core);
             return;
         }
         let name = "informer-driver";
@@ -118,12 +121,11 @@ impl Inner {
     }
 
     fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
-        let wait = FactoryCatchUp::new(&self.core)?;
-        let deadline = informer_runtime::sync::deadline(Instant::now(), timeout);
-        while let Some(seen) = wait.poll(Instant::now() >= deadline)? {
-            self.core.changed().wait_past(seen, Some(deadline));
-        }
-        Ok(())
+        self.wait(&mut CatchUpWait::new(&self.core), timeout)
+    }
+
+    pub(crate) fn wait(&self, wait: &mut dyn Wait, timeout: Duration) -> Result<(), Error> {
+        block_on_wait(&self.core, wait, timeout)
     }
 
     fn stop(&self, timeout: Duration) -> Result<(), Error> {

@@ -12,8 +12,8 @@ pub use crate::controller::fetch::fetch;
 pub use crate::controller::reconciler::{Functions, UserFunction};
 pub use crate::controller::related::confine;
 pub use crate::controller::traced::{Subscription, last_reconciles, reconcile_again, subscription, trace_reconciles};
-pub use crate::factory::catch_up::FactoryCatchUp;
 pub use crate::factory::supervisor::is_sharded;
+pub use crate::factory::waits::{CatchUpWait, SyncWait, Wait, block_on_wait};
 pub use crate::informer::condition::ConditionWait;
 pub use crate::leader::host::{Host, Job};
 pub use crate::manager::lifecycle::exploration::{AnyManager, Explored, OnExit, prepare_exploration};
@@ -57,6 +57,11 @@ pub fn with_factory_client(options: FactoryOptions, client: impl Any + Send + Sy
 /// Lets a factory that has started run a further driver by itself.
 pub fn set_run_driver(factory: &FactoryCore, run: impl Fn(Box<dyn Drive>) + Send + Sync + 'static) {
     factory.registry().set_run_driver(Arc::new(run));
+}
+
+/// Records a `start` that may have no informer to take.
+pub fn mark_started(factory: &FactoryCore) {
+    factory.has_started.store(true, crate::sync::atomic::Ordering::Release);
 }
 
 /// The blocking iterator over `source`.

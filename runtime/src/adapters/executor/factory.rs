@@ -4,7 +4,7 @@ use super::driver::drive;
 use super::shared::AsyncFactory;
 use super::task::Spawner;
 use crate::error::Error;
-use crate::factory::catch_up::FactoryCatchUp;
+use crate::factory::waits::{CatchUpWait, SyncWait, Wait};
 use crate::guard;
 use crate::informer::driver::Drive;
 use crate::informer::{ForAdapters, InformerHandle};
@@ -31,14 +31,21 @@ impl AsyncFactory {
 
     /// Implements `Factory::synced`.
     pub async fn synced(&self, timeout: Duration) -> Result<(), Error> {
-        guard::refuse_inside("synced()")?;
-        let core = &self.core;
+        self.wait(&mut SyncWait::for_all(&self.core), timeout).await
+    }
+
+    /// Waits until `wait` is over.
+    pub async fn wait(&self, wait: &mut dyn Wait, timeout: Duration) -> Result<(), Error> {
+        wait.check_thread()?;
         let deadline = self.executor.deadline(timeout);
+        let mut timed_out = false;
         loop {
-            let Some(seen) = core.check_synced()? else { return Ok(()) };
-            if self.executor.timeout_at(deadline, core.changed().past(seen)).await.is_none() {
-                return core.check_synced()?.map_or(Ok(()), |_| Err(Error::NotSynced(core.lagging())));
+            let seen = self.core.changed().generation();
+            if wait.poll(&self.core, timed_out)? {
+                return Ok(());
             }
+            self.executor.timeout_at(deadline, self.core.changed().past(seen)).await;
+            timed_out = self.executor.now() >= deadline;
         }
     }
 
@@ -70,11 +77,6 @@ impl AsyncFactory {
 
     /// Implements `Factory::catch_up`.
     pub async fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
-        let wait = FactoryCatchUp::new(&self.core)?;
-        let deadline = self.executor.deadline(timeout);
-        while let Some(seen) = wait.poll(self.executor.now() >= deadline)? {
-            self.executor.timeout_at(deadline, self.core.changed().past(seen)).await;
-        }
-        Ok(())
+        self.wait(&mut CatchUpWait::new(&self.core), timeout).await
     }
 }

@@ -29,12 +29,14 @@ macro_rules! factory_methods {
             }
 
             impl Factory {
-                /// Waits until every informer has completed its first list. Handlers may still be processing that list.
+                /// Waits until every informer that was requested before this call has completed its first list.
+                ///
+                /// Handlers may still be processing that list. [`Informer::synced`] waits for one informer only.
                 ///
                 /// # Errors
                 ///
-                /// - [`Error::NotSynced`], with the reason for each informer, after `within`. It is returned immediately if an
-                ///   informer was never started or its driver panicked.
+                /// - [`Error::NotSynced`], with the reason for each informer, after `within`. It is returned
+                ///   immediately if the factory was never started, or a driver has panicked.
                 /// - [`Error::Stopped`] if the factory has stopped.
                 /// - [`Error::WouldDeadlock`] inside a handler or reconciler.
                 #[doc(alias = "WaitForCacheSync", alias = "wait_until_ready")]
@@ -49,8 +51,7 @@ macro_rules! factory_methods {
                 ///
                 /// # Errors
                 ///
-                /// [`Error::NotSynced`], with the reason for each informer, after `timeout` or if one is not running.
-                /// [`Error::Stopped`] if the factory has stopped.
+                /// [`Error::NotSynced`] and [`Error::Stopped`], as for [`synced`](Self::synced).
                 pub $($async)? fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
                     self.inner.catch_up(timeout)$(.$await)?
                 }

@@ -16,7 +16,7 @@ macro_rules! informer_methods {
             use super::{Informer, $events, $items};
             use crate::{Error, HandlerOptions, InformerHandle, ItemOptions, Key, Lister, Notification, Obj, Registration, Seen, Version};
             use std::time::Duration;
-            use $crate::__private::ConditionWait;
+            use $crate::__private::{ConditionWait, SyncWait};
             use $crate::events::acked::ItemSource;
             use $crate::informer::ForAdapters;
             use std::fmt;
@@ -121,6 +121,27 @@ macro_rules! informer_methods {
                     keep: impl FnMut(&Obj<T>) -> bool + Send + Sync + 'static,
                 ) -> $items<T> {
                     self.items_of(ItemSource::filtered(&self.handle, options, keep))
+                }
+
+                /// Waits until this informer has completed its first list, whatever the others of its factory do.
+                ///
+                /// ```no_run
+                #[doc = $crate::doc_use!("DynamicObject, Error, Factory, InformerSpec")]
+                ///
+                #[doc = concat!(" # ", $doc_async, "fn example(factory: Factory) -> Result<(), Error> {")]
+                /// let pods = factory.lease(InformerSpec::<DynamicObject>::of("pods".parse()?).namespace("shop"))?;
+                /// factory.start();
+                #[doc = concat!(" pods.synced(std::time::Duration::from_secs(30))", $doc_await, "?;")]
+                /// # Ok(())
+                /// # }
+                /// ```
+                ///
+                /// # Errors
+                ///
+                /// As [`Factory::synced`](crate::Factory::synced), and [`Error::Stopped`] if this informer stops first.
+                #[doc(alias = "WaitForCacheSync")]
+                pub $($async)? fn synced(&self, timeout: Duration) -> Result<(), Error> {
+                    self.factory.wait(&mut SyncWait::for_one(&self.handle), timeout)$(.$await)?
                 }
 
                 /// Waits until the cache is synced to `version` or later, and returns its lister. `version` is the resource

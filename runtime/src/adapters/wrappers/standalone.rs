@@ -98,9 +98,7 @@ macro_rules! running_informer {
             ///
             /// The same as [`Factory::synced`].
             pub $($async)? fn synced(&self, within: Duration) -> Result<(), Error> {
-                self.factory.synced(within)$(.$await)??;
-                // A factory does not wait for an informer that was stopped.
-                if self.informer.has_synced() { Ok(()) } else { Err(Error::Stopped) }
+                self.informer.synced(within)$(.$await)?
             }
 
             /// Stops the informer and waits for a running handler call to return. The cache stays readable.

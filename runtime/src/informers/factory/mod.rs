@@ -1,10 +1,10 @@
 //! [`FactoryCore`]: the informers of one client, without threads or tasks.
 
-pub(crate) mod catch_up;
 mod options;
 mod refcount;
 pub(crate) mod registry;
 pub(crate) mod supervisor;
+pub(crate) mod waits;
 
 #[doc(hidden)]
 pub use crate::sync::{Life, Lives};
@@ -27,16 +27,17 @@ use crate::informer::namespaces::{NamespaceSet, Namespaces, SetKind, checked_nam
 use crate::informer::pace::DiagnosisPace;
 use crate::informer::rollbacks::SharedRollbacks;
 use crate::informer::source::Source;
-use crate::informer::{FactoryShared, Health, InformerHandle, InformerSpec, Status};
+use crate::informer::{FactoryShared, Health, InformerHandle, InformerSpec};
 use crate::observe::panics::PanicLog;
 use crate::observe::trace::Trace;
 use crate::observe::{Gate, Observed, Observer};
 use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex, OnceLock, Signal, Weak, deadline};
+use crate::sync::{Arc, Mutex, OnceLock, Signal, Weak};
 use informer_core::informer::registry::Scope;
 use informer_core::wire::Request;
 use std::io;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use waits::{SyncWait, Wait, block_on_wait};
 
 /// Something that stops when its factory does.
 pub(crate) trait Stoppable: std::any::Any + Send + Sync {
@@ -70,6 +71,8 @@ pub struct FactoryCore {
     pub(crate) records_runs: bool,
     /// Set if its manager makes a plan.
     pub(crate) plan: Arc<OnceLock<Arc<PlanLog>>>,
+    /// `start` was called at least once.
+    pub(crate) has_started: AtomicBool,
     held: AtomicBool,
     wait_group: Arc<Lives>,
 }
@@ -122,6 +125,7 @@ impl FactoryCore {
             controllers: Mutex::default(),
             run_condition: RunCondition::default(),
             supervisor: OnceLock::new(),
+            has_started: AtomicBool::new(false),
             held: AtomicBool::new(false),
             wait_group,
         };
@@ -310,14 +314,13 @@ impl FactoryCore {
 
     /// Takes the informers requested since the last start, for the caller to drive. Empty after a stop.
     pub fn take_unstarted(&self) -> Vec<Box<dyn Drive>> {
+        self.has_started.store(true, Ordering::Release);
         self.registry.take_unstarted()
     }
 
     /// The informers that have no complete list yet or whose driver died, and why.
     pub fn lagging(&self) -> Vec<Lagging> {
-        // An informer that is asked to stop leaves the registry first.
-        let dead = |status: &Status| status.stopped.load(Ordering::Acquire) && !self.is_stopping();
-        self.registry.statuses().iter().filter_map(|status| status.lagging(dead(status))).collect()
+        self.registry.statuses().iter().filter_map(|status| status.lagging()).collect()
     }
 
     /// Checks whether all informers have synced. Returns `None` if so, and otherwise the generation of
@@ -325,20 +328,11 @@ impl FactoryCore {
     ///
     /// # Errors
     ///
-    /// If waiting cannot help: the factory has stopped, a driver died, or an informer was never started.
+    /// If waiting cannot help: the factory has stopped, was never started, or a driver died.
     pub fn check_synced(&self) -> Result<Option<u64>, Error> {
         let seen = self.shared.changed.generation();
-        let lagging = self.lagging();
-        if lagging.is_empty() {
-            return Ok(None);
-        }
-        if self.is_stopping() {
-            return Err(Error::Stopped);
-        }
-        if lagging.iter().any(|one| one.dead || !one.started) {
-            return Err(Error::NotSynced(lagging));
-        }
-        Ok(Some(seen))
+        let has_synced = SyncWait::for_all(self).poll(self, false)?;
+        Ok((!has_synced).then_some(seen))
     }
 
     /// Notified when an informer syncs, fails or stops.
@@ -352,14 +346,7 @@ impl FactoryCore {
     ///
     /// The same as [`check_synced`](Self::check_synced), and [`Error::NotSynced`] after `within`.
     pub fn wait_synced(&self, within: Duration) -> Result<(), Error> {
-        guard::refuse_inside("synced()")?;
-        let deadline = deadline(Instant::now(), within);
-        loop {
-            let Some(seen) = self.check_synced()? else { return Ok(()) };
-            if !self.shared.changed.wait_past(seen, Some(deadline)) && Instant::now() >= deadline {
-                return self.check_synced()?.map_or(Ok(()), |_| Err(Error::NotSynced(self.lagging())));
-            }
-        }
+        block_on_wait(self, &mut SyncWait::for_all(self), within)
     }
 
     /// Registers a controller to be stopped with the factory.

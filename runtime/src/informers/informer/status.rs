@@ -10,6 +10,15 @@ use informer_core::informer::HandlerId;
 use informer_core::reflector::{Failure, Health, Phase};
 use informer_core::time::Time;
 
+/// Why an informer ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Ending {
+    /// The program has stopped it or its factory, or has dropped its last lease.
+    Requested,
+    /// Its driver has panicked, or its async runtime has shut down.
+    Died,
+}
+
 /// The part of an informer that does not depend on its type.
 pub(crate) struct Status {
     /// The resource and scope, for messages.
@@ -26,6 +35,8 @@ pub(crate) struct Status {
     pub(crate) started: AtomicBool,
     pub(crate) synced: AtomicBool,
     pub(crate) stopped: AtomicBool,
+    /// Set before `stopped`.
+    ending: OnceLock<Ending>,
     pub(crate) phase: Mutex<Phase>,
     pub(crate) failure: Mutex<Option<Failure>>,
     pub(crate) health: SharedHealth,
@@ -110,6 +121,7 @@ impl Status {
             started: AtomicBool::new(false),
             synced: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
+            ending: OnceLock::new(),
             phase: Mutex::new(Phase::Idle),
             failure: Mutex::new(None),
             health: SharedHealth::default(),
@@ -124,6 +136,20 @@ impl Status {
             probes: Probes::default(),
             freshness: Freshness::default(),
         }
+    }
+
+    /// Records why the informer ends. The first reason stays.
+    pub(crate) fn record_ending(&self, ending: Ending) {
+        _ = self.ending.set(ending);
+    }
+
+    /// Why the informer has ended or is about to. `None` while it runs.
+    pub(crate) fn ending(&self) -> Option<Ending> {
+        self.ending.get().copied()
+    }
+
+    pub(crate) fn has_died(&self) -> bool {
+        self.stopped.load(Ordering::Acquire) && self.ending() == Some(Ending::Died)
     }
 
     /// True while an optional resource is known not to be installed.
@@ -174,19 +200,19 @@ impl Status {
         self.blocking_handlers.lock().iter().map(|blocker| blocker.name.clone()).collect()
     }
 
-    /// Describes the informer if it has not synced, or if it is `dead`: its driver has ended unexpectedly.
-    pub(crate) fn lagging(&self, dead: bool) -> Option<Lagging> {
-        (dead || !self.synced.load(Ordering::Acquire)).then(|| self.describe_lag(dead))
+    /// Describes the informer if it has not synced, or has died.
+    pub(crate) fn lagging(&self) -> Option<Lagging> {
+        (self.has_died() || !self.synced.load(Ordering::Acquire)).then(|| self.describe_lag())
     }
 
-    pub(super) fn describe_lag(&self, dead: bool) -> Lagging {
+    pub(super) fn describe_lag(&self) -> Lagging {
         let failure = self.failure.lock().clone();
         let started = self.started.load(Ordering::Acquire);
         Lagging {
             subject: self.subject.to_string(),
             fed: self.is_manual,
             started,
-            dead,
+            dead: self.has_died(),
             failure,
             blocked_by: self.blockers(),
         }

@@ -71,7 +71,7 @@ impl ControllerCore {
         let status = &informer.0.status;
         let refused =
             |why: &str| Error::InvalidSpec(format!("cannot add {} to controller {}: {why}", status.subject, self.name));
-        if status.stop_requested.load(Ordering::Acquire) || informer.is_stopped() {
+        if status.ending().is_some() && !self.is_stopping() {
             return Err(refused("the informer has stopped"));
         }
         let (registration, handler) =

@@ -116,7 +116,7 @@ impl Barrier {
 
 /// The code with which the cache's first list has failed, if that means that its CRD (404) or its permission (403) is missing.
 pub(crate) fn missing_kind_code(cache: &dyn AnyCache) -> Option<u16> {
-    let failure = cache.status().lagging(false)?.failure?;
+    let failure = cache.status().lagging()?.failure?;
     // A paged list follows at once, which needs no permission to watch.
     let falls_back =
         failure.phase == Phase::Streaming && failure.retry_in == Some(Duration::ZERO) && failure.repeats == 0;

@@ -25,7 +25,6 @@ pub(super) struct SourceHandler {
     registration: Registration,
     status: Arc<Status>,
     cache: Weak<dyn AnyCache>,
-    factory_is_stopping: Box<dyn Fn() -> bool + Send>,
 }
 
 /// A source that was added to the running controller.
@@ -81,10 +80,8 @@ pub(super) struct Gate {
 
 impl SourceHandler {
     pub(super) fn new<T: Send + Sync + 'static>(informer: &InformerHandle<T>, registration: Registration) -> Self {
-        let registry = Weak::clone(&informer.0.registry);
-        let factory_is_stopping = Box::new(move || registry.upgrade().is_none_or(|registry| registry.is_stopping()));
         let cache = Arc::downgrade(&(Arc::clone(&informer.0) as Arc<dyn AnyCache>));
-        SourceHandler { registration, status: Arc::clone(&informer.0.status), cache, factory_is_stopping }
+        SourceHandler { registration, status: Arc::clone(&informer.0.status), cache }
     }
 
     pub(super) fn registration(&self) -> &Registration {
@@ -96,17 +93,14 @@ impl SourceHandler {
     }
 
     fn ended(&self) -> Ended {
-        let stop_requested = self.status.stop_requested.load(Ordering::Acquire) || (self.factory_is_stopping)();
-        // A source is never disconnected for being slow, so the only other cause is the death of its driver.
-        Ended { subject: Arc::clone(&self.status.subject), died: !stop_requested }
+        Ended { subject: Arc::clone(&self.status.subject), died: self.status.has_died() }
     }
 
     fn awaited(&self) -> Option<Awaited> {
         if self.registration.has_synced() {
             return None;
         }
-        // The informer is not dead, because ended sources are detected before this is called.
-        let lagging = self.status.lagging(false).map(Awaited::Informer);
+        let lagging = self.status.lagging().map(Awaited::Informer);
         Some(lagging.unwrap_or_else(|| Awaited::Delivery(self.status.subject.to_string())))
     }
 }
@@ -161,7 +155,7 @@ impl Gate {
             return GateCheck::Unchanged(None);
         };
         // No handler runs before the start, so an undelivered initial state is not reported as a reason.
-        let lagging = self.sources.iter().filter_map(|source| source.status.lagging(false).map(Awaited::Informer));
+        let lagging = self.sources.iter().filter_map(|source| source.status.lagging().map(Awaited::Informer));
         let awaited = lagging.chain(own.status.is_manual.then_some(Awaited::Start)).collect();
         self.wait(now, awaited)
     }

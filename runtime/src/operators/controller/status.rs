@@ -89,7 +89,7 @@ impl ControllerCore {
     /// The sources that keep the controller from starting.
     pub(crate) fn unsynced_sources(&self) -> Vec<Lagging> {
         let sources = self.state.lock().caches.all.clone();
-        sources.iter().filter_map(|source| source.status().lagging(false)).collect()
+        sources.iter().filter_map(|source| source.status().lagging()).collect()
     }
 
     /// What the status page shows about one key.

@@ -210,3 +210,15 @@ fn detects_lease_counted_after_the_lookup() {
         assert_registered(&factory, &pods);
     });
 }
+
+/// A manager reads this at every change, and ends if an informer has died.
+#[test]
+fn informer_that_stops_with_its_last_lease_is_never_reported_as_dead() {
+    check_small_sample(|| {
+        let factory = Arc::new(factory());
+        let (_pods, lease) = factory.lease(spec()).unwrap();
+        let last = spawn(move || drop(lease));
+        assert!(factory.lagging().iter().all(|informer| !informer.dead));
+        last.join().unwrap();
+    });
+}

@@ -1,15 +1,20 @@
-//! The driver thread of a factory: passes events to every informer and performs the IO that they request.
+//! The driver thread of a factory: passes events to its informers and performs the IO that they request.
 //!
 //! ```text
 //! loop: timers and commands ─► newly started informers, connection events ─► sleep until woken or due
 //! ```
+//!
+//! A round visits only the informers that have an event, a command or a due timer.
 
 use crate::request::{Link, cancel, cost, open};
 use crate::shared::{Event, Inner, Message, RequestKey};
-use informer_core::time::Deadline;
+use informer_core::time::Time;
+use informer_runtime::__private::WakerGuard;
 use informer_runtime::informer::driver::{Drive, GATHER, IoAction, IoEvent};
-use informer_runtime::sync::Arc;
-use std::collections::{BTreeMap, HashMap};
+use informer_runtime::sync::{Arc, Mutex};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::mem;
+use std::task::{Wake, Waker};
 
 /// The state of the driver thread: a factory's running informers and their open requests.
 pub(crate) struct Driver {
@@ -19,17 +24,44 @@ pub(crate) struct Driver {
     next: usize,
     /// The open requests. Events of any other request are ignored.
     links: HashMap<RequestKey, Arc<Link>>,
+    /// The informers by their deadlines.
+    timers: BTreeSet<(Time, usize)>,
+    /// The informers that have commands.
+    woken: Arc<Mutex<BTreeSet<usize>>>,
+    /// The informers that have worked since the thread last slept.
+    active: BTreeSet<usize>,
 }
 
 /// A started informer and its next deadline.
 struct Running {
     drive: Box<dyn Drive>,
-    deadline: Option<Deadline>,
+    deadline: Option<Time>,
+    _waker: Option<WakerGuard>,
+}
+
+/// Notes that one informer has commands. The factory's signal then wakes the thread.
+struct Commands {
+    informer_id: usize,
+    woken: Arc<Mutex<BTreeSet<usize>>>,
+}
+
+impl Wake for Commands {
+    fn wake(self: Arc<Self>) {
+        self.woken.lock().insert(self.informer_id);
+    }
 }
 
 impl Driver {
     pub(crate) fn new(inner: Arc<Inner>) -> Self {
-        Driver { inner, informers: BTreeMap::new(), next: 0, links: HashMap::new() }
+        Driver {
+            inner,
+            informers: BTreeMap::new(),
+            next: 0,
+            links: HashMap::new(),
+            timers: BTreeSet::new(),
+            woken: Arc::default(),
+            active: BTreeSet::new(),
+        }
     }
 
     /// Runs until the factory is asked to stop, then stops every informer.
@@ -46,10 +78,9 @@ impl Driver {
             }
             self.round();
             if inner.core.wake().generation() == seen {
-                self.informers.values_mut().for_each(|informer| informer.drive.rest());
+                self.rest();
             }
-            let soonest = self.informers.values().map(|informer| informer.deadline).fold(None, Deadline::sooner);
-            let until = soonest.and_then(|deadline| inner.core.clock().instant(deadline));
+            let until = self.timers.first().and_then(|(deadline, _)| inner.core.clock().at(*deadline));
             inner.core.wake().wait_past(seen, until);
         }
         for informer_id in self.informer_ids() {
@@ -57,9 +88,20 @@ impl Driver {
         }
     }
 
-    /// Ticks every informer, and then handles the messages that are in the inbox.
+    fn rest(&mut self) {
+        while let Some(informer_id) = self.active.pop_first() {
+            if let Some(informer) = self.informers.get_mut(&informer_id) {
+                informer.drive.rest();
+            }
+        }
+    }
+
+    /// Ticks the informers that are woken or due, and then handles the messages that are in the inbox.
     fn round(&mut self) {
-        for informer_id in self.informer_ids() {
+        let mut ready = mem::take(&mut *self.woken.lock());
+        let now = self.inner.core.clock().now();
+        ready.extend(self.timers.range(..=(now, usize::MAX)).map(|(_, informer_id)| informer_id));
+        for informer_id in ready {
             self.step(informer_id, IoEvent::Tick);
         }
         // Events that arrive meanwhile wait for the next round, so that timers are not starved.
@@ -92,7 +134,9 @@ impl Driver {
     fn start(&mut self, drive: Box<dyn Drive>) {
         let informer_id = self.next;
         self.next += 1;
-        self.informers.insert(informer_id, Running { drive, deadline: None });
+        let commands = Arc::new(Commands { informer_id, woken: Arc::clone(&self.woken) });
+        let waker = drive.register_waker(Waker::from(commands));
+        self.informers.insert(informer_id, Running { drive, deadline: None, _waker: waker });
         self.step(informer_id, IoEvent::Start);
     }
 
@@ -131,6 +175,10 @@ impl Driver {
     fn step(&mut self, informer_id: usize, event: IoEvent<'_>) {
         let clock = self.inner.core.clock();
         let Some(informer) = self.informers.get_mut(&informer_id) else { return };
+        self.active.insert(informer_id);
+        if let Some(deadline) = informer.deadline.take() {
+            self.timers.remove(&(deadline, informer_id));
+        }
         informer.drive.handle(clock.now(), event);
         loop {
             match informer.drive.poll(clock.now()) {
@@ -148,10 +196,12 @@ impl Driver {
                 IoAction::Resume(id) => pause(&self.links, RequestKey { informer: informer_id, id }, false),
                 IoAction::Wait(_) if informer.drive.is_stopped() => {
                     self.informers.remove(&informer_id);
+                    self.active.remove(&informer_id);
                     return;
                 }
                 IoAction::Wait(deadline) => {
-                    informer.deadline = deadline;
+                    informer.deadline = deadline.map(|deadline| deadline.at);
+                    self.timers.extend(informer.deadline.map(|deadline| (deadline, informer_id)));
                     return;
                 }
             }

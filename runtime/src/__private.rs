@@ -15,6 +15,7 @@ pub use crate::controller::traced::{Subscription, last_reconciles, reconcile_aga
 pub use crate::factory::supervisor::is_sharded;
 pub use crate::factory::waits::{CatchUpWait, SyncWait, Wait, block_on_wait};
 pub use crate::informer::condition::ConditionWait;
+pub use crate::informer::wakeups::WakerGuard;
 pub use crate::leader::host::{Host, Job};
 pub use crate::manager::lifecycle::exploration::{AnyManager, Explored, OnExit, prepare_exploration};
 pub use crate::manager::lifecycle::needs::skip_check_requests;

@@ -67,7 +67,7 @@ pub struct Probe {
 pub fn probe_informers(factory: &FactoryCore) -> Vec<Probe> {
     let caches = factory.registry().own_caches();
     let probes = caches.into_iter().map(|cache| Probe { reply: cache.status().probes.request(), cache }).collect();
-    factory.wake().notify();
+    factory.wake_drivers();
     probes
 }
 

@@ -16,12 +16,12 @@ use super::inbox::{Event, InFlight, Inbox};
 use super::request;
 use super::shared::AsyncFactory;
 use crate::informer::driver::{Drive, GATHER, IoAction, IoEvent};
-use crate::sync::Arc;
+use crate::sync::{Arc, Signal};
 use informer_core::wire::RequestId;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::task::Poll;
+use std::task::{Poll, Wake, Waker};
 use std::time::Duration;
 
 /// Body bytes after which a driver lets other tasks run.
@@ -31,11 +31,24 @@ const STRETCH: usize = 256 * 1024;
 /// separately, and waking up for each costs more than decoding a small type. The list completes at most this much later.
 const LINGER: Duration = Duration::from_millis(2);
 
+/// Notified when one driver has commands.
+#[derive(Default)]
+struct Commands(Signal);
+
+impl Wake for Commands {
+    fn wake(self: Arc<Self>) {
+        self.0.notify();
+    }
+}
+
 /// Runs an informer until it stops.
 pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Drive>) {
     let core = &factory.core;
     let executor = factory.executor;
     let clock = core.clock();
+    let commands = Arc::new(Commands::default());
+    let waker_guard = informer.register_waker(Waker::from(Arc::clone(&commands)));
+    let wake = if waker_guard.is_some() { &commands.0 } else { core.wake() };
     let mut inbox = Inbox::default();
     let mut requests: BTreeMap<RequestId, InFlight> = BTreeMap::new();
     let mut event = None;
@@ -43,9 +56,9 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
     let mut stretch = 0;
     let mut list_bytes: usize = 0;
     loop {
-        let seen = core.wake().generation();
+        let seen = wake.generation();
         if core.is_held() {
-            core.wake().past(seen).await;
+            wake.past(seen).await;
             continue;
         }
         let now = clock.now();
@@ -111,7 +124,7 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
             continue;
         }
         informer.rest();
-        let mut woken = pin!(core.wake().past(seen));
+        let mut woken = pin!(wake.past(seen));
         let next = poll_fn(|cx| match inbox.poll_next(cx) {
             Poll::Ready(event) => Poll::Ready(Some(event)),
             Poll::Pending => woken.as_mut().poll(cx).map(|()| None),

@@ -85,9 +85,9 @@ impl FactoryCore {
         let decode_threads = options.decode_threads.unwrap_or_else(|| DecodePool::default_threads(is_async));
         let new_pool = if is_async { DecodePool::for_tasks } else { DecodePool::new };
         let server = config.server.to_string().into();
-        let wake = Arc::new(Signal::new());
+        let drivers = Arc::default();
         let rollbacks = options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.rollbacks)).unwrap_or_default();
-        rollbacks.subscribe(&wake);
+        rollbacks.subscribe(&drivers);
         let clock = options.async_runtime.map_or_else(Clock::start, |tasks| Clock::reading(tasks.now));
         let pace = options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.pace));
         let core = FactoryCore {
@@ -95,7 +95,7 @@ impl FactoryCore {
             shared: Arc::new(FactoryShared {
                 server,
                 clock,
-                wake,
+                drivers,
                 changed: Arc::new(Signal::new()),
                 observer: options.observer,
                 panics: Arc::default(),
@@ -158,7 +158,11 @@ impl FactoryCore {
 
     /// Wakes drivers when commands are pending or the factory stops.
     pub fn wake(&self) -> &Signal {
-        &self.shared.wake
+        &self.shared.drivers.any
+    }
+
+    pub(crate) fn wake_drivers(&self) {
+        self.shared.drivers.wake_all();
     }
 
     /// The wait group of everything that a stop waits for.
@@ -368,7 +372,7 @@ impl FactoryCore {
             status.health.mark_stopped(self.clock().now());
         }
         self.shared.decode_pool.close();
-        self.shared.wake.notify();
+        self.wake_drivers();
         self.shared.changed.notify();
         self.dependents().iter().for_each(|controller| controller.stop());
     }
@@ -425,7 +429,7 @@ impl FactoryCore {
     /// are handled. A stop is not delayed.
     pub fn hold(&self, held: bool) {
         self.held.store(held, Ordering::Release);
-        self.shared.wake.notify();
+        self.wake_drivers();
     }
 
     /// True while drivers must not run.

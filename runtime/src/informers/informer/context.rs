@@ -4,6 +4,7 @@ use super::defaults::InformerDefaults;
 use super::discovery_cache::SharedDiscovery;
 use super::pace::DiagnosisPace;
 use super::rollbacks::SharedRollbacks;
+use super::wakeups::Wakeups;
 use crate::clock::{Clock, WallClock};
 use crate::handler::RunningHandlers;
 use crate::informer::decode_pool::DecodePool;
@@ -16,7 +17,7 @@ use informer_core::Key;
 /// The state that a factory shares with its informers and their drivers.
 pub(crate) struct FactoryShared {
     /// Wakes the drivers when commands are pending or the factory stops.
-    pub(crate) wake: Arc<Signal>,
+    pub(crate) drivers: Arc<Wakeups>,
     /// Notified when an informer or handler syncs, fails or stops.
     pub(crate) changed: Arc<Signal>,
     pub(crate) observer: Option<Observer>,

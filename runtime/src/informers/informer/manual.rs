@@ -203,11 +203,11 @@ impl<T: Send + Sync + 'static> Feeder<T> {
         }
         let deadline = deadline(Instant::now(), within);
         loop {
-            let seen = self.slot.shared.wake.generation();
+            let seen = self.slot.shared.drivers.any.generation();
             if self.has_room() || Instant::now() >= deadline {
                 return Ok(());
             }
-            self.slot.shared.wake.wait_past(seen, Some(deadline));
+            self.slot.shared.drivers.any.wait_past(seen, Some(deadline));
         }
     }
 
@@ -215,11 +215,11 @@ impl<T: Send + Sync + 'static> Feeder<T> {
     #[cfg(feature = "async")]
     pub async fn room(&self) {
         loop {
-            let seen = self.slot.shared.wake.generation();
+            let seen = self.slot.shared.drivers.any.generation();
             if self.has_room() {
                 return;
             }
-            self.slot.shared.wake.past(seen).await;
+            self.slot.shared.drivers.any.past(seen).await;
         }
     }
 

@@ -254,7 +254,7 @@ impl NamespaceSet {
         state.update_followers();
         drop(state);
         drop(replaced);
-        self.shared.wake.notify();
+        self.shared.drivers.wake_all(); // including those of the followers
     }
 
     /// Drops the leases of the followers. Call it when the informer has stopped.
@@ -284,7 +284,7 @@ impl NamespaceSet {
 
     fn wake_driver(&self) {
         self.edited.store(true, Ordering::Release);
-        self.shared.wake.notify();
+        self.shared.drivers.wake_all(); // including those of the followers
     }
 
     /// Returns the namespaces that the driver should watch, if they may have changed.
@@ -324,7 +324,7 @@ impl NamespaceSet {
         state.rounds.insert(namespace.into(), latest);
         drop(state);
         self.has_rounds.store(true, Ordering::SeqCst);
-        self.shared.wake.notify();
+        self.shared.drivers.wake(self.status.driver);
     }
 
     pub(super) fn has_caught_up(&self, namespace: &str, round: Round) -> bool {

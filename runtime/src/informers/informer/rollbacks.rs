@@ -1,21 +1,22 @@
 //! [`SharedRollbacks`]: how often the informers of a factory and its shards have found that the server was restored.
 
+use super::wakeups::Wakeups;
 use crate::sync::atomic::{AtomicU64, Ordering};
-use crate::sync::{Arc, Mutex, Signal, Weak};
+use crate::sync::{Arc, Mutex, Weak};
 
 /// The shared count of the core's `Rollbacks`. Each driver compares it with its own before it handles an event.
 #[derive(Default)]
 pub(crate) struct SharedRollbacks {
     count: AtomicU64,
-    /// The signal that wakes the drivers of each factory.
-    drivers: Mutex<Vec<Weak<Signal>>>,
+    /// The drivers of each factory.
+    drivers: Mutex<Vec<Weak<Wakeups>>>,
 }
 
 impl SharedRollbacks {
-    /// Notifies `drivers` whenever the count rises.
-    pub(crate) fn subscribe(&self, drivers: &Arc<Signal>) {
+    /// Wakes `drivers` whenever the count rises.
+    pub(crate) fn subscribe(&self, drivers: &Arc<Wakeups>) {
         let mut known = self.drivers.lock();
-        known.retain(|signal| signal.strong_count() > 0);
+        known.retain(|factory| factory.strong_count() > 0);
         known.push(Arc::downgrade(drivers));
     }
 
@@ -28,8 +29,8 @@ impl SharedRollbacks {
             return;
         }
         let drivers = self.drivers.lock().clone();
-        for signal in drivers.iter().filter_map(Weak::upgrade) {
-            signal.notify();
+        for factory in drivers.iter().filter_map(Weak::upgrade) {
+            factory.wake_all();
         }
     }
 }

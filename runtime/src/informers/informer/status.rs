@@ -3,6 +3,7 @@
 use super::demand::Demand;
 use super::freshness::Freshness;
 use super::probe::Probes;
+use super::wakeups::DriverId;
 use crate::error::Lagging;
 use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal};
@@ -23,6 +24,7 @@ pub(crate) enum Ending {
 pub(crate) struct Status {
     /// The resource and scope, for messages.
     pub(crate) subject: Arc<str>,
+    pub(crate) driver: DriverId,
     /// The informer is manually populated.
     pub(crate) is_manual: bool,
     /// The library has added it, and can do without it. Nothing waits for it, and it is no part of the factory's health.
@@ -113,6 +115,7 @@ impl Status {
     pub(crate) fn new(subject: &str, is_manual: bool) -> Self {
         Status {
             subject: subject.into(),
+            driver: DriverId::new(),
             is_manual,
             is_auxiliary: false,
             has_custom_source: AtomicBool::new(false),

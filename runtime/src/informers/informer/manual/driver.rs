@@ -5,12 +5,14 @@ use crate::guard;
 use crate::guard::Quiet;
 use crate::guard::lock_order::{self, Held, Level, Section};
 use crate::informer::driver::{Drive, InformerDriver, IoAction, IoEvent};
+use crate::informer::wakeups::{DriverId, WakerGuard};
 use crate::informer::{FactoryShared, Inner};
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Condvar, Life, Mutex};
 use informer_core::fifo::COMMIT_EVENTS;
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::time::Time;
+use std::task::Waker;
 
 /// Lends an informer's driver to one thread at a time.
 pub(crate) struct DriverSlot<T> {
@@ -18,6 +20,7 @@ pub(crate) struct DriverSlot<T> {
     /// Notified when the driver is returned while a feeder waits.
     pub(super) free: Condvar,
     pub(super) shared: Arc<FactoryShared>,
+    id: DriverId,
 }
 
 /// The shared driver, and the threads that wait for it.
@@ -66,7 +69,12 @@ impl<T: Send + Sync + 'static> DriverSlot<T> {
             broken: false,
             adapter_deadline: None,
         };
-        let slot = Arc::new(DriverSlot { state: Mutex::new(state), free: Condvar::new(), shared: Arc::clone(shared) });
+        let slot = Arc::new(DriverSlot {
+            state: Mutex::new(state),
+            free: Condvar::new(),
+            shared: Arc::clone(shared),
+            id: inner.status.driver,
+        });
         let drive =
             ManualDrive { slot: Arc::clone(&slot), inner: Arc::clone(inner), deferred: None, _wait_guard: wait_guard };
         (slot, drive)
@@ -192,7 +200,7 @@ impl<T: Send + Sync + 'static> Drop for Turn<'_, T> {
             state.broken = true;
             drop(state);
             slot.free.notify_all();
-            slot.shared.wake.notify();
+            slot.shared.drivers.wake(slot.id);
             return;
         }
         driver.pause(self.busy);
@@ -214,7 +222,7 @@ impl<T: Send + Sync + 'static> Drop for Turn<'_, T> {
             slot.free.notify_one();
         }
         if wake {
-            slot.shared.wake.notify();
+            slot.shared.drivers.wake(slot.id);
         }
     }
 }
@@ -278,6 +286,10 @@ impl<T: Send + Sync + 'static> Drive for ManualDrive<T> {
         if let Some(mut turn) = self.slot.try_take() {
             turn.driver_mut().rest();
         }
+    }
+
+    fn register_waker(&self, waker: Waker) -> Option<WakerGuard> {
+        Some(self.slot.shared.drivers.register(self.slot.id, waker))
     }
 
     fn is_stopped(&self) -> bool {

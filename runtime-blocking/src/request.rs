@@ -129,11 +129,11 @@ impl Watcher for Reader {
     }
 
     fn connecting(&self, socket: &Handle) -> Result<(), Fault> {
-        check_wanted(self.link.attach(socket.try_clone()?))
+        check_wanted(self.link.attach(socket.clone()))
     }
 
     fn connected(&self, wire: &mut Wire) -> Result<(), Fault> {
-        check_wanted(self.link.attach(wire.handle()?))?;
+        check_wanted(self.link.attach(wire.handle()))?;
         if !self.reported_connected.replace(true) {
             self.push(Event::Connected);
         }

@@ -40,8 +40,8 @@ impl Wire {
     }
 
     /// Returns a second handle to the socket, for shutting it down from another thread.
-    pub(crate) fn handle(&mut self) -> io::Result<Handle> {
-        self.stream.socket().handle().try_clone()
+    pub(crate) fn handle(&mut self) -> Handle {
+        self.stream.socket().handle().clone()
     }
 
     /// Sets the deadline for reads and writes. `None` removes it.
@@ -154,7 +154,10 @@ mod tests {
 
     fn pair() -> (Wire, UnixStream) {
         let (ours, theirs) = UnixStream::pair().unwrap();
-        (Wire::new(Stream::Plain(Socket::new(Handle::Unix(ours), Instant::now() + Duration::from_secs(60)))), theirs)
+        (
+            Wire::new(Stream::Plain(Socket::new(Handle::Unix(ours.into()), Instant::now() + Duration::from_secs(60)))),
+            theirs,
+        )
     }
 
     fn write(bytes: usize) -> Outgoing {

@@ -150,7 +150,7 @@ impl Transport {
         if let Some(path) = peer.unix_socket() {
             return self.open_unix(path, by);
         }
-        dial_blocking(peer.host(), self.resolve(by)?, by).map(Handle::Tcp)
+        dial_blocking(peer.host(), self.resolve(by)?, by).map(|socket| Handle::Tcp(socket.into()))
     }
 
     /// The addresses of the server or its proxy.
@@ -178,7 +178,7 @@ impl Transport {
         let refused = |why: &dyn std::fmt::Display| Fault::refused(format_args!("cannot connect to {place}: {why}"));
         let turn = self.aside.turn(by).ok_or_else(|| refused(&"an earlier attempt still waits for the server"))?;
         match turn.call(by, move || std::os::unix::net::UnixStream::connect(to))? {
-            Some(Ok(socket)) => Ok(Handle::Unix(socket)),
+            Some(Ok(socket)) => Ok(Handle::Unix(socket.into())),
             Some(Err(error)) => Err(refused(&error).because(error)),
             None => Err(refused(&"timed out")),
         }

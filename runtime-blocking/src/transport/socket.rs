@@ -5,13 +5,15 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 #[cfg(unix)]
 use std::os::unix::net::UnixStream;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// An OS socket. Another thread can shut it down through a clone.
+/// An OS socket. Another thread can shut it down through a clone, which shares its descriptor.
+#[derive(Clone)]
 pub(crate) enum Handle {
-    Tcp(TcpStream),
+    Tcp(Arc<TcpStream>),
     #[cfg(unix)]
-    Unix(UnixStream),
+    Unix(Arc<UnixStream>),
 }
 
 /// Evaluates `$call` for either kind of socket.
@@ -26,14 +28,6 @@ macro_rules! each {
 }
 
 impl Handle {
-    pub(crate) fn try_clone(&self) -> io::Result<Self> {
-        Ok(match self {
-            Handle::Tcp(socket) => Handle::Tcp(socket.try_clone()?),
-            #[cfg(unix)]
-            Handle::Unix(socket) => Handle::Unix(socket.try_clone()?),
-        })
-    }
-
     /// Shuts down both directions. Ignores errors, because the socket may already be closed.
     pub(crate) fn shut(&self) {
         let _ = each!(self, socket => socket.shutdown(Shutdown::Both));
@@ -46,17 +40,17 @@ impl Handle {
 
 impl Read for &Handle {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        each!(self, socket => (&*socket).read(buffer))
+        each!(self, socket => (&**socket).read(buffer))
     }
 }
 
 impl Write for &Handle {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        each!(self, socket => (&*socket).write(bytes))
+        each!(self, socket => (&**socket).write(bytes))
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        each!(self, socket => (&*socket).flush())
+        each!(self, socket => (&**socket).flush())
     }
 }
 

@@ -20,8 +20,8 @@ pub struct FactoryOptions {
     /// Seeds all jitter, for repeatable tests. Random by default.
     pub seed: Option<u64>,
     /// The number of threads that decode large batches; 0 decodes on the driver. The default is the number of
-    /// processors minus one, at most seven, plus one on an async runtime. The threads start with the first batch over
-    /// 16 KiB and then stay. Decoders, transforms and index functions run on them.
+    /// processors minus one, at most seven, plus one on an async runtime. The threads start with a batch over
+    /// 16 KiB, and end after 2 s without one. Decoders, transforms and index functions run on them.
     pub decode_threads: Option<usize>,
     /// Replaces the system's wall clock, for tests of a suspended machine. A reading that panics is skipped.
     pub wall_clock: Option<WallClock>,

@@ -34,7 +34,7 @@ use informer_runtime::transport::route::Route;
 use informer_runtime::{Config, Error};
 use socket::{Stream, TokioNetwork, TokioSocket};
 use std::future::Future;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// A response whose head has arrived.
 pub(crate) struct ResponseParts {
@@ -89,6 +89,8 @@ pub(crate) struct Connector {
     others: Http2Pool,
     /// HTTP/2 connections that were retired and whose sockets may still be open.
     closing: Mutex<Vec<http2::Closing>>,
+    /// When a request last retired the connections.
+    retired_at: Mutex<Option<Instant>>,
     /// The protocol of the last connection. It decides whether to wait for a connection that is being opened.
     last_version: Mutex<Option<HttpVersion>>,
 }
@@ -106,12 +108,25 @@ impl Connector {
             watches: Http2Pool::default(),
             others: Http2Pool::default(),
             closing: Mutex::default(),
+            retired_at: Mutex::default(),
             last_version: Mutex::new(last_version),
         })
     }
 
     pub(crate) fn config(&self) -> &Config {
         self.route.config()
+    }
+
+    /// Retires the connections, unless another request with the same suspicion has done so.
+    fn retire_once(&self, attempts: &mut Attempts<'_>) {
+        let mut retired_at = self.retired_at.lock();
+        if let Some(at) = *retired_at {
+            attempts.note_retirement(at);
+        }
+        if attempts.retires_connections() {
+            *retired_at = Some(Instant::now());
+            self.retire();
+        }
     }
 
     /// Returns a connection, and whether it was opened for this request.
@@ -187,7 +202,7 @@ impl Connections for Connector {
     ) -> Result<(Head, Body), Fault> {
         let mut attempts = self.route.begin(outgoing);
         if attempts.retires_connections() {
-            self.retire();
+            self.retire_once(&mut attempts);
         }
         loop {
             let (checkout, opened) = self.acquire(outgoing, within, &attempts).await?;

@@ -56,7 +56,8 @@ impl<C: Connections> Transport for C {
         let start = Box::pin(async move {
             let timeout = request.connect_within;
             let refresh = request.refresh_credentials;
-            let outgoing = prepare(self, refresh, move |config| Outgoing::request(config, &request)).await?;
+            let mut outgoing = prepare(self, refresh, move |config| Outgoing::request(config, &request)).await?;
+            outgoing.suspect_chosen_at = sink.previous_connected_at;
             let (head, body) = send_to_sink(self, &outgoing, timeout, sink).await?;
             sink.head(head).await;
             Ok::<_, Fault>((body, outgoing.watch))

@@ -81,7 +81,7 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
                 list_bytes = list_bytes.saturating_add(gathered);
             }
             Some(Event::End(id, end)) => {
-                requests.remove(&id);
+                inbox.close(requests.remove(&id));
                 informer.handle(now, IoEvent::End(id, &end));
             }
         }
@@ -94,7 +94,7 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
                     let work = request::run(Arc::clone(&factory), informer.source(), Box::new(request), sink);
                     factory.spawn(informer.enter(), || false, work);
                 }
-                IoAction::Cancel(id) => drop(requests.remove(&id)),
+                IoAction::Cancel(id) => inbox.close(requests.remove(&id)),
                 IoAction::Pause(id) => pause(&requests, id, true),
                 IoAction::Resume(id) => pause(&requests, id, false),
                 IoAction::Wait(deadline) => break deadline,

@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::mem::{swap, take};
 use std::task::{Context, Poll, Waker};
+use std::time::Instant;
 
 /// The capacity of the channel. The driver takes all queued events at once, so a reader is woken once per batch and refills
 /// the channel in the meantime. At most two batches are buffered: 4 MiB of a body.
@@ -39,13 +40,30 @@ pub(super) struct Inbox {
     taken: VecDeque<Event>,
     /// A full batch was taken, so this task has probably woken a reader.
     pub(super) was_full: bool,
+    /// The latest time at which a request that is now closed got its connection.
+    previous_connected_at: Option<Instant>,
 }
 
 impl Inbox {
     /// Connects a new request.
     pub(super) fn open(&self, id: RequestId) -> (InFlight, ResponseSink) {
         let control = Arc::default();
-        (InFlight(Arc::clone(&control)), ResponseSink { id, channel: Arc::clone(&self.channel), control })
+        (
+            InFlight(Arc::clone(&control)),
+            ResponseSink {
+                id,
+                channel: Arc::clone(&self.channel),
+                control,
+                previous_connected_at: self.previous_connected_at,
+            },
+        )
+    }
+
+    /// Cancels a request, unless it has ended. Its connection is the one that a later request may suspect.
+    pub(super) fn close(&mut self, request: Option<InFlight>) {
+        let Some(request) = request else { return };
+        let connected_at = request.0.lock().connected_at.unwrap_or_else(Instant::now);
+        self.previous_connected_at = self.previous_connected_at.max(Some(connected_at));
     }
 
     /// Returns the next event without waiting.
@@ -103,11 +121,12 @@ impl Inbox {
     }
 }
 
-/// The driver's commands to one request's task.
+/// What a driver shares with one request's task.
 #[derive(Default)]
 struct Control {
     paused: bool,
     cancelled: bool,
+    connected_at: Option<Instant>,
     task: Option<Waker>,
 }
 
@@ -138,6 +157,8 @@ impl Drop for InFlight {
 
 /// Passes the response to one request on to its driver. Each method waits while the driver is behind.
 pub struct ResponseSink {
+    /// When the informer's previous request got its connection.
+    pub(super) previous_connected_at: Option<Instant>,
     id: RequestId,
     channel: Arc<Mutex<Channel>>,
     control: Arc<Mutex<Control>>,
@@ -146,6 +167,7 @@ pub struct ResponseSink {
 impl ResponseSink {
     /// Reports that a connection is established.
     pub async fn connected(&self) {
+        self.control.lock().connected_at = Some(Instant::now());
         self.send(Event::Connected(self.id)).await;
     }
 

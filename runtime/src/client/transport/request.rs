@@ -55,6 +55,8 @@ pub struct Outgoing {
     /// The request needs a new connection, and the existing ones are retired: one is suspected to be dead, or its
     /// client certificate was rejected. Certificate files are read again.
     pub fresh: bool,
+    /// When the suspected connection was last chosen for a request of this informer.
+    pub(crate) suspect_chosen_at: Option<std::time::Instant>,
     pub(crate) gate: Option<Arc<SendGate>>,
     pub(crate) warnings: Warnings,
     /// The plugin credential that authorized this request.
@@ -139,6 +141,7 @@ impl Outgoing {
             watch: false,
             repeatable: false,
             fresh: false,
+            suspect_chosen_at: None,
             gate: None,
             warnings: Warnings::default(),
             credential: None,

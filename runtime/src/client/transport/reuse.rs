@@ -8,12 +8,14 @@
 
 use super::request::{MAX_SENDS, Outgoing, Unanswered};
 use super::stream_limit::Streams;
+use std::time::Instant;
 
 /// The attempts to send one request.
 #[derive(Debug)]
 pub struct Attempts<'a> {
     outgoing: &'a Outgoing,
-    retires: bool,
+    new_certificate: bool,
+    suspects_connections: bool,
     sends: usize,
     allowed: Allowed,
 }
@@ -30,13 +32,22 @@ enum Allowed {
 impl<'a> Attempts<'a> {
     pub(super) fn new(outgoing: &'a Outgoing, new_certificate: bool) -> Self {
         let allowed = if outgoing.fresh { Allowed::New } else { Allowed::Any };
-        Attempts { outgoing, retires: outgoing.fresh || new_certificate, sends: 0, allowed }
+        Attempts { outgoing, new_certificate, suspects_connections: outgoing.fresh, sends: 0, allowed }
     }
 
     /// True if the existing connections must take no more requests: one of them seems dead and the others may have the same
     /// fault, or they presented an outdated client certificate. Open streams continue.
     pub fn retires_connections(&self) -> bool {
-        self.retires
+        self.suspects_connections || self.new_certificate
+    }
+
+    /// Notes when the connections were last retired. If that has already removed the suspected one, the request may
+    /// share its successors. Otherwise each watch of a dead HTTP/2 connection would get a connection of its own.
+    pub fn note_retirement(&mut self, at: Instant) {
+        if self.outgoing.suspect_chosen_at.is_some_and(|chosen_at| chosen_at < at) {
+            self.suspects_connections = false;
+            self.allowed = Allowed::Any;
+        }
     }
 
     /// True if the request must dial, and not wait for a connection that another request is opening.

@@ -12,6 +12,7 @@ pub use crate::controller::fetch::fetch;
 pub use crate::controller::reconciler::{Functions, UserFunction};
 pub use crate::controller::related::confine;
 pub use crate::controller::traced::{Subscription, last_reconciles, reconcile_again, subscription, trace_reconciles};
+pub use crate::factory::save::{AfterSave, SaveWait};
 pub use crate::factory::supervisor::is_sharded;
 pub use crate::factory::waits::{CatchUpWait, SyncWait, Wait, block_on_wait};
 pub use crate::informer::condition::ConditionWait;

@@ -14,9 +14,9 @@ macro_rules! informer_methods {
     (@define $events:ident, $items:ident, $doc_async:literal, $doc_await:literal, $($async:ident $await:ident)?) => {
         mod common {
             use super::{Informer, $events, $items};
-            use crate::{Error, HandlerOptions, InformerHandle, ItemOptions, Key, Lister, Notification, Obj, Registration, Seen, Version};
+            use crate::{Error, HandlerOptions, InformerHandle, ItemOptions, Key, Lister, Notification, Obj, Registration, Saved, Seen, Version};
             use std::time::Duration;
-            use $crate::__private::{ConditionWait, SyncWait};
+            use $crate::__private::{AfterSave, ConditionWait, SaveWait, SyncWait};
             use $crate::events::acked::ItemSource;
             use $crate::informer::ForAdapters;
             use std::fmt;
@@ -193,6 +193,53 @@ macro_rules! informer_methods {
                     timeout: Duration,
                 ) -> Result<Option<Obj<T>>, Error> {
                     self.wait_for_condition(ConditionWait::new(&self.handle, key, condition)?, timeout)$(.$await)?
+                }
+
+                /// Returns the cache as it is now, once every handler has processed the changes in it.
+                ///
+                /// A later run that is [preloaded](crate::InformerSpec::preloaded) with it reports each of its objects
+                /// that was deleted since. The handlers keep running, so call it periodically, and call
+                /// [`drain_and_save`](Self::drain_and_save) at shutdown.
+                ///
+                /// An `events` or `items` loop must keep running meanwhile, and `items` must have no key in flight or
+                /// delayed at some moment. It does not wait for controllers, or for a queue that your handler fills.
+                ///
+                /// ```no_run
+                #[doc = $crate::doc_use!("DynamicObject, Error, Informer")]
+                ///
+                #[doc = concat!(" # ", $doc_async, "fn example(pods: Informer<DynamicObject>) -> Result<(), Error> {")]
+                #[doc = concat!(" let saved = pods.save(std::time::Duration::from_secs(30))", $doc_await, "?;")]
+                /// println!("{} Pods at version {}", saved.objects().len(), saved.version());
+                /// # Ok(())
+                /// # }
+                /// ```
+                ///
+                /// # Errors
+                ///
+                /// Keep the previous state after any of these.
+                ///
+                /// - [`Error::NotSaved`], with the handlers that are behind, after `timeout`.
+                /// - [`Error::InvalidSpec`] where [`saved`](InformerHandle::saved) returns `None`.
+                /// - Those of [`synced`](Self::synced), and [`Error::Stopped`] after a stop.
+                #[doc(alias = "checkpoint")]
+                pub $($async)? fn save(&self, timeout: Duration) -> Result<Saved<T>, Error> {
+                    let mut wait = SaveWait::new(&self.handle, AfterSave::Continue);
+                    self.factory.wait(&mut wait, timeout)$(.$await)??;
+                    wait.finish()
+                }
+
+                /// Like [`save`](Self::save), and [drains](Registration::drain) every handler at exactly that state.
+                ///
+                /// Call it before `stop`. The next run then reports whatever these handlers have not received. The cache
+                /// and the controllers keep running.
+                ///
+                /// # Errors
+                ///
+                /// The same as [`save`](Self::save).
+                pub $($async)? fn drain_and_save(&self, timeout: Duration) -> Result<Saved<T>, Error> {
+                    let mut wait = SaveWait::new(&self.handle, AfterSave::Drain);
+                    self.factory.wait(&mut wait, timeout)$(.$await)??;
+                    wait.finish()
                 }
 
                 /// Stops only this informer, and waits until its driver, request and handler calls have ended.

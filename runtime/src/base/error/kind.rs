@@ -74,7 +74,9 @@ impl Error {
             Error::TryAgain(_) => ErrorKind::TryAgain,
             Error::Behind(behind) if behind.why == Why::Stopped => ErrorKind::Stopped,
             Error::Stopped | Error::ConditionNotMet { why: Why::Stopped, .. } => ErrorKind::Stopped,
-            Error::StillRunning(_) | Error::ConditionNotMet { why: Why::Late, .. } => ErrorKind::TimedOut,
+            Error::StillRunning(_) | Error::NotSaved { .. } | Error::ConditionNotMet { why: Why::Late, .. } => {
+                ErrorKind::TimedOut
+            }
             Error::NotSynced(_) | Error::Behind(_) | Error::ConditionNotMet { .. } => ErrorKind::NotSynced,
             // `Error::Conflict` means conflicting options of a shared informer, not a 409.
             Error::WouldDeadlock { .. }

@@ -112,6 +112,14 @@ pub enum Error {
     TryAgain(String),
     /// A child or tracked read needs this [optional](crate::informer::InformerSpec::optional) resource, which is not installed.
     NotInstalled(String),
+    /// `save` or `drain_and_save` has timed out. The previous saved state is still safe to use.
+    #[non_exhaustive]
+    NotSaved {
+        /// What the informer reads.
+        subject: String,
+        /// The handlers that had not processed their backlog.
+        handlers: Vec<String>,
+    },
 }
 
 /// One informer that is not synced, and why.
@@ -190,6 +198,10 @@ impl fmt::Display for Error {
                 Ok(())
             }
             Error::Behind(behind) => behind.fmt(f),
+            Error::NotSaved { subject, handlers } => Escaped::write(f, |f| match handlers.as_slice() {
+                [] => write!(f, "{subject} was not saved in time: the informer is busy or not started"),
+                _ => write!(f, "{subject} was not saved in time: waiting for handler {}", handlers.join(", ")),
+            }),
             Error::ConditionNotMet { subject, key, why, details } => Escaped::write(f, |f| {
                 let why = match why {
                     Why::Late => "timed out",
@@ -240,6 +252,7 @@ impl std::error::Error for Error {
             // The reason is the text of the source.
             Error::Transport { .. }
             | Error::NotSynced(_)
+            | Error::NotSaved { .. }
             | Error::ConditionNotMet { .. }
             | Error::WouldDeadlock { .. }
             | Error::Stopped

@@ -236,6 +236,39 @@ pub enum Observed<'a> {
         /// The handler's name.
         handler: &'a str,
     },
+    /// A handler or an event loop has been busy with one notification for 30 s. Reported again each time that has
+    /// doubled. It is logged as a warning, but is not a failure.
+    #[non_exhaustive]
+    SlowHandler {
+        /// The URL of the API server.
+        server: &'a str,
+        /// What its informer reads.
+        subject: &'a str,
+        /// The handler's name.
+        handler: &'a str,
+        /// The time since the notification was delivered, short by up to 10 s.
+        age: std::time::Duration,
+    },
+    /// A handler that fell behind will never see an object, because its addition and its deletion were coalesced.
+    /// Reported once for each handler. It is logged as a warning, but is not a failure.
+    #[non_exhaustive]
+    ObjectHidden {
+        /// The URL of the API server.
+        server: &'a str,
+        /// What its informer reads.
+        subject: &'a str,
+        /// The handler's name.
+        handler: &'a str,
+    },
+    /// A cache was saved although a handler may not have processed a deletion, which the next run will not report.
+    /// Reported once for each informer. It is logged as a warning, but is not a failure.
+    #[non_exhaustive]
+    SavedAhead {
+        /// What the informer reads.
+        subject: &'a str,
+        /// The handler's name.
+        handler: &'a str,
+    },
 }
 
 /// The notification that a handler or its filter was processing, before the filter turned it into an addition or
@@ -304,6 +337,9 @@ impl Observed<'_> {
             | Observed::Ignored(_) => true,
             Observed::Election { event, .. } => event.is_failure(),
             Observed::Request(_)
+            | Observed::SlowHandler { .. }
+            | Observed::ObjectHidden { .. }
+            | Observed::SavedAhead { .. }
             | Observed::HeldUp { .. }
             | Observed::Resumed { .. }
             | Observed::ChildChanged { .. }
@@ -413,6 +449,19 @@ impl Observed<'_> {
             Observed::HandlerStuck { subject, handler } => {
                 write!(f, "{subject}: the stop timed out, and handler {handler} has not returned")
             }
+            Observed::SlowHandler { subject, handler, age, .. } => {
+                write!(f, "{subject}: handler {handler} has been busy with one notification for {} s", age.as_secs())
+            }
+            Observed::ObjectHidden { subject, handler, .. } => write!(
+                f,
+                "{subject}: handler {handler} fell behind, and misses objects that are created and deleted meanwhile; \
+                 if it must see each one, use Overflow::Pause or Overflow::Unbounded"
+            ),
+            Observed::SavedAhead { subject, handler } => write!(
+                f,
+                "{subject}: the saved state lacks an object whose deletion handler {handler} may not have processed, \
+                 and the next run will not report it; use Informer::save or Informer::drain_and_save"
+            ),
             Observed::Ignored(line) => f.write_str(line),
         }
     }

@@ -12,6 +12,7 @@ use informer_core::controller::Run;
 use informer_core::informer::Notice;
 use informer_core::reflector::Failure;
 use informer_core::wire::Request;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The target of release 0.1.0, which log filters match.
 const TARGET: &str = "informer_runtime::trace::on";
@@ -31,6 +32,10 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::RolloutChanged { .. } => {
             catching_panic(|| tracing::info!(target: TARGET, "{observed}"));
         }
+        Observed::SlowHandler { server, .. } | Observed::ObjectHidden { server, .. } => {
+            catching_panic(|| tracing::warn!(target: TARGET, server, "{observed}"));
+        }
+        Observed::SavedAhead { .. } => catching_panic(|| tracing::warn!(target: TARGET, "{observed}")),
         Observed::Election { .. } if !observed.is_failure() => {
             catching_panic(|| tracing::info!(target: TARGET, "{observed}"))
         }
@@ -81,15 +86,45 @@ pub(crate) fn credentials(error: &ConfigError) {
     catching_panic(|| tracing::warn!(target: TARGET, "{error}; older ones are in use"));
 }
 
+/// The span of a running informer. No subscriber runs under its lock.
+#[derive(Default)]
+pub(crate) struct SharedSpan(Mutex<Option<Arc<Span>>>);
+
+impl SharedSpan {
+    /// Returns the span. The first call creates it, inside this thread's current span.
+    pub(crate) fn open(&self, subject: &str) -> Arc<Span> {
+        let existing = self.lock().clone();
+        let span = existing.unwrap_or_else(|| Arc::new(Span::new(subject)));
+        Arc::clone(self.lock().get_or_insert_with(|| Arc::clone(&span)))
+    }
+
+    /// Ends the span, which keeps its parent open.
+    pub(crate) fn close(&self) {
+        let span = self.lock().take();
+        drop(span);
+    }
+
+    pub(crate) fn in_scope(&self, work: impl FnOnce()) {
+        let span = self.lock().clone();
+        match span {
+            Some(span) => span.in_scope(work),
+            None => work(),
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Arc<Span>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 /// The span of an informer or a reconcile.
 pub(crate) struct Span(tracing::Span);
 
 impl Span {
-    pub(crate) fn new(subject: &str) -> Self {
-        Span(
-            guard::call(|| tracing::info_span!(target: TARGET, "informer", reads = subject))
-                .unwrap_or_else(|_| tracing::Span::none()),
-        )
+    /// If a filter disables the informer's own span, its events still belong to the caller's.
+    fn new(subject: &str) -> Self {
+        let span = guard::call(|| tracing::info_span!(target: TARGET, "informer", reads = subject).or_current());
+        Span(span.unwrap_or_else(|_| tracing::Span::none()))
     }
 
     pub(crate) fn reconcile(controller: &str, run: &Run, trigger: &str) -> Self {
@@ -117,7 +152,7 @@ impl Span {
     }
 
     #[allow(clippy::wildcard_enum_match_arm)] // future notices are traced with `Debug`
-    pub(crate) fn notice(&self, notice: &Notice) {
+    pub(crate) fn notice(&self, notice: &Notice, server: &str) {
         catching_panic(|| {
             self.0.in_scope(|| match notice {
                 Notice::Phase(phase) => tracing::debug!(target: TARGET, %phase, "phase"),
@@ -128,7 +163,11 @@ impl Span {
                 Notice::Failure(failure @ Failure { code, reason, message, repeats, retry_in, .. }) => {
                     let [reason, message] = [reason, message].map(|text| Escaped(text).to_string());
                     let advice = failure.advice().map(|text| tracing::field::display(Escaped(&text).to_string()));
-                    tracing::warn!(target: TARGET, code, reason, message, repeats, ?retry_in, advice, "failure");
+                    // A filter at the level `warn` disables the span that names the resource.
+                    let resource = failure.subject.as_str();
+                    tracing::warn!(
+                        target: TARGET, code, reason, message, repeats, ?retry_in, advice, server, resource, "failure"
+                    );
                 }
                 other => tracing::info!(target: TARGET, notice = ?other),
             });

@@ -194,6 +194,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             };
             let mut machine = shared.machine.lock();
             let now = shared.clock.now();
+            let was_idle = machine.waiting() == 0;
             let was_empty = matches!(next, Next::Empty(_));
             match next {
                 Next::Delivery(Lent::Notification(_)) => {
@@ -208,6 +209,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
                     return NextItem::Closed;
                 }
             }
+            let marks = deliveries.taken;
             drop(deliveries);
             // Count the item before taking it, so that `wait_finished` also waits for it.
             if !shared.channel.begin_item() {
@@ -234,6 +236,9 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             drop((delivered, owned));
             if synced {
                 shared.report_synced();
+            }
+            if was_idle {
+                shared.channel.shared.mark_processed(marks);
             }
             if is_at_end {
                 shared.channel.mark_end();
@@ -318,6 +323,7 @@ impl<T> Shared<T> {
         let mut machine = self.machine.lock();
         let finished = machine.answer(self.clock.now(), given, verdict);
         let ready = machine.ready() > 0;
+        let is_idle = machine.waiting() == 0;
         let synced = machine.poll_synced();
         drop(machine);
         objects.into_iter().for_each(drop_catching_panic);
@@ -330,8 +336,8 @@ impl<T> Shared<T> {
             self.report_synced();
         }
         self.channel.end_item();
-        if self.channel.is_sealed() {
-            // A waiting consumer checks whether the drain is complete.
+        if is_idle {
+            // A waiting consumer checks whether that completes a drain or a barrier.
             self.channel.signal().notify();
         }
     }

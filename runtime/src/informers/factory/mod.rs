@@ -3,6 +3,7 @@
 mod options;
 mod refcount;
 pub(crate) mod registry;
+pub(crate) mod save;
 pub(crate) mod supervisor;
 pub(crate) mod waits;
 

@@ -25,6 +25,8 @@ pub struct HandlerOptions {
     pub recreated: Recreated,
     /// Called once on the handler's thread or task, after the initial state and before any later notification.
     pub on_synced: Option<Arc<dyn Fn() + Send + Sync>>,
+    /// The handler enqueues keys for a controller.
+    pub(crate) is_source: bool,
     pub(crate) on_quarantine: Option<OnQuarantine>,
     pub(crate) on_left_out: Option<OnLeftOut>,
     pub(crate) on_install_change: Option<OnInstallChange>,

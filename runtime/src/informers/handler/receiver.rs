@@ -5,6 +5,7 @@
 
 use super::channel::{Channel, Report};
 use super::options::OnSynced;
+use super::progress::Marks;
 use crate::guard::drop_each;
 use crate::observe::{HandlerCall, Observed};
 use crate::sync::atomic::Ordering;
@@ -18,8 +19,13 @@ pub struct Deliveries<T> {
     pub(super) cursor: Option<Walk<T>>,
     /// The end of the claimed range of `cursor`. That range is delivered unless the handler is closed.
     claim_end: usize,
-    /// False if the consumer has a queue of its own, so that an empty ring does not complete a drain.
+    /// False if the consumer has a queue of its own, so that an empty ring does not complete a drain or a barrier.
     pub(crate) marks_end: bool,
+    /// How far the ring is known to have been emptied.
+    pub(crate) taken: Marks,
+    has_taken_initial_state: bool,
+    /// The deliveries so far.
+    count: u64,
 }
 
 /// A borrowed delivery. [`Delivery`](listener::Delivery) is the owned form.
@@ -62,7 +68,15 @@ enum Found {
 
 impl<T> Deliveries<T> {
     pub(crate) fn new(channel: Arc<Channel<T>>) -> Self {
-        Deliveries { channel, cursor: None, claim_end: 0, marks_end: true }
+        Deliveries {
+            channel,
+            cursor: None,
+            claim_end: 0,
+            marks_end: true,
+            taken: Marks::default(),
+            has_taken_initial_state: false,
+            count: 0,
+        }
     }
 
     /// Finishes the previous delivery and returns the next, without waiting. Takes no lock within a batch.
@@ -84,11 +98,22 @@ impl<T> Deliveries<T> {
     /// Advances to the next delivery. `delivered` keeps the delivered objects alive until the ring has released its
     /// references, so that their destructors do not run under the ring's lock.
     fn advance(&mut self, delivered: &mut DeferredDrop<T>) -> Found {
+        self.count += 1;
+        self.begin_call(0);
         if self.advance_within_claim() || self.advance_to_new_claim(delivered) {
             return Found::Notification;
         }
         delivered.cursor = self.cursor.take();
-        self.take_from_ring()
+        loop {
+            if let Some(found) = self.take_from_ring() {
+                return found;
+            }
+        }
+    }
+
+    /// Publishes that the handler is processing the notification at this index of [`claimed`](Self::claimed).
+    pub(crate) fn begin_call(&self, number: usize) {
+        self.channel.shared.progress.set_delivery(Some(self.count + number as u64));
     }
 
     /// Advances to the next notification if it is already claimed and the handler is still open.
@@ -125,6 +150,7 @@ impl<T> Deliveries<T> {
 
     /// Makes the notification at this index of [`claimed`](Self::claimed) the current one.
     pub(crate) fn go_to(&mut self, number: usize) {
+        self.count += number as u64;
         if let Some(cursor) = &mut self.cursor {
             cursor.go_to(number);
         }
@@ -135,18 +161,20 @@ impl<T> Deliveries<T> {
         self.channel.shared.closed.load(Ordering::Acquire)
     }
 
-    /// Takes the next run of notifications from the ring, or parks the handler if the ring is empty.
-    fn take_from_ring(&mut self) -> Found {
+    /// Takes the next run of notifications from the ring, or parks the handler if the ring is empty. Returns `None` if
+    /// it has taken a barrier.
+    fn take_from_ring(&mut self) -> Option<Found> {
         let mut buffer = self.channel.buffer.lock();
         // Under the lock, so that nothing is taken once `close` has returned.
         if self.is_closed() {
-            return Found::Closed;
+            return Some(Found::Closed);
         }
         self.channel.recall(&mut buffer.ring);
         let was_full = buffer.ring.is_full();
         let turn = buffer.ring.turn();
         let has_room = was_full && !buffer.ring.is_full();
         let is_at_end = turn.is_none() && self.marks_end && self.channel.is_sealed();
+        let taken_before = self.taken;
         let found = match turn {
             Some(Turn::Walk(cursor)) => {
                 if buffer.ring.is_lent() {
@@ -154,18 +182,30 @@ impl<T> Deliveries<T> {
                 }
                 self.claim_end = cursor.place();
                 self.cursor = Some(cursor);
-                Found::Notification
+                Some(Found::Notification)
             }
-            Some(Turn::Synced) => Found::Synced,
+            Some(Turn::Synced) if self.has_taken_initial_state => {
+                self.taken.barriers += 1;
+                None
+            }
+            Some(Turn::Synced) => {
+                self.has_taken_initial_state = true;
+                Some(Found::Synced)
+            }
             None => {
+                self.channel.shared.progress.set_delivery(None);
+                self.taken.deletions = buffer.pushed.deletions;
                 buffer.parked = true;
                 buffer.pushed_since_parked = 0;
-                Found::Empty(self.channel.signal.generation())
+                Some(Found::Empty(self.channel.signal.generation()))
             }
         };
         drop(buffer);
         if has_room {
             (self.channel.report_to_driver)(Report::HasRoom);
+        }
+        if self.marks_end && self.taken != taken_before {
+            self.channel.shared.mark_processed(self.taken);
         }
         if is_at_end {
             self.channel.mark_end();

@@ -100,8 +100,8 @@ impl Registration {
     /// so the call also ends on a busy informer. Call it before `stop`, which discards the backlog. An `events` or `items`
     /// loop must keep running meanwhile, and the backlog of `items` includes the keys that wait for a retry.
     ///
-    /// Returns false after `timeout`, or if the handler was closed first. After a timeout it continues with its backlog, and
-    /// still receives no later change.
+    /// Returns false after `timeout`, or if the handler was closed first. After a timeout it completes its backlog
+    /// all the same, and is removed then. To save the cache for the next run, call `Informer::drain_and_save` instead.
     ///
     /// # Errors
     ///
@@ -136,14 +136,9 @@ impl Registration {
         }
     }
 
-    /// The result of a drain, or `None` while the handler is working. Removes a handler that is done.
+    /// The result of a drain, or `None` while the handler is working.
     fn poll_drain(&self) -> Option<bool> {
-        let is_closed = self.is_closed();
-        if self.shared.reached_end.load(Ordering::Acquire) {
-            self.remove();
-            return Some(true);
-        }
-        is_closed.then_some(false)
+        self.is_closed().then(|| self.shared.reached_end.load(Ordering::Acquire))
     }
 
     /// True once the handler [is closed](Self::is_closed), no call is running and no item is unacknowledged. Work that

@@ -86,6 +86,7 @@ impl<T: Send + Sync, F: FnMut(&Notification<T>) + Send> HandlerLoop for Function
                             break;
                         }
                         last = number;
+                        deliveries.begin_call(number);
                         function(notification);
                     }
                 });

@@ -4,15 +4,17 @@ use super::defaults::InformerDefaults;
 use super::discovery_cache::SharedDiscovery;
 use super::pace::DiagnosisPace;
 use super::rollbacks::SharedRollbacks;
+use super::status::Status;
 use super::wakeups::Wakeups;
 use crate::clock::{Clock, WallClock};
-use crate::handler::RunningHandlers;
+use crate::handler::{Among, RunningHandlers};
 use crate::informer::decode_pool::DecodePool;
 use crate::observe::panics::PanicLog;
 use crate::observe::trace::Trace;
 use crate::observe::{Observed, Observer, ResponseHook, notify_observer};
 use crate::sync::{Arc, OnceLock, Signal};
 use informer_core::Key;
+use informer_core::time::Time;
 
 /// The state that a factory shares with its informers and their drivers.
 pub(crate) struct FactoryShared {
@@ -45,5 +47,31 @@ pub(crate) struct FactoryShared {
 impl FactoryShared {
     pub(crate) fn observe(&self, observed: &Observed<'_>) {
         notify_observer(self.observer.as_ref(), observed);
+    }
+
+    /// Warns about the handlers of an informer that are blocked.
+    pub(super) fn report_slow_handlers(&self, informer: &Status, now: Time) {
+        let slow = informer.handlers.lock().slow_handlers(now);
+        for handler in slow {
+            let event = Observed::SlowHandler {
+                server: &self.server,
+                subject: &informer.subject,
+                handler: &handler.name,
+                age: handler.age,
+            };
+            informer.span.in_scope(|| self.observe(&event));
+        }
+    }
+
+    /// Warns that coalescing has hidden an object from a handler.
+    pub(super) fn report_hidden_object(&self, informer: &Status, handler: &str) {
+        let event = Observed::ObjectHidden { server: &self.server, subject: &informer.subject, handler };
+        informer.span.in_scope(|| self.observe(&event));
+    }
+
+    /// Warns if a state that is saved now may hide a deletion from a handler of the informer.
+    pub(super) fn report_unhandled_deletion(&self, informer: &Status, among: Among) {
+        let Some(handler) = informer.handlers.lock().take_unhandled_deletion(among) else { return };
+        self.observe(&Observed::SavedAhead { subject: &informer.subject, handler: &handler });
     }
 }

@@ -5,6 +5,8 @@ use super::freshness::Freshness;
 use super::probe::Probes;
 use super::wakeups::DriverId;
 use crate::error::Lagging;
+use crate::handler::HandlerMonitor;
+use crate::observe::tracing::SharedSpan;
 use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal};
 use informer_core::informer::HandlerId;
@@ -57,6 +59,8 @@ pub(crate) struct Status {
     pub(crate) waiters: AtomicUsize,
     /// The wait group of the driver, requests and handlers.
     pub(crate) wait_group: Arc<Lives>,
+    pub(super) handlers: Mutex<HandlerMonitor>,
+    pub(crate) span: Arc<SharedSpan>,
     pub(crate) probes: Probes,
     pub(crate) freshness: Freshness,
 }
@@ -136,6 +140,8 @@ impl Status {
             store_changed: Signal::new(),
             waiters: AtomicUsize::new(0),
             wait_group: Arc::default(),
+            handlers: Mutex::default(),
+            span: Arc::default(),
             probes: Probes::default(),
             freshness: Freshness::default(),
         }

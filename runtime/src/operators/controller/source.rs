@@ -196,6 +196,7 @@ pub(super) fn options<T: Object>(informer: &InformerHandle<T>, sink: &Sink) -> H
     let limit = if informer.0.status.is_manual { FED_LIMIT } else { DEFAULT_LIMIT };
     let mut options = HandlerOptions::named(&format!("controller source {}", informer.resource()))
         .with_overflow(Overflow::Pause { limit });
+    options.is_source = true;
     let Sink { core, trigger, added, .. } = sink.clone();
     if let Some(id) = added {
         let core = Arc::clone(&core);

@@ -1,0 +1,49 @@
+//! [`Barrier`]: shows when a handler has processed the notifications that it had at one moment.
+
+use super::channel::{Channel, HandlerShared};
+use crate::sync::Arc;
+use crate::sync::atomic::Ordering;
+
+/// A mark in one handler's ring.
+pub(crate) struct Barrier {
+    handler: Arc<HandlerShared>,
+    number: u64,
+}
+
+/// Where a handler is, relative to a [`Barrier`].
+pub(crate) enum BarrierState {
+    /// It has processed everything before the barrier, or the program has removed it.
+    Passed,
+    /// It is still working.
+    Pending,
+    /// A stop has discarded its backlog.
+    Discarded,
+}
+
+impl Barrier {
+    /// Appends a barrier to the ring of a handler whose initial state is queued completely.
+    pub(crate) fn append_to<T>(channel: &Channel<T>) -> Self {
+        let mut buffer = channel.buffer.lock();
+        buffer.pushed.barriers += 1;
+        let number = buffer.pushed.barriers;
+        drop(buffer);
+        // The receiver takes each `Synced` after the first for a barrier.
+        channel.complete();
+        Barrier { handler: Arc::clone(&channel.shared), number }
+    }
+
+    pub(crate) fn handler(&self) -> &str {
+        &self.handler.name
+    }
+
+    pub(crate) fn state(&self) -> BarrierState {
+        let is_closed = self.handler.closed.load(Ordering::Acquire);
+        if self.handler.progress.processed().barriers >= self.number || self.handler.removed.load(Ordering::Acquire) {
+            BarrierState::Passed
+        } else if is_closed {
+            BarrierState::Discarded
+        } else {
+            BarrierState::Pending
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! [`HandlerMonitor`]: finds the handlers of an informer that are blocked, or have not processed a deletion.
+
+use super::channel::HandlerShared;
+use super::progress::Marks;
+use crate::sync::Arc;
+use crate::sync::atomic::Ordering;
+use informer_core::informer::HandlerId;
+use informer_core::time::{Duration, Time};
+
+/// A handler is reported once one delivery has taken this long, and again each time its age has doubled.
+const SLOW_HANDLER: Duration = Duration::from_secs(30);
+
+/// The shortest interval between two checks. Sampling spares the handlers a reading of the clock for each delivery.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The handlers of one informer. It keeps them after a stop, which may have discarded their backlog.
+#[derive(Default)]
+pub(crate) struct HandlerMonitor {
+    handlers: Vec<Monitored>,
+    /// The first handler that was removed by a drain. It has missed the most.
+    drained: Option<Arc<HandlerShared>>,
+    /// How many commits have deleted an object.
+    deletions: u64,
+    has_reported_deletion: bool,
+    next_check: Time,
+}
+
+struct Monitored {
+    handler: Arc<HandlerShared>,
+    busy: Option<Busy>,
+}
+
+/// A delivery that a check has found in progress.
+struct Busy {
+    delivery: u64,
+    since: Time,
+    report_at: Time,
+}
+
+/// A handler that is due to be reported as blocked.
+pub(crate) struct SlowHandler {
+    pub(crate) name: String,
+    pub(crate) age: Duration,
+}
+
+/// Which handlers to examine.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Among {
+    All,
+    /// Those that have completed a drain, and so cannot be waited for.
+    Drained,
+}
+
+impl HandlerMonitor {
+    /// Adds a handler, which the earlier deletions do not concern.
+    pub(crate) fn add(&mut self, handler: Arc<HandlerShared>) {
+        handler.progress.advance_to(Marks { barriers: 0, deletions: self.deletions });
+        self.handlers.push(Monitored { handler, busy: None });
+    }
+
+    /// Forgets a handler that was removed.
+    pub(crate) fn remove(&mut self, id: HandlerId) {
+        let Some(index) = self.handlers.iter().position(|it| it.handler.id == id) else { return };
+        let handler = self.handlers.swap_remove(index).handler;
+        if handler.sealed.load(Ordering::Acquire) {
+            self.drained.get_or_insert(handler);
+        }
+    }
+
+    /// Counts a commit that has deleted an object, and returns the count.
+    pub(crate) fn count_deletion(&mut self) -> u64 {
+        self.deletions += 1;
+        self.deletions
+    }
+
+    /// The name of a handler that may not have processed a deletion. It returns one at most once.
+    pub(crate) fn take_unhandled_deletion(&mut self, among: Among) -> Option<String> {
+        if self.has_reported_deletion {
+            return None;
+        }
+        let handlers = self.handlers.iter().map(|it| &it.handler).chain(&self.drained);
+        let mut handlers = handlers.filter(|it| among == Among::All || it.reached_end.load(Ordering::Acquire));
+        let behind = handlers.find(|it| !it.is_source && it.progress.processed().deletions < self.deletions)?;
+        self.has_reported_deletion = true;
+        Some(behind.name.clone())
+    }
+
+    pub(crate) fn slow_handlers(&mut self, now: Time) -> Vec<SlowHandler> {
+        let mut slow = Vec::new();
+        if now < self.next_check {
+            return slow;
+        }
+        self.next_check = now + CHECK_INTERVAL;
+        for Monitored { handler, busy } in &mut self.handlers {
+            let current = handler.progress.delivery();
+            match busy {
+                Some(busy) if current == Some(busy.delivery) => {
+                    if now >= busy.report_at {
+                        let age = now.since(busy.since);
+                        busy.report_at = now + age;
+                        slow.push(SlowHandler { name: handler.name.clone(), age });
+                    }
+                }
+                _ => *busy = current.map(|delivery| Busy { delivery, since: now, report_at: now + SLOW_HANDLER }),
+            }
+        }
+        slow
+    }
+}

@@ -17,7 +17,7 @@ pub mod controller {
     };
     pub use crate::controller::backoff::Backoff;
     pub use crate::controller::dependencies::{Dependencies, Query, index_values};
-    pub use crate::controller::dispatch::{cancel_delay, enqueue_after, skip_delays_until};
+    pub use crate::controller::dispatch::{cancel_delay, enqueue_after, forget_key, skip_delays_until};
     pub use crate::controller::echoes::{Echoes, ParentUpdate, ParentWrite, StatusChange};
     pub use crate::controller::ending::failure_cause;
     pub use crate::controller::outcome::{describe_failure, message_mut};

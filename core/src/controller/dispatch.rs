@@ -624,6 +624,15 @@ pub fn cancel_delay(controller: &mut Controller, run: &Run) {
     controller.check_step();
 }
 
+/// Cancels the retry or requeue of a key, and resets its failures. An event that is queued or being debounced still runs.
+pub fn forget_key(controller: &mut Controller, key: &Key) {
+    if !controller.debounced.contains_key(key) {
+        controller.queue.cancel_delay_of(key);
+    }
+    controller.queue.forget(key);
+    controller.check_step();
+}
+
 /// Ends the delays that would end by `until`. For the test kit.
 pub fn skip_delays_until(controller: &mut Controller, now: Time, until: Time) {
     controller.queue.skip_delays_until(controller.clock.advance(now), until);

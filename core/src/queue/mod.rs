@@ -358,13 +358,17 @@ impl<K> WorkQueue<K> {
 
     /// Cancels the delayed add of a key that is being processed, if it has one.
     pub(crate) fn cancel_delay(&mut self, ticket: &Ticket) {
+        self.remove_timer(ticket.slot);
+        self.check_step();
+    }
+
+    fn remove_timer(&mut self, slot: u32) {
         let entries = &mut self.entries;
-        let position = entries[ticket.slot as usize].timer;
+        let position = entries[slot as usize].timer;
         if position != NO_TIMER {
             self.timers.remove(position, |slot, at| entries[slot as usize].timer = at);
-            entries[ticket.slot as usize].timer = NO_TIMER;
+            entries[slot as usize].timer = NO_TIMER;
         }
-        self.check_step();
     }
 
     /// How often a key was queued, not counting adds of a key that was already waiting.
@@ -547,6 +551,14 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     pub fn forget(&mut self, key: &K) {
         let Some(slot) = self.find(key) else { return };
         self.entries[slot as usize].failures = 0;
+        self.drop_if_vacant(slot);
+        self.check_step();
+    }
+
+    /// Cancels the delayed add of a key, if it has one.
+    pub(crate) fn cancel_delay_of(&mut self, key: &K) {
+        let Some(slot) = self.find(key) else { return };
+        self.remove_timer(slot);
         self.drop_if_vacant(slot);
         self.check_step();
     }

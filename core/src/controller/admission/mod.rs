@@ -274,6 +274,11 @@ impl<W> Admission<W> {
         self.writes.ended(now, key, expected);
     }
 
+    /// The writes of the key that the caches may still lack.
+    pub fn expected_writes(&self, key: &Key) -> impl Iterator<Item = &W> {
+        self.writes.expected(key)
+    }
+
     /// The caches are known to contain every write that has ended.
     pub fn forget_writes(&mut self) {
         self.writes.forget();

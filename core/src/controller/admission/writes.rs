@@ -103,6 +103,10 @@ impl<W> OwnWrites<W> {
         sweeps
     }
 
+    pub(super) fn expected(&self, key: &Key) -> impl Iterator<Item = &W> {
+        self.keys.get(key).into_iter().flat_map(|writes| &writes.expected).map(|expected| &expected.write)
+    }
+
     pub(super) fn deadline(&self) -> Option<Time> {
         self.deadline
     }

@@ -97,7 +97,11 @@ impl Workers {
         struct StopOnDrop(Workers);
         impl Drop for StopOnDrop {
             fn drop(&mut self) {
-                self.0.stop();
+                // The end of a controller whose source has ended is not the program's decision.
+                if !self.0.core.is_stopping() {
+                    self.0.core.stop();
+                }
+                self.0.factory.discard_obsolete();
             }
         }
         let running = StopOnDrop(self);

@@ -269,6 +269,17 @@ pub enum Observed<'a> {
         /// The handler's name.
         handler: &'a str,
     },
+    /// Follows [`OwnWritesTimedOut`](Self::OwnWritesTimedOut), with a cache that lacks the key's writes. It is logged as
+    /// a warning, but is not a further failure.
+    #[non_exhaustive]
+    KeyHeld {
+        /// The controller's name.
+        controller: &'a str,
+        /// The key.
+        key: &'a Key,
+        /// The cache, and its last failure.
+        cache: &'a Lagging,
+    },
 }
 
 /// The notification that a handler or its filter was processing, before the filter turned it into an addition or
@@ -340,6 +351,7 @@ impl Observed<'_> {
             | Observed::SlowHandler { .. }
             | Observed::ObjectHidden { .. }
             | Observed::SavedAhead { .. }
+            | Observed::KeyHeld { .. }
             | Observed::HeldUp { .. }
             | Observed::Resumed { .. }
             | Observed::ChildChanged { .. }
@@ -373,7 +385,11 @@ impl Observed<'_> {
                 Ok(())
             }
             Observed::ControllerStopped { controller, source, died: false } => {
-                write!(f, "controller of {controller} stopped: its source {source} was stopped")
+                write!(
+                    f,
+                    "controller of {controller} stopped: its source {source} was stopped; to go on without an added \
+                 source, call SourceHandle::remove before you stop its informer or factory"
+                )
             }
             Observed::ControllerStopped { controller, source, died: true } => write!(
                 f,
@@ -462,6 +478,9 @@ impl Observed<'_> {
                 "{subject}: the saved state lacks an object whose deletion handler {handler} may not have processed, \
                  and the next run will not report it; use Informer::save or Informer::drain_and_save"
             ),
+            Observed::KeyHeld { controller, key, cache } => {
+                write!(f, "controller of {controller}: {key} is held by the cache of {cache}")
+            }
             Observed::Ignored(line) => f.write_str(line),
         }
     }

@@ -35,7 +35,9 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         Observed::SlowHandler { server, .. } | Observed::ObjectHidden { server, .. } => {
             catching_panic(|| tracing::warn!(target: TARGET, server, "{observed}"));
         }
-        Observed::SavedAhead { .. } => catching_panic(|| tracing::warn!(target: TARGET, "{observed}")),
+        Observed::SavedAhead { .. } | Observed::KeyHeld { .. } => {
+            catching_panic(|| tracing::warn!(target: TARGET, "{observed}"))
+        }
         Observed::Election { .. } if !observed.is_failure() => {
             catching_panic(|| tracing::info!(target: TARGET, "{observed}"))
         }

@@ -1,5 +1,6 @@
 //! [`FactoryCore`]: the informers of one client, without threads or tasks.
 
+pub(crate) mod halted;
 mod options;
 mod refcount;
 pub(crate) mod registry;
@@ -60,6 +61,7 @@ pub struct FactoryCore {
     registry: Arc<InformerRegistry>,
     /// The running controllers. Their workers hold the strong references.
     controllers: Mutex<Vec<Weak<dyn Stoppable>>>,
+    pub(crate) halted: Arc<halted::HaltedControllers>,
     run_condition: RunCondition,
     /// Set if the factory belongs to a manager.
     pub(crate) supervisor: OnceLock<Weak<dyn supervisor::ManagerStatus>>,
@@ -124,6 +126,7 @@ impl FactoryCore {
             records_runs: options.records_runs,
             plan: Arc::default(),
             controllers: Mutex::default(),
+            halted: Arc::default(),
             run_condition: RunCondition::default(),
             supervisor: OnceLock::new(),
             has_started: AtomicBool::new(false),

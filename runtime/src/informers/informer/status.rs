@@ -184,6 +184,11 @@ impl Status {
         self.failure.lock().as_ref().is_some_and(|failure| matches!(failure.code, 403 | 404))
     }
 
+    /// True if the server has responded with 404, because it no longer serves the resource in this version.
+    pub(crate) fn is_unserved(&self) -> bool {
+        self.failure.lock().as_ref().is_some_and(|failure| failure.code == 404)
+    }
+
     /// Wakes the waiters after a change of the store.
     pub(crate) fn notify_store_changed(&self) {
         self.freshness.notify();
@@ -214,7 +219,7 @@ impl Status {
         (self.has_died() || !self.synced.load(Ordering::Acquire)).then(|| self.describe_lag())
     }
 
-    pub(super) fn describe_lag(&self) -> Lagging {
+    pub(crate) fn describe_lag(&self) -> Lagging {
         let failure = self.failure.lock().clone();
         let started = self.started.load(Ordering::Acquire);
         Lagging {

@@ -34,6 +34,14 @@ impl SyncLimits {
     }
 }
 
+fn is_source(cache: &Arc<dyn AnyCache>, controllers: &[Arc<super::running::ControllerCore>]) -> bool {
+    let mut sources = Vec::new();
+    for controller in controllers {
+        controller.add_source_caches(&mut sources);
+    }
+    sources.iter().any(|source| Arc::ptr_eq(source, cache))
+}
+
 /// A wait for all caches of a factory to confirm one round of catching up.
 pub(crate) struct Barrier {
     round: Round,
@@ -60,8 +68,11 @@ impl Barrier {
         controllers.iter().for_each(|controller| controller.add_source_caches(&mut caches));
         let waited = factory.clock().now().since(self.since);
         // A starting server briefly refuses requests too.
-        if limits.holds_controllers && waited >= skip_after(limits.timeout) {
-            caches.retain(|cache| !self.skip_if_refused(cache, factory));
+        if waited >= skip_after(limits.timeout) {
+            let may_skip = |cache: &Arc<dyn AnyCache>| {
+                limits.holds_controllers || (cache.status().is_unserved() && !is_source(cache, &controllers))
+            };
+            caches.retain(|cache| !(may_skip(cache) && self.skip_if_refused(cache, factory)));
         }
         let behind: Vec<_> = caches.iter().filter_map(|cache| self.lag(cache, factory, limits.timeout)).collect();
         if behind.is_empty() {

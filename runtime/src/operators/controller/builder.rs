@@ -9,6 +9,7 @@ use super::workers::RECONCILER_DEADLINE;
 use crate::factory::FactoryCore;
 use crate::guard::Quiet;
 use crate::handler::HandlerLoop;
+use crate::informer::demand::Demand;
 use crate::informer::{AnyCache, InformerHandle, InformerSpec};
 use crate::reconcile::fleet::Fleet;
 use crate::reconcile::read_source::ReadSource;
@@ -271,10 +272,12 @@ impl<T: Object> ControllerBuilder<T> {
     /// Makes the library end each reconcile, and turns on what has not been set.
     pub(crate) fn with_policy(mut self, mut policy: Policy) -> Self {
         let hides_parents = !self.predicates.iter().all(|predicate| predicate.only_filters_updates());
-        if policy.finalizer.is_some() && (hides_parents || self.primary.0.scope().label_selector.is_some()) {
+        let has_filter = matches!(*self.primary.0.status.demand.lock(), Demand::Filtered);
+        let has_selector = self.primary.0.scope().label_selector.is_some();
+        if policy.finalizer.is_some() && (hides_parents || has_filter || has_selector) {
             tracing::warn!(
-                "controller {}: a parent that leaves its selector or `when` keeps the finalizer, and cannot be deleted \
-                 unless another installation takes it over; to let parents opt out, use Controller::only",
+                "controller {}: a parent that leaves its selector, `filter` or `when` keeps the finalizer, and cannot be \
+                 deleted unless another installation takes it over; to let parents opt out, use Controller::only",
                 self.settings.name
             );
         }

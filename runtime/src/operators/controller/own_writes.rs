@@ -1,7 +1,8 @@
 //! [`ExpectedWrite`]: how to recognise a reconciler's write in one cache.
 
 use crate::api::{WriteOutcome, WriteTarget, Written};
-use crate::informer::{AnyCache, ChangeListener, Round};
+use crate::error::Lagging;
+use crate::informer::{AnyCache, ChangeListener, Ending, Round};
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Weak};
 use informer_core::__private::controller::Evidence;
@@ -11,6 +12,8 @@ use informer_core::{Key, Uid, Version};
 /// A write that one cache is expected to show, and the ways to recognise its arrival.
 pub(super) struct ExpectedWrite {
     cache: Weak<dyn AnyCache>,
+    /// The cache is a source or a declared read of the controller. Any other may be unrelated to it.
+    is_source: bool,
     /// Has an empty name if the write was not to one known object.
     key: Key,
     /// Each of the following proves the arrival on its own.
@@ -23,6 +26,7 @@ impl ExpectedWrite {
     /// Describes how a write will show in `cache`. Returns `None` if it cannot affect that cache.
     pub(super) fn new(
         cache: &Arc<dyn AnyCache>,
+        sources: &[Arc<dyn AnyCache>],
         target: &WriteTarget,
         outcome: &WriteOutcome,
     ) -> Option<(Self, Evidence)> {
@@ -38,7 +42,9 @@ impl ExpectedWrite {
         // A manually populated cache has caught up with every round, so it gets none before the timeout.
         let round = (!status.is_manual).then(Round::now);
         let key = Key::new(&target.namespace, "");
-        let expected = ExpectedWrite { cache: Arc::downgrade(cache), key, version: None, absence: None, round };
+        let is_source = sources.iter().any(|source| Arc::ptr_eq(source, cache));
+        let expected =
+            ExpectedWrite { cache: Arc::downgrade(cache), is_source, key, version: None, absence: None, round };
         let written = match outcome {
             WriteOutcome::NotApplied => return None,
             WriteOutcome::Unknown => return Some((ExpectedWrite { round: None, ..expected }, Evidence::Unknown)),
@@ -78,7 +84,13 @@ impl ExpectedWrite {
             || self.round.is_some_and(|round| cache.has_caught_up_in(namespace, round))
             || !cache.covers(namespace)
             || cache.status().cannot_sync()
-            || cache.status().stop_requested.load(Ordering::Acquire)
+            || (!self.is_source && cache.status().is_unserved())
+            || cache.status().ending() == Some(Ending::Requested)
+    }
+
+    /// Describes the cache, if it lacks the write.
+    pub(super) fn lagging_cache(&self) -> Option<Lagging> {
+        self.cache.upgrade().filter(|cache| !self.is_in(cache)).map(|cache| cache.status().describe_lag())
     }
 
     pub(super) fn catch_up(&mut self) {

@@ -10,7 +10,9 @@ use super::startup::{Ended, Gate, GateCheck};
 use super::trigger::{ADDED, EXTERNAL, PRIMARY, TIMER};
 use crate::api::plan_log::PlanLog;
 use crate::clock::Clock;
+use crate::error::Lagging;
 use crate::factory::Stoppable;
+use crate::factory::halted::{Expectation, HaltedControllers};
 use crate::factory::registry::InformerRegistry;
 use crate::guard::{self, Quiet, drop_catching_panic};
 use crate::handler::Registration;
@@ -25,7 +27,7 @@ use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
 use informer_core::__private::controller::{
     Admission, Backoff, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate, StatusChange, cancel_delay,
-    enqueue_after,
+    enqueue_after, forget_key,
 };
 use informer_core::Key;
 use informer_core::controller::{Controller, Counts, Finished, Run, Verdict};
@@ -78,6 +80,8 @@ pub struct ControllerCore {
     pub(super) gate: Mutex<Gate>,
     /// True once the controller was asked to stop, or a source has ended.
     pub(super) ending: AtomicBool,
+    pub(super) expectation: Arc<Expectation>,
+    pub(super) halted: Arc<HaltedControllers>,
     /// The registry of the controller's factory.
     pub(super) registry: Weak<InformerRegistry>,
     pub(super) lives: Arc<Lives>,
@@ -137,6 +141,7 @@ pub(super) struct PlanProgress {
 enum Report {
     Undecodable(BadItem),
     WritesTimedOut(Key),
+    HeldBy { cache: Lagging, key: Key },
     Unwatched { source: String, key: Key },
 }
 
@@ -188,7 +193,11 @@ impl ControllerState {
                     self.failing.forget(&key);
                     self.echoes.forget(&key);
                 }
-                KeyEvent::WritesTimedOut => reports.push(Report::WritesTimedOut(key)),
+                KeyEvent::WritesTimedOut => {
+                    reports.push(Report::WritesTimedOut(key.clone()));
+                    let cache = admission.expected_writes(&key).find_map(ExpectedWrite::lagging_cache);
+                    reports.extend(cache.map(|cache| Report::HeldBy { cache, key }));
+                }
                 KeyEvent::Held(HoldReason::Namespace) => reports.extend(unwatched(caches, &key)),
                 KeyEvent::Held(HoldReason::Undecodable) => {
                     reports.extend(
@@ -209,6 +218,16 @@ impl ControllerState {
         // `running` is in the order of the starts.
         let oldest = self.running.iter().rev().nth(FAST_WORKERS - 1)?;
         Some(oldest.since + FAST_RECONCILE).filter(|until| *until > now)
+    }
+
+    /// Removes the timer and the failures of a `Reconciler`'s parent that is gone, for which it would not be called.
+    /// Any other controller may have work left for such a key.
+    pub(super) fn forget_if_gone(&mut self, key: &Key) {
+        let is_reconciler = self.operator.as_ref().is_some_and(|operator| operator.rules.concludes);
+        if is_reconciler && self.caches.all.first().is_some_and(|primary| !primary.has_object(key, None)) {
+            forget_key(&mut self.machine, key);
+            self.failing.forget(key);
+        }
     }
 
     pub(super) fn awaits_writes(&self) -> bool {
@@ -392,6 +411,7 @@ impl ControllerCore {
                 Report::Unwatched { source, key } => {
                     Observed::NamespaceNotWatched { controller: &self.name, source, namespace: key.namespace() }
                 }
+                Report::HeldBy { cache, key } => Observed::KeyHeld { controller: &self.name, key, cache },
                 Report::WritesTimedOut(key) => Observed::OwnWritesTimedOut { controller: &self.name, key },
             });
         }
@@ -444,7 +464,10 @@ impl ControllerCore {
             return;
         }
         let factory_is_stopping = self.registry.upgrade().is_none_or(|registry| registry.is_stopping());
-        self.stop();
+        if !factory_is_stopping {
+            self.halted.add(&self.expectation);
+        }
+        self.shut_down();
         if !factory_is_stopping {
             self.observe(&Observed::ControllerStopped {
                 controller: &self.name,
@@ -493,6 +516,7 @@ impl ControllerCore {
         let has_new_timer = timer != next_timer(machine);
         let mut finished = machine.finished(now, run, verdict);
         state.failing.record(&finished, trigger);
+        state.forget_if_gone(&finished.key);
         let stopped = state.machine.is_stopped();
         state.operator.take_if(|_| stopped);
         let has_work = finished.due.is_some() || has_new_timer || !state.machine.queue().is_empty();
@@ -538,6 +562,11 @@ impl ControllerCore {
 
     /// Stops starting runs. Those in progress complete.
     pub fn stop(&self) {
+        self.expectation.withdraw();
+        self.shut_down();
+    }
+
+    fn shut_down(&self) {
         self.ending.store(true, Ordering::Release);
         let mut state = self.state.lock();
         state.machine.stop();

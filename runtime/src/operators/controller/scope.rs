@@ -177,7 +177,10 @@ impl ControllerCore {
         // A reconciler can read any informer of the factory through a lister.
         let mut caches = self.registry.upgrade().map(|registry| registry.caches()).unwrap_or_default();
         self.add_source_caches(&mut caches);
-        let expected: Vec<_> = caches.iter().filter_map(|cache| ExpectedWrite::new(cache, target, outcome)).collect();
+        let mut sources = Vec::new();
+        self.add_source_caches(&mut sources);
+        let expected: Vec<_> =
+            caches.iter().filter_map(|cache| ExpectedWrite::new(cache, &sources, target, outcome)).collect();
         let now = self.clock.now();
         self.update(|ControllerState { admission, machine, .. }| {
             admission.write_ended(now, key, expected);

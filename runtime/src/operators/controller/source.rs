@@ -8,6 +8,7 @@ use crate::handler::{HandlerLoop, HandlerOptions, Registration, Step};
 use crate::informer::{AnyCache, ForAdapters, InformerHandle};
 use crate::observe::Observed;
 use crate::observe::panics::PanicSite;
+use crate::reconcile::state::OperatorState;
 use crate::sync::{Arc, Mutex, Signal};
 use informer_core::__private::controller::{Dependencies, ParentUpdate};
 use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, itself, owners_of};
@@ -58,6 +59,24 @@ impl Sink {
                 self.core.state.lock().echoes.forget(&event.key().to_key());
                 None
             }
+        }
+    }
+
+    /// Forgets a parent that has left the cache. `finalizers` is empty if it was being deleted.
+    fn parent_left_cache(&self, state: &OperatorState, key: &Key, cause: Cause, finalizers: &[&str]) {
+        state.forget_if_deleted(key);
+        self.core.state.lock().forget_if_gone(key);
+        // With a finalizer, a deletion would have shown as an update first. A relist may have missed that.
+        let has_left_filter =
+            cause == Cause::Watch && self.core.primary().is_some_and(|cache| cache.filter().is_some());
+        let own = state.rules.policy.finalizers().find(|own| finalizers.contains(&own.as_str()));
+        if has_left_filter && let Some(finalizer) = own {
+            tracing::warn!(
+                "controller {}: {} has left the informer's filter with the finalizer {finalizer}, and cannot be deleted \
+                 until it passes the filter again; to let parents opt out, use Controller::only",
+                self.core.name,
+                informer_core::Escaped(key),
+            );
         }
     }
 
@@ -231,7 +250,9 @@ fn attach<T: Object>(
             && let Some(state) = sink.core.scope.operator.upgrade()
         {
             if matches!(event, Notification::Deleted { .. }) {
-                state.forget_if_deleted(&event.key().to_key());
+                let metadata = event.object().metadata();
+                let finalizers: Vec<&str> = metadata.finalizers().filter(|_| !metadata.is_terminating()).collect();
+                sink.parent_left_cache(&state, &event.key().to_key(), event.cause(), &finalizers);
             }
             if let Some(fleet) = &state.fleet {
                 fleet.parent_changed(&sink.core, event);

@@ -9,7 +9,7 @@
 
 use crate::factory::Lease;
 use crate::handler::Registration;
-use crate::informer::{AnyCache, InformerHandle, Status};
+use crate::informer::{AnyCache, Ending, InformerHandle, Status};
 use crate::observe::Awaited;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Weak};
@@ -89,7 +89,7 @@ impl SourceHandler {
     }
 
     fn has_ended(&self) -> bool {
-        self.registration.is_finished()
+        self.status.ending() == Some(Ending::Requested) || self.registration.is_finished()
     }
 
     fn ended(&self) -> Ended {

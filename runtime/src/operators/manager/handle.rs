@@ -72,9 +72,15 @@ impl ManagerHandle {
     /// false while a `Reconciler` without a `workers` setting can start no more workers, and all are 30 s past their deadline.
     /// With `check_needs`, it is false while the server rejects credentials that only a restart would read again.
     ///
+    /// It is false after a controller has ended with one of its sources, until you stop that controller or its primary
+    /// informer, or start another controller of the same name.
+    ///
     /// It also runs the liveness checks that you added, and blocks for up to a second if one of them does.
     pub fn is_healthy(&self) -> bool {
-        let needs_restart = self.has_failed() || self.has_hung_controller() || self.0.needs_new_credentials();
+        let needs_restart = self.has_failed()
+            || self.has_hung_controller()
+            || self.has_halted_controller()
+            || self.0.needs_new_credentials();
         !needs_restart && self.0.liveness.failing().is_empty()
     }
 
@@ -115,6 +121,10 @@ impl ManagerHandle {
 
     pub(super) fn has_hung_controller(&self) -> bool {
         self.gather(FactoryCore::controllers).iter().any(|controller| controller.is_hung())
+    }
+
+    pub(super) fn has_halted_controller(&self) -> bool {
+        !self.gather(|factory| factory.halted.names()).is_empty()
     }
 
     pub(super) fn factory(&self) -> &FactoryCore {

@@ -42,6 +42,9 @@ pub(super) fn serve(options: HttpOptions, manager: &ManagerHandle) -> Result<Opt
         "/healthz" if handle.has_hung_controller() => {
             probe(false, "all workers of a controller hang; see the log", &handle.0.liveness)
         }
+        "/healthz" if handle.has_halted_controller() => {
+            probe(false, "a controller has stopped with one of its sources; see the log", &handle.0.liveness)
+        }
         "/healthz" if handle.0.needs_new_credentials() => probe(false, REJECTED, &handle.0.liveness),
         "/healthz" => probe(!handle.has_failed(), "the manager has failed; see the log", &handle.0.liveness),
         "/readyz" if handle.0.is_rejected() => probe(false, REJECTED, &handle.0.readiness),

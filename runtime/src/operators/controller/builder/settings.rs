@@ -228,6 +228,7 @@ impl Settings {
             Some(shard) => format!("{}/{shard}", self.name).into(),
             None => Arc::clone(&self.name),
         };
+        let expectation = factory.halted.started(Arc::clone(&name), Arc::clone(sources[0].cache.status()));
         let core = Arc::new_cyclic(|this| ControllerCore {
             this: this.clone(),
             state: Mutex::new(state),
@@ -249,6 +250,8 @@ impl Settings {
             fresh: Arc::clone(&factory.fresh),
             gate: Mutex::new(Gate::default()),
             ending: AtomicBool::new(false),
+            expectation,
+            halted: Arc::clone(&factory.halted),
             registry: Arc::downgrade(factory.registry()),
             lives: Arc::clone(factory.lives()),
             workers: workers.max(1),

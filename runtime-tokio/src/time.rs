@@ -4,9 +4,10 @@ use informer_runtime::clock::AsyncRuntime;
 use informer_runtime::executor::{BoxFuture, Executor, Sleep, Spawner};
 use informer_runtime::sync::Arc;
 use std::pin::pin;
+use std::sync::{LazyLock, mpsc};
 use std::task::Context;
 use std::time::Instant;
-use tokio::runtime::Handle;
+use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 use tokio::task::{spawn_blocking, unconstrained, yield_now};
 
 pub(crate) const EXECUTOR: &dyn Executor = &Tokio;
@@ -19,6 +20,15 @@ pub(crate) fn now() -> Instant {
     tokio::time::Instant::now().into_std()
 }
 
+/// A runtime that is used only for its blocking pool. It is never dropped, so nothing waits for its threads.
+static DETACHED: LazyLock<Runtime> = LazyLock::new(|| {
+    let runtime = Builder::new_current_thread().thread_name("informer-handler").thread_stack_size(STACK_SIZE).build();
+    runtime.expect("a runtime without IO opens nothing")
+});
+
+/// The stack size of the program's own runtime cannot be read, so this is generous. Unused pages take no memory.
+const STACK_SIZE: usize = 16 << 20;
+
 struct Tokio;
 
 impl Executor for Tokio {
@@ -30,6 +40,19 @@ impl Executor for Tokio {
     fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static> {
         let task = spawn_blocking(work);
         Box::pin(async { drop(task.await) })
+    }
+
+    fn spawn_detached(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static> {
+        let runtime = Handle::current();
+        let clock_guard = (runtime.runtime_flavor() == RuntimeFlavor::CurrentThread).then(hold_paused_clock);
+        let task = DETACHED.spawn_blocking(move || {
+            let _entered = runtime.enter();
+            work();
+        });
+        Box::pin(async move {
+            drop(task.await);
+            drop(clock_guard);
+        })
     }
 
     fn sleep_until(&self, deadline: Instant) -> Sleep {
@@ -47,6 +70,13 @@ impl Executor for Tokio {
             cx.waker().wake_by_ref();
         }
     }
+}
+
+/// Keeps a test's paused clock from advancing until the result is dropped, as a task on the runtime's own blocking pool does.
+fn hold_paused_clock() -> mpsc::Sender<()> {
+    let (guard, dropped) = mpsc::channel();
+    spawn_blocking(move || dropped.recv());
+    guard
 }
 
 #[cfg(test)]

@@ -26,6 +26,11 @@ pub trait Executor: Send + Sync {
     /// Runs `work` on a thread that may block. The future completes when `work` has returned, panicked or been dropped.
     fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static>;
 
+    /// Like [`spawn_blocking`](Self::spawn_blocking), on a thread that the runtime's shutdown does not wait for.
+    fn spawn_detached(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static> {
+        self.spawn_blocking(work)
+    }
+
     /// Returns a future that completes at `deadline`.
     fn sleep_until(&self, deadline: Instant) -> Sleep;
 
@@ -64,10 +69,12 @@ impl dyn Executor {
 
     /// Runs `work` on a thread that may block. Returns `None` if it panics or the runtime shuts down first.
     pub async fn unblock<R: Send + 'static>(&self, work: impl FnOnce() -> R + Send + 'static) -> Option<R> {
-        let result = Arc::new(Mutex::new(None));
-        let slot = Arc::clone(&result);
-        self.spawn_blocking(Box::new(move || *slot.lock() = Some(work()))).await;
-        result.lock().take()
+        result_of(|work| self.spawn_blocking(work), work).await
+    }
+
+    /// Like [`unblock`](Self::unblock), on a thread that the runtime's shutdown does not wait for.
+    pub(super) async fn detach<R: Send + 'static>(&self, work: impl FnOnce() -> R + Send + 'static) -> Option<R> {
+        result_of(|work| self.spawn_detached(work), work).await
     }
 
     /// Lets other tasks run.
@@ -111,6 +118,16 @@ impl dyn Executor {
     pub async fn yield_to_woken(&self) {
         pending_once(|cx| cx.waker().wake_by_ref()).await;
     }
+}
+
+async fn result_of<R: Send + 'static>(
+    spawn: impl FnOnce(Box<dyn FnOnce() + Send>) -> BoxFuture<'static>,
+    work: impl FnOnce() -> R + Send + 'static,
+) -> Option<R> {
+    let result = Arc::new(Mutex::new(None));
+    let slot = Arc::clone(&result);
+    spawn(Box::new(move || *slot.lock() = Some(work()))).await;
+    result.lock().take()
 }
 
 fn pending_once(wake: impl FnOnce(&mut Context<'_>)) -> impl Future<Output = ()> {

@@ -412,6 +412,12 @@ impl FactoryCore {
         assert!(self.run_condition.set(may_run).is_ok(), "this factory already has a run condition");
     }
 
+    /// True for the factory of a manager, or of one of its shards.
+    #[cfg(feature = "async")]
+    pub(crate) fn has_manager(&self) -> bool {
+        self.supervisor.get().is_some() || self.registry.parent().is_some()
+    }
+
     pub(crate) fn is_fresh(&self) -> bool {
         self.fresh.load(Ordering::SeqCst)
     }

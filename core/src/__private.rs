@@ -10,6 +10,17 @@ pub mod children {
     };
 }
 
+/// The metrics of a work queue.
+pub mod queue {
+    use crate::queue::{Ticket, WorkQueue};
+    use crate::time::Time;
+
+    /// When the key of a new ticket became ready.
+    pub fn queued_at<K>(queue: &WorkQueue<K>, ticket: &Ticket) -> Time {
+        queue.origin(ticket).1
+    }
+}
+
 /// Admission of keys, backoff, echoes and tracked reads.
 pub mod controller {
     pub use crate::controller::admission::{

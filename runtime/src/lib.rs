@@ -50,6 +50,9 @@ pub mod controller;
 pub mod leader;
 #[path = "operators/manager/mod.rs"]
 pub mod manager;
+#[cfg(feature = "metrics")]
+#[path = "operators/metrics/mod.rs"]
+mod metrics;
 #[path = "operators/program/mod.rs"]
 mod program;
 #[path = "operators/reconcile/mod.rs"]

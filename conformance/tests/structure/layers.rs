@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 const CORE: &str = "time rng escape redact object guard event selector queue wire store decode reflector fifo listener lister informer \
     operator controller reconcile credentials leader sharding __private compat";
 const RUNTIME: &str = "error sync clock guard observe config transport api cache handler informer events factory workqueue \
-    reconcile controller testing leader sharding manager program executor __private wrappers exports prelude compat";
+    reconcile controller testing metrics leader sharding manager program executor __private wrappers exports prelude compat";
 /// Folders of the runtime that hold top-level modules.
 const RUNTIME_GROUPS: [&str; 5] = ["base", "client", "informers", "operators", "adapters"];
 const ADAPTER: &str =

@@ -79,6 +79,8 @@ pub mod handlers {
 pub mod monitoring {
     pub use crate::clock::WallClock;
     pub use crate::informer::{Health, InformerHealth};
+    #[cfg(feature = "metrics")]
+    pub use crate::metrics::MetricsCollector;
     pub use crate::observe::{Awaited, ChildAction, ChildChange, ElectionEvent, Gate, Observed, Observer};
     pub use crate::{Behind, Lagging};
     pub use informer_core::Escaped;

@@ -518,6 +518,11 @@ macro_rules! controller_methods {
                     self.stop();
                 }
 
+                /// Returns how many keys wait for a worker. Keys that wait for a retry or a cache do not count.
+                pub fn queue_depth(&self) -> usize {
+                    self.workers.core.status().depth
+                }
+
                 /// Returns the controller's counters.
                 pub fn counts(&self) -> Counts {
                     self.workers.core.counts()

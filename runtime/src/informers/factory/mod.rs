@@ -48,6 +48,16 @@ pub(crate) trait Stoppable: std::any::Any + Send + Sync {
     fn is_stopping(&self) -> bool;
 }
 
+/// A factory's running controllers. Their workers hold the strong references.
+#[derive(Default)]
+pub(crate) struct Dependents(Mutex<Vec<Weak<dyn Stoppable>>>);
+
+impl Dependents {
+    pub(crate) fn all(&self) -> Vec<Arc<dyn Stoppable>> {
+        self.0.lock().iter().filter_map(Weak::upgrade).collect()
+    }
+}
+
 /// See [`FactoryCore::set_run_condition`].
 pub(crate) type RunCondition = Arc<OnceLock<Arc<dyn Fn() -> bool + Send + Sync>>>;
 
@@ -59,8 +69,7 @@ pub struct FactoryCore {
     parent_shared: Weak<FactoryShared>,
     gate: Option<Gate>,
     registry: Arc<InformerRegistry>,
-    /// The running controllers. Their workers hold the strong references.
-    controllers: Mutex<Vec<Weak<dyn Stoppable>>>,
+    pub(crate) dependents: Arc<Dependents>,
     pub(crate) halted: Arc<halted::HaltedControllers>,
     run_condition: RunCondition,
     /// Set if the factory belongs to a manager.
@@ -125,7 +134,7 @@ impl FactoryCore {
             client: options.client,
             records_runs: options.records_runs,
             plan: Arc::default(),
-            controllers: Mutex::default(),
+            dependents: Arc::default(),
             halted: Arc::default(),
             run_condition: RunCondition::default(),
             supervisor: OnceLock::new(),
@@ -359,7 +368,7 @@ impl FactoryCore {
 
     /// Registers a controller to be stopped with the factory.
     pub(crate) fn adopt(&self, controller: &Arc<dyn Stoppable>) {
-        let mut controllers = self.controllers.lock();
+        let mut controllers = self.dependents.0.lock();
         controllers.retain(|known| known.strong_count() > 0);
         controllers.push(Arc::downgrade(controller));
         drop(controllers);
@@ -427,7 +436,7 @@ impl FactoryCore {
     }
 
     pub(crate) fn dependents(&self) -> Vec<Arc<dyn Stoppable>> {
-        self.controllers.lock().iter().filter_map(Weak::upgrade).collect()
+        self.dependents.all()
     }
 
     /// The health of every informer.

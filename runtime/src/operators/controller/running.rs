@@ -25,6 +25,7 @@ use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
+use crate::workqueue::stats::Durations;
 use informer_core::__private::controller::{
     Admission, Backoff, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate, StatusChange, cancel_delay,
     enqueue_after, forget_key,
@@ -112,6 +113,9 @@ pub(super) struct ControllerState {
     pub(super) early_runs: EarlyRuns,
     pub(super) echoes: Echoes,
     pub(super) running: Vec<Running>,
+    /// How long keys have waited for a worker, and how long their reconciles took.
+    pub(super) waited: Durations,
+    pub(super) worked: Durations,
     pub(super) started: bool,
     /// The workers that were added to the permanent ones.
     pub(super) extra_workers: usize,
@@ -163,6 +167,8 @@ impl ControllerState {
             early_runs: EarlyRuns::default(),
             echoes: Echoes::default(),
             running: Vec::new(),
+            waited: Durations::default(),
+            worked: Durations::default(),
             started: false,
             extra_workers: 0,
             parked: false,
@@ -516,6 +522,8 @@ impl ControllerCore {
         let has_new_timer = timer != next_timer(machine);
         let mut finished = machine.finished(now, run, verdict);
         state.failing.record(&finished, trigger);
+        state.waited.record(finished.queued_for);
+        state.worked.record(finished.duration);
         state.forget_if_gone(&finished.key);
         let stopped = state.machine.is_stopped();
         state.operator.take_if(|_| stopped);

@@ -3,7 +3,7 @@
 use super::running::ControllerCore;
 use super::trigger::PRIMARY;
 use crate::error::Lagging;
-use crate::factory::FactoryCore;
+use crate::factory::{Dependents, FactoryCore};
 use crate::sync::Arc;
 use informer_core::__private::controller::HoldReason;
 use informer_core::Key;
@@ -86,6 +86,22 @@ impl ControllerCore {
         }
     }
 
+    /// The numbers of the controller's queue.
+    #[cfg(feature = "metrics")]
+    pub(crate) fn queue_stats(&self) -> crate::workqueue::stats::QueueStats {
+        let state = self.state.lock();
+        let now = self.clock.now();
+        let counts = state.machine.counts();
+        crate::workqueue::stats::QueueStats {
+            depth: state.machine.queue().len(),
+            adds: state.machine.queue().adds(),
+            retries: counts.failures + counts.panics + counts.unanswered + counts.cut_short + counts.requeued,
+            running: state.running.iter().map(|run| now.since(run.since)).collect(),
+            waited: state.waited,
+            worked: state.worked,
+        }
+    }
+
     /// The sources that keep the controller from starting.
     pub(crate) fn unsynced_sources(&self) -> Vec<Lagging> {
         let sources = self.state.lock().caches.all.clone();
@@ -131,6 +147,12 @@ impl FactoryCore {
     /// The factory's controllers that still have a worker or a handle.
     #[doc(hidden)]
     pub fn controllers(&self) -> Vec<Arc<ControllerCore>> {
-        self.dependents().into_iter().filter_map(|one| (one as Arc<dyn Any + Send + Sync>).downcast().ok()).collect()
+        self.dependents.controllers()
+    }
+}
+
+impl Dependents {
+    pub(crate) fn controllers(&self) -> Vec<Arc<ControllerCore>> {
+        self.all().into_iter().filter_map(|one| (one as Arc<dyn Any + Send + Sync>).downcast().ok()).collect()
     }
 }

@@ -3,6 +3,7 @@
 mod rate_limiter;
 #[cfg(all(test, shuttle))]
 mod schedules;
+pub(crate) mod stats;
 #[cfg(feature = "async")]
 mod task;
 #[cfg(all(test, not(shuttle)))]
@@ -13,8 +14,10 @@ pub use rate_limiter::RateLimiter;
 
 use crate::clock::{Clock, random_seed};
 use crate::sync::{Arc, Mutex, Signal, deadline};
+use informer_core::__private::queue::queued_at;
 use informer_core::queue::{self, QueueConfig, Ticket};
 use informer_core::time::Time;
+use stats::{Measured, Meter, QueueStats};
 use std::fmt;
 use std::hash::Hash;
 use std::ops::Deref;
@@ -60,6 +63,8 @@ struct State<K> {
     queue: queue::WorkQueue<K>,
     /// A caller may be waiting on the signal.
     parked: bool,
+    /// Set once the queue has metrics.
+    meter: Option<Box<Meter>>,
     #[cfg(feature = "async")]
     timer: Option<task::Timer>,
 }
@@ -78,6 +83,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         let state = Mutex::new(State {
             queue: queue::WorkQueue::new(QueueConfig::new(random_seed()).limiter(limiter.bucket_only())),
             parked: false,
+            meter: None,
             #[cfg(feature = "async")]
             timer: None,
         });
@@ -96,12 +102,14 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
 
     /// Queues a key after `delay`. Of several delays for one key the earliest counts.
     pub fn add_after(&self, key: K, delay: Duration) {
+        self.count_retry();
         self.update(|queue, _| queue.add_after(self.0.clock.now(), key, delay));
     }
 
     /// Counts a failure of the key, and queues it after the rate limiter's delay.
     pub fn add_rate_limited(&self, key: K) {
         let backoff = self.0.limiter.backoff(&key, self.num_requeues(&key));
+        self.count_retry();
         self.update(|queue, _| queue.add_rate_limited_after(self.0.clock.now(), key, backoff));
     }
 
@@ -173,11 +181,35 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         true
     }
 
+    /// As in client-go, every delayed add counts.
+    fn count_retry(&self) {
+        if let Some(meter) = &mut self.0.state.lock().meter {
+            meter.retries += 1;
+        }
+    }
+
+    /// Starts to record the queue's metrics.
+    #[cfg(feature = "metrics")]
+    pub(crate) fn measure(&self) -> crate::sync::Weak<dyn Measured>
+    where
+        K: Send + 'static,
+    {
+        self.0.state.lock().meter.get_or_insert_with(|| Box::new(Meter::new(self.0.clock.now())));
+        Arc::<Shared<K>>::downgrade(&self.0)
+    }
+
     fn poll_get(&self) -> Result<Option<WorkItem<K>>, Wait> {
         let mut state = self.0.state.lock();
         let now = self.now(&state);
         match state.queue.get(now) {
-            Some((key, ticket)) => Ok(Some(WorkItem { key, ticket: Some(ticket), queue: self.clone() })),
+            Some((key, ticket)) => {
+                let State { queue, meter, .. } = &mut *state;
+                if let Some(meter) = meter {
+                    meter.started(now, queued_at(queue, &ticket));
+                }
+                let started = meter.is_some().then_some(now);
+                Ok(Some(WorkItem { key, ticket: Some(ticket), started, queue: self.clone() }))
+            }
             None if state.queue.is_exhausted() => Ok(None),
             None => Err((self.park(&mut state), state.queue.next_deadline().and_then(|due| self.0.clock.instant(due)))),
         }
@@ -194,9 +226,10 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         self.0.changed.generation()
     }
 
-    /// Reads the clock only if a key is delayed: it costs as much as the rest of an operation. The core ignores a past time.
+    /// Reads the clock only for a delay or for metrics: it costs as much as the rest of an operation. The
+    /// core ignores a past time.
     fn now(&self, state: &State<K>) -> Time {
-        if state.queue.delayed() == 0 { Time::ZERO } else { self.0.clock.now() }
+        if state.queue.delayed() == 0 && state.meter.is_none() { Time::ZERO } else { self.0.clock.now() }
     }
 
     /// Changes the queue, and wakes the waiters if the change concerns them.
@@ -213,6 +246,16 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             self.0.changed.notify();
         }
         result
+    }
+}
+
+impl<K: Send> Measured for Shared<K> {
+    fn stats(&self) -> Option<QueueStats> {
+        let mut state = self.state.lock();
+        let now = self.clock.now();
+        // A waiting worker has its own timer for the keys that this makes ready.
+        state.queue.advance(now);
+        Some(state.meter.as_ref()?.stats(now, state.queue.len(), state.queue.adds()))
     }
 }
 
@@ -235,6 +278,8 @@ impl<K> fmt::Debug for WorkQueue<K> {
 pub struct WorkItem<K: Clone + Eq + Hash> {
     key: K,
     ticket: Option<Ticket>,
+    /// Set if the queue has metrics.
+    started: Option<Time>,
     queue: WorkQueue<K>,
 }
 
@@ -253,6 +298,11 @@ impl<K: Clone + Eq + Hash> Deref for WorkItem<K> {
 
 impl<K: Clone + Eq + Hash> Drop for WorkItem<K> {
     fn drop(&mut self) {
+        if let Some(started) = self.started
+            && let Some(meter) = &mut self.queue.0.state.lock().meter
+        {
+            meter.finished(self.queue.0.clock.now(), started);
+        }
         if let Some(ticket) = self.ticket.take() {
             self.queue.update(|queue, now| queue.done(now, ticket));
         }

@@ -6,7 +6,7 @@ use informer_runtime::sync::Arc;
 use std::pin::pin;
 use std::sync::{LazyLock, mpsc};
 use std::task::Context;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 use tokio::task::{spawn_blocking, unconstrained, yield_now};
 
@@ -22,12 +22,19 @@ pub(crate) fn now() -> Instant {
 
 /// A runtime that is used only for its blocking pool. It is never dropped, so nothing waits for its threads.
 static DETACHED: LazyLock<Runtime> = LazyLock::new(|| {
-    let runtime = Builder::new_current_thread().thread_name("informer-handler").thread_stack_size(STACK_SIZE).build();
+    let runtime = Builder::new_current_thread()
+        .thread_name("informer-handler")
+        .thread_stack_size(STACK_SIZE)
+        .thread_keep_alive(IDLE_TIMEOUT)
+        .build();
     runtime.expect("a runtime without IO opens nothing")
 });
 
 /// The stack size of the program's own runtime cannot be read, so this is generous. Unused pages take no memory.
 const STACK_SIZE: usize = 16 << 20;
+
+/// How long an idle thread of that pool stays.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 struct Tokio;
 
@@ -82,7 +89,6 @@ fn hold_paused_clock() -> mpsc::Sender<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::Duration;
 
     #[tokio::test]
     async fn timeout_fires_when_the_future_uses_up_the_task_budget() {

@@ -1,11 +1,13 @@
 //! Starting, using and stopping a factory leaks no memory, as counted by the allocator.
 #![cfg(target_os = "linux")]
 
+#[path = "../../../runtime/tests/heap/churn.rs"]
+mod churn;
 #[path = "../../../runtime/tests/heap/mod.rs"]
 mod heap;
 
 use heap::*;
-use informer_blocking::*;
+use informer_blocking::{self as adapter, *};
 use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
@@ -258,4 +260,37 @@ fn factory_memory_does_not_grow_under_churn() {
             factory.stop(PATIENCE).unwrap();
         }
     });
+}
+
+#[test]
+fn watch_takes_one_descriptor() {
+    alone(|url| {
+        let before = descriptors();
+        let factory = Factory::new(Client::connect(Config::from_url(url).unwrap()).unwrap());
+        for number in 0..20 {
+            factory.informer_with(InformerSpec::<Widget>::new().namespace(&format!("ns-{number}")));
+        }
+        factory.start();
+        factory.synced(PATIENCE).unwrap();
+        assert_eq!(descriptors() - before, 20);
+    });
+}
+
+/// How the churn test runs on this adapter.
+struct Executor;
+
+impl Executor {
+    fn start() -> Self {
+        Executor
+    }
+
+    fn enter(&self) -> impl Sized {}
+
+    fn wait<T>(&self, call: T) -> T {
+        call
+    }
+
+    fn ready<T>(value: T) -> T {
+        value
+    }
 }

@@ -189,7 +189,11 @@ fn controller_reports_a_stopped_source_but_not_a_stopped_factory() {
     loses.wait(STOP).unwrap();
     assert!(!keeps.is_stopped());
     factory.stop(STOP).unwrap();
-    assert_eq!(reports.lines(), ["controller of widgets.example.com stopped: its source configmaps was stopped"]);
+    assert_eq!(
+        reports.lines(),
+        ["controller of widgets.example.com stopped: its source configmaps was stopped; to go on without \
+        an added source, call SourceHandle::remove before you stop its informer or factory"]
+    );
 }
 
 #[test]

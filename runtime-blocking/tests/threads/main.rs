@@ -12,6 +12,7 @@ mod endpoints;
 mod indexer;
 mod informer;
 mod manager;
+mod metrics;
 mod reconciles;
 mod sockets;
 #[cfg(target_os = "linux")]

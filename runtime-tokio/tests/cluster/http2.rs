@@ -392,3 +392,34 @@ fn client_outlives_the_runtime_of_its_connections() {
         assert_eq!((map.unwrap().text(), seen.accepted()), ("1", number));
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn watches_share_a_connection_again_after_each_suspend() {
+    use std::sync::atomic::{AtomicU32, Ordering};
+    use std::time::{Duration, UNIX_EPOCH};
+
+    const WATCHES: usize = 20;
+    let served = serve();
+    let (addr, seen) = front(&served, Setup::default()).await;
+    let suspends = Arc::new(AtomicU32::new(0));
+    let count = Arc::clone(&suspends);
+    let mut options = FactoryOptions::default();
+    options.wall_clock = Some(Arc::new(move || {
+        UNIX_EPOCH.elapsed().unwrap() + count.load(Ordering::SeqCst) * Duration::from_secs(1_800)
+    }));
+    let factory = Factory::with_options(h2(addr), options);
+    for number in 0..WATCHES {
+        factory.informer_with(paged::<ConfigMap>().namespace(&format!("ns-{number}")));
+    }
+    factory.start();
+    for _ in 0..2 {
+        let is_watching = || factory.health().informers.iter().all(|it| it.phase == informer_tokio::Phase::Watching);
+        eventually("all are watching", is_watching).await;
+        let before = seen.connections_of("watch=true");
+        suspends.fetch_add(1, Ordering::SeqCst);
+        factory.hold(false); // wakes the drivers
+        eventually("all have reconnected", || seen.connections_of("watch=true").len() >= before.len() + WATCHES).await;
+        let after = count_by_connection(&seen.connections_of("watch=true")[before.len()..]);
+        assert!(after.len() <= 2 && after.keys().all(|it| !before.contains(it)), "{before:?}, then {after:?}");
+    }
+}

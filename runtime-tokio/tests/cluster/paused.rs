@@ -270,7 +270,12 @@ async fn controller_reports_an_unsynced_source_after_ten_seconds() {
 
     borrowed.request_stop();
     let (_, line) = timeout(HOUR, reports.recv()).await.expect("a report").unwrap();
-    assert_eq!(line, "controller of pods stopped: its source configmaps was stopped", "no other report came first");
+    assert_eq!(
+        line,
+        "controller of pods stopped: its source configmaps was stopped; to go on without \
+        an added source, call SourceHandle::remove before you stop its informer or factory",
+        "no other report came first"
+    );
     running.wait(HOUR).await.unwrap();
     assert_eq!(running.counts().reconciles, 0);
     factory.stop(HOUR).await.unwrap();

@@ -1,11 +1,13 @@
 //! Starting, using and stopping a factory leaks no memory, as counted by the allocator.
 #![cfg(target_os = "linux")]
 
+#[path = "../../../runtime/tests/heap/churn.rs"]
+mod churn;
 #[path = "../../../runtime/tests/heap/mod.rs"]
 mod heap;
 
 use heap::*;
-use informer_tokio::*;
+use informer_tokio::{self as adapter, *};
 use std::time::Duration;
 use test_support::asynchronous;
 use tokio::runtime::{Builder, Runtime};
@@ -315,4 +317,25 @@ fn factory_memory_does_not_grow_under_churn() {
             runtime.block_on(factory.stop(PATIENCE)).unwrap();
         }
     });
+}
+
+/// How the churn test runs on this adapter.
+struct Executor(Runtime);
+
+impl Executor {
+    fn start() -> Self {
+        Executor(runtime())
+    }
+
+    fn enter(&self) -> impl Sized {
+        self.0.enter()
+    }
+
+    fn wait<T>(&self, call: impl Future<Output = T>) -> T {
+        self.0.block_on(call)
+    }
+
+    async fn ready<T>(value: T) -> T {
+        value
+    }
 }

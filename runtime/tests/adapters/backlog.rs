@@ -9,7 +9,7 @@ use informer_sim::Served;
 const CHANGES: usize = 32;
 
 /// An unbounded handler that logs each notification, and then blocks until the sender is dropped.
-fn blocked_handler(maps: &Informer<ConfigMap>, name: &str, log: &Log) -> (Registration, mpsc::Sender<()>) {
+pub(super) fn blocked_handler(maps: &Informer<ConfigMap>, name: &str, log: &Log) -> (Registration, mpsc::Sender<()>) {
     let (release, released) = mpsc::channel::<()>();
     let log = log.clone();
     let options = HandlerOptions::named(name).with_overflow(Overflow::Unbounded);
@@ -20,7 +20,7 @@ fn blocked_handler(maps: &Informer<ConfigMap>, name: &str, log: &Log) -> (Regist
     (registration, release)
 }
 
-fn synced_informer(served: &Served) -> (Factory, Informer<ConfigMap>) {
+pub(super) fn synced_informer(served: &Served) -> (Factory, Informer<ConfigMap>) {
     let factory = factory(served);
     let maps = factory.informer::<ConfigMap>();
     factory.start();
@@ -251,4 +251,49 @@ fn shutdown_timeout_of_a_manager_names_the_stuck_handler() {
         let expected = "configmaps: the stop timed out, and handler audit has not returned".to_string();
         assert!(warnings.lines().contains(&expected), "{warnings:?}");
     });
+}
+
+#[test]
+fn drain_that_has_timed_out_still_finishes_the_handler() {
+    on_runtime(|| {
+        let served = serve();
+        let (factory, maps) = synced_informer(&served);
+        let log = Log::default();
+        let (registration, release) = blocked_handler(&maps, "audit", &log);
+        assert!(handler_syncs(&registration));
+        let expected = create_all(&served, &maps);
+
+        let impatient = registration.clone();
+        assert!(!thread::spawn(move || impatient.drain(Duration::ZERO).unwrap()).join().unwrap());
+        drop(release);
+        wait_finished(&registration);
+        assert_eq!(log.lines(), expected);
+        assert!(registration.was_removed());
+        assert_stops(&factory);
+    });
+}
+
+#[test]
+fn stuck_handler_of_a_manager_does_not_keep_the_runtime_from_ending() {
+    for run in [on_runtime, on_single_thread] {
+        let (sender, stuck) = mpsc::channel();
+        let program: Box<dyn FnOnce() + Send> = Box::new(move || {
+            let served = serve();
+            put(&served, "web/a", "1");
+            let options = ManagerOptions::new().handle_signals(false).shutdown_timeout(Duration::from_millis(10));
+            let manager = Manager::new(client(&served), options).unwrap();
+            let log = Log::default();
+            sender.send(blocked_handler(&manager.factory().informer(), "stuck", &log)).unwrap();
+            let handle = manager.handle();
+            let running = background!(wait!(manager.run()));
+            log.wait_for(1);
+            handle.stop();
+            assert!(running.join().unwrap().is_err());
+        });
+        let main = thread::spawn(move || run(program));
+        let (registration, _release) = stuck.recv().unwrap();
+        eventually("the runtime was dropped", || main.is_finished());
+        main.join().unwrap();
+        assert!(!registration.is_finished());
+    }
 }

@@ -23,6 +23,8 @@ pub(crate) mod fed;
 mod informer;
 mod mock_server;
 pub(crate) mod reconciles;
+mod saving;
+mod several_users;
 mod single_informer;
 mod sockets;
 mod sources;

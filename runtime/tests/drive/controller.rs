@@ -297,7 +297,8 @@ fn lost_source_is_reported_once() {
     lost.request_stop();
     controller.deliver();
     assert!(controller.stops());
-    let line = "controller of widgets.example.com stopped: its source configmaps was stopped";
+    let line = "controller of widgets.example.com stopped: its source configmaps was stopped; to go on without \
+        an added source, call SourceHandle::remove before you stop its informer or factory";
     assert_eq!(reports.take(), [line]);
     controller.core.stop();
     assert!(controller.stops() && controller.stops());
@@ -321,7 +322,8 @@ fn lost_source_report_distinguishes_a_stop_from_a_dead_driver() {
         controller.deliver();
         assert!(controller.stops());
         let line = if stop {
-            "controller of widgets.example.com stopped: its source configmaps was stopped"
+            "controller of widgets.example.com stopped: its source configmaps was stopped; to go on without \
+        an added source, call SourceHandle::remove before you stop its informer or factory"
         } else {
             "controller of widgets.example.com stopped: the driver of its source configmaps panicked or its async runtime \
              shut down; request the informer again, start another controller with it, and call start()"

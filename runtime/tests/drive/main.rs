@@ -25,6 +25,7 @@ mod controller;
 mod drops;
 mod feed;
 mod forms;
+mod handler_warnings;
 mod handlers;
 mod inside;
 mod mutation;

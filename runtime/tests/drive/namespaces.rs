@@ -7,6 +7,7 @@ mod restore;
 use super::*;
 use informer_core::store::{Lookup, Seen};
 use informer_core::{Uid, Version};
+use informer_runtime::__private::{CatchUpWait, Wait};
 use informer_runtime::events::acked::{ItemOptions, Items};
 use informer_runtime::informer::Namespaces;
 use proptest::prelude::{any, proptest};
@@ -225,12 +226,12 @@ fn catch_up_skips_a_synced_namespace_only_after_403s_for_10s() {
     let mut multi = Multi::synced(&factory, &["a"], &["x"]);
     multi.fail_watch("a", 403);
     let forbidden_at = multi.now;
-    let catch_up = informer_runtime::__private::FactoryCatchUp::new(&factory).unwrap();
+    let mut catch_up = CatchUpWait::new(&factory);
     let mut is_done_after = |seconds| {
-        catch_up.poll(false).unwrap();
+        catch_up.poll(&factory, false).unwrap();
         multi.now = forbidden_at + Duration::from_secs(seconds);
         multi.tick();
-        catch_up.poll(false).unwrap().is_none()
+        catch_up.poll(&factory, false).unwrap()
     };
     assert_eq!([0, 9, 10].map(&mut is_done_after), [false, false, true]);
 }

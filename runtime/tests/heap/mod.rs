@@ -61,6 +61,10 @@ pub(crate) fn threads() -> usize {
     status.lines().find_map(|line| line.strip_prefix("Threads:")).unwrap().trim().parse().unwrap()
 }
 
+pub(crate) fn descriptors() -> usize {
+    std::fs::read_dir("/proc/self/fd").unwrap().count()
+}
+
 /// Reruns the calling test in its own process, and passes `body` the server's URL. The server stays in the parent
 /// process, so its memory is not counted. When an object named [`TEAR`] is created, the server deletes it and resets
 /// all watches.
@@ -103,7 +107,7 @@ pub(crate) fn leaves_nothing(mut cycle: impl FnMut()) {
     let mut after = || {
         cycle();
         eventually("its threads are gone", || threads() == alone);
-        (Heap::now(), std::fs::read_dir("/proc/self/fd").unwrap().count())
+        (Heap::now(), descriptors())
     };
     // Warm up one-time allocations: statics, and those that the test harness's main thread makes before it sleeps.
     let mut harness = String::new();

@@ -414,6 +414,7 @@ mod tests {
             "a=-".parse::<LabelSelector>().unwrap_err().into(),
             "a/b/c".parse::<Key>().unwrap_err().into(),
             Error::Offline("pods".into()),
+            Error::NotSaved { subject: "pods".into(), handlers: vec!["audit".into()] },
             Error::ScopedSource("pods".into()),
             Error::InvalidSpec("cannot watch nodes in several namespaces: the resource is cluster-scoped".into()),
             Error::Context("invalid child: a Secret needs a metadata.name".into()),
@@ -446,9 +447,10 @@ mod tests {
             Error::NotInstalled(_) => 17,
             Error::NameTaken(_) => 18,
             Error::TryAgain(_) => 19,
+            Error::NotSaved { .. } => 20,
         };
         let seen: BTreeSet<i32> = all.iter().map(variant).collect();
-        assert_eq!(seen, (0..=19).collect());
+        assert_eq!(seen, (0..=20).collect());
         all
     }
 

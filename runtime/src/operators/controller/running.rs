@@ -469,7 +469,7 @@ impl ControllerCore {
         if self.ending.swap(true, Ordering::AcqRel) {
             return;
         }
-        let factory_is_stopping = self.registry.upgrade().is_none_or(|registry| registry.is_stopping());
+        let factory_is_stopping = self.registry.upgrade().is_none_or(|registry| registry.is_closed());
         if !factory_is_stopping {
             self.halted.add(&self.expectation);
         }

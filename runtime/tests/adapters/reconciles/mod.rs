@@ -1,6 +1,7 @@
 //! Controller guarantees on every runtime.
 
 mod by_type;
+mod departures;
 mod freshness;
 mod namespaces;
 mod operator;

@@ -5,11 +5,13 @@ mod network;
 mod script;
 pub(crate) mod source;
 pub(crate) mod tls;
+mod warnings;
 
 pub(crate) use fixtures::*;
 pub(crate) use network::*;
 pub(crate) use script::*;
 pub(crate) use test_support::{Acceptor, Relay, TIMEOUT as LONG, eventually, listen};
+pub(crate) use warnings::warnings_with;
 
 use super::adapter::{
     Client, Config, Factory, FactoryOptions, InformerSpec, Key, ListStrategy, Notification, Object, Tuning,

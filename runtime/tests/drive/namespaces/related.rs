@@ -3,7 +3,7 @@
 use super::controller::{NONE, Worker};
 use super::*;
 use informer_core::controller::Verdict;
-use informer_runtime::__private::{FactoryCatchUp, confine, in_namespaces};
+use informer_runtime::__private::{confine, in_namespaces};
 use informer_runtime::controller::ControllerBuilder;
 use informer_runtime::informer::InformerDefaults;
 
@@ -156,13 +156,16 @@ fn cluster_wide_watch_stays_after_other_failures_and_after_a_late_403() {
     assert_eq!(worker.drain(), ["b/x"], "as with any cluster-wide source");
 
     parents.namespaces.set(NONE).unwrap();
-    let catch_up = FactoryCatchUp::new(&factory).unwrap();
-    _ = catch_up.poll(false);
+    let mut catch_up = CatchUpWait::new(&factory);
+    _ = catch_up.poll(&factory, false);
     for source in [&mut parents, &mut children] {
         source.now = source.now + Duration::from_secs(20);
         source.tick();
     }
-    assert!(!matches!(catch_up.poll(false), Ok(None)), "its keys are not held, so a catch-up must not skip it");
+    assert!(
+        !matches!(catch_up.poll(&factory, false), Ok(true)),
+        "its keys are not held, so a catch-up must not skip it"
+    );
 }
 
 #[test]

@@ -1,0 +1,31 @@
+//! Informers that come and go leave no thread, descriptor or memory.
+#![cfg(target_os = "linux")]
+
+#[path = "../../../runtime/tests/heap/churn.rs"]
+mod churn;
+#[allow(dead_code, unused_imports)] // the other adapters use the rest
+#[path = "../../../runtime/tests/heap/mod.rs"]
+mod heap;
+
+use informer_smol as adapter;
+
+/// How the churn test runs on this adapter.
+struct Executor;
+
+impl Executor {
+    fn start() -> Self {
+        // The executor and the reactor start their threads on first use, and keep them.
+        smol::block_on(smol::spawn(smol::Timer::after(std::time::Duration::from_millis(1))));
+        Executor
+    }
+
+    fn enter(&self) -> impl Sized {}
+
+    fn wait<T>(&self, call: impl Future<Output = T>) -> T {
+        smol::block_on(call)
+    }
+
+    async fn ready<T>(value: T) -> T {
+        value
+    }
+}

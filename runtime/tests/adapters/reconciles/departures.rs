@@ -1,0 +1,124 @@
+//! Sources, API versions and parents that go away while a controller runs.
+
+use super::super::adapter::itself;
+use super::super::support::{fast_retries, warnings_with};
+use super::*;
+use informer_runtime::testing::AnyFactory;
+
+#[test]
+fn liveness_fails_after_a_source_has_ended_until_the_program_takes_over() {
+    for remedy in ["stop the controller", "stop its primary", "start another"] {
+        with_cluster(|cluster| {
+            let manager =
+                Manager::new(cluster.factory.client().clone(), ManagerOptions::new().handle_signals(false)).unwrap();
+            let sites = manager.factory().informer::<Site>();
+            let start = || Controller::new(sites.clone()).start(|_, _| reconcile!(Ok(Outcome::done())));
+            let controller = start();
+            let handle = manager.handle();
+            let run = background!(wait!(manager.run()));
+            controller.watches(&cluster.factory.informer::<ConfigMap>(), itself()).unwrap();
+            cluster.factory.start();
+            until(|| handle.is_ready() && controller.is_idle());
+            assert!(handle.is_healthy());
+
+            cluster.factory.request_stop();
+            until(|| controller.is_stopped());
+            assert!(!handle.is_healthy(), "{remedy}");
+            match remedy {
+                "stop the controller" => controller.stop(),
+                "stop its primary" => sites.request_stop(),
+                _ => drop(start()),
+            }
+            assert!(handle.is_healthy(), "{remedy}");
+            handle.stop();
+            run.join().unwrap().unwrap();
+        });
+    }
+}
+
+#[test]
+fn cache_that_is_no_longer_served_holds_a_key_only_as_a_source() {
+    for is_source in [false, true] {
+        with_cluster(|cluster| {
+            let held = || warnings_with("controller of unserved: ns/a is held by the cache of");
+            assert!(held().is_empty());
+            let maps = cluster.factory.informer_with(fast_retries());
+            let mut controller = cluster.sites().named("unserved").read_own_writes(Duration::from_millis(20));
+            if is_source {
+                controller = controller.owns(&maps);
+            }
+            let running = controller.start(|_, cx| {
+                reconcile!({
+                    let child = json!({"metadata": {"generateName": "child-"}});
+                    wait!(cx.client().api::<ConfigMap>().create("ns", &child))?;
+                    Ok(Outcome::done())
+                })
+            });
+            cluster.factory.start();
+            until(|| maps.has_synced() && running.is_idle());
+            cluster.inject(Fault::fail(404).method("GET").resource("configmaps").always());
+            cluster.served.with(|server, _| server.drop_watches());
+            until(|| maps.last_failure().is_some_and(|failure| failure.code == 404));
+
+            running.enqueue(Key::new("ns", "a"));
+            until(|| running.counts().done == 1);
+            running.enqueue(Key::new("ns", "a"));
+            if is_source {
+                until(|| !held().is_empty());
+                assert!(held()[0].contains("configmaps") && held()[0].contains("404"), "{:?}", held());
+                assert_eq!(running.counts().reconciles, 1);
+            } else {
+                until(|| running.counts().done == 2);
+            }
+        });
+    }
+}
+
+#[test]
+fn reconciler_keeps_no_timer_for_a_deleted_parent() {
+    for hides_deletions in [false, true] {
+        with_cluster(|cluster| {
+            let widgets = Controller::new(cluster.factory.informer::<Widget>()).field_manager("test");
+            widgets
+                .when_fn(move |event| !(hides_deletions && matches!(event, Notification::Deleted { .. })))
+                .reconcile(|_, _| reconcile!(Ok(End::complete().requeue_after(HOUR))))
+                .without_status()
+                .start();
+            cluster.factory.start();
+            let timers = || cluster.factory.core().controllers()[0].status().delayed;
+            cluster.put::<Widget>("stays", json!({}));
+            cluster.put::<Widget>("goes", json!({}));
+            until(|| timers() == 2);
+            cluster.delete::<Widget>("goes");
+            until(|| timers() == 1);
+        });
+    }
+}
+
+#[test]
+fn parent_that_leaves_the_filter_with_our_finalizer_is_named_in_a_warning() {
+    with_cluster(|cluster| {
+        let warnings = || warnings_with("controller filtered: ");
+        assert!(warnings().is_empty());
+        let spec = InformerSpec::<Widget>::new().filter(|metadata| metadata.label("skip").is_none());
+        let widgets = cluster.factory.informer_with(spec);
+        Controller::new(widgets.clone())
+            .named("filtered")
+            .field_manager("test")
+            .reconcile(|_, _| reconcile!(Ok(End::complete())))
+            .finalizer("example.com/cleanup", |_, _| reconcile!(Ok(End::complete())))
+            .without_status()
+            .start();
+        assert_eq!(warnings().len(), 1, "one at the start");
+        cluster.factory.start();
+        cluster.put::<Widget>("a", json!({}));
+        until(|| widgets.lister().get(&Key::new("ns", "a")).is_some_and(|it| !it.metadata.finalizers.is_empty()));
+
+        cluster.put::<Widget>(
+            "a",
+            json!({"metadata": {"labels": {"skip": "yes"}, "finalizers": ["example.com/cleanup"]}}),
+        );
+        until(|| warnings().len() == 2);
+        assert!(warnings()[1].contains("ns/a has left") && warnings()[1].contains("Controller::only"));
+    });
+}

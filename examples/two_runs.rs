@@ -65,7 +65,7 @@ fn first_run(served: &Served) -> Result<Vec<String>, Box<dyn Error>> {
     // This waits until the cache itself has it.
     assert!(matches!(maps.wait_for(&key, &version, TIMEOUT)?, Seen::Present(_)));
 
-    let saved = maps.saved().ok_or("a synced informer has a state to save")?;
+    let saved = maps.drain_and_save(TIMEOUT)?;
     let lines = saved.lines(|map| Ok(map.json().to_string())).collect::<Result<_, _>>()?;
     factory.stop(TIMEOUT)?;
     Ok(lines)

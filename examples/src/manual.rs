@@ -24,6 +24,7 @@ page!(workqueue, "workqueue.md");
 page!(older_forms, "older-forms.md");
 page!(informers, "informers.md");
 page!(handlers, "handlers.md");
+page!(several_clusters, "several-clusters.md");
 page!(namespaces, "namespaces.md");
 page!(metrics, "metrics.md");
 page!(upgrades, "upgrades.md");

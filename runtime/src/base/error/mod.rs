@@ -112,6 +112,14 @@ pub enum Error {
     TryAgain(String),
     /// A child or tracked read needs this [optional](crate::informer::InformerSpec::optional) resource, which is not installed.
     NotInstalled(String),
+    /// `save` or `drain_and_save` has timed out. The previous saved state is still safe to use.
+    #[non_exhaustive]
+    NotSaved {
+        /// What the informer reads.
+        subject: String,
+        /// The handlers that had not processed their backlog.
+        handlers: Vec<String>,
+    },
 }
 
 /// One informer that is not synced, and why.
@@ -190,6 +198,10 @@ impl fmt::Display for Error {
                 Ok(())
             }
             Error::Behind(behind) => behind.fmt(f),
+            Error::NotSaved { subject, handlers } => Escaped::write(f, |f| match handlers.as_slice() {
+                [] => write!(f, "{subject} was not saved in time: the informer is busy or not started"),
+                _ => write!(f, "{subject} was not saved in time: waiting for handler {}", handlers.join(", ")),
+            }),
             Error::ConditionNotMet { subject, key, why, details } => Escaped::write(f, |f| {
                 let why = match why {
                     Why::Late => "timed out",
@@ -240,6 +252,7 @@ impl std::error::Error for Error {
             // The reason is the text of the source.
             Error::Transport { .. }
             | Error::NotSynced(_)
+            | Error::NotSaved { .. }
             | Error::ConditionNotMet { .. }
             | Error::WouldDeadlock { .. }
             | Error::Stopped
@@ -401,6 +414,7 @@ mod tests {
             "a=-".parse::<LabelSelector>().unwrap_err().into(),
             "a/b/c".parse::<Key>().unwrap_err().into(),
             Error::Offline("pods".into()),
+            Error::NotSaved { subject: "pods".into(), handlers: vec!["audit".into()] },
             Error::ScopedSource("pods".into()),
             Error::InvalidSpec("cannot watch nodes in several namespaces: the resource is cluster-scoped".into()),
             Error::Context("invalid child: a Secret needs a metadata.name".into()),
@@ -433,9 +447,10 @@ mod tests {
             Error::NotInstalled(_) => 17,
             Error::NameTaken(_) => 18,
             Error::TryAgain(_) => 19,
+            Error::NotSaved { .. } => 20,
         };
         let seen: BTreeSet<i32> = all.iter().map(variant).collect();
-        assert_eq!(seen, (0..=19).collect());
+        assert_eq!(seen, (0..=20).collect());
         all
     }
 

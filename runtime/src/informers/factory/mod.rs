@@ -1,11 +1,13 @@
 //! [`FactoryCore`]: the informers of one client, without threads or tasks.
 
-pub(crate) mod catch_up;
+pub(crate) mod halted;
 mod options;
 mod projection;
 mod refcount;
 pub(crate) mod registry;
+pub(crate) mod save;
 pub(crate) mod supervisor;
+pub(crate) mod waits;
 
 #[doc(hidden)]
 pub use crate::sync::{Life, Lives};
@@ -28,22 +30,33 @@ use crate::informer::namespaces::{NamespaceSet, Namespaces, SetKind, checked_nam
 use crate::informer::pace::DiagnosisPace;
 use crate::informer::rollbacks::SharedRollbacks;
 use crate::informer::source::Source;
-use crate::informer::{FactoryShared, Health, InformerHandle, InformerSpec, Status};
+use crate::informer::{FactoryShared, Health, InformerHandle, InformerSpec};
 use crate::observe::panics::PanicLog;
 use crate::observe::trace::Trace;
 use crate::observe::{Gate, Observed, Observer};
 use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::{Arc, Mutex, OnceLock, Signal, Weak, deadline};
+use crate::sync::{Arc, Mutex, OnceLock, Signal, Weak};
 use informer_core::informer::registry::Scope;
 use informer_core::wire::Request;
 use std::io;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use waits::{SyncWait, Wait, block_on_wait};
 
 /// Something that stops when its factory does.
 pub(crate) trait Stoppable: std::any::Any + Send + Sync {
     fn stop(&self);
     fn abort(&self);
     fn is_stopping(&self) -> bool;
+}
+
+/// A factory's running controllers. Their workers hold the strong references.
+#[derive(Default)]
+pub(crate) struct Dependents(Mutex<Vec<Weak<dyn Stoppable>>>);
+
+impl Dependents {
+    pub(crate) fn all(&self) -> Vec<Arc<dyn Stoppable>> {
+        self.0.lock().iter().filter_map(Weak::upgrade).collect()
+    }
 }
 
 /// See [`FactoryCore::set_run_condition`].
@@ -57,8 +70,8 @@ pub struct FactoryCore {
     parent_shared: Weak<FactoryShared>,
     gate: Option<Gate>,
     registry: Arc<InformerRegistry>,
-    /// The running controllers. Their workers hold the strong references.
-    controllers: Mutex<Vec<Weak<dyn Stoppable>>>,
+    pub(crate) dependents: Arc<Dependents>,
+    pub(crate) halted: Arc<halted::HaltedControllers>,
     run_condition: RunCondition,
     /// Set if the factory belongs to a manager.
     pub(crate) supervisor: OnceLock<Weak<dyn supervisor::ManagerStatus>>,
@@ -71,6 +84,8 @@ pub struct FactoryCore {
     pub(crate) records_runs: bool,
     /// Set if its manager makes a plan.
     pub(crate) plan: Arc<OnceLock<Arc<PlanLog>>>,
+    /// `start` was called at least once.
+    pub(crate) has_started: AtomicBool,
     held: AtomicBool,
     wait_group: Arc<Lives>,
 }
@@ -83,9 +98,9 @@ impl FactoryCore {
         let decode_threads = options.decode_threads.unwrap_or_else(|| DecodePool::default_threads(is_async));
         let new_pool = if is_async { DecodePool::for_tasks } else { DecodePool::new };
         let server = config.server.to_string().into();
-        let wake = Arc::new(Signal::new());
+        let drivers = Arc::default();
         let rollbacks = options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.rollbacks)).unwrap_or_default();
-        rollbacks.subscribe(&wake);
+        rollbacks.subscribe(&drivers);
         let clock = options.async_runtime.map_or_else(Clock::start, |tasks| Clock::reading(tasks.now));
         let pace = options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.pace));
         let core = FactoryCore {
@@ -93,7 +108,7 @@ impl FactoryCore {
             shared: Arc::new(FactoryShared {
                 server,
                 clock,
-                wake,
+                drivers,
                 changed: Arc::new(Signal::new()),
                 observer: options.observer,
                 panics: Arc::default(),
@@ -120,9 +135,11 @@ impl FactoryCore {
             client: options.client,
             records_runs: options.records_runs,
             plan: Arc::default(),
-            controllers: Mutex::default(),
+            dependents: Arc::default(),
+            halted: Arc::default(),
             run_condition: RunCondition::default(),
             supervisor: OnceLock::new(),
+            has_started: AtomicBool::new(false),
             held: AtomicBool::new(false),
             wait_group,
         };
@@ -155,7 +172,11 @@ impl FactoryCore {
 
     /// Wakes drivers when commands are pending or the factory stops.
     pub fn wake(&self) -> &Signal {
-        &self.shared.wake
+        &self.shared.drivers.any
+    }
+
+    pub(crate) fn wake_drivers(&self) {
+        self.shared.drivers.wake_all();
     }
 
     /// The wait group of everything that a stop waits for.
@@ -311,14 +332,13 @@ impl FactoryCore {
 
     /// Takes the informers requested since the last start, for the caller to drive. Empty after a stop.
     pub fn take_unstarted(&self) -> Vec<Box<dyn Drive>> {
+        self.has_started.store(true, Ordering::Release);
         self.registry.take_unstarted()
     }
 
     /// The informers that have no complete list yet or whose driver died, and why.
     pub fn lagging(&self) -> Vec<Lagging> {
-        // An informer that is asked to stop leaves the registry first.
-        let dead = |status: &Status| status.stopped.load(Ordering::Acquire) && !self.is_stopping();
-        self.registry.statuses().iter().filter_map(|status| status.lagging(dead(status))).collect()
+        self.registry.statuses().iter().filter_map(|status| status.lagging()).collect()
     }
 
     /// Checks whether all informers have synced. Returns `None` if so, and otherwise the generation of
@@ -326,20 +346,11 @@ impl FactoryCore {
     ///
     /// # Errors
     ///
-    /// If waiting cannot help: the factory has stopped, a driver died, or an informer was never started.
+    /// If waiting cannot help: the factory has stopped, was never started, or a driver died.
     pub fn check_synced(&self) -> Result<Option<u64>, Error> {
         let seen = self.shared.changed.generation();
-        let lagging = self.lagging();
-        if lagging.is_empty() {
-            return Ok(None);
-        }
-        if self.is_stopping() {
-            return Err(Error::Stopped);
-        }
-        if lagging.iter().any(|one| one.dead || !one.started) {
-            return Err(Error::NotSynced(lagging));
-        }
-        Ok(Some(seen))
+        let has_synced = SyncWait::for_all(self).poll(self, false)?;
+        Ok((!has_synced).then_some(seen))
     }
 
     /// Notified when an informer syncs, fails or stops.
@@ -353,19 +364,12 @@ impl FactoryCore {
     ///
     /// The same as [`check_synced`](Self::check_synced), and [`Error::NotSynced`] after `within`.
     pub fn wait_synced(&self, within: Duration) -> Result<(), Error> {
-        guard::refuse_inside("synced()")?;
-        let deadline = deadline(Instant::now(), within);
-        loop {
-            let Some(seen) = self.check_synced()? else { return Ok(()) };
-            if !self.shared.changed.wait_past(seen, Some(deadline)) && Instant::now() >= deadline {
-                return self.check_synced()?.map_or(Ok(()), |_| Err(Error::NotSynced(self.lagging())));
-            }
-        }
+        block_on_wait(self, &mut SyncWait::for_all(self), within)
     }
 
     /// Registers a controller to be stopped with the factory.
     pub(crate) fn adopt(&self, controller: &Arc<dyn Stoppable>) {
-        let mut controllers = self.controllers.lock();
+        let mut controllers = self.dependents.0.lock();
         controllers.retain(|known| known.strong_count() > 0);
         controllers.push(Arc::downgrade(controller));
         drop(controllers);
@@ -382,7 +386,7 @@ impl FactoryCore {
             status.health.mark_stopped(self.clock().now());
         }
         self.shared.decode_pool.close();
-        self.shared.wake.notify();
+        self.wake_drivers();
         self.shared.changed.notify();
         self.dependents().iter().for_each(|controller| controller.stop());
     }
@@ -418,6 +422,12 @@ impl FactoryCore {
         assert!(self.run_condition.set(may_run).is_ok(), "this factory already has a run condition");
     }
 
+    /// True for the factory of a manager, or of one of its shards.
+    #[cfg(feature = "async")]
+    pub(crate) fn has_manager(&self) -> bool {
+        self.supervisor.get().is_some() || self.registry.parent().is_some()
+    }
+
     pub(crate) fn is_fresh(&self) -> bool {
         self.fresh.load(Ordering::SeqCst)
     }
@@ -427,7 +437,7 @@ impl FactoryCore {
     }
 
     pub(crate) fn dependents(&self) -> Vec<Arc<dyn Stoppable>> {
-        self.controllers.lock().iter().filter_map(Weak::upgrade).collect()
+        self.dependents.all()
     }
 
     /// The health of every informer.
@@ -439,7 +449,7 @@ impl FactoryCore {
     /// are handled. A stop is not delayed.
     pub fn hold(&self, held: bool) {
         self.held.store(held, Ordering::Release);
-        self.shared.wake.notify();
+        self.wake_drivers();
     }
 
     /// True while drivers must not run.

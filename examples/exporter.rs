@@ -11,6 +11,7 @@ mod http;
 #[path = "exporter/usage.rs"]
 mod usage;
 
+use informer_blocking::monitoring::MetricsCollector;
 use informer_blocking::prelude::*;
 use informer_blocking::prometheus_client::{encoding::text::encode, registry::Registry};
 use k8s_openapi::api::core::v1::Pod;
@@ -28,11 +29,9 @@ projection!(PodUsage of Pod, without metadata);
 /// Fills the cache, and returns the function that renders a scrape.
 fn start(factory: &Factory) -> Result<impl Fn() -> String + use<>, Error> {
     let pods = factory.informer::<PodUsage>();
-    let indexes = [
-        pods.index("namespace", |pod| pod.key().namespace().to_string()),
-        pods.index("node", |pod| pod.spec.node_name.clone()),
-    ];
-    let registry = Registry::default();
+    let indexes = [pods.by_index("namespace"), pods.index("node", |pod| pod.spec.node_name.clone())];
+    let mut registry = Registry::default();
+    MetricsCollector::register(&mut registry).add_factory("", factory);
     factory.start();
     factory.synced(Duration::from_secs(300))?;
 

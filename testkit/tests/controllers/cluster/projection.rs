@@ -181,7 +181,9 @@ fn unknown_fields_of_a_projection_get_one_warning() {
 
     let (sender, warnings) = mpsc::channel();
     let observer = move |observed: &Observed<'_>| _ = sender.send(observed.to_string());
-    let factory = Factory::offline_with(FactoryOptions::observed(Arc::new(observer)));
+    let cluster = Cluster::simulated().unwrap();
+    let client = Client::connect(cluster.config()).unwrap();
+    let factory = Factory::with_options(client, FactoryOptions::observed(Arc::new(observer)));
     factory.informer_with(secret_types());
     factory.informer::<Misspelled>();
     factory.informer::<Misspelled>();

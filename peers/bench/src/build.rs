@@ -48,6 +48,13 @@ pub(crate) fn controller_side(name: &str) -> Result<PathBuf, Unbuilt> {
     Ok(rust_with(&["informer-controller-sides"], &["--bin", name])?.join(name))
 }
 
+/// Builds a program of `peers/informers` and its twin on kube-runtime, and returns their paths.
+pub(crate) fn watch_sides(names: [&str; 2]) -> Result<[PathBuf; 2], Unbuilt> {
+    let arguments = ["--features", "peer-kube-runtime/tls", "--bin", names[0], "--bin", names[1]];
+    let folder = rust_with(&["informer-watch-sides", "peer-kube-runtime"], &arguments)?;
+    Ok(names.map(|name| folder.join(name)))
+}
+
 /// Builds the example operator with Cargo's default release settings, and returns its path.
 pub(crate) fn example_operator() -> Result<PathBuf, Unbuilt> {
     // Without `-p`, it would get the features that the workspace's other packages turn on, such as serde_json's `preserve_order`.

@@ -11,21 +11,24 @@
 //!
 //! Tables, bounds and result files are defined once, in this crate. [`wire`] measures lists and watches, [`cache`]
 //! reads, indexes and event delivery, and [`queue`] the work queue and reconciles. [`operator`], [`fleet`], [`crowd`] and
-//! [`handover`] measure whole controllers on a real API server.
+//! [`handover`] measure whole controllers on a real API server, and [`exporter`] and [`many`] programs that only watch.
 
 pub mod build;
 pub mod cache;
 mod cluster;
 pub mod crowd;
+pub mod exporter;
 pub mod fleet;
 pub mod forms;
 pub mod handover;
 pub mod heap;
 pub mod latency;
+pub mod many;
 pub mod meter;
 pub mod operator;
 mod options;
 pub mod pace;
+mod process;
 pub mod queue;
 pub mod report;
 pub mod run;

@@ -4,10 +4,10 @@
 //! built.
 
 use informer_peers::build::{Unbuilt, peers};
-use informer_peers::{Report, cache, crowd, fleet, forms, handover, operator, queue, wire};
+use informer_peers::{Report, cache, crowd, exporter, fleet, forms, handover, many, operator, queue, wire};
 use std::process::ExitCode;
 
-const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|real-large|scale|cache|queue|crowd [--quick]
+const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|real-large|scale|cache|queue|crowd|exporter|many [--quick]
        peers/run operator [--apps N] [--rounds N] [--only ours,update,apply,floor] [--ours FILE] [--secrets N] [--live FILE]
        peers/run fleet [--apps N] [--ours FILE]
        peers/run handover [--pods N] [--rounds N]";
@@ -37,6 +37,8 @@ fn run(args: &[&str]) -> u8 {
         ["queue"] => run_queue(queue::Size::WHOLE),
         ["queue", "--quick"] => run_queue(queue::Size::QUICK),
         ["crowd"] | ["crowd", "--quick"] => crowd::build().map(|built| built.measure(quick)),
+        ["exporter"] | ["exporter", "--quick"] => exporter::build().map(|built| built.measure(quick)),
+        ["many"] | ["many", "--quick"] => many::build().map(|built| built.measure(quick)),
         ["operator", ..] => operator::Options::parse(&args[1..]).map_or_else(misused, run_operator),
         ["fleet", ..] => fleet::Options::parse(&args[1..]).map_or_else(misused, run_fleet),
         ["handover", ..] => handover::Options::parse(&args[1..]).map_or_else(misused, run_handover),

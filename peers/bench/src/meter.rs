@@ -51,11 +51,10 @@ pub fn cpu_seconds_of(pid: u32) -> Option<f64> {
 
 /// The peak RSS of another process in MiB, or `None` if it has exited.
 pub fn peak_mib_of(pid: u32) -> Option<f64> {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    status.contains("VmHWM:").then(|| field(&status, "VmHWM:"))
+    Memory::of(pid).map(|memory| memory.peak_mib)
 }
 
-/// Resident memory of this process.
+/// Resident memory of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Memory {
@@ -72,8 +71,13 @@ impl Memory {
     ///
     /// If there is no `/proc/self/status`, which only Linux has.
     pub fn now() -> Self {
-        let status = std::fs::read_to_string("/proc/self/status").expect("measurements need Linux");
-        Memory { peak_mib: field(&status, "VmHWM:"), settled_mib: field(&status, "VmRSS:") }
+        Memory::of(std::process::id()).expect("measurements need Linux")
+    }
+
+    /// The RSS of any process, or `None` if it has exited.
+    pub(crate) fn of(pid: u32) -> Option<Self> {
+        let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok().filter(|it| it.contains("VmHWM:"))?;
+        Some(Memory { peak_mib: field(&status, "VmHWM:"), settled_mib: field(&status, "VmRSS:") })
     }
 
     /// Resets the peak RSS to the current RSS.

@@ -37,6 +37,17 @@ pub struct Side {
     pub values: Vec<Vec<Option<f64>>>,
 }
 
+impl Side {
+    /// A side without results.
+    pub(crate) fn new(name: &'static str, rows: usize) -> Self {
+        Side { name, values: vec![Vec::new(); rows] }
+    }
+
+    pub(crate) fn record(&mut self, row: usize, value: f64) {
+        self.values[row].push(Some(value));
+    }
+}
+
 /// The range of acceptable values.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Better {

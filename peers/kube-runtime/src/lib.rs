@@ -1,3 +1,4 @@
 //! Code shared by the kube-runtime programs.
 
+pub mod cluster;
 pub mod tiny;

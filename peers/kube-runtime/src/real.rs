@@ -4,10 +4,9 @@ use futures_util::{StreamExt, pin_mut};
 use informer_peers::meter::Meter;
 use informer_peers::side::{Outcome, Task, Work};
 use k8s_openapi::api::core::v1::Pod;
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::Api;
 use kube::runtime::watcher::{Config, Event};
 use kube::runtime::{reflector, watcher};
-use kube::{Api, Client};
 
 fn main() {
     let task = Task::from_args();
@@ -15,11 +14,7 @@ fn main() {
     let meter = Meter::start();
     let (reader, writer) = reflector::store::<Pod>();
     let sync = runtime.spawn(async move {
-        let file =
-            Kubeconfig::read_from(informer_peers::forms::kubeconfig().expect("a cluster")).expect("a kubeconfig");
-        let config =
-            kube::Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await.expect("a context");
-        let pods: Api<Pod> = Api::all(Client::try_from(config).expect("a client"));
+        let pods: Api<Pod> = Api::all(peer_kube_runtime::cluster::connect().await);
         let stream = reflector(writer, watcher(pods, Config::default()));
         pin_mut!(stream);
         while !matches!(stream.next().await.expect("an endless stream").expect("no failure"), Event::InitDone) {}

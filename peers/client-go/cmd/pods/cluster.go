@@ -14,6 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"informer.test/peers/client-go/side"
 )
 
 var podType = metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}
@@ -172,9 +174,9 @@ func admit(pod *corev1.Pod) {
 
 func managed(manager, subresource string, owned any) metav1.ManagedFieldsEntry {
 	var tree any
-	must(0, json.Unmarshal(must(json.Marshal(owned)), &tree))
+	side.Must(0, json.Unmarshal(side.Must(json.Marshal(owned)), &tree))
 	fields := &metav1.FieldsV1{}
-	fields.SetRawBytes(must(json.Marshal(fieldSet("", tree))))
+	fields.SetRawBytes(side.Must(json.Marshal(fieldSet("", tree))))
 	return metav1.ManagedFieldsEntry{Manager: manager, Operation: "Update", APIVersion: "v1", FieldsType: "FieldsV1", FieldsV1: fields, Subresource: subresource}
 }
 
@@ -192,7 +194,7 @@ func fieldSet(name string, value any) map[string]any {
 	if elements, ok := value.([]any); ok && mergeKeys[name] != "" {
 		for _, element := range elements {
 			key := map[string]any{mergeKeys[name]: element.(map[string]any)[mergeKeys[name]]}
-			set["k:"+string(must(json.Marshal(key)))] = fieldSet(name, element)
+			set["k:"+string(side.Must(json.Marshal(key)))] = fieldSet(name, element)
 		}
 	}
 	if len(set) > 0 && !slices.Contains([]string{"", "metadata", "spec", "status"}, name) {

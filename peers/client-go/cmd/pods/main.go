@@ -2,16 +2,17 @@
 //
 //	pods OBJECTS EVENTS                      serves them in protobuf and JSON; started and controlled like peers/served
 //	pods load ETCD-URL OBJECTS small|large   writes them into the etcd of peers/apiserver, and prints their mean size
+//	pods restart ETCD-URL OBJECTS FIRST COUNT RESTARTS AT-ONCE PER-SECOND
+//	                                         sets the restarts of some of the large Pods there
 package main
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"log"
-	"net/http"
 	"os"
+	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"informer.test/peers/client-go/side"
@@ -23,8 +24,11 @@ func main() {
 		serve(newCluster(side.Number(args[0]), false), side.Number(args[1]))
 	case len(args) == 4 && args[0] == "load" && (args[3] == "small" || args[3] == "large"):
 		load(newCluster(side.Number(args[2]), args[3] == "large"), args[1])
+	case len(args) == 8 && args[0] == "restart":
+		n := func(at int) int { return side.Number(args[at]) }
+		stream{first: n(3), count: n(4), restarts: n(5), atOnce: n(6), perSecond: n(7)}.write(newCluster(n(2), true), args[1])
 	default:
-		log.Fatal("usage: pods OBJECTS EVENTS | pods load ETCD-URL OBJECTS small|large")
+		log.Fatal("usage: pods OBJECTS EVENTS | pods load ETCD-URL OBJECTS small|large | pods restart ETCD-URL OBJECTS FIRST COUNT RESTARTS AT-ONCE PER-SECOND")
 	}
 }
 
@@ -33,7 +37,7 @@ func load(c *cluster, etcd string) {
 	const perTransaction = 50
 	var size, managedFields int
 	for from := 0; from < c.size(); from += perTransaction {
-		var puts []any
+		values := map[string][]byte{}
 		for n := from; n < min(from+perTransaction, c.size()); n++ {
 			pod := c.pod(n, 0)
 			pod.ResourceVersion = ""
@@ -41,27 +45,39 @@ func load(c *cluster, etcd string) {
 			for _, entry := range pod.ManagedFields {
 				managedFields += entry.Size()
 			}
-			key := []byte("/registry/pods/" + pod.Namespace + "/" + pod.Name)
-			puts = append(puts, map[string]any{"requestPut": map[string][]byte{"key": key, "value": envelope(must(pod.Marshal()))}})
+			values[etcdKey(pod)] = envelope(side.Must(pod.Marshal()))
 		}
-		body := must(json.Marshal(map[string]any{"success": puts}))
-		response := must(http.Post(etcd+"/v3/kv/txn", "application/json", bytes.NewReader(body)))
-		response.Body.Close()
-		if response.StatusCode != http.StatusOK {
-			log.Fatalf("etcd: %s", response.Status)
-		}
+		side.Put(etcd, values)
 	}
 	fmt.Printf("%d bytes as protobuf, %d of them managedFields\n", size/c.size(), managedFields/c.size())
 }
 
-func envelope(pod []byte) []byte {
-	unknown := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: "v1", Kind: "Pod"}, Raw: pod}
-	return append([]byte("k8s\x00"), must(unknown.Marshal())...)
+// stream is a paced series of updates. Each sets the restarts of a Pod's first container, and one in ten fails the Pod.
+type stream struct{ first, count, restarts, atOnce, perSecond int }
+
+func (s stream) write(c *cluster, etcd string) {
+	ticks := time.Tick(time.Second * time.Duration(s.atOnce) / time.Duration(s.perSecond))
+	end := s.first + s.count
+	for from := s.first; from < end; from += s.atOnce {
+		values := map[string][]byte{}
+		for n := from; n < min(from+s.atOnce, end); n++ {
+			pod := c.pod(n, 0)
+			pod.ResourceVersion = ""
+			pod.Status.ContainerStatuses[0].RestartCount = int32(s.restarts)
+			if (n+s.restarts)%10 == 0 {
+				pod.Status.Phase = corev1.PodFailed
+			}
+			values[etcdKey(pod)] = envelope(side.Must(pod.Marshal()))
+		}
+		<-ticks
+		side.Put(etcd, values)
+	}
+	side.Print(s.count)
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		log.Fatal(err)
-	}
-	return value
+func etcdKey(pod *corev1.Pod) string { return "/registry/pods/" + pod.Namespace + "/" + pod.Name }
+
+func envelope(pod []byte) []byte {
+	unknown := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: "v1", Kind: "Pod"}, Raw: pod}
+	return append([]byte("k8s\x00"), side.Must(unknown.Marshal())...)
 }

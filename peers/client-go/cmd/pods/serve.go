@@ -16,6 +16,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+
+	"informer.test/peers/client-go/side"
 )
 
 const (
@@ -69,7 +71,7 @@ func serve(c *cluster, events int) {
 	for n := range samples {
 		sampled += len(s.jsonItem(n * c.size() / samples))
 	}
-	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	listener := side.Must(net.Listen("tcp", "127.0.0.1:0"))
 	fmt.Println("listening", listener.Addr(), sampled/samples*c.size())
 	go http.Serve(listener, nil)
 	io.Copy(io.Discard, os.Stdin)
@@ -80,7 +82,7 @@ func (s *server) pods(w http.ResponseWriter, r *http.Request) {
 	if !query.Has("watch") {
 		w.Header().Set("Content-Type", runtime.ContentTypeJSON)
 		from, _ := strconv.Atoi(query.Get("continue"))
-		s.page(out, from, must(strconv.Atoi(query.Get("limit"))))
+		s.page(out, from, side.Must(strconv.Atoi(query.Get("limit"))))
 		return
 	}
 	format := s.json
@@ -132,10 +134,10 @@ func (s *server) jsonItem(n int) []byte {
 }
 
 func jsonFrame(eventType string, pod *corev1.Pod) []byte {
-	return fmt.Appendf(nil, "{\"type\":%q,\"object\":%s}\n", eventType, must(json.Marshal(pod)))
+	return fmt.Appendf(nil, "{\"type\":%q,\"object\":%s}\n", eventType, side.Must(json.Marshal(pod)))
 }
 
 func protobufFrame(eventType string, pod *corev1.Pod) []byte {
-	event := metav1.WatchEvent{Type: eventType, Object: runtime.RawExtension{Raw: envelope(must(pod.Marshal()))}}
-	return append(binary.BigEndian.AppendUint32(nil, uint32(event.Size())), must(event.Marshal())...)
+	event := metav1.WatchEvent{Type: eventType, Object: runtime.RawExtension{Raw: envelope(side.Must(pod.Marshal()))}}
+	return append(binary.BigEndian.AppendUint32(nil, uint32(event.Size())), side.Must(event.Marshal())...)
 }

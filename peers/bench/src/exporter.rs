@@ -1,0 +1,190 @@
+//! `peers/run exporter`: the example `exporter` beside the same program on client-go and kube-runtime, on a real server.
+//!
+//! A side prints `listening on ADDRESS` once it has synced, and serves its figures there. The sides sync one after the other,
+//! and then all receive the same updates. After each phase, their figures must be equal.
+
+use crate::build::{self, Unbuilt};
+use crate::cluster::Cluster;
+use crate::process::{Process, Variant};
+use crate::report::Better::AtMost;
+use crate::report::{Bound, Report, Row, Side};
+use crate::run::{Program, once, warm};
+use std::io::{self, Read, Write};
+use std::net::TcpStream;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+const THREADS: &str = "ours, threads";
+const TUNED: &str = "client-go, tuned";
+const STRUCT: &str = "client-go, own struct";
+const CLIENT_GO: &str = "client-go";
+const KUBE: &str = "kube-runtime";
+const FLOOR: &str = "floor";
+
+const ROWS: [Row; 5] = [
+    Row { name: "first sync", unit: "s" },
+    Row { name: "CPU for the first sync", unit: "µs per Pod" },
+    Row { name: "CPU for a single update", unit: "µs" },
+    Row { name: "CPU for an update in a burst", unit: "µs" },
+    Row { name: "peak RSS", unit: "MiB" },
+];
+// Positions in `ROWS`.
+const WALL: usize = 0;
+const SYNC: usize = 1;
+const SINGLE: usize = 2;
+const BURST: usize = 3;
+const PEAK: usize = 4;
+
+/// Updates that each restart one container of a different Pod.
+struct Stream {
+    row: usize,
+    /// How many of the Pods are updated, in percent.
+    share: usize,
+    at_once: usize,
+    per_second: usize,
+}
+
+const STREAMS: [Stream; 2] = [
+    Stream { row: SINGLE, share: 15, at_once: 1, per_second: 300 },
+    Stream { row: BURST, share: 85, at_once: 50, per_second: 1_000 },
+];
+
+/// How long the sides get to process the last update. The comparison of their figures shows that it was enough.
+const SETTLE: Duration = Duration::from_secs(2);
+
+/// The built programs.
+pub struct Programs {
+    variants: [Variant; 7],
+    pods: Program,
+}
+
+/// Builds all sides.
+///
+/// # Errors
+///
+/// If one cannot be built here.
+pub fn build() -> Result<Programs, Unbuilt> {
+    let [ours, kube] = build::watch_sides(["ours-exporter", "kube-runtime-exporter"])?;
+    let go = build::go(CLIENT_GO, "client-go", "./cmd/exporter")?;
+    let variants = [
+        Variant { name: THREADS, file: ours.clone(), argument: "threads" },
+        Variant { name: "ours, tokio", file: ours, argument: "tokio" },
+        Variant { name: CLIENT_GO, file: go.clone(), argument: "defaults" },
+        Variant { name: TUNED, file: go.clone(), argument: "tuned" },
+        Variant { name: STRUCT, file: go, argument: "struct" },
+        Variant { name: KUBE, file: kube.clone(), argument: "cache" },
+        Variant { name: FLOOR, file: kube, argument: "discard" },
+    ];
+    let name = "the Pod generator";
+    Ok(Programs { variants, pods: Program { name, file: build::go(name, "client-go", "./cmd/pods")? } })
+}
+
+impl Programs {
+    /// Runs three rounds with 20,000 Pods, or one with 4,000.
+    ///
+    /// # Errors
+    ///
+    /// If the server or a side fails, or the figures of two sides differ.
+    pub fn measure(&self, quick: bool) -> Result<Report, String> {
+        let (objects, rounds) = if quick { (4_000, 1) } else { (20_000, 3) };
+        let (cluster, size) = Cluster::start(&self.pods.file, objects, "large")?;
+        // Not counted: the first client waits for the server's watch cache to fill.
+        Exporter::start(&self.variants[0], &cluster)?;
+        let mut sides = self.variants.each_ref().map(|variant| Side::new(variant.name, ROWS.len()));
+        for round in 1..=rounds {
+            eprintln!("round {round} of {rounds}");
+            self.round(&cluster, objects, round, &mut sides)?;
+        }
+        let title = format!("exporter: {objects} Pods of {size}, {rounds} rounds");
+        Ok(Report { title, rows: ROWS.into(), sides: sides.into(), bounds: bounds() })
+    }
+
+    /// After the round, each Pod has restarted `round` times.
+    fn round(&self, cluster: &Cluster, objects: usize, round: usize, sides: &mut [Side]) -> Result<(), String> {
+        let mut exporters = Vec::new();
+        for (variant, side) in self.variants.iter().zip(&mut *sides) {
+            warm(objects / 2); // client-go's whole Pods take half of ours
+            let began = Instant::now();
+            let exporter = Exporter::start(variant, cluster)?;
+            side.record(WALL, began.elapsed().as_secs_f64());
+            side.record(SYNC, exporter.process.cpu_seconds()? * 1e6 / objects as f64);
+            exporters.push(exporter);
+        }
+        let earlier_restarts = (round - 1) * objects;
+        compare(&exporters, objects, earlier_restarts)?;
+
+        let mut updated = 0;
+        for Stream { row, share, at_once, per_second } in STREAMS {
+            let count = objects * share / 100;
+            let before = exporters.iter().map(|it| it.process.cpu_seconds()).collect::<Result<Vec<_>, _>>()?;
+            let mut arguments = vec!["restart".into(), cluster.etcd_url()?];
+            arguments.extend([objects, updated, count, round, at_once, per_second].map(|number| number.to_string()));
+            updated += once::<usize>(&self.pods, &arguments)?;
+            sleep(SETTLE);
+            for ((exporter, side), before) in exporters.iter().zip(&mut *sides).zip(before) {
+                side.record(row, (exporter.process.cpu_seconds()? - before) * 1e6 / count as f64);
+            }
+            compare(&exporters, objects, earlier_restarts + updated)?;
+        }
+        for (exporter, side) in exporters.iter().zip(sides) {
+            side.record(PEAK, exporter.process.memory()?.peak_mib);
+        }
+        Ok(())
+    }
+}
+
+fn bounds() -> Vec<Bound> {
+    let peers = [CLIENT_GO, TUNED, STRUCT, KUBE].map(|peer| (peer, WALL));
+    let mut bounds = vec![Bound::beside_least(ROWS[WALL].name, (THREADS, WALL), &peers, AtMost(1.0))];
+    for (peer, cpu, memory) in [(TUNED, 1.0 / 3.0, 0.2), (STRUCT, 1.0 / 3.0, 0.2), (KUBE, 0.5, 1.0)] {
+        for (row, limit) in [(SYNC, cpu), (SINGLE, cpu), (BURST, cpu), (PEAK, memory)] {
+            bounds.push(Bound::new(ROWS[row].name, (THREADS, row), (peer, row), AtMost(limit)).over((FLOOR, row)));
+        }
+    }
+    bounds
+}
+
+/// Checks that all sides serve the same figures, with these totals.
+fn compare(exporters: &[Exporter], pods: usize, restarts: usize) -> Result<(), String> {
+    let mut expected = None;
+    for exporter in exporters.iter().filter(|exporter| exporter.process.name != FLOOR) {
+        let name = exporter.process.name;
+        let figures = exporter.scrape().map_err(|error| format!("cannot scrape {name}: {error}"))?;
+        for (metric, wanted) in [("node_pods", pods), ("namespace_container_restarts", restarts)] {
+            let lines = figures.iter().filter(|line| line.starts_with(metric));
+            let total: usize = lines.filter_map(|line| line.rsplit(' ').next()?.parse::<usize>().ok()).sum();
+            if total != wanted {
+                return Err(format!("{name} has a total of {total} for {metric}, not {wanted}"));
+            }
+        }
+        if figures != *expected.get_or_insert_with(|| figures.clone()) {
+            return Err(format!("the figures of {name} differ from those of {THREADS}"));
+        }
+    }
+    Ok(())
+}
+
+/// A side that has synced.
+struct Exporter {
+    process: Process,
+    address: String,
+}
+
+impl Exporter {
+    fn start(variant: &Variant, cluster: &Cluster) -> Result<Self, String> {
+        let mut process = Process::start(variant, cluster)?;
+        let line = process.read_line()?;
+        let address = line.strip_prefix("listening on ").ok_or_else(|| format!("{} says {line:?}", variant.name))?;
+        Ok(Exporter { process, address: address.into() })
+    }
+
+    /// The lines about namespaces and nodes.
+    fn scrape(&self) -> io::Result<Vec<String>> {
+        let mut stream = TcpStream::connect(&self.address)?;
+        stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
+        let mut page = String::new();
+        stream.read_to_string(&mut page)?;
+        let figures = page.lines().filter(|line| line.starts_with("namespace_") || line.starts_with("node_"));
+        Ok(figures.map(String::from).collect())
+    }
+}

@@ -1,0 +1,125 @@
+//! Two sides of `peers/run exporter`. Usage: `kube-runtime-exporter cache|discard`.
+//!
+//! `cache` is the example `exporter` on kube-runtime, with the same small structs. `discard` is the floor: it receives the
+//! Pods as protobuf, and parses nothing.
+
+#[path = "../../../examples/exporter/http.rs"]
+mod http;
+#[path = "../../../examples/exporter/usage.rs"]
+mod usage;
+
+use futures_util::{AsyncBufReadExt, StreamExt};
+use k8s_openapi::NamespaceResourceScope;
+use k8s_openapi::api::core::v1::Pod;
+use kube::api::{ObjectMeta, WatchParams};
+use kube::runtime::reflector::Store;
+use kube::runtime::{WatchStreamExt, reflector, watcher};
+use kube::{Api, Client};
+use serde::{Deserialize, Deserializer};
+use std::sync::mpsc::{Sender, channel};
+
+const ADDRESS: &str = "127.0.0.1:0";
+
+#[derive(Clone, Debug, Deserialize)]
+struct PodUsage {
+    #[serde(deserialize_with = "identity")]
+    metadata: ObjectMeta,
+    spec: usage::Spec,
+    status: usage::Status,
+}
+
+/// Reads only the metadata that a reflector needs.
+fn identity<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Identity {
+        name: Option<String>,
+        namespace: Option<String>,
+        resource_version: Option<String>,
+    }
+    let Identity { name, namespace, resource_version } = Identity::deserialize(deserializer)?;
+    Ok(ObjectMeta { name, namespace, resource_version, ..ObjectMeta::default() })
+}
+
+impl k8s_openapi::Resource for PodUsage {
+    const API_VERSION: &str = Pod::API_VERSION;
+    const GROUP: &str = Pod::GROUP;
+    const KIND: &str = Pod::KIND;
+    const VERSION: &str = Pod::VERSION;
+    const URL_PATH_SEGMENT: &str = Pod::URL_PATH_SEGMENT;
+    type Scope = NamespaceResourceScope;
+}
+
+impl k8s_openapi::Metadata for PodUsage {
+    type Ty = ObjectMeta;
+
+    fn metadata(&self) -> &ObjectMeta {
+        &self.metadata
+    }
+
+    fn metadata_mut(&mut self) -> &mut ObjectMeta {
+        &mut self.metadata
+    }
+}
+
+fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let runtime = tokio::runtime::Runtime::new()?;
+    let client = runtime.block_on(peer_kube_runtime::cluster::connect());
+    match std::env::args().nth(1).as_deref() {
+        Some("cache") => {
+            let (pods, writer) = reflector::store();
+            let events = watcher(Api::all(client), watcher::Config::default()).default_backoff();
+            runtime.spawn(reflector(writer, events).for_each(|_| async {}));
+            runtime.block_on(pods.wait_until_ready())?;
+            Ok(http::serve(ADDRESS, || page(&pods))?)
+        }
+        Some("discard") => {
+            let (sender, synced) = channel();
+            runtime.spawn(discard(client, sender));
+            synced.recv()?;
+            Ok(http::serve(ADDRESS, String::new)?)
+        }
+        _ => Err("usage: kube-runtime-exporter cache|discard".into()),
+    }
+}
+
+/// kube's store has no indexes, so each scrape groups the Pods.
+fn page(pods: &Store<PodUsage>) -> String {
+    let mut namespaces = usage::Groups::new();
+    let mut nodes = usage::Groups::new();
+    for pod in pods.state() {
+        for (groups, name) in [(&mut namespaces, &pod.metadata.namespace), (&mut nodes, &pod.spec.node_name)] {
+            if let Some(name) = name {
+                groups.entry(name.clone()).or_default().add(&pod.spec, &pod.status);
+            }
+        }
+    }
+    usage::render("namespace", &namespaces) + &usage::render("node", &nodes) + "# EOF\n"
+}
+
+async fn discard(client: Client, synced: Sender<()>) {
+    /// The annotation of the bookmark that ends a streaming list. Nothing follows it until the runner updates a Pod.
+    const END: &[u8] = b"k8s.io/initial-events-end";
+    const BOOKMARK_BYTES: usize = 256;
+
+    let pods = kube::core::Request::new("/api/v1/pods");
+    let mut request = pods.watch(&WatchParams::streaming_lists(), "").expect("a request");
+    request.headers_mut().insert("accept", "application/vnd.kubernetes.protobuf".parse().expect("a header"));
+    let mut body = Box::pin(client.request_stream(request).await.expect("a watch"));
+    let mut tail = Vec::new();
+    let mut is_synced = false;
+    while let chunk @ [_, ..] = body.fill_buf().await.expect("an open watch") {
+        let length = chunk.len();
+        if !is_synced {
+            tail.extend_from_slice(&chunk[length.saturating_sub(BOOKMARK_BYTES)..]);
+            tail.drain(..tail.len().saturating_sub(BOOKMARK_BYTES));
+            is_synced = tail.windows(END.len()).any(|window| window == END);
+            if is_synced {
+                synced.send(()).expect("main waits");
+            }
+        }
+        body.consume_unpin(length);
+    }
+    eprintln!("the server has ended the watch, so the floor would miss events");
+    std::process::exit(1);
+}

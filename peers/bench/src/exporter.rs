@@ -45,12 +45,28 @@ struct Stream {
 }
 
 const STREAMS: [Stream; 2] = [
-    Stream { row: SINGLE, share: 15, at_once: 1, per_second: 300 },
-    Stream { row: BURST, share: 85, at_once: 50, per_second: 1_000 },
+    Stream { row: SINGLE, share: 10, at_once: 1, per_second: 150 },
+    Stream { row: BURST, share: 25, at_once: 10, per_second: 300 },
 ];
 
-/// How long the sides get to process the last update. The comparison of their figures shows that it was enough.
+/// How long the sides get to process the last update before their figures are compared, and how often.
 const SETTLE: Duration = Duration::from_secs(2);
+const MAX_COMPARISONS: usize = 30;
+
+const PODS: usize = 20_000;
+
+/// Parses `[--rounds N]`.
+///
+/// # Errors
+///
+/// For any other argument.
+pub fn rounds(args: &[&str]) -> Result<usize, String> {
+    match args {
+        [] => Ok(3),
+        [name @ "--rounds", value] => crate::options::positive(name, value),
+        _ => Err(format!("unknown options {args:?}")),
+    }
+}
 
 /// The built programs.
 pub struct Programs {
@@ -80,26 +96,25 @@ pub fn build() -> Result<Programs, Unbuilt> {
 }
 
 impl Programs {
-    /// Runs three rounds with 20,000 Pods, or one with 4,000.
+    /// Runs all rounds on one server.
     ///
     /// # Errors
     ///
     /// If the server or a side fails, or the figures of two sides differ.
-    pub fn measure(&self, quick: bool) -> Result<Report, String> {
-        let (objects, rounds) = if quick { (4_000, 1) } else { (20_000, 3) };
-        let (cluster, size) = Cluster::start(&self.pods.file, objects, "large")?;
+    pub fn measure(&self, rounds: usize) -> Result<Report, String> {
+        let (cluster, size) = Cluster::start(&self.pods.file, PODS, "large")?;
         // Not counted: the first client waits for the server's watch cache to fill.
         Exporter::start(&self.variants[0], &cluster)?;
         let mut sides = self.variants.each_ref().map(|variant| Side::new(variant.name, ROWS.len()));
         for round in 1..=rounds {
             eprintln!("round {round} of {rounds}");
-            self.round(&cluster, objects, round, &mut sides)?;
+            self.round(&cluster, PODS, round, &mut sides)?;
         }
-        let title = format!("exporter: {objects} Pods of {size}, {rounds} rounds");
+        let title = format!("exporter: {PODS} Pods of {size}, {rounds} rounds");
         Ok(Report { title, rows: ROWS.into(), sides: sides.into(), bounds: bounds() })
     }
 
-    /// After the round, each Pod has restarted `round` times.
+    /// After the round, each updated Pod has restarted `round` times.
     fn round(&self, cluster: &Cluster, objects: usize, round: usize, sides: &mut [Side]) -> Result<(), String> {
         let mut exporters = Vec::new();
         for (variant, side) in self.variants.iter().zip(&mut *sides) {
@@ -108,23 +123,23 @@ impl Programs {
             let exporter = Exporter::start(variant, cluster)?;
             side.record(WALL, began.elapsed().as_secs_f64());
             side.record(SYNC, exporter.process.cpu_seconds()? * 1e6 / objects as f64);
+            eprintln!("  {} has synced in {:.1?}", variant.name, began.elapsed());
             exporters.push(exporter);
         }
-        let earlier_restarts = (round - 1) * objects;
+        let earlier_restarts = (round - 1) * STREAMS.iter().map(|stream| objects * stream.share / 100).sum::<usize>();
         compare(&exporters, objects, earlier_restarts)?;
 
         let mut updated = 0;
         for Stream { row, share, at_once, per_second } in STREAMS {
             let count = objects * share / 100;
-            let before = exporters.iter().map(|it| it.process.cpu_seconds()).collect::<Result<Vec<_>, _>>()?;
+            let before = cpu_seconds(&exporters)?;
             let mut arguments = vec!["restart".into(), cluster.etcd_url()?];
             arguments.extend([objects, updated, count, round, at_once, per_second].map(|number| number.to_string()));
             updated += once::<usize>(&self.pods, &arguments)?;
-            sleep(SETTLE);
-            for ((exporter, side), before) in exporters.iter().zip(&mut *sides).zip(before) {
-                side.record(row, (exporter.process.cpu_seconds()? - before) * 1e6 / count as f64);
+            let after = settle(&exporters, objects, earlier_restarts + updated)?;
+            for ((side, before), after) in sides.iter_mut().zip(before).zip(after) {
+                side.record(row, (after - before) * 1e6 / count as f64);
             }
-            compare(&exporters, objects, earlier_restarts + updated)?;
         }
         for (exporter, side) in exporters.iter().zip(sides) {
             side.record(PEAK, exporter.process.memory()?.peak_mib);
@@ -142,6 +157,28 @@ fn bounds() -> Vec<Bound> {
         }
     }
     bounds
+}
+
+fn cpu_seconds(exporters: &[Exporter]) -> Result<Vec<f64>, String> {
+    exporters.iter().map(|exporter| exporter.process.cpu_seconds()).collect()
+}
+
+/// Waits until all sides have these totals, because a busy server delays or ends watches. Returns each side's CPU time so
+/// far, without that of these scrapes.
+fn settle(exporters: &[Exporter], pods: usize, restarts: usize) -> Result<Vec<f64>, String> {
+    let mut used = cpu_seconds(exporters)?;
+    for _ in 0..MAX_COMPARISONS {
+        let before = cpu_seconds(exporters)?;
+        sleep(SETTLE);
+        for ((used, before), after) in used.iter_mut().zip(before).zip(cpu_seconds(exporters)?) {
+            *used += after - before;
+        }
+        match compare(exporters, pods, restarts) {
+            Ok(()) => return Ok(used),
+            Err(difference) => eprintln!("  waiting: {difference}"),
+        }
+    }
+    Err("the figures of the sides stay different".into())
 }
 
 /// Checks that all sides serve the same figures, with these totals.

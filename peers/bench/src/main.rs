@@ -7,7 +7,8 @@ use informer_peers::build::{Unbuilt, peers};
 use informer_peers::{Report, cache, crowd, exporter, fleet, forms, handover, many, operator, queue, wire};
 use std::process::ExitCode;
 
-const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|real-large|scale|cache|queue|crowd|exporter|many [--quick]
+const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|real-large|scale|cache|queue|crowd|many [--quick]
+       peers/run exporter [--rounds N]
        peers/run operator [--apps N] [--rounds N] [--only ours,update,apply,floor] [--ours FILE] [--secrets N] [--live FILE]
        peers/run fleet [--apps N] [--ours FILE]
        peers/run handover [--pods N] [--rounds N]";
@@ -37,7 +38,7 @@ fn run(args: &[&str]) -> u8 {
         ["queue"] => run_queue(queue::Size::WHOLE),
         ["queue", "--quick"] => run_queue(queue::Size::QUICK),
         ["crowd"] | ["crowd", "--quick"] => crowd::build().map(|built| built.measure(quick)),
-        ["exporter"] | ["exporter", "--quick"] => exporter::build().map(|built| built.measure(quick)),
+        ["exporter", ..] => exporter::rounds(&args[1..]).map_or_else(misused, run_exporter),
         ["many"] | ["many", "--quick"] => many::build().map(|built| built.measure(quick)),
         ["operator", ..] => operator::Options::parse(&args[1..]).map_or_else(misused, run_operator),
         ["fleet", ..] => fleet::Options::parse(&args[1..]).map_or_else(misused, run_fleet),
@@ -77,6 +78,10 @@ fn misused(error: String) -> Result<Result<Report, String>, Unbuilt> {
 
 fn run_operator(options: operator::Options) -> Result<Result<Report, String>, Unbuilt> {
     Ok(operator::measure(&operator::build(&options)?, &options))
+}
+
+fn run_exporter(rounds: usize) -> Result<Result<Report, String>, Unbuilt> {
+    Ok(exporter::build()?.measure(rounds))
 }
 
 fn run_fleet(options: fleet::Options) -> Result<Result<Report, String>, Unbuilt> {

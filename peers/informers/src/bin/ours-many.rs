@@ -37,7 +37,7 @@ impl Informers for OnThreads {
 
     fn start(&self, namespace: &str) -> Self::Running {
         let informer = self.0.informer_with(InformerSpec::new().namespace(namespace));
-        informer.handle(|event| handle(&event));
+        informer.handle(handle);
         self.0.start();
         informer
     }

@@ -70,7 +70,10 @@ func (s stream) write(c *cluster, etcd string) {
 			values[etcdKey(pod)] = envelope(side.Must(pod.Marshal()))
 		}
 		<-ticks
-		side.Put(etcd, values)
+		// The updates of one transaction would share a version, and a watch that resumes among them would miss some.
+		for key, value := range values {
+			side.Put(etcd, map[string][]byte{key: value})
+		}
 	}
 	side.Print(s.count)
 }

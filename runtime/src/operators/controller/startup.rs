@@ -93,7 +93,8 @@ impl SourceHandler {
     }
 
     fn ended(&self) -> Ended {
-        Ended { subject: Arc::clone(&self.status.subject), died: self.status.has_died() }
+        // The handler also ends if its own async runtime shuts down, while the informer runs on another.
+        Ended { subject: Arc::clone(&self.status.subject), died: self.status.ending() != Some(Ending::Requested) }
     }
 
     fn awaited(&self) -> Option<Awaited> {

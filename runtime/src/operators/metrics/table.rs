@@ -42,8 +42,8 @@ impl<'a, 'e, T> Table<'a, 'e, T> {
         let mut out = self.out.encode_descriptor(name, help, None, MetricType::Histogram)?;
         for (labels, rows) in &self.series {
             let mut seconds = 0.0;
-            // The encoder prints the largest bound as `+Inf`.
-            let mut buckets: Vec<(f64, u64)> = BUCKETS.into_iter().chain([f64::MAX]).map(|bound| (bound, 0)).collect();
+            let mut buckets: Vec<(f64, u64)> =
+                BUCKETS.into_iter().chain([f64::INFINITY]).map(|bound| (bound, 0)).collect();
             for durations in rows.iter().map(&value) {
                 seconds += durations.seconds;
                 for ((_, total), count) in buckets.iter_mut().zip(durations.counts) {

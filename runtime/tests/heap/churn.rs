@@ -200,6 +200,13 @@ fn client(url: &str) -> Client {
     Client::connect(Config::from_url(url).unwrap()).unwrap()
 }
 
+/// smol's blocking pool keeps its threads for the life of the process.
+fn threads_of_smols_pool() -> usize {
+    let tasks = std::fs::read_dir("/proc/self/task").unwrap().flatten();
+    let names = tasks.filter_map(|task| std::fs::read_to_string(task.path().join("comm")).ok());
+    names.filter(|name| name.starts_with("blocking-")).count()
+}
+
 fn round(executor: &Executor, url: &str, seed: u64, has_manager: bool) {
     eprintln!("seed {seed}, manager: {has_manager}");
     let failures = Arc::new(Mutex::new(Vec::new()));
@@ -260,7 +267,7 @@ fn churn_of_informers_keeps_delivering_and_leaves_nothing() {
                 round(&executor, url, seed, seed % 2 == 1);
             }
             eventually("threads and descriptors are back at their level", || {
-                threads() <= idle.0 && descriptors() <= idle.1
+                threads() <= idle.0 + threads_of_smols_pool() && descriptors() <= idle.1
             });
             Heap::now().bytes
         };

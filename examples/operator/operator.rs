@@ -1,10 +1,10 @@
 //! Takes the operator in `src/tasks.rs` through a failover and three upgrades, and checks the result.
 //!
 //! ```text
-//! cargo run --release --example operator                     # on the embedded simulator
-//! cargo run --release --example operator -- --kubeconfig F   # on a real cluster
-//! cargo run --release --example operator -- --replica        # one replica, as in deploy/operator.yaml
-//! cargo run --release --example operator -- --plan           # what that replica would change
+//! cargo run --example operator                     # on the embedded simulator
+//! cargo run --example operator -- --kubeconfig F   # on a real cluster
+//! cargo run --example operator -- --replica        # one replica, as in deploy/operator.yaml
+//! cargo run --example operator -- --plan           # what that replica would change
 //! ```
 
 use example_operator::cluster::Result;

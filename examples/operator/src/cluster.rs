@@ -15,6 +15,8 @@ pub type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::result::
 pub(super) const IMAGE: &str = "registry.k8s.io/pause:3.10";
 const SECRET: &str = "credentials";
 const TIMEOUT: Duration = Duration::from_secs(120);
+/// The demo's Deployments become ready only when it polls, so a longer delay would slow down each step of a rollout.
+const MAX_POLL_DELAY: Duration = Duration::from_millis(100);
 const DEFINITIONS: Resource =
     Resource::cluster("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition");
 
@@ -198,7 +200,7 @@ pub(super) fn wait_until<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T>
         match attempt() {
             Ok(value) => return Ok(value),
             Err(error) if start.elapsed() > TIMEOUT => return Err(format!("after {TIMEOUT:?}: {error}").into()),
-            Err(_) => std::thread::sleep(Duration::from_millis(2) + start.elapsed() / 10),
+            Err(_) => std::thread::sleep(MAX_POLL_DELAY.min(Duration::from_millis(2) + start.elapsed() / 10)),
         }
     }
 }

@@ -4,7 +4,7 @@ use super::cluster::{Cluster, Result, wait_until};
 use super::tasks::Release;
 use super::{threads, upgrades};
 use clap::Parser;
-use informer_blocking::monitoring::Observed;
+use informer_blocking::monitoring::{Observed, Verdict};
 use informer_blocking::{Client, Manager, Plan, StopReason};
 use informer_blocking::{Config, FactoryOptions, LeaderElection, ManagerError, ManagerHandle, ManagerOptions};
 use informer_sim::Server;
@@ -16,6 +16,9 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Instant;
+
+/// The demo changes and deletes Apps while they are reconciled, so a few retries are normal, and are not printed.
+const QUIET_ATTEMPTS: u32 = 3;
 
 /// A running replica, and the thread that returns the result of its manager.
 pub type Replica = (ManagerHandle, JoinHandle<Result<StopReason, ManagerError>>);
@@ -62,6 +65,9 @@ struct Arguments {
     /// The number of Apps to create. Each requests up to two pause Pods
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u16).range(1..=5_000))]
     apps: u16,
+    /// Also deploy a release whose Pods crash after they were ready. Correcting it takes a minute
+    #[arg(long)]
+    late_crash: bool,
 }
 
 /// Runs the demo, or the operator's own `main` if the command line is meant for that.
@@ -100,7 +106,7 @@ fn run(arguments: &Arguments, program: &Program) -> Result<()> {
     println!("using namespace {} on {kind} at {}", config.namespace, config.server);
 
     let mut cluster = Cluster::connect(config.clone())?;
-    let demo = Demo { program, config, is_simulated: simulator.is_some() };
+    let demo = Demo { program, config, is_simulated: simulator.is_some(), has_late_crash: arguments.late_crash };
     let result = cluster.install().and_then(|()| scenario(&mut cluster, arguments.apps.into(), &demo));
     result.and(cluster.uninstall())?;
     println!("ok: every check passed");
@@ -112,6 +118,7 @@ pub(super) struct Demo<'a> {
     program: &'a Program,
     config: Config,
     pub(super) is_simulated: bool,
+    pub(super) has_late_crash: bool,
 }
 
 impl Demo<'_> {
@@ -126,12 +133,21 @@ impl Demo<'_> {
 
 fn options(name: &'static str) -> Options {
     let log = FactoryOptions::observed(Arc::new(move |observed| {
-        if observed.is_failure() || matches!(observed, Observed::Election { .. }) {
+        if is_worth_printing(&observed) {
             println!("  {name}: {observed}");
         }
     }));
     let election = LeaderElection::new("app-operator").identity(name);
     Box::new(move |options| options.leader_election(election.clone()).factory(log.clone()).handle_signals(false))
+}
+
+fn is_worth_printing(observed: &Observed<'_>) -> bool {
+    if let Observed::Reconcile(finished) = observed
+        && matches!(finished.verdict, Verdict::Retry(_))
+    {
+        return finished.attempt > QUIET_ATTEMPTS;
+    }
+    observed.is_failure() || matches!(observed, Observed::Election { .. })
 }
 
 fn scenario(cluster: &mut Cluster, apps: usize, demo: &Demo<'_>) -> Result<()> {

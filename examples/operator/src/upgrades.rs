@@ -1,4 +1,5 @@
-//! The second part of the demo: a plan, a broken release, its rollback, a release that crashes late, and a good release.
+//! The second part of the demo: a plan, a broken release, its rollback, and a good release.
+//! With `--late-crash`, a release that crashes late comes before the good one.
 
 use super::App;
 use super::cluster::{Cluster, IMAGE, Result, condition, wait_until};
@@ -45,15 +46,12 @@ pub(super) fn run(cluster: &Cluster, demo: &Demo<'_>, installed: Replica) -> Res
     println!("rolled back: those are ready again, and the Deployments of the others never changed");
 
     stop(previous)?;
-    if matches!(fleet.workloads, Workloads::Run) {
-        println!("skipped the release that crashes late: the demo cannot crash the Pods of a cluster with nodes");
-    } else if apps <= 2 * MAX_PARENTS {
-        println!("skipped the release that crashes late: it needs more Apps");
-    } else {
+    if demo.has_late_crash {
         crash_late(&mut fleet, demo, apps)?;
     }
 
     let corrected = demo.start("corrected-release", Some(IMAGE))?;
+    fleet.follow_rollout(apps)?;
     fleet.reach(&[("Complete", "True", apps)], apps)?;
     let plan = demo.plan(Some(IMAGE))?;
     if plan.exit_code() != 0 {
@@ -67,6 +65,15 @@ pub(super) fn run(cluster: &Cluster, demo: &Demo<'_>, installed: Replica) -> Res
 
 /// Deploys a release whose Pods become ready and then fail. The first Apps crash while the next ones start.
 fn crash_late(fleet: &mut Fleet<'_>, demo: &Demo<'_>, apps: usize) -> Result<()> {
+    if matches!(fleet.workloads, Workloads::Run) {
+        println!("skipped the release that crashes late: the demo cannot crash the Pods of a cluster with nodes");
+        return Ok(());
+    }
+    if apps <= 2 * MAX_PARENTS {
+        println!("skipped the release that crashes late: it needs more Apps");
+        return Ok(());
+    }
+
     let before = fleet.generations()?;
     let crashing = demo.start("crashing-release", Some(CRASHING_IMAGE))?;
     fleet.reach(&[("Progressing", "False", MAX_PARENTS), ("Waiting", "True", apps - MAX_PARENTS)], MAX_PARENTS)?;
@@ -94,6 +101,7 @@ fn crash_late(fleet: &mut Fleet<'_>, demo: &Demo<'_>, apps: usize) -> Result<()>
         "deployed a release whose Pods crash after they were ready: it stopped after {changed} Apps, and left {} as they were",
         apps - changed
     );
+    println!("under the next release, each App that has crashed must stay ready for 30 s before it frees its slot");
     Ok(())
 }
 
@@ -128,6 +136,22 @@ impl Fleet<'_> {
         self.cluster.check()
     }
 
+    /// Prints the progress of the corrected release, until all `apps` have its sidecar.
+    fn follow_rollout(&self, apps: usize) -> Result<()> {
+        let has_image = |deployment: &&Value| sidecar(deployment)["image"] == IMAGE;
+        let mut reached = 0;
+        while reached < apps {
+            let next = apps.min(reached + MAX_PARENTS);
+            reached = wait_until(|| {
+                self.workloads.advance(self.cluster, &self.staged)?;
+                let found = self.cluster.list::<Deployment>()?.values().filter(has_image).count();
+                if found >= next { Ok(found) } else { Err(format!("the rollout has stopped at {found} Apps").into()) }
+            })?;
+            println!("  the corrected release has reached {reached} of {apps} Apps");
+        }
+        Ok(())
+    }
+
     fn stage(&mut self, apps: &[String], health: Health) {
         self.staged.extend(apps.iter().map(|name| (name.clone(), health)));
     }
@@ -135,7 +159,7 @@ impl Fleet<'_> {
     /// The names of the Deployments that have a sidecar.
     fn with_sidecar(&self) -> Result<Vec<String>> {
         let mut deployments = self.cluster.list::<Deployment>()?;
-        deployments.retain(|_, deployment| !deployment["spec"]["template"]["spec"]["containers"][1].is_null());
+        deployments.retain(|_, deployment| !sidecar(deployment).is_null());
         Ok(deployments.into_keys().collect())
     }
 
@@ -148,4 +172,9 @@ impl Fleet<'_> {
         let deployments = self.cluster.list::<Deployment>()?.into_iter();
         Ok(deployments.map(|(name, mut deployment)| (name, deployment["metadata"]["generation"].take())).collect())
     }
+}
+
+/// Null if the Deployment has none.
+fn sidecar(deployment: &Value) -> &Value {
+    &deployment["spec"]["template"]["spec"]["containers"][1]
 }

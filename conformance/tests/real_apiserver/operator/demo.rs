@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 fn assert_demo_passes() {
     let cluster = Cluster::real().unwrap();
-    let arguments = ["operator", "--apps", "8", "--kubeconfig"].map(OsString::from);
+    let arguments = ["operator", "--late-crash", "--apps", "8", "--kubeconfig"].map(OsString::from);
     let command_line = arguments.into_iter().chain([cluster.kubeconfig().unwrap().into()]);
     assert_eq!(demo::main_with(command_line, demo::ON_THREADS), ExitCode::SUCCESS);
 }

@@ -4,9 +4,12 @@
 
 #[cfg(unix)]
 pub mod cluster;
+pub mod http;
 mod late_watches;
 mod listener;
 mod mock_proxy;
+mod process;
+mod programs;
 mod proxy;
 mod relay;
 mod replica;
@@ -18,6 +21,8 @@ pub mod asynchronous;
 pub use late_watches::LateWatches;
 pub use listener::{Acceptor, free_address, listen};
 pub use mock_proxy::MockProxy;
+pub use process::Process;
+pub use programs::build_programs;
 pub use proxy::{Network, Proxy, Struck};
 pub use relay::{Relay, splice, splice_in_turns};
 pub use replica::{Exit, Replica};

@@ -6,13 +6,13 @@ mod operator;
 mod resources;
 
 use crate::harness::{Cluster, cluster, eventually};
-use crate::http::{Answer, Endpoint};
 use informer_core::Resource;
 use informer_runtime::Config;
 use informer_sim::{Served, Server};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use test_support::http::{Answer, Endpoint};
 
 /// The known differences: the row, the location in its [`normal`] response, and the reason. An entry that no longer
 /// differs fails the test.

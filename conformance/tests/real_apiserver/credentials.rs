@@ -1,7 +1,6 @@
 //! Informers and writers behind a CONNECT proxy, with an exec plugin whose tokens expire within seconds.
 
 use crate::harness::{Cluster, eventually};
-use crate::http::Endpoint;
 use crate::network::quick;
 use crate::watcher::Watcher;
 use informer_core::reflector::reason;
@@ -15,6 +14,7 @@ use std::path::Path;
 use std::process::Command;
 use test_support::MockProxy;
 use test_support::Proxy;
+use test_support::http::Endpoint;
 
 const NAMESPACE: &str = "plugin";
 

@@ -5,7 +5,6 @@
 //! from the response and not from the watch.
 
 use crate::harness::{PATIENCE, cluster, eventually};
-use crate::http::Endpoint;
 use informer_blocking::{Client, Factory};
 use informer_core::{DynamicObject, Key, Obj, Resource};
 use informer_runtime::api::{ApiRequest, DeleteOptions, Deletion, PropagationPolicy};
@@ -16,6 +15,7 @@ use informer_sim::{Served, Server};
 use serde_json::{Value, json};
 use std::fmt::Write;
 use std::time::Duration;
+use test_support::http::Endpoint;
 
 const NAMESPACE: &str = "deletion";
 

@@ -13,7 +13,7 @@ use test_support::LateWatches;
 use test_support::Replica;
 
 /// The name under which `one_way` imports it.
-pub(crate) use test_support::eventually as until;
+use test_support::eventually as until;
 
 type Names = Arc<Mutex<BTreeSet<String>>>;
 

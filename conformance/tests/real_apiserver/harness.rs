@@ -2,7 +2,6 @@
 //!
 //! The servers end with the process. Their folder stays until the next run, for a look at the logs.
 
-use crate::http::Endpoint;
 use informer_core::reflector::ListStrategy;
 use informer_runtime::Config;
 use std::fs;
@@ -12,6 +11,7 @@ use std::process::{Command, id};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use test_support::Proxy;
 use test_support::cluster::{self as launcher, CERTIFICATE, Join};
+use test_support::http::Endpoint;
 
 pub(crate) use test_support::{TIMEOUT as PATIENCE, eventually};
 

@@ -1,10 +1,10 @@
 //! Many kinds at once, as in a large platform controller.
 
 use crate::harness::{PATIENCE, cluster, eventually};
-use crate::http::Endpoint;
 use crate::watcher::list;
 use informer_core::{DynamicObject, Resource};
 use informer_runtime::informer::{InformerHandle, InformerSpec};
+use test_support::http::Endpoint;
 
 /// Kinds that every cluster serves.
 const KINDS: [Resource; 32] = [

@@ -3,9 +3,10 @@
 //! ```text
 //! peers/apiserver/build
 //! export KUBEBUILDER_ASSETS=$(peers/apiserver/build --where | cut -d' ' -f2-)
-//! cargo test --test real_apiserver -- --ignored --skip ::slow_ --skip soak:: --skip node:: --test-threads 1
+//! cargo test --test real_apiserver -- --ignored --skip ::slow_ --skip soak:: --test-threads 1
 //! ```
 //!
+//! `cargo test` builds this binary only if `--test` names it.
 //! The tests that need the server are ignored by default, and fail if they are run without it. Those named `slow_…` take
 //! half a minute or more each. `INFORMER_FAULT_SEED=N` chooses another random schedule of network faults.
 #![cfg(unix)]
@@ -25,21 +26,16 @@ mod failover;
 mod filter;
 mod frozen;
 mod harness;
-mod http;
 mod kinds;
 mod kubectl;
 mod late_etcd;
 mod leader_task;
 mod namespaces;
-mod needs;
 mod network;
-mod node;
-mod one_way;
 mod operator;
 mod optional;
 mod outage;
 mod plan;
-mod process;
 mod programs;
 mod protobuf;
 mod recovery;

@@ -133,7 +133,7 @@ pub(crate) fn install(cluster: &Cluster, namespace: &str) -> (Apps, PathBuf) {
     let file = cluster.kubeconfig(namespace);
     fs::write(&file, kubeconfig.to_string()).unwrap();
 
-    let operator = crate::http::Endpoint(Config::from_kubeconfig(&file, None).unwrap());
+    let operator = test_support::http::Endpoint(Config::from_kubeconfig(&file, None).unwrap());
     let lease =
         format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases?fieldSelector=metadata.name=app-operator");
     eventually("the Role applies", || {

@@ -1,13 +1,13 @@
 //! An optional kind of children whose CRD comes and goes under a running manager.
 
 use crate::harness::{Cluster, PATIENCE, cluster, eventually};
-use crate::http::Endpoint;
 use crate::sync::DEFINITIONS;
 use informer_blocking::prelude::*;
 use informer_blocking::{ManagerHandle, Notice, Notification, Observed};
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
+use test_support::http::Endpoint;
 
 const PARENTS: Resource = Resource::namespaced("", "v1", "configmaps", "ConfigMap");
 const SECRETS: Resource = Resource::namespaced("", "v1", "secrets", "Secret");

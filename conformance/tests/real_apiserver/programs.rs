@@ -9,34 +9,16 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use test_support::build_programs;
 
 /// A program that runs longer than this is taken to hang.
 const PROGRAM_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The command or an example, from the same build as this test.
 fn program(path: &str, arguments: &[&str]) -> Command {
-    let mut command = Command::new(build(&["--bins", "--examples"]).join(path));
+    let mut command = Command::new(build_programs(&["--bins", "--examples"]).join(path));
     command.args(arguments);
     command
-}
-
-/// Builds these targets, and returns the folder of the programs.
-pub(crate) fn build(targets: &[&str]) -> std::path::PathBuf {
-    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("debug");
-    // `.ci/run` has built them, and Cargo would wait here for the lock that its other steps hold.
-    if std::env::var_os("INFORMER_PROGRAMS_ARE_BUILT").is_some() {
-        return folder;
-    }
-    let mut build = Command::new(env!("CARGO"));
-    // ring's build script would run again because of the variables that cargo sets for a test.
-    for (name, _) in
-        std::env::vars().filter(|(name, _)| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_"))
-    {
-        build.env_remove(name);
-    }
-    build.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).args(["build", "-q"]).args(targets);
-    assert!(build.status().expect("cargo runs").success());
-    folder
 }
 
 /// Waits for the process to exit, and kills it if it hangs.

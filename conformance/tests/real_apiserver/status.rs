@@ -4,7 +4,6 @@ mod loops;
 mod versions;
 
 use crate::harness::{PATIENCE, eventually};
-use crate::http::Endpoint;
 use informer_blocking::prelude::*;
 use informer_blocking::{ErrorKind, RunningController};
 use informer_core::object::MetadataOnly;
@@ -14,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex, mpsc};
 use test_support::LateWatches;
+use test_support::http::Endpoint;
 
 const SITES: Resource = Resource::namespaced("status.test", "v1", "sites", "Site");
 

@@ -3,7 +3,6 @@
 //! Each test makes its changes once, while a watcher on every runtime observes them.
 
 use crate::harness::{Cluster, PATIENCE, eventually};
-use crate::http::Endpoint;
 use informer_core::informer::Notice;
 use informer_core::listener::Notification;
 use informer_core::reflector::{Failure, Phase, reason};
@@ -17,6 +16,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use test_support::http::Endpoint;
 
 /// The smallest average interval allowed for two requests. It is the first backoff step, and the pace of watches that
 /// end normally.

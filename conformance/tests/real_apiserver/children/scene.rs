@@ -2,7 +2,6 @@
 
 use super::{KINDS, definition, object, resource};
 use crate::harness::{PATIENCE, eventually};
-use crate::http::Endpoint;
 use informer_blocking::prelude::*;
 use informer_blocking::{MetadataOnly, RunningController};
 use informer_testkit::Cluster;
@@ -11,6 +10,7 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, OnceLock};
 use test_support::LateWatches;
+use test_support::http::Endpoint;
 
 /// The verbs that `docs/security.md` lists. In particular, `update` is only for `finalizers`.
 const RBAC: &str = "

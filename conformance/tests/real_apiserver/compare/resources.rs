@@ -5,12 +5,12 @@ mod cases;
 
 use super::{differing, normal};
 use crate::harness::{cluster, eventually};
-use crate::http::{Answer, Endpoint};
 use cases::{DefinitionCase, two_versions};
 use informer_runtime::Config;
 use informer_sim::Served;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use test_support::http::{Answer, Endpoint};
 
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 

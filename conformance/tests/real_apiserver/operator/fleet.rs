@@ -2,7 +2,6 @@
 
 use super::replica::Program;
 use crate::harness::Cluster;
-use crate::process::Process;
 use informer_blocking::{Client, Key};
 use k8s_openapi::api::coordination::v1::Lease;
 use std::collections::BTreeMap;
@@ -10,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::thread::{sleep, spawn};
 use std::time::{Duration, Instant};
+use test_support::Process;
 
 /// Enough for thousands of Apps in a debug build on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(600);

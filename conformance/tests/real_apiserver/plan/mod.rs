@@ -8,13 +8,13 @@ mod restarts;
 mod verbs;
 
 use crate::harness::eventually;
-use crate::http::Endpoint;
 use informer_blocking::Plan;
 use informer_blocking::prelude::*;
 use informer_testkit::Cluster;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
+use test_support::http::Endpoint;
 
 const SITES: Resource = Resource::namespaced("plan.test", "v1", "sites", "Site");
 const DEPLOYMENTS: Resource = Resource::namespaced("apps", "v1", "deployments", "Deployment");

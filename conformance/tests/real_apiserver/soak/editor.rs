@@ -3,12 +3,12 @@
 use super::etcd::latest_revision;
 use super::history::{HandEdit, History, Kind};
 use crate::harness::Cluster;
-use crate::http::Endpoint;
 use informer_core::rng::Rng;
 use serde_json::{Value, json};
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
+use test_support::http::Endpoint;
 
 const APPS: u64 = 30;
 

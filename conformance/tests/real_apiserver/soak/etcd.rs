@@ -3,12 +3,12 @@
 //! It uses no informer, and has no gap while the API server restarts.
 
 use super::history::{Change, Kind};
-use crate::http::Endpoint;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
+use test_support::http::Endpoint;
 
 /// The flag that kube-apiserver needs for a [`Watch`], because it otherwise stores built-in kinds as protobuf.
 pub(crate) const JSON_STORAGE: &str = "--storage-media-type=application/json";

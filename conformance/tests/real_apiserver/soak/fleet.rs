@@ -4,7 +4,6 @@ use super::history::History;
 use super::replica::LIST;
 use super::usage::Usage;
 use crate::harness::Cluster;
-use crate::process::Process;
 use informer_core::rng::Rng;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -13,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 use test_support::LateWatches;
+use test_support::Process;
 
 /// The first replica connects directly, with HTTP/2 and the Role's permissions. The others use a proxy.
 pub(super) const SLOTS: usize = 3;

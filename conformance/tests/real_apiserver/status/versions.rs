@@ -42,7 +42,13 @@ impl Scene<DynamicObject> {
     }
 
     /// Applies `fields` through an API version, and returns the response.
-    fn apply_as(&self, manager: &str, version: &str, subresource: &str, mut fields: Value) -> crate::http::Answer {
+    fn apply_as(
+        &self,
+        manager: &str,
+        version: &str,
+        subresource: &str,
+        mut fields: Value,
+    ) -> test_support::http::Answer {
         fields["apiVersion"] = format!("status.test/{version}").into();
         fields["kind"] = "Site".into();
         fields["metadata"]["name"] = "parent".into();
@@ -61,7 +67,7 @@ impl Scene<DynamicObject> {
         assert_eq!(self.apply_as("test", "v1", "", json!({"metadata": {"finalizers": ["a.test/b"]}})).status, 200);
     }
 
-    fn label_as(&self, manager: &str, version: &str) -> crate::http::Answer {
+    fn label_as(&self, manager: &str, version: &str) -> test_support::http::Answer {
         self.apply_as(manager, version, "", json!({"metadata": {"labels": {manager: "yes"}}}))
     }
 

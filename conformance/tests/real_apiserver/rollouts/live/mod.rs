@@ -2,12 +2,12 @@ mod readiness;
 mod releases;
 
 use crate::harness::eventually;
-use crate::http::Endpoint;
 use informer_blocking::prelude::*;
 use informer_core::rng::Rng;
 use informer_testkit::{Cluster, PodState};
 use serde_json::{Value, json};
 use std::sync::OnceLock;
+use test_support::http::Endpoint;
 
 const DEFINITION: &str = "
 apiVersion: apiextensions.k8s.io/v1

@@ -1,8 +1,8 @@
 //! Shared fields whose plain apply the server refuses.
 
 use super::*;
-use crate::http::Endpoint;
 use k8s_openapi::api::core::v1::Pod;
+use test_support::http::Endpoint;
 
 /// The kind of another operator, with objects on which the databases of the same names share fields.
 struct Engines {

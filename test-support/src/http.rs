@@ -10,30 +10,34 @@ use std::time::Duration;
 const PATIENCE: Duration = Duration::from_secs(90);
 
 /// A server's address and one user's credentials.
-pub(crate) struct Endpoint(pub(crate) Config);
+pub struct Endpoint(pub Config);
 
 /// An HTTP response.
 #[derive(Debug)]
-pub(crate) struct Answer {
-    pub(crate) status: u16,
+pub struct Answer {
+    /// The status code.
+    pub status: u16,
     /// Names in lower case.
-    pub(crate) headers: Vec<(String, String)>,
-    pub(crate) body: String,
+    pub headers: Vec<(String, String)>,
+    /// The body, without chunk framing.
+    pub body: String,
 }
 
 impl Answer {
-    pub(crate) fn json(&self) -> Value {
+    /// Parses the body. Panics if it is not JSON.
+    pub fn json(&self) -> Value {
         serde_json::from_str(&self.body).unwrap_or_else(|error| panic!("{error}: {}", self.body))
     }
 
-    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+    /// The first header with this lower-case name.
+    pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(have, _)| have == name).map(|(_, value)| value.as_str())
     }
 }
 
 impl Endpoint {
     /// Sends a request; the body of a PATCH is a merge patch. APPLY, JSON-PATCH and STRATEGIC send the other formats.
-    pub(crate) fn try_ask(&self, method: &str, target: &str, body: &str) -> io::Result<Answer> {
+    pub fn try_ask(&self, method: &str, target: &str, body: &str) -> io::Result<Answer> {
         self.try_ask_and(method, target, body, || {})
     }
 
@@ -70,17 +74,17 @@ impl Endpoint {
     }
 
     /// Like [`Self::try_ask`], but panics if the server cannot be reached.
-    pub(crate) fn ask(&self, method: &str, target: &str, body: &str) -> Answer {
+    pub fn ask(&self, method: &str, target: &str, body: &str) -> Answer {
         self.try_ask(method, target, body).unwrap_or_else(|error| panic!("{method} {target}: {error}"))
     }
 
     /// Reads a watch to its end, and calls `then` once it is established.
-    pub(crate) fn watch_and(&self, target: &str, then: impl FnOnce()) -> Answer {
+    pub fn watch_and(&self, target: &str, then: impl FnOnce()) -> Answer {
         self.try_ask_and("GET", target, "", then).unwrap_or_else(|error| panic!("GET {target}: {error}"))
     }
 
     /// Like [`Self::ask`], but panics unless the request succeeds.
-    pub(crate) fn must(&self, method: &str, target: &str, body: &str) -> Value {
+    pub fn must(&self, method: &str, target: &str, body: &str) -> Value {
         let answer = self.ask(method, target, body);
         assert!((200..300).contains(&answer.status), "{method} {target}: {} {}", answer.status, answer.body);
         answer.json()

@@ -83,7 +83,7 @@ impl Drop for Process {
 #[test]
 #[ignore = "needs a live cluster and kubectl"]
 fn example_runs_under_the_manifests_that_its_command_prints() {
-    let program = crate::programs::build(&["--example", "operator"]).join("examples/operator");
+    let program = test_support::build_programs(&["--example", "operator"]).join("examples/operator");
     let example = |kubeconfig: &PathBuf| {
         let mut command = Command::new(&program);
         command.env_clear().env("KUBECONFIG", kubeconfig);

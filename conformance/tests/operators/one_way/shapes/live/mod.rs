@@ -9,8 +9,8 @@ mod sharing;
 mod withdrawals;
 
 use super::super::*;
-use crate::harness::eventually;
 use owner::Owner;
+use test_support::eventually;
 
 fn placed(mut object: Value, namespace: &str) -> Value {
     object["metadata"]["namespace"] = namespace.into();

@@ -7,7 +7,6 @@ mod live;
 mod printed;
 mod startup;
 
-use crate::harness::eventually;
 use informer_runtime::__private::{AnyOperator, ManifestOptions};
 use informer_testkit::{Cluster, Fault};
 use informer_tokio::prelude::*;
@@ -17,6 +16,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
+use test_support::eventually;
 
 static RUNTIME: LazyLock<tokio::runtime::Runtime> = LazyLock::new(|| tokio::runtime::Runtime::new().unwrap());
 
@@ -150,7 +150,7 @@ impl Checked {
 
     fn get(&self, path: &str) -> String {
         let config = Config::from_url(&format!("http://{}", self.0.local_addr().unwrap())).unwrap();
-        crate::http::Endpoint(config).ask("GET", path, "").body
+        test_support::http::Endpoint(config).ask("GET", path, "").body
     }
 
     fn await_unmet_need(&self) {

@@ -2,9 +2,9 @@
 
 use super::release::Probes;
 use super::*;
-use crate::harness::{PATIENCE, eventually};
 use informer_blocking as blocking;
 use std::collections::BTreeMap;
+use test_support::{TIMEOUT, eventually};
 
 /// What the watches have delivered, by the name of the parent.
 #[derive(Default)]
@@ -302,6 +302,6 @@ impl Drop for Fleet {
         if let Some(running) = self.running.take() {
             _ = running.stop();
         }
-        _ = self.observer.stop(PATIENCE);
+        _ = self.observer.stop(TIMEOUT);
     }
 }

@@ -1,3 +1,4 @@
 //! Controllers of objects that are not theirs.
 
 mod live;
+mod simulated;

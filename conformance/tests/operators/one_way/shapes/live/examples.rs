@@ -11,10 +11,10 @@ mod reloader;
 mod replicator;
 
 use super::*;
-use crate::process::Process;
 use std::cell::RefCell;
 use std::path::Path;
 use std::process::Command;
+use test_support::Process;
 
 #[derive(Clone, Copy)]
 enum Disruption {

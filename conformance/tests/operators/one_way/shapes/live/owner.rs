@@ -1,7 +1,7 @@
 //! The oracle: an object that is not the operator's is never deleted, never stuck, and loses no field of its owner's.
 
 use super::*;
-use crate::http::Endpoint;
+use test_support::http::Endpoint;
 
 /// A user, with the objects that it has created.
 pub(super) struct Owner {

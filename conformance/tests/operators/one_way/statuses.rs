@@ -94,8 +94,8 @@ fn default_status_needs_a_controller_that_raises_it_and_a_schema_that_accepts_it
 
 mod live {
     use super::*;
-    use crate::harness::eventually;
     use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+    use test_support::eventually;
 
     static CALLS: AtomicUsize = AtomicUsize::new(0);
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 static EXAMPLES: LazyLock<PathBuf> = LazyLock::new(|| {
-    crate::programs::build(&["--example", "flagged_operator", "--example", "operator"]).join("examples")
+    test_support::build_programs(&["--example", "flagged_operator", "--example", "operator"]).join("examples")
 });
 
 /// Returns standard output and error, or only the latter after a failure. Both strings are split at their spaces.

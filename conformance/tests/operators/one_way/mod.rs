@@ -19,7 +19,6 @@ mod runtimes;
 mod shapes;
 mod statuses;
 
-use crate::failover::until;
 use informer_testkit::{Cluster, Fault, PodState, RunningOperator};
 use informer_tokio::prelude::*;
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -29,6 +28,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Instant;
+use test_support::eventually as until;
 
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Db {
@@ -219,7 +219,7 @@ impl Site {
 
     #[track_caller]
     pub(crate) fn await_ready(&self, name: &str, expected: &str) {
-        crate::harness::eventually(&format!("{name} to be {expected}"), || {
+        test_support::eventually(&format!("{name} to be {expected}"), || {
             self.simulate_workloads();
             let ready = self.ready(name);
             if ready.contains(expected) { Ok(()) } else { Err(ready) }

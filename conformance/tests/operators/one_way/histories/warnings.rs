@@ -42,7 +42,7 @@ fn downgrade_by_an_old_standby_is_logged() {
     let leader = start("birch");
     await_revision("amber -> birch");
     let standby = start("amber");
-    until("the standby", || fleet.site.runtime.block_on(standby.factory().synced(crate::harness::PATIENCE)).is_ok());
+    until("the standby", || fleet.site.runtime.block_on(standby.factory().synced(test_support::TIMEOUT)).is_ok());
     for name in fleet.all() {
         fleet.mark(&name, "annotations", "");
     }

@@ -1,0 +1,9 @@
+//! Whole operators: their reconciles, rollouts, permissions and CRDs.
+//!
+//! `cargo test` runs the tests on the simulator. The others are ignored: `.ci/run 'real kube|live cluster'` runs those that
+//! need a real server, and `peers/node/test` those in `node`.
+#![cfg(unix)]
+
+mod needs;
+mod node;
+mod one_way;

@@ -64,6 +64,8 @@ pub mod selector;
 #[doc(hidden)]
 pub mod sharding;
 pub mod store;
+#[cfg(test)]
+mod tests;
 pub mod time;
 pub mod wire;
 

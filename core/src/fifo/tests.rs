@@ -347,6 +347,8 @@ fn bookmark_applies_after_earlier_changes() {
 }
 
 proptest! {
+    #![proptest_config(crate::tests::cases(256))]
+
     /// The queue kind affects only the order across objects.
     #[test]
     fn queue_kinds_agree_per_object_and_on_final_store(

@@ -136,6 +136,8 @@ fn simulate(seed: u64, skew: u64) -> Result<(), (&'static str, u64)> {
 }
 
 proptest! {
+    #![proptest_config(crate::tests::cases(256))]
+
     /// 120 % against 80 % is the ratio of the default lease duration to the default renew deadline.
     #[test]
     fn at_most_one_candidate_leads_and_one_does_after_faults_end(seed: u64) {

@@ -146,6 +146,8 @@ fn as_delivered(recreated: Recreated, of_one_event: Vec<Notification<u64>>) -> V
 }
 
 proptest! {
+    #![proptest_config(crate::tests::cases(256))]
+
     #[test]
     fn cursor_pop_and_naive_list_deliver_the_same(
         overflow in overflow(),

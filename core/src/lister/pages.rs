@@ -167,6 +167,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::tests::cases(256))]
+
         #[test]
         fn pages_are_the_sorted_list_cut_in_pieces(all in some_keys(), limit in 0usize..8) {
             let view = view(1, &all);

@@ -300,7 +300,7 @@ fn compare(queue: &WorkQueue<u8>, model: &Model) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(512))]
+    #![proptest_config(crate::tests::cases(512))]
     #[test]
     fn queue_matches_naive_model(limiter in limiters(), seed in any::<u64>(), ops in ops()) {
         run(limiter, seed, &ops);

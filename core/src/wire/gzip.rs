@@ -462,6 +462,8 @@ pub(crate) mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::tests::cases(256))]
+
         #[test]
         fn compression_round_trips_in_any_chunks(
             pieces in prop::collection::vec(prop_oneof![

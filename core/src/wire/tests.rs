@@ -911,6 +911,8 @@ mod cuts {
     }
 
     proptest! {
+        #![proptest_config(crate::tests::cases(256))]
+
         /// serde_json's `Value` is the oracle.
         #[test]
         fn list_items_match_serde_json(

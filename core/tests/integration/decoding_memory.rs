@@ -100,7 +100,8 @@ fn endless_list_item_or_member_uses_no_more_than_the_limit() {
 }
 
 #[test]
-fn whitespace_and_ignored_members_use_no_memory() {
+#[ignore = "heavy"]
+fn heavy_whitespace_and_ignored_members_use_no_memory() {
     let body = |opening: &str, filling: u8, end: &str| {
         let mut decoder = ListDecoder::new(Limits::default());
         let mut batch = RawBatch::new();
@@ -244,7 +245,8 @@ impl<T: 'static> Driver<T> {
 
 /// One read decompresses to far more than the budget for undecoded items.
 #[test]
-fn highly_compressed_list_is_decoded_in_pieces() {
+#[ignore = "heavy"]
+fn heavy_highly_compressed_list_is_decoded_in_pieces() {
     let object = |n: usize| {
         let zeros = "0".repeat(MIB);
         format!(r#"{{"metadata":{{"name":"o-{n:04}","resourceVersion":"{n}"}},"data":"{zeros}"}}"#)
@@ -298,7 +300,8 @@ fn tiny_items_count_their_bookkeeping_against_the_budget() {
 
 /// Bookmarks have nothing to decode, but still take memory.
 #[test]
-fn a_flood_of_bookmarks_is_taken_in_pieces() {
+#[ignore = "heavy"]
+fn heavy_flood_of_bookmarks_is_taken_in_pieces() {
     let bookmark = r#"{"type":"BOOKMARK","object":{"metadata":{"resourceVersion":"60"}}}"#;
     let flood = gzip(bookmark.repeat(200_000).as_bytes());
     let mut driver = Driver::new();

@@ -227,6 +227,8 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 proptest! {
+    #![proptest_config(crate::tests::cases(256))]
+
     #[test]
     fn store_and_handlers_match_the_source(steps in steps(), per_key in any::<bool>()) {
         let queue = if per_key { QueueKind::DeltaFifo } else { QueueKind::InOrder };

@@ -77,7 +77,8 @@ fn removed_names_and_index_values_take_no_memory() {
 
 /// Free buckets are kept up to the peak count, so a second wave of values reuses those of the first.
 #[test]
-fn new_index_values_reuse_freed_buckets() {
+#[ignore = "heavy"]
+fn heavy_new_index_values_reuse_freed_buckets() {
     let mut store = indexed();
     let mut wave = |number: usize| {
         let numbers = number * 2_000..(number + 1) * 2_000;

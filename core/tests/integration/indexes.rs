@@ -82,6 +82,8 @@ fn key(n: u8) -> Key {
 }
 
 proptest! {
+    #![proptest_config(crate::tests::cases(256))]
+
     #[test]
     fn indexes_equal_recomputation(steps in prop::collection::vec(step(), 0..120)) {
         let mut store = Store::new(7);

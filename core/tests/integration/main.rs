@@ -11,3 +11,5 @@ mod overlay;
 mod recreated;
 mod steady_state;
 mod store;
+#[path = "../../src/tests.rs"]
+mod tests;

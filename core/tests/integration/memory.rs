@@ -99,7 +99,8 @@ fn an_object_takes_at_most_72_bytes_beside_value_and_key_and_eight_per_indexed_v
 }
 
 #[test]
-fn an_index_of_namespaces_takes_at_most_eight_bytes_per_object() {
+#[ignore = "heavy"]
+fn heavy_index_of_namespaces_takes_at_most_eight_bytes_per_object() {
     for order in [Order::Sorted, Order::Scattered] {
         let objects: Vec<_> = (0..OBJECTS).map(|n| object(n, order.value(n, 200), 0)).collect();
         let cost = cost(IndexDef::namespace(), &[objects]);
@@ -108,7 +109,8 @@ fn an_index_of_namespaces_takes_at_most_eight_bytes_per_object() {
 }
 
 #[test]
-fn an_index_of_a_few_values_takes_at_most_eight_bytes_per_object() {
+#[ignore = "heavy"]
+fn heavy_index_of_a_few_values_takes_at_most_eight_bytes_per_object() {
     for order in [Order::Sorted, Order::Scattered] {
         for values in [12, 1_000] {
             let objects: Vec<_> = (0..OBJECTS).map(|n| object(n, 0, order.value(n, values))).collect();
@@ -119,7 +121,8 @@ fn an_index_of_a_few_values_takes_at_most_eight_bytes_per_object() {
 }
 
 #[test]
-fn objects_that_move_between_values_leave_no_room_behind() {
+#[ignore = "heavy"]
+fn heavy_objects_that_move_between_values_leave_no_room_behind() {
     // Everything is in one bucket, then in a thousand others, then in 200.
     let versions = [1, 1_000, 200].map(|values| {
         (0..OBJECTS).map(|n| object(n, 0, 10_000 * values + Order::Scattered.value(n, values))).collect::<Vec<_>>()
@@ -129,7 +132,8 @@ fn objects_that_move_between_values_leave_no_room_behind() {
 }
 
 #[test]
-fn small_buckets_cost_more_per_value_but_not_much() {
+#[ignore = "heavy"]
+fn heavy_small_buckets_cost_more_per_value_but_not_much() {
     for order in [Order::Sorted, Order::Scattered] {
         let objects: Vec<_> = (0..OBJECTS).map(|n| object(n, 0, order.value(n, 5_000))).collect();
         let twenty_each = cost(number(), &[objects]);

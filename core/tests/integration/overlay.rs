@@ -258,7 +258,7 @@ impl History {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2_000))]
+    #![proptest_config(crate::tests::cases(2_000))]
 
     #[test]
     fn reads_show_newest_of_cache_and_responses(steps in prop::collection::vec(step(), 1..60)) {

@@ -131,6 +131,8 @@ impl SlowHandler {
 }
 
 proptest! {
+    #![proptest_config(crate::tests::cases(256))]
+
     #[test]
     fn missed_recreations_keep_every_handlers_sequence_valid(limit in 1usize..6, ops in ops()) {
         let forms = [Recreated::Split, Recreated::Flagged];

@@ -171,6 +171,8 @@ impl World {
 }
 
 proptest! {
+    #![proptest_config(crate::tests::cases(256))]
+
     #[test]
     fn store_matches_naive_model(
         // Sometimes more objects than fit in one chunk.

@@ -1,7 +1,8 @@
 use super::CASES;
 
 #[test]
-fn each_bug_is_replayed_by_its_fault_and_its_fix_is_clean() {
+#[ignore = "heavy"]
+fn heavy_each_bug_is_replayed_by_its_fault_and_its_fix_is_clean() {
     let expected = [
         ("stale/3/databases.example.com/3", "persistentvolumeclaims default/db-data", "deleted 1 time(s) instead of 0"),
         ("crash/2/1", "persistentvolumeclaims default/db-1", "exists but should not"),

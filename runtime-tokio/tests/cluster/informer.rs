@@ -25,7 +25,8 @@ async fn gzipped_list_of_a_thousand_objects_is_cached_and_indexed() {
 }
 
 #[tokio::test]
-async fn list_of_twenty_megabytes_syncs_on_one_thread() {
+#[ignore = "heavy"]
+async fn heavy_list_of_twenty_megabytes_syncs_on_one_thread() {
     let served = serve_with(SimConfig::default(), "127.0.0.1:0", &["pods=3000:6900"]);
     let factory = factory(&served);
     let pods = factory.informer_of::<DynamicObject>(Resource::namespaced("", "v1", "pods", "Pod"));

@@ -210,7 +210,8 @@ fn passes_downtime(explorer: Explorer<Factory>) -> Report {
 #[ignore = "needs a few minutes"]
 fn slow_correct_controllers_pass_every_fault() {
     let mut tests = std::process::Command::new(std::env::current_exe().unwrap());
-    let output = tests.arg("explorer::").env(EVERY_FAULT, "1").output().unwrap();
+    let output =
+        tests.args(["explorer::", "--include-ignored", "--skip", "::slow_"]).env(EVERY_FAULT, "1").output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 }
 

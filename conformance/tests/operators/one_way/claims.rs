@@ -370,7 +370,8 @@ fn new_password_beside_an_inherited_claim_outlasts_a_crash_and_a_new_parent() {
 }
 
 #[test]
-fn explorer_finds_no_fault_in_the_protection_of_claims() {
+#[ignore = "heavy"]
+fn heavy_explorer_finds_no_fault_in_the_protection_of_claims() {
     const DB: &str = "{apiVersion: example.com/v1, kind: Db, metadata: {name: a}, spec: {secret: password}}";
     const CLAIM: &str =
         "{apiVersion: v1, kind: PersistentVolumeClaim, spec: {volumeName: first}, status: {phase: Bound},

@@ -199,6 +199,8 @@ fn entries(fifo: &DeltaFifo<()>) -> Vec<(u8, Vec<ModelDelta>)> {
 }
 
 proptest! {
+    #![proptest_config(crate::tests::cases(256))]
+
     #[test]
     fn queue_matches_naive_model(ops in prop::collection::vec(op(), 0..100)) {
         let mut fifo = DeltaFifo::new();

@@ -35,7 +35,8 @@ fn requests_in(world: &mut World, duration: Duration) -> usize {
 
 #[test]
 fn faults_do_no_harm_and_the_parent_recovers_and_rests() {
-    for seed in 0..std::env::var("RECONCILE_SEEDS").map_or(60, |count| count.parse().unwrap()) {
+    let seeds = std::env::var("RECONCILE_SEEDS").map_or(crate::tests::case_count(60), |count| count.parse().unwrap());
+    for seed in 0..u64::from(seeds) {
         std::println!("seed {seed}");
         let mut world = World::new(seed, json!({"a": true, "phases": 3, "interval": 300}));
         for _ in 0..3 {

@@ -318,7 +318,8 @@ impl DiscoveryCache for Documents {
 
 #[test]
 fn five_absent_resources_share_their_requests_and_notice_an_install_within_30s() {
-    for (group_exists, install_at) in [(false, 4_000), (false, 4_011), (true, 4_000), (true, 4_011)] {
+    let cases = [(false, 4_000), (false, 4_011), (true, 4_000), (true, 4_011)];
+    for (group_exists, install_at) in cases.into_iter().take(crate::tests::case_count(cases.len() as u32) as usize) {
         let documents = Arc::new(Documents::default());
         let mut worlds = [1, 2, 3, 4, 5].map(|seed| {
             let mut world = World::with(optional(ListStrategy::Paged), seed);

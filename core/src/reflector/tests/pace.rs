@@ -195,6 +195,8 @@ fn delay() -> impl Strategy<Value = u64> {
 }
 
 proptest! {
+    #![proptest_config(crate::tests::cases(256))]
+
     #[test]
     fn request_rate_is_bounded_in_every_window_for_any_server(
         strategy in strategy(), seed: u64, probe: bool, replies in prop::collection::vec((delay(), reply()), 1..6),

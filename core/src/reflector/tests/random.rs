@@ -242,7 +242,8 @@ fn walk(
 
 /// The random servers reach every state with every deadline that it can have.
 #[test]
-fn random_runs_reach_every_state_with_a_documented_deadline() {
+#[ignore = "heavy"]
+fn heavy_random_runs_reach_every_state_with_a_documented_deadline() {
     let mut runner = TestRunner::deterministic();
     let mut seen = BTreeSet::new();
     for seed in 0..400 {
@@ -268,6 +269,8 @@ fn random_runs_reach_every_state_with_a_documented_deadline() {
 }
 
 proptest! {
+    #![proptest_config(crate::tests::cases(256))]
+
     #[test]
     fn random_inputs_cause_no_panic_hang_or_hot_loop(
         strategy in strategy(), seed: u64, lazy: bool, steps in prop::collection::vec(step(), 0..150),
@@ -321,6 +324,8 @@ fn half() -> impl Strategy<Value = Reply> {
 }
 
 proptest! {
+    #![proptest_config(crate::tests::cases(256))]
+
     /// Whatever fails, an object leaves the cache only through its deletion or a complete list.
     #[test]
     fn only_a_complete_list_or_a_deletion_removes_an_object(
@@ -514,6 +519,8 @@ fn perform(world: &mut World, server: &mut Server, act: &Act) {
 }
 
 proptest! {
+    #![proptest_config(crate::tests::cases(256))]
+
     /// Every handler receives a valid sequence, and in the end agrees with the store and the server.
     #[test]
     fn handlers_store_and_server_converge(

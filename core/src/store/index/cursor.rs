@@ -107,6 +107,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::tests::cases(256))]
+
         #[test]
         fn values_are_consistent_despite_changes_between_steps(
             before in prop::collection::vec((0u8..40, 0u8..40), 0..60),

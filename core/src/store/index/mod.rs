@@ -520,6 +520,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::tests::cases(256))]
+
         /// Compares the index with a recomputation after random changes of value sets.
         #[test]
         fn buckets_equal_a_fresh_computation(

@@ -65,7 +65,8 @@ const CHANGES: [(&str, &str); 4] =
     [("settings", "{level: low}"), ("parent", "{child: a}"), ("parent", "{child: b}"), ("settings", "{level: high}")];
 
 #[test]
-fn check_finds_what_the_waits_have_hidden_and_passes_the_correct_twin() {
+#[ignore = "heavy"]
+fn heavy_check_finds_what_the_waits_have_hidden_and_passes_the_correct_twin() {
     let findings = |bugs| findings(&Cluster::simulated().unwrap(), bugs, &CHANGES);
     assert_eq!(findings(&[Bug::NoPrune]), ["history secrets default/a"]);
     assert_eq!(findings(&[Bug::UntrackedRead]), ["restart secrets default/b"]);

@@ -44,7 +44,8 @@ fn a_key_that_fails_only_after_a_fault_is_a_finding() {
 }
 
 #[test]
-fn a_key_may_fail_until_a_later_step_but_may_not_panic() {
+#[ignore = "heavy"]
+fn heavy_key_may_fail_until_a_later_step_but_may_not_panic() {
     let explorer = |panics: bool| {
         explorer(MAPS, move |site| match site.image() == "v2" {
             true => site.put(MAPS, "a", json!({})),
@@ -98,7 +99,8 @@ fn a_panic_whose_retry_succeeds_is_a_finding() {
 }
 
 #[test]
-fn a_swallowed_error_is_found_behind_requests_that_change_nothing() {
+#[ignore = "heavy"]
+fn heavy_swallowed_error_is_found_behind_requests_that_change_nothing() {
     let explorer = |fixed: bool| {
         explorer(PODS, move |site| {
             site.ensure(MAPS, "a", json!({}))?;

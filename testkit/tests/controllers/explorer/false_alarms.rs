@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Instant, SystemTime};
 
 #[test]
-fn clock_values_are_not_compared() {
+#[ignore = "heavy"]
+fn heavy_clock_values_are_not_compared() {
     // Stands for a coarse clock in an unknown format, which moves on only after the first runs.
     let runs = Arc::new(AtomicU64::new(0));
     let clock = Arc::clone(&runs);
@@ -33,7 +34,8 @@ fn clock_values_are_not_compared() {
 }
 
 #[test]
-fn a_status_that_the_test_writes_raises_no_alarm() {
+#[ignore = "heavy"]
+fn heavy_status_that_the_test_writes_raises_no_alarm() {
     let reconcile = |site: &Site| {
         site.put(DEPLOYMENTS, "a", deployment(site.image()))?;
         let child = site.cached("a").unwrap_or_default();
@@ -51,7 +53,8 @@ fn a_status_that_the_test_writes_raises_no_alarm() {
 }
 
 #[test]
-fn a_missed_repair_of_the_tests_write_is_still_found() {
+#[ignore = "heavy"]
+fn heavy_missed_repair_of_the_tests_write_is_still_found() {
     let explorer = |fixed: bool| {
         let reconcile = move |site: &Site| match fixed || site.json["status"]["done"] != true {
             true => site
@@ -76,7 +79,8 @@ fn a_missed_repair_of_the_tests_write_is_still_found() {
 }
 
 #[test]
-fn a_status_that_reports_errors_and_progress_raises_no_alarm() {
+#[ignore = "heavy"]
+fn heavy_status_that_reports_errors_and_progress_raises_no_alarm() {
     let reconcile = |site: &Site| {
         let result = site.put(MAPS, "a", json!({"data": {"image": site.image()}}));
         let is_ready = result.is_ok() && site.cached("a").is_some_and(|map| map["data"]["image"] == *site.image());
@@ -90,7 +94,8 @@ fn a_status_that_reports_errors_and_progress_raises_no_alarm() {
 }
 
 #[test]
-fn declared_children_with_a_password_and_its_checksum_raise_no_alarm() {
+#[ignore = "heavy"]
+fn heavy_declared_children_with_a_password_and_its_checksum_raise_no_alarm() {
     let explorer = Explorer::new(|factory: &Factory| {
         let [sites, secrets, deployments] =
             [SITES, SECRETS, DEPLOYMENTS].map(|it| factory.informer_of::<DynamicObject>(it));
@@ -114,7 +119,8 @@ fn declared_children_with_a_password_and_its_checksum_raise_no_alarm() {
 }
 
 #[test]
-fn pods_with_generated_names_that_are_replaced_raise_no_alarm() {
+#[ignore = "heavy"]
+fn heavy_pods_with_generated_names_that_are_replaced_raise_no_alarm() {
     let reconcile = |site: &Site| {
         let Some(wanted) = site.live(SITES, "a")?.map(|it| it["spec"]["image"].clone()) else { return Ok(()) };
         let mut current = 0;

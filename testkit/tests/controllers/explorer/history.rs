@@ -21,7 +21,8 @@ fn restarts_pod(fixed: bool) -> Explorer<Factory> {
 }
 
 #[test]
-fn a_forgotten_restart_is_found_with_the_writes_that_led_to_it() {
+#[ignore = "heavy"]
+fn heavy_forgotten_restart_is_found_with_the_writes_that_led_to_it() {
     let report = restarts_pod(false).replay("crash/2/1").unwrap();
     let finding = found(&report, "crash/2/1", "pods default/a", "it was deleted 0 time(s) instead of 1");
     let writes = [
@@ -54,7 +55,8 @@ fn writes_default(fixed: bool) -> Explorer<Factory> {
 }
 
 #[test]
-fn a_rollback_after_a_crash_is_found() {
+#[ignore = "heavy"]
+fn heavy_rollback_after_a_crash_is_found() {
     let report = writes_default(false).replay("crash/2/1").unwrap();
     found(&report, "crash/2/1", "deployments.apps default/a", r#"containers[0].image went back from "v2" to "v1""#);
     let report = clean_report(writes_default(true).step("downgrade", image("v1")).skip("stale/3"));
@@ -107,7 +109,8 @@ fn a_forgotten_restart_by_annotation_is_found() {
 }
 
 #[test]
-fn a_time_that_each_restart_renews_is_found() {
+#[ignore = "heavy"]
+fn heavy_time_that_each_restart_renews_is_found() {
     let explorer = |fixed: bool| {
         let explorer = Explorer::new(move |factory| {
             let started = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros().to_string();

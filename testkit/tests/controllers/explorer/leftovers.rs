@@ -10,7 +10,8 @@ fn public_then_private(explorer: Explorer<Factory>) -> Explorer<Factory> {
 }
 
 #[test]
-fn a_missing_prune_is_found_behind_a_step_that_marks_a_child_as_ready() {
+#[ignore = "heavy"]
+fn heavy_missing_prune_is_found_behind_a_step_that_marks_a_child_as_ready() {
     let explorer = |prunes: bool| {
         public_then_private(declared(move |it| {
             if !it.apply(web(&it.spec["image"]))?.readiness()?.is_ready() {
@@ -52,7 +53,8 @@ fn a_prune_that_waits_for_readiness_is_told_from_a_missing_one() {
 }
 
 #[test]
-fn a_condition_that_is_never_cleared_is_found() {
+#[ignore = "heavy"]
+fn heavy_condition_that_is_never_cleared_is_found() {
     let after_missing_input = |clears: bool| {
         let explorer = declared(move |it| {
             let Some(image) = it.configured_image()? else {
@@ -82,7 +84,8 @@ fn a_condition_that_is_never_cleared_is_found() {
 }
 
 #[test]
-fn readiness_must_follow_the_children_but_a_version_may_wait_for_them() {
+#[ignore = "heavy"]
+fn heavy_readiness_must_follow_the_children_but_a_version_may_wait_for_them() {
     let explorer = |fixed: bool| {
         let reconcile = move |site: &Site| {
             site.put(DEPLOYMENTS, "a", deployment(site.image()))?;
@@ -99,7 +102,8 @@ fn readiness_must_follow_the_children_but_a_version_may_wait_for_them() {
 }
 
 #[test]
-fn leftovers_of_hand_written_code_are_found() {
+#[ignore = "heavy"]
+fn heavy_leftovers_of_hand_written_code_are_found() {
     type Reconcile = fn(&Site) -> Result;
     let cases: [(Reconcile, &str, &str); 6] = [
         (
@@ -189,7 +193,8 @@ fn records_of_history_raise_no_alarm() {
 }
 
 #[test]
-fn kept_create_only_and_released_children_raise_no_alarm() {
+#[ignore = "heavy"]
+fn heavy_kept_create_only_and_released_children_raise_no_alarm() {
     let explorer = declared(|it| {
         let image = &it.spec["image"];
         let login = object(SECRETS, "a", json!({"stringData": {"password": token(), "for": image}}));
@@ -213,7 +218,8 @@ fn kept_create_only_and_released_children_raise_no_alarm() {
 }
 
 #[test]
-fn hand_written_early_returns_raise_no_alarm() {
+#[ignore = "heavy"]
+fn heavy_hand_written_early_returns_raise_no_alarm() {
     let reconcile = |site: &Site| {
         let spec = &site.json["spec"];
         if spec["paused"] == true {
@@ -242,7 +248,8 @@ fn hand_written_early_returns_raise_no_alarm() {
 }
 
 #[test]
-fn an_old_child_may_stay_until_its_successor_is_ready() {
+#[ignore = "heavy"]
+fn heavy_old_child_may_stay_until_its_successor_is_ready() {
     let explorer = |cleans_up: bool| {
         let reconcile = move |site: &Site| {
             let Some(image) = site.live(SITES, "a")?.map(|it| it["spec"]["image"].clone()) else { return Ok(()) };

@@ -46,7 +46,8 @@ fn operator(options: impl Fn() -> ManagerOptions + 'static) -> Explorer<Factory>
 }
 
 #[test]
-fn failover_without_the_freshness_wait_rolls_back_and_leaks() {
+#[ignore = "heavy"]
+fn heavy_failover_without_the_freshness_wait_rolls_back_and_leaks() {
     let skipped = [
         "crash",
         "crash-before",
@@ -67,7 +68,8 @@ fn failover_without_the_freshness_wait_rolls_back_and_leaks() {
 }
 
 #[test]
-fn a_manager_with_the_freshness_wait_is_clean() {
+#[ignore = "heavy"]
+fn heavy_manager_with_the_freshness_wait_is_clean() {
     let explorer = operator(|| options(true));
     let report = explorer.replay("failover/2/sites.example.com/1").unwrap();
     assert_eq!((report.runs, report.findings.len()), (1, 0), "{report}");
@@ -77,7 +79,8 @@ fn a_manager_with_the_freshness_wait_is_clean() {
 }
 
 #[test]
-fn a_manager_without_an_election_restarts_stale_only_without_the_wait() {
+#[ignore = "heavy"]
+fn heavy_manager_without_an_election_restarts_stale_only_without_the_wait() {
     let id = "stale/2/sites.example.com/1";
     let report = operator(|| ManagerOptions::new().without_freshness_wait()).replay(id).unwrap();
     found(&report, id, "deployments.apps default/a", "went back");

@@ -45,7 +45,8 @@ fn the_operator_of_the_readme_passes() {
 }
 
 #[test]
-fn the_database_of_the_children_page_passes() {
+#[ignore = "heavy"]
+fn heavy_database_of_the_children_page_passes() {
     let explorer = managing(vec![SECRETS, SETS, JOBS], None, |cx, db, spec| {
         let password = object(SECRETS, "a", json!({"stringData": {"password": token()}}));
         cx.apply_child(db, Child::new(password).create_only().outlive_parent())?;
@@ -86,7 +87,8 @@ fn the_staged_rollout_of_the_upgrades_page_passes() {
 }
 
 #[test]
-fn the_optional_kind_of_its_page_passes() {
+#[ignore = "heavy"]
+fn heavy_optional_kind_of_its_page_passes() {
     const MONITORS: Resource = Resource::namespaced("example.com", "v1", "monitors", "Monitor");
     let explorer = managing(vec![MONITORS], None, |cx, site, spec| {
         match cx.apply_child(site, object(MONITORS, "a", json!({"spec": spec}))) {

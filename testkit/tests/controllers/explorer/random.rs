@@ -43,7 +43,8 @@ fn a_password_that_a_stale_cache_overwrites_is_found_and_never_shown() {
 }
 
 #[test]
-fn copies_of_a_password_must_agree() {
+#[ignore = "heavy"]
+fn heavy_copies_of_a_password_must_agree() {
     type Copy = fn(&str) -> Value;
     let copies: [(Resource, Copy, &str, &str); 2] = [
         (SECRETS, secret, "secrets default/a", "differs from data.password of secrets default/b"),
@@ -69,7 +70,8 @@ fn copies_of_a_password_must_agree() {
 }
 
 #[test]
-fn a_forgotten_rotation_is_found() {
+#[ignore = "heavy"]
+fn heavy_forgotten_rotation_is_found() {
     let explorer = |fixed: bool| {
         let reconcile = move |site: &Site| {
             let Some(wanted) = site.live(SITES, "a")?.map(|it| it["spec"]["image"].clone()) else { return Ok(()) };

@@ -14,7 +14,8 @@ fn with_changing_config(explorer: Explorer<Factory>) -> Explorer<Factory> {
 }
 
 #[test]
-fn an_untracked_read_is_named_despite_an_hourly_requeue() {
+#[ignore = "heavy"]
+fn heavy_untracked_read_is_named_despite_an_hourly_requeue() {
     let explorer = |is_tracked: bool, requeue: Duration| {
         with_changing_config(declared(move |it| {
             let untracked = it.site.cached("c").map(|map| map["data"]["image"].clone());

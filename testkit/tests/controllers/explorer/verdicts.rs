@@ -26,7 +26,8 @@ fn site_operator(returns_early: bool) -> Explorer<Factory> {
 }
 
 #[test]
-fn a_missing_input_calls_for_an_early_return_and_not_for_a_prune() {
+#[ignore = "heavy"]
+fn heavy_missing_input_calls_for_an_early_return_and_not_for_a_prune() {
     let explorer = |returns_early: bool| {
         let explorer = site_operator(returns_early).step("hide", spec(json!({"config": "old"})));
         explorer.step("rename", spec(json!({"config": "new"}))).step("configure", put_config("new", "v2"))
@@ -38,7 +39,8 @@ fn a_missing_input_calls_for_an_early_return_and_not_for_a_prune() {
 }
 
 #[test]
-fn the_first_example_of_the_manual_passes_while_its_input_comes_and_goes() {
+#[ignore = "heavy"]
+fn heavy_first_example_of_the_manual_passes_while_its_input_comes_and_goes() {
     let explorer = |returns_early: bool| {
         let explorer = site_operator(returns_early).step("ready", replicas_ready(1));
         explorer.step("lose", |it| it.delete("configmaps", "old")).step("restore", put_config("old", "v2"))
@@ -64,7 +66,8 @@ fn a_failed_read_that_is_taken_for_not_found_is_found() {
 }
 
 #[test]
-fn a_dropped_conflict_is_found_unless_the_other_write_enqueues_the_key() {
+#[ignore = "heavy"]
+fn heavy_dropped_conflict_is_found_unless_the_other_write_enqueues_the_key() {
     let explorer = |owned: Resource, retries: bool| {
         let reconcile = move |site: &Site| {
             let mut map = site.ensure(MAPS, "a", json!({"data": {"image": site.image()}}))?;

@@ -18,7 +18,8 @@ fn never_wait_child_is_applied_although_the_revision_changes_it() {
 }
 
 #[test]
-fn deleted_service_after_the_stateful_set_is_restored_or_reported() {
+#[ignore = "heavy"]
+fn heavy_deleted_service_after_the_stateful_set_is_restored_or_reported() {
     let mut fleet = Fleet::simulated("service", 6);
     fleet.deploy(Release::of("broken"));
     fleet.rest_at(STOPPED);

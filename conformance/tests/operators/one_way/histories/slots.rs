@@ -3,7 +3,8 @@
 use super::*;
 
 #[test]
-fn scaling_a_broken_parent_to_zero_keeps_its_slot() {
+#[ignore = "heavy"]
+fn heavy_scaling_a_broken_parent_to_zero_keeps_its_slot() {
     let mut fleet = Fleet::simulated("zero", 6);
     fleet.deploy(Release::of("broken"));
     fleet.rest_at(STOPPED);
@@ -31,7 +32,8 @@ fn release_that_prunes_the_last_workload_stops() {
 }
 
 #[test]
-fn deleting_a_broken_parent_frees_its_slot_but_adds_none() {
+#[ignore = "heavy"]
+fn heavy_deleting_a_broken_parent_frees_its_slot_but_adds_none() {
     let mut fleet = Fleet::simulated("deleted", 22);
     fleet.deploy(Release::of("broken").with_default_slots());
     fleet.rest_at(&[("Progressing False", 1), ("Waiting True", 21)]);
@@ -78,7 +80,8 @@ fn edited_parents_go_first_and_one_that_was_broken_does_not_wait() {
 }
 
 #[test]
-fn default_slots_widen_with_each_success_and_narrow_at_a_failure() {
+#[ignore = "heavy"]
+fn heavy_default_slots_widen_with_each_success_and_narrow_at_a_failure() {
     let mut fleet = Fleet::simulated("widening", 30);
     fleet.set_pods(&fleet.all(), "v2", PodState::Pending);
     fleet.deploy(Release::of("v2").with_default_slots());

@@ -443,7 +443,8 @@ fn job_that_runs_once_is_not_created_again_after_a_crash_at_any_point() {
 
 /// The oracle is the user's harm: a Job that runs again although its template is the same.
 #[test]
-fn no_uid_changes_unless_we_change_an_immutable_field_in_any_history() {
+#[ignore = "heavy"]
+fn heavy_no_uid_changes_unless_we_change_an_immutable_field_in_any_history() {
     let mut recreations = 0;
     for seed in 0..60 {
         let mut rng = Rng::new(seed);

@@ -21,7 +21,7 @@ use world::{Setup, World};
 const GOOD: Release = Release { revision: "v1", template: 1, config: 1, flaw: None };
 
 fn seeds() -> Range<u64> {
-    let Ok(range) = std::env::var("ROLLOUT_SEEDS") else { return 0..60 };
+    let Ok(range) = std::env::var("ROLLOUT_SEEDS") else { return 0..crate::tests::case_count(60).into() };
     let (start, end) = range.split_once("..").expect("ROLLOUT_SEEDS is START..END");
     start.parse().unwrap()..end.parse().unwrap()
 }

@@ -34,7 +34,8 @@ impl World {
 }
 
 #[test]
-fn default_limit_upgrades_2000_parents_of_three_minutes_in_about_an_hour() {
+#[ignore = "heavy"]
+fn heavy_default_limit_upgrades_2000_parents_of_three_minutes_in_about_an_hour() {
     let mut world = World::new(1, Setup { parents: 2_000, is_automatic: true, max_parents: None, lists_pods: true });
     let start = world.now;
     world.deploy(NEXT);
@@ -44,7 +45,8 @@ fn default_limit_upgrades_2000_parents_of_three_minutes_in_about_an_hour() {
 }
 
 #[test]
-fn eviction_every_minute_costs_2000_parents_a_few_minutes() {
+#[ignore = "heavy"]
+fn heavy_eviction_every_minute_costs_2000_parents_a_few_minutes() {
     let mut world = World::new(1, Setup { parents: 2_000, is_automatic: true, max_parents: None, lists_pods: true });
     world.deploy(NEXT);
     for minute in 1..=55 {

@@ -100,6 +100,8 @@ fn oversized_item_is_rejected_from_its_header() {
 }
 
 proptest! {
+    #![proptest_config(crate::tests::cases(256))]
+
     #[test]
     fn mutated_bodies_parse_the_same_in_any_chunks(edits in prop::collection::vec(any::<(Index, u8)>(), 1..4), chunk in 1..40_usize) {
         let [list, watch] = [list_body(), watch_body()].map(|mut body| {

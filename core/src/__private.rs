@@ -10,6 +10,17 @@ pub mod children {
     };
 }
 
+/// The metrics of a work queue.
+pub mod queue {
+    use crate::queue::{Ticket, WorkQueue};
+    use crate::time::Time;
+
+    /// When the key of a new ticket became ready.
+    pub fn queued_at<K>(queue: &WorkQueue<K>, ticket: &Ticket) -> Time {
+        queue.origin(ticket).1
+    }
+}
+
 /// Admission of keys, backoff, echoes and tracked reads.
 pub mod controller {
     pub use crate::controller::admission::{
@@ -17,7 +28,7 @@ pub mod controller {
     };
     pub use crate::controller::backoff::Backoff;
     pub use crate::controller::dependencies::{Dependencies, Query, index_values};
-    pub use crate::controller::dispatch::{cancel_delay, enqueue_after, skip_delays_until};
+    pub use crate::controller::dispatch::{cancel_delay, enqueue_after, forget_key, skip_delays_until};
     pub use crate::controller::echoes::{Echoes, ParentUpdate, ParentWrite, StatusChange};
     pub use crate::controller::ending::failure_cause;
     pub use crate::controller::outcome::{describe_failure, message_mut};

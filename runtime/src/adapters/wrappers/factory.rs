@@ -29,12 +29,14 @@ macro_rules! factory_methods {
             }
 
             impl Factory {
-                /// Waits until every informer has completed its first list. Handlers may still be processing that list.
+                /// Waits until every informer that was requested before this call has completed its first list.
+                ///
+                /// Handlers may still be processing that list. [`Informer::synced`] waits for one informer only.
                 ///
                 /// # Errors
                 ///
-                /// - [`Error::NotSynced`], with the reason for each informer, after `within`. It is returned immediately if an
-                ///   informer was never started or its driver panicked.
+                /// - [`Error::NotSynced`], with the reason for each informer, after `within`. It is returned
+                ///   immediately if the factory was never started, or a driver has panicked.
                 /// - [`Error::Stopped`] if the factory has stopped.
                 /// - [`Error::WouldDeadlock`] inside a handler or reconciler.
                 #[doc(alias = "WaitForCacheSync", alias = "wait_until_ready")]
@@ -49,8 +51,7 @@ macro_rules! factory_methods {
                 ///
                 /// # Errors
                 ///
-                /// [`Error::NotSynced`], with the reason for each informer, after `timeout` or if one is not running.
-                /// [`Error::Stopped`] if the factory has stopped.
+                /// [`Error::NotSynced`] and [`Error::Stopped`], as for [`synced`](Self::synced).
                 pub $($async)? fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
                     self.inner.catch_up(timeout)$(.$await)?
                 }
@@ -63,8 +64,8 @@ macro_rules! factory_methods {
                 /// # Errors
                 ///
                 /// - [`Error::StillRunning`] if user code is still running after `within`. A warning names each handler that has not
-                ///   returned. You can call `stop` again. Dropping a tokio runtime waits for a blocked callback too, so end such a
-                ///   program with `std::process::exit`.
+                ///   returned. You can call `stop` again. Without a manager, dropping a tokio runtime waits for a blocked
+                ///   callback too, so end such a program with `std::process::exit`.
                 /// - [`Error::WouldDeadlock`] inside a handler or reconciler, and nothing is stopped. Use
                 ///   [`request_stop`](Self::request_stop) there.
                 #[doc(alias = "Shutdown")]

@@ -200,7 +200,7 @@ pub(super) fn wait_until<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T>
         match attempt() {
             Ok(value) => return Ok(value),
             Err(error) if start.elapsed() > TIMEOUT => return Err(format!("after {TIMEOUT:?}: {error}").into()),
-            Err(_) => std::thread::sleep(MAX_POLL_DELAY.min(Duration::from_millis(2) + start.elapsed() / 10)),
+            Err(_) => std::thread::sleep(MAX_POLL_DELAY.min(Duration::from_millis(2) + start.elapsed() / 2)),
         }
     }
 }

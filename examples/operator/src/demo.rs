@@ -133,7 +133,7 @@ impl Demo<'_> {
 
 fn options(name: &'static str) -> Options {
     let log = FactoryOptions::observed(Arc::new(move |observed| {
-        if is_worth_printing(&observed) {
+        if is_worth_printing(observed) {
             println!("  {name}: {observed}");
         }
     }));

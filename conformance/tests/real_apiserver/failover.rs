@@ -12,9 +12,6 @@ use std::sync::{Arc, Mutex};
 use test_support::LateWatches;
 use test_support::Replica;
 
-/// The name under which `one_way` imports it.
-use test_support::eventually as until;
-
 type Names = Arc<Mutex<BTreeSet<String>>>;
 
 /// A replica behind its own proxy.

@@ -26,13 +26,8 @@ pub(super) struct Fleet {
     terms: Arc<Mutex<BTreeMap<i64, String>>>,
 }
 
-impl Process {
-    fn times(&self, state: &str) -> Vec<i64> {
-        self.log()
-            .lines()
-            .filter_map(|line| line.strip_prefix(state)?.split_whitespace().next()?.parse().ok())
-            .collect()
-    }
+fn times(process: &Process, state: &str) -> Vec<i64> {
+    process.log().lines().filter_map(|line| line.strip_prefix(state)?.split_whitespace().next()?.parse().ok()).collect()
 }
 
 impl Fleet {
@@ -134,7 +129,7 @@ impl Fleet {
         self.held_back = None;
         let from = &self.processes[old];
         let to = &self.processes[new];
-        let gap = (to.times("leading")[0] - from.times("leading").last().unwrap()) / 1_000;
+        let gap = (times(to, "leading")[0] - times(from, "leading").last().unwrap()) / 1_000;
         println!("SIG{signal}: {} took over from {} after {gap} ms", to.identity, from.identity);
         new
     }
@@ -160,13 +155,13 @@ impl Fleet {
         let terms = self.terms.lock().unwrap().clone();
         let mut checked = 0;
         for process in &self.processes {
-            for time in process.times("leading") {
+            for time in times(process, "leading") {
                 let holder = terms.range(..=time).next_back().map(|(_, holder)| holder);
                 assert_eq!(holder, Some(&process.identity), "at {time}, with the terms {terms:?}");
                 checked += 1;
             }
             // The one reconcile that was running when the term ended.
-            assert!(process.times("cancelled").len() <= 1, "{} reconciled without the Lease", process.identity);
+            assert!(times(process, "cancelled").len() <= 1, "{} reconciled without the Lease", process.identity);
         }
         let leaders: Vec<_> = terms.values().filter(|holder| !holder.is_empty()).collect();
         println!("{checked} heartbeats were all within the terms of {leaders:?}");

@@ -2,7 +2,6 @@
 
 use super::replica::Program;
 use crate::harness::Cluster;
-use crate::process::Process;
 use informer_blocking::{Client, Key};
 use k8s_openapi::api::coordination::v1::Lease;
 use std::collections::BTreeMap;
@@ -10,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::thread::{sleep, spawn};
 use std::time::{Duration, Instant};
+use test_support::Process;
 
 /// Enough for thousands of Apps in a debug build on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -26,13 +26,8 @@ pub(super) struct Fleet {
     terms: Arc<Mutex<BTreeMap<i64, String>>>,
 }
 
-impl Process {
-    fn times(&self, state: &str) -> Vec<i64> {
-        self.log()
-            .lines()
-            .filter_map(|line| line.strip_prefix(state)?.split_whitespace().next()?.parse().ok())
-            .collect()
-    }
+fn times(process: &Process, state: &str) -> Vec<i64> {
+    process.log().lines().filter_map(|line| line.strip_prefix(state)?.split_whitespace().next()?.parse().ok()).collect()
 }
 
 impl Fleet {
@@ -134,7 +129,7 @@ impl Fleet {
         self.held_back = None;
         let from = &self.processes[old];
         let to = &self.processes[new];
-        let gap = (to.times("leading")[0] - from.times("leading").last().unwrap()) / 1_000;
+        let gap = (times(to, "leading")[0] - times(from, "leading").last().unwrap()) / 1_000;
         println!("SIG{signal}: {} took over from {} after {gap} ms", to.identity, from.identity);
         new
     }
@@ -160,13 +155,13 @@ impl Fleet {
         let terms = self.terms.lock().unwrap().clone();
         let mut checked = 0;
         for process in &self.processes {
-            for time in process.times("leading") {
+            for time in times(process, "leading") {
                 let holder = terms.range(..=time).next_back().map(|(_, holder)| holder);
                 assert_eq!(holder, Some(&process.identity), "at {time}, with the terms {terms:?}");
                 checked += 1;
             }
             // The one reconcile that was running when the term ended.
-            assert!(process.times("cancelled").len() <= 1, "{} reconciled without the Lease", process.identity);
+            assert!(times(process, "cancelled").len() <= 1, "{} reconciled without the Lease", process.identity);
         }
         let leaders: Vec<_> = terms.values().filter(|holder| !holder.is_empty()).collect();
         println!("{checked} heartbeats were all within the terms of {leaders:?}");

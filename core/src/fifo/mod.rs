@@ -32,6 +32,7 @@
 
 mod delta;
 mod in_order;
+mod key_order;
 mod keyed_deltas;
 mod per_key;
 mod queue;

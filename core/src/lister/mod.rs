@@ -33,6 +33,7 @@
 mod objects;
 pub mod overlay;
 mod pages;
+mod plan;
 mod selection;
 mod token;
 

@@ -9,6 +9,12 @@ pub(super) const CHUNK: usize = 64;
 pub struct Slot(pub(crate) u32);
 
 impl Slot {
+    /// The first `bound` slots, in order.
+    #[inline]
+    pub(super) fn below(bound: usize) -> impl Iterator<Item = Slot> {
+        (0..bound).map(|index| Slot(index as u32))
+    }
+
     pub(crate) fn index(self) -> usize {
         self.0 as usize
     }

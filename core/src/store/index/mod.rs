@@ -107,6 +107,16 @@ impl Index {
         }
     }
 
+    /// Finds the namespace index, whatever its name.
+    pub(crate) fn of_namespaces(indexes: &[Index]) -> Option<&Index> {
+        indexes.iter().find(|index| index.source == IndexedBy::Namespace)
+    }
+
+    /// Finds the index of a label, whatever its name.
+    pub(crate) fn of_label<'a>(indexes: &'a [Index], label: &str) -> Option<&'a Index> {
+        indexes.iter().find(|index| matches!(&index.source, IndexedBy::Label(indexed) if **indexed == *label))
+    }
+
     pub(crate) fn name(&self) -> &str {
         &self.name
     }

@@ -168,7 +168,7 @@ proptest! {
                     prop_assert_eq!(change.before(), before.as_ref());
                     prop_assert_ne!(change.before(), change.after());
                 }
-                reported.extend(done.receipt.quarantined.iter().map(|bad| bad.to_string()));
+                reported.extend(done.receipt.quarantine.reported.iter().map(|bad| bad.to_string()));
             }
             prop_assert_eq!(reported, wanted);
             for n in 0..5 {

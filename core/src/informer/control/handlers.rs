@@ -1,7 +1,8 @@
 //! Attaches handlers and schedules their resyncs.
 
-use super::Informer;
-use super::io::{HandlerId, Notice, Output};
+use super::Control;
+use crate::informer::io::{HandlerId, Notice};
+use crate::informer::untyped::Action;
 use crate::reflector::Phase;
 use crate::time::{Duration, Time};
 
@@ -17,7 +18,7 @@ pub(super) struct Handler {
     pub(super) full: bool,
 }
 
-impl<T> Informer<T> {
+impl Control {
     pub(super) fn add_handler(&mut self, now: Time, id: HandlerId, resync: Option<Duration>) {
         assert!(
             self.handlers.iter().all(|handler| handler.id != id),
@@ -26,12 +27,12 @@ impl<T> Informer<T> {
         let requested = resync.filter(|period| !period.is_zero());
         let resync = requested.map(|period| period.max(self.min_resync));
         if let Some(asked) = requested.filter(|period| *period < self.min_resync) {
-            self.outputs.push_back(Output::Notice(Notice::ResyncRaised { handler: id, asked }));
+            self.outputs.push_back(Action::Notice(Notice::ResyncRaised { handler: id, asked }));
         }
         let next_resync = resync.map(|period| now + period);
         self.handlers.push(Handler { id, resync, next_resync, begun: false, attached: self.populated, full: false });
         if self.populated {
-            self.outputs.push_back(Output::Attach(id));
+            self.outputs.push_back(Action::Attach(id));
         }
     }
 
@@ -47,7 +48,7 @@ impl<T> Informer<T> {
             // Periods that were missed, as in a suspend, cause only one resync.
             handler.next_resync = Some(now + period);
             if handler.attached {
-                self.outputs.push_back(Output::Resync(handler.id));
+                self.outputs.push_back(Action::Resync(handler.id));
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Pauses the response body while decoding or a handler is behind.
 
-use super::Informer;
-use super::io::Output;
+use super::Control;
+use crate::informer::untyped::Action;
 use crate::reflector::End;
 use crate::time::Time;
 use crate::wire::RequestId;
@@ -23,11 +23,8 @@ pub(super) struct Unparsed {
     end: Option<End>,
 }
 
-impl<T> Informer<T> {
-    /// Returns true while the informer is blocked by a handler whose buffer is full
-    /// ([`Input::Backlog`](super::Input::Backlog)). Nothing is committed then, and a manually populated informer must not
-    /// be given input.
-    pub fn is_held_up(&self) -> bool {
+impl Control {
+    pub(crate) fn is_held_up(&self) -> bool {
         self.handlers.iter().any(|handler| handler.full)
     }
 
@@ -39,14 +36,14 @@ impl<T> Informer<T> {
             (None, Some(id)) if self.waiting_bytes > self.max_waiting_bytes || is_blocked => {
                 self.paused = Some(id);
                 self.reflector.pause(now, id);
-                self.outputs.push_back(Output::Pause(id));
+                self.outputs.push_back(Action::Pause(id));
             }
             (Some(paused), Some(id))
                 if paused == id && self.waiting_bytes <= self.max_waiting_bytes / 2 && !is_blocked =>
             {
                 self.paused = None;
                 self.reflector.resume(now, paused);
-                self.outputs.push_back(Output::Resume(id));
+                self.outputs.push_back(Action::Resume(id));
             }
             (_, _) => {}
         }

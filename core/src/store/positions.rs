@@ -1,0 +1,54 @@
+//! [`Positions`]: a hash table that finds values which are stored elsewhere.
+
+use hashbrown::HashTable;
+
+/// The positions of values, by the hash of their keys. The caller has the keys, so none is stored twice.
+///
+/// A lookup takes its comparison by type, so that it is inlined. The methods that can grow the table take a trait
+/// object, so that they are not compiled again for each object type.
+#[derive(Clone, Default)]
+pub(crate) struct Positions<P>(HashTable<P>);
+
+impl<P: Copy + Eq> Positions<P> {
+    pub(crate) fn with_capacity(capacity: usize) -> Self {
+        Positions(HashTable::with_capacity(capacity))
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    #[inline]
+    pub(crate) fn find(&self, hash: u64, has_key: impl FnMut(&P) -> bool) -> Option<P> {
+        self.0.find(hash, has_key).copied()
+    }
+
+    /// The position that [`find`](Self::find) would compare first.
+    #[inline]
+    pub(crate) fn first_candidate(&self, hash: u64) -> Option<P> {
+        self.0.iter_hash(hash).next().copied()
+    }
+
+    /// Adds the position of a new key. `hash_at` is called only if the table is rebuilt.
+    #[inline]
+    pub(crate) fn insert(&mut self, hash: u64, position: P, hash_at: &dyn Fn(P) -> u64) {
+        self.0.insert_unique(hash, position, |position| hash_at(*position));
+    }
+
+    pub(crate) fn reserve(&mut self, additional: usize, hash_at: &dyn Fn(P) -> u64) {
+        self.0.reserve(additional, |position| hash_at(*position));
+    }
+
+    /// Records that a key has moved from position `old` to `new`.
+    pub(crate) fn replace(&mut self, hash: u64, old: P, new: P) {
+        *self.0.find_mut(hash, |other| *other == old).expect("the old position is in the table") = new;
+    }
+
+    /// Removes a position, if it is in the table.
+    #[inline]
+    pub(crate) fn remove(&mut self, hash: u64, position: P) {
+        if let Ok(entry) = self.0.find_entry(hash, |other| *other == position) {
+            entry.remove();
+        }
+    }
+}

@@ -3,17 +3,30 @@
 use super::demand::Demand;
 use super::freshness::Freshness;
 use super::probe::Probes;
+use super::wakeups::DriverId;
 use crate::error::Lagging;
+use crate::handler::HandlerMonitor;
+use crate::observe::tracing::SharedSpan;
 use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal};
 use informer_core::informer::HandlerId;
 use informer_core::reflector::{Failure, Health, Phase};
 use informer_core::time::Time;
 
+/// Why an informer ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Ending {
+    /// The program has stopped it or its factory, or has dropped its last lease.
+    Requested,
+    /// Its driver has panicked, or its async runtime has shut down.
+    Died,
+}
+
 /// The part of an informer that does not depend on its type.
 pub(crate) struct Status {
     /// The resource and scope, for messages.
     pub(crate) subject: Arc<str>,
+    pub(crate) driver: DriverId,
     /// The informer is manually populated.
     pub(crate) is_manual: bool,
     /// The library has added it, and can do without it. Nothing waits for it, and it is no part of the factory's health.
@@ -26,6 +39,8 @@ pub(crate) struct Status {
     pub(crate) started: AtomicBool,
     pub(crate) synced: AtomicBool,
     pub(crate) stopped: AtomicBool,
+    /// Set before `stopped`.
+    ending: OnceLock<Ending>,
     pub(crate) phase: Mutex<Phase>,
     pub(crate) failure: Mutex<Option<Failure>>,
     pub(crate) health: SharedHealth,
@@ -44,6 +59,8 @@ pub(crate) struct Status {
     pub(crate) waiters: AtomicUsize,
     /// The wait group of the driver, requests and handlers.
     pub(crate) wait_group: Arc<Lives>,
+    pub(super) handlers: Mutex<HandlerMonitor>,
+    pub(crate) span: Arc<SharedSpan>,
     pub(crate) probes: Probes,
     pub(crate) freshness: Freshness,
 }
@@ -102,6 +119,7 @@ impl Status {
     pub(crate) fn new(subject: &str, is_manual: bool) -> Self {
         Status {
             subject: subject.into(),
+            driver: DriverId::new(),
             is_manual,
             is_auxiliary: false,
             has_custom_source: AtomicBool::new(false),
@@ -110,6 +128,7 @@ impl Status {
             started: AtomicBool::new(false),
             synced: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
+            ending: OnceLock::new(),
             phase: Mutex::new(Phase::Idle),
             failure: Mutex::new(None),
             health: SharedHealth::default(),
@@ -121,9 +140,25 @@ impl Status {
             store_changed: Signal::new(),
             waiters: AtomicUsize::new(0),
             wait_group: Arc::default(),
+            handlers: Mutex::default(),
+            span: Arc::default(),
             probes: Probes::default(),
             freshness: Freshness::default(),
         }
+    }
+
+    /// Records why the informer ends. The first reason stays.
+    pub(crate) fn record_ending(&self, ending: Ending) {
+        _ = self.ending.set(ending);
+    }
+
+    /// Why the informer has ended or is about to. `None` while it runs.
+    pub(crate) fn ending(&self) -> Option<Ending> {
+        self.ending.get().copied()
+    }
+
+    pub(crate) fn has_died(&self) -> bool {
+        self.stopped.load(Ordering::Acquire) && self.ending() == Some(Ending::Died)
     }
 
     /// True while an optional resource is known not to be installed.
@@ -147,6 +182,11 @@ impl Status {
     /// True if the last failure was a 403 or 404.
     pub(crate) fn is_refused(&self) -> bool {
         self.failure.lock().as_ref().is_some_and(|failure| matches!(failure.code, 403 | 404))
+    }
+
+    /// True if the server has responded with 404, because it no longer serves the resource in this version.
+    pub(crate) fn is_unserved(&self) -> bool {
+        self.failure.lock().as_ref().is_some_and(|failure| failure.code == 404)
     }
 
     /// Wakes the waiters after a change of the store.
@@ -174,19 +214,19 @@ impl Status {
         self.blocking_handlers.lock().iter().map(|blocker| blocker.name.clone()).collect()
     }
 
-    /// Describes the informer if it has not synced, or if it is `dead`: its driver has ended unexpectedly.
-    pub(crate) fn lagging(&self, dead: bool) -> Option<Lagging> {
-        (dead || !self.synced.load(Ordering::Acquire)).then(|| self.describe_lag(dead))
+    /// Describes the informer if it has not synced, or has died.
+    pub(crate) fn lagging(&self) -> Option<Lagging> {
+        (self.has_died() || !self.synced.load(Ordering::Acquire)).then(|| self.describe_lag())
     }
 
-    pub(super) fn describe_lag(&self, dead: bool) -> Lagging {
+    pub(crate) fn describe_lag(&self) -> Lagging {
         let failure = self.failure.lock().clone();
         let started = self.started.load(Ordering::Acquire);
         Lagging {
             subject: self.subject.to_string(),
             fed: self.is_manual,
             started,
-            dead,
+            dead: self.has_died(),
             failure,
             blocked_by: self.blockers(),
         }

@@ -50,8 +50,9 @@ pub mod errors {
 
 /// Namespace sets, relists and indexes.
 pub mod informer {
-    pub use crate::informer::namespaces::plumbing::{MachineExt, NamespaceRounds, cluster_wide_with_fallback};
+    pub use crate::informer::namespaces::plumbing::{MachineExt, NamespacesExt, cluster_wide_with_fallback};
     pub use crate::informer::registry::by_type_id::ByTypeId;
+    pub use crate::informer::untyped::ControlInput;
     pub use crate::reflector::awaiting_install::DiscoveryCache;
     pub use crate::reflector::rollback::{Relist, Rollbacks};
     pub use crate::store::commit::left_out;

@@ -18,7 +18,8 @@ pub(super) enum Classified<'a, T> {
 
 /// The variants of [`Input`] that do not depend on the object type.
 #[derive(Clone, Copy)]
-pub(super) enum ControlInput<'a> {
+#[allow(missing_docs)] // `Input` documents each
+pub enum ControlInput<'a> {
     Start,
     Stop,
     Connected { id: RequestId },

@@ -38,7 +38,7 @@ pub struct Indexer<T, K = String> {
 impl<T: Send + Sync + 'static, K: IndexValue> Indexer<T, K> {
     /// Creates an empty indexer that stores each value under `key(&value)`.
     pub fn new(key: impl Fn(&T) -> K + Send + Sync + 'static) -> Self {
-        Indexer { store: Arc::new(SharedStore::new(&Arc::from("an indexer"), random_seed(), [])), key: Arc::new(key) }
+        Indexer { store: Arc::new(SharedStore::new(&Arc::from("an indexer"), random_seed())), key: Arc::new(key) }
     }
 
     /// Adds an index over the current and future values.

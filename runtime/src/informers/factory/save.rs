@@ -8,7 +8,7 @@ use super::FactoryCore;
 use super::waits::{SyncWait, Wait};
 use crate::error::Error;
 use crate::guard::{self, Quiet};
-use crate::handler::{Among, Barrier, BarrierState, Channel};
+use crate::handler::{Among, AnyChannel, Barrier, BarrierState};
 use crate::informer::{Command, InformerHandle};
 use crate::sync::{Arc, Mutex};
 use informer_core::store::checkpoint::Saved;
@@ -69,14 +69,14 @@ impl<T: Send + Sync + 'static> SaveWait<T> {
 /// Runs on the driver, so the store does not change meanwhile.
 fn take<T: Send + Sync + 'static>(
     informer: &InformerHandle<T>,
-    handlers: &[Arc<Channel<T>>],
+    handlers: &[Arc<dyn AnyChannel>],
     after: AfterSave,
 ) -> Taken<T> {
     let saved = informer.saved_with_warning(Among::Drained);
     let mut barriers = Vec::new();
     if saved.is_some() {
-        for handler in handlers.iter().filter(|handler| !handler.shared.is_source) {
-            barriers.push(Barrier::append_to(handler));
+        for handler in handlers.iter().filter(|handler| !handler.shared().is_source) {
+            barriers.push(Barrier::append_to(handler.typed::<T>()));
             if after == AfterSave::Drain {
                 handler.seal();
             }

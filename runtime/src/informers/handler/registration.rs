@@ -1,6 +1,7 @@
 //! [`Registration`]: the user's handle to a handler.
 
-use super::channel::{Channel, HandlerShared, Report};
+use super::any_channel::AnyChannel;
+use super::channel::HandlerShared;
 use crate::error::Error;
 use crate::guard;
 use crate::sync::atomic::Ordering;
@@ -13,31 +14,6 @@ use std::time::Instant;
 
 type Remove = dyn Fn(HandlerId) + Send + Sync;
 
-/// A handler's channel, without its object type.
-trait AnyChannel: Send + Sync {
-    fn pending(&self) -> usize;
-    fn stats(&self) -> RingStats;
-    fn request_drain(&self);
-}
-
-impl<T: Send + Sync> AnyChannel for Channel<T> {
-    fn pending(&self) -> usize {
-        let mut buffer = self.buffer.lock();
-        self.sync_position(&mut buffer.ring);
-        buffer.ring.len()
-    }
-
-    fn stats(&self) -> RingStats {
-        let mut buffer = self.buffer.lock();
-        self.sync_position(&mut buffer.ring);
-        buffer.ring.stats()
-    }
-
-    fn request_drain(&self) {
-        (self.report_to_driver)(Report::Drain);
-    }
-}
-
 /// Inspects or removes a handler. Dropping it leaves the handler running.
 #[doc(alias = "ResourceEventHandlerRegistration")]
 #[derive(Clone)]
@@ -49,12 +25,12 @@ pub struct Registration {
 }
 
 impl Registration {
-    pub(crate) fn new<T: Send + Sync + 'static>(
-        channel: Arc<Channel<T>>,
+    pub(crate) fn new(
+        channel: Arc<dyn AnyChannel>,
         remove: Arc<Remove>,
         in_async_runtime: Option<fn() -> bool>,
     ) -> Self {
-        Registration { shared: Arc::clone(&channel.shared), remove, channel, in_async_runtime }
+        Registration { shared: Arc::clone(channel.shared()), remove, channel, in_async_runtime }
     }
 
     /// The name from the handler's options, or a generated one such as `pods-1`. Never empty.

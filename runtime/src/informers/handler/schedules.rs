@@ -161,7 +161,7 @@ fn drain_returns_after_everything_before_the_seal_is_processed() {
         let (channel, mut deliveries) = channel_with(Overflow::Unbounded, Arc::clone(&drain_requested));
         channel.mark_synced(None, |_| {});
         let closed = Arc::clone(&channel);
-        let registration = Registration::new(Arc::clone(&channel), Arc::new(move |_| closed.close()), None);
+        let registration = Registration::new(channel.clone(), Arc::new(move |_| closed.close()), None);
         let driver = spawn(move || {
             feed(&channel, &added([1, 2]));
             channel.push(&added([3]), 0);
@@ -322,7 +322,7 @@ fn handler_added_after_sync_gets_the_snapshot_and_later_changes() {
     check_sampled(|| {
         let (channel, mut deliveries) = channel();
         let driver = spawn(move || {
-            let store = SharedStore::new(&"numbers".into(), 7, []);
+            let store = SharedStore::new(&"numbers".into(), 7);
             let commit = |n| {
                 let mut queue = InOrderQueue::default();
                 queue.push_event(ItemKind::Added, object(n));

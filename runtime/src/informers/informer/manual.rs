@@ -79,18 +79,18 @@ use std::time::Instant;
 /// - An object without a version always counts as changed, does not move the cache's version, and cannot be waited for.
 /// - A new uid under the same key is delivered as a deletion and an addition.
 pub struct Feeder<T> {
-    slot: Arc<DriverSlot<T>>,
+    slot: Arc<DriverSlot>,
     inner: Arc<Inner<T>>,
 }
 
 impl<T: Send + Sync + 'static> Feeder<T> {
     /// Shares a new driver between a feeder and the handle that the adapter runs.
     pub(crate) fn new(
-        driver: InformerDriver<T>,
+        driver: InformerDriver,
         inner: Arc<Inner<T>>,
         shared: &Arc<FactoryShared>,
-    ) -> (Self, ManualDrive<T>) {
-        let (slot, drive) = DriverSlot::new(driver, &inner, shared);
+    ) -> (Self, ManualDrive) {
+        let (slot, drive) = DriverSlot::new(driver, &inner.status, shared);
         (Feeder { slot, inner }, drive)
     }
 

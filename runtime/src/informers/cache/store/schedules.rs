@@ -38,7 +38,7 @@ fn event(n: usize, number: usize) -> Commit<usize> {
 
 /// A store after a first list of this many objects.
 fn listed(objects: usize) -> Shared {
-    let store = Shared::new(SharedStore::new(&"numbers".into(), 7, []));
+    let store = Shared::new(SharedStore::new(&"numbers".into(), 7));
     relist(&store, objects, 1);
     store
 }

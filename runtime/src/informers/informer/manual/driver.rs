@@ -6,7 +6,7 @@ use crate::guard::Quiet;
 use crate::guard::lock_order::{self, Held, Level, Section};
 use crate::informer::driver::{Drive, InformerDriver, IoAction, IoEvent};
 use crate::informer::wakeups::{DriverId, WakerGuard};
-use crate::informer::{FactoryShared, Inner};
+use crate::informer::{FactoryShared, Inner, Status};
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Condvar, Life, Mutex};
 use informer_core::fifo::COMMIT_EVENTS;
@@ -15,8 +15,8 @@ use informer_core::time::Time;
 use std::task::Waker;
 
 /// Lends an informer's driver to one thread at a time.
-pub(crate) struct DriverSlot<T> {
-    pub(super) state: Mutex<SlotState<T>>,
+pub(crate) struct DriverSlot {
+    pub(super) state: Mutex<SlotState>,
     /// Notified when the driver is returned while a feeder waits.
     pub(super) free: Condvar,
     pub(super) shared: Arc<FactoryShared>,
@@ -24,9 +24,9 @@ pub(crate) struct DriverSlot<T> {
 }
 
 /// The shared driver, and the threads that wait for it.
-pub(super) struct SlotState<T> {
+pub(super) struct SlotState {
     /// The driver. `None` while a thread has taken it, so that callbacks run outside this lock.
-    pub(super) driver: Option<Box<InformerDriver<T>>>,
+    pub(super) driver: Option<Box<InformerDriver>>,
     /// Feeders that wait for the driver. Notifying is a system call even if there is none.
     pub(super) waiting: usize,
     /// The adapter or a `wait_room` caller found the driver taken, and must be woken when it is returned.
@@ -40,10 +40,10 @@ pub(super) struct SlotState<T> {
 }
 
 /// Exclusive use of the driver. Dropping it returns the driver to the slot.
-pub(super) struct Turn<'a, T: Send + Sync + 'static> {
-    slot: &'a DriverSlot<T>,
+pub(super) struct Turn<'a> {
+    slot: &'a DriverSlot,
     /// The driver. `None` only during the drop.
-    driver: Option<Box<InformerDriver<T>>>,
+    driver: Option<Box<InformerDriver>>,
     /// The driver's next deadline, if this thread has run it.
     due: Option<Time>,
     /// A large batch was fed, so more is likely to follow at once.
@@ -54,12 +54,12 @@ pub(super) struct Turn<'a, T: Send + Sync + 'static> {
     _section: Section,
 }
 
-impl<T: Send + Sync + 'static> DriverSlot<T> {
+impl DriverSlot {
     pub(super) fn new(
-        mut driver: InformerDriver<T>,
-        inner: &Arc<Inner<T>>,
+        mut driver: InformerDriver,
+        status: &Arc<Status>,
         shared: &Arc<FactoryShared>,
-    ) -> (Arc<Self>, ManualDrive<T>) {
+    ) -> (Arc<Self>, ManualDrive) {
         let wait_guard = driver.take_wait_guard();
         let state = SlotState {
             driver: Some(Box::new(driver)),
@@ -73,15 +73,19 @@ impl<T: Send + Sync + 'static> DriverSlot<T> {
             state: Mutex::new(state),
             free: Condvar::new(),
             shared: Arc::clone(shared),
-            id: inner.status.driver,
+            id: status.driver,
         });
-        let drive =
-            ManualDrive { slot: Arc::clone(&slot), inner: Arc::clone(inner), deferred: None, _wait_guard: wait_guard };
+        let drive = ManualDrive {
+            slot: Arc::clone(&slot),
+            status: Arc::clone(status),
+            deferred: None,
+            _wait_guard: wait_guard,
+        };
         (slot, drive)
     }
 
     /// Waits for the driver, unless the lock order forbids that on this thread.
-    pub(super) fn wait(&self) -> Result<Turn<'_, T>, Refusal> {
+    pub(super) fn wait(&self) -> Result<Turn<'_>, Refusal> {
         if let Some(callback) = lock_order::inside(Level::Fed) {
             return Err(Refusal::Inside { place: callback });
         }
@@ -117,7 +121,7 @@ impl<T: Send + Sync + 'static> DriverSlot<T> {
     }
 
     /// Takes the driver if it is available. Otherwise the adapter is woken when it is returned.
-    fn try_take(&self) -> Option<Turn<'_, T>> {
+    fn try_take(&self) -> Option<Turn<'_>> {
         let mut state = self.state.lock();
         let Some(driver) = state.driver.take() else {
             state.wake_on_return = true;
@@ -126,7 +130,7 @@ impl<T: Send + Sync + 'static> DriverSlot<T> {
         Some(self.turn(driver))
     }
 
-    fn turn(&self, driver: Box<InformerDriver<T>>) -> Turn<'_, T> {
+    fn turn(&self, driver: Box<InformerDriver>) -> Turn<'_> {
         let section = lock_order::enter(Held::ManualDriver(driver.subject()));
         let was_unwinding = std::thread::panicking();
         Turn { slot: self, driver: Some(driver), due: None, busy: false, was_unwinding, _section: section }
@@ -139,8 +143,8 @@ impl<T: Send + Sync + 'static> DriverSlot<T> {
     }
 }
 
-impl<T: Send + Sync + 'static> Turn<'_, T> {
-    fn driver_mut(&mut self) -> &mut InformerDriver<T> {
+impl Turn<'_> {
+    fn driver_mut(&mut self) -> &mut InformerDriver {
         self.driver.as_mut().expect("the driver is returned only on drop")
     }
 
@@ -167,7 +171,11 @@ impl<T: Send + Sync + 'static> Turn<'_, T> {
         refusal
     }
 
-    pub(super) fn feed_changes(&mut self, changes: impl IntoIterator<Item = Change<T>>, inner: &Inner<T>) {
+    pub(super) fn feed_changes<T: Send + Sync + 'static>(
+        &mut self,
+        changes: impl IntoIterator<Item = Change<T>>,
+        inner: &Inner<T>,
+    ) {
         let changes = changes.into_iter().map(|change| match change {
             Change::DeletedKey(key) => Change::DeletedKey(inner.store.key(key)),
             with_object @ (Change::Applied(_) | Change::Deleted(_)) => with_object,
@@ -176,7 +184,7 @@ impl<T: Send + Sync + 'static> Turn<'_, T> {
         self.feed(fed, inner);
     }
 
-    pub(super) fn feed(&mut self, mut fed: Fed<T>, inner: &Inner<T>) {
+    pub(super) fn feed<T: Send + Sync + 'static>(&mut self, mut fed: Fed<T>, inner: &Inner<T>) {
         self.busy |= !fed.is_list() && fed.len() >= COMMIT_EVENTS;
         // If an index is removed meanwhile, this holds the last handle to the user's function.
         let indexers = Quiet::new(inner.store.read(|store| {
@@ -189,7 +197,7 @@ impl<T: Send + Sync + 'static> Turn<'_, T> {
     }
 }
 
-impl<T: Send + Sync + 'static> Drop for Turn<'_, T> {
+impl Drop for Turn<'_> {
     fn drop(&mut self) {
         let slot = self.slot;
         let Some(mut driver) = self.driver.take() else { return };
@@ -229,9 +237,9 @@ impl<T: Send + Sync + 'static> Drop for Turn<'_, T> {
 
 /// The adapter's handle to the driver. It never waits: an event that finds the driver taken is applied at the next
 /// wake-up.
-pub(crate) struct ManualDrive<T: Send + Sync + 'static> {
-    slot: Arc<DriverSlot<T>>,
-    inner: Arc<Inner<T>>,
+pub(crate) struct ManualDrive {
+    slot: Arc<DriverSlot>,
+    status: Arc<Status>,
     /// The event that could not be delivered because a feeder had the driver.
     deferred: Option<DeferredEvent>,
     _wait_guard: Option<Life>,
@@ -253,7 +261,7 @@ impl DeferredEvent {
     }
 }
 
-impl<T: Send + Sync + 'static> Drive for ManualDrive<T> {
+impl Drive for ManualDrive {
     fn handle(&mut self, now: Time, event: IoEvent<'_>) {
         // This informer sends no requests, so every event is a stop or a tick.
         let event = if matches!(event, IoEvent::Stop) {
@@ -293,11 +301,11 @@ impl<T: Send + Sync + 'static> Drive for ManualDrive<T> {
     }
 
     fn is_stopped(&self) -> bool {
-        self.inner.status.stopped.load(Ordering::Acquire)
+        self.status.stopped.load(Ordering::Acquire)
     }
 }
 
-impl<T: Send + Sync + 'static> Drop for ManualDrive<T> {
+impl Drop for ManualDrive {
     /// Stops the informer, because nothing else would close its handlers.
     fn drop(&mut self) {
         self.slot.end();

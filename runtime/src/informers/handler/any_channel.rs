@@ -1,0 +1,118 @@
+//! [`AnyChannel`]: a handler's channel without its object type.
+
+use super::channel::{Channel, HandlerShared, Hooks, Report};
+use crate::guard::Quiet;
+use crate::sync::Arc;
+use informer_core::Key;
+use informer_core::informer::HandlerId;
+use informer_core::listener::RingStats;
+use informer_core::store::QuarantineChange;
+use std::any::Any;
+
+/// The operations on a [`Channel`] that pass no object. Those without a comment are documented there.
+pub(crate) trait AnyChannel: Any + Send + Sync {
+    /// The handler's identity and flags.
+    fn shared(&self) -> &Arc<HandlerShared>;
+    /// A copy of the hooks, to call outside the channel's lock.
+    fn hooks(&self) -> Hooks;
+    /// The number of buffered notifications.
+    fn pending(&self) -> usize;
+    /// The ring's counters.
+    fn stats(&self) -> RingStats;
+    /// Asks the driver to seal the channel.
+    fn request_drain(&self);
+    fn complete(&self);
+    fn seal(&self);
+    fn wake(&self);
+    fn is_full(&self) -> bool;
+    fn is_drained(&self) -> bool;
+    fn disconnect(&self);
+    fn close(&self);
+}
+
+impl dyn AnyChannel {
+    /// The channel itself. `T` must be the object type of its informer.
+    pub(crate) fn typed<T: 'static>(&self) -> &Channel<T> {
+        (self as &dyn Any).downcast_ref().expect("a handler has the object type of its informer")
+    }
+
+    pub(crate) fn id(&self) -> HandlerId {
+        self.shared().id
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.shared().name
+    }
+
+    pub(crate) fn quarantine_changed(&self, changes: &[QuarantineChange]) {
+        if let Some(hook) = &Quiet::new(self.hooks()).on_quarantine {
+            changes.iter().for_each(&**hook);
+        }
+    }
+
+    pub(crate) fn left_out(&self, keys: &[Key]) {
+        if let Some(hook) = &Quiet::new(self.hooks()).on_left_out {
+            keys.iter().for_each(&**hook);
+        }
+    }
+
+    pub(crate) fn install_changed(&self) {
+        if let Some(hook) = &Quiet::new(self.hooks()).on_install_change {
+            hook();
+        }
+    }
+}
+
+impl<T: Send + Sync + 'static> AnyChannel for Channel<T> {
+    fn shared(&self) -> &Arc<HandlerShared> {
+        &self.shared
+    }
+
+    fn hooks(&self) -> Hooks {
+        self.buffer.lock().hooks.clone()
+    }
+
+    fn pending(&self) -> usize {
+        let mut buffer = self.buffer.lock();
+        self.sync_position(&mut buffer.ring);
+        buffer.ring.len()
+    }
+
+    fn stats(&self) -> RingStats {
+        let mut buffer = self.buffer.lock();
+        self.sync_position(&mut buffer.ring);
+        buffer.ring.stats()
+    }
+
+    fn request_drain(&self) {
+        (self.report_to_driver)(Report::Drain);
+    }
+
+    fn complete(&self) {
+        Channel::complete(self);
+    }
+
+    fn seal(&self) {
+        Channel::seal(self);
+    }
+
+    fn wake(&self) {
+        Channel::wake(self);
+    }
+
+    fn is_full(&self) -> bool {
+        Channel::is_full(self)
+    }
+
+    fn is_drained(&self) -> bool {
+        Channel::is_drained(self)
+    }
+
+    fn disconnect(&self) {
+        Channel::disconnect(self);
+    }
+
+    fn close(&self) {
+        Channel::close(self);
+    }
+}

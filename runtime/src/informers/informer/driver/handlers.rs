@@ -1,0 +1,133 @@
+//! [`Handlers`]: a driver's list of the channels that it fills.
+
+use crate::handler::{AnyChannel, Pushed};
+use crate::informer::InformerState;
+use crate::observe::Observed;
+use crate::sync::Arc;
+use informer_core::__private::informer::{ControlInput, MachineExt};
+use informer_core::Key;
+use informer_core::informer::HandlerId;
+use informer_core::store::QuarantineChange;
+use informer_core::time::Time;
+
+/// The handlers of one informer, without their object type.
+pub(super) struct Handlers {
+    state: Arc<InformerState>,
+    /// Those that have not been given their initial state.
+    waiting: Vec<Arc<dyn AnyChannel>>,
+    attached: Vec<Arc<dyn AnyChannel>>,
+    /// How many commits have deleted an object.
+    deletions: u64,
+    /// Notifications were pushed since the handlers were last woken.
+    needs_wake: bool,
+}
+
+impl Handlers {
+    pub(super) fn new(state: Arc<InformerState>) -> Self {
+        Handlers { state, waiting: Vec::new(), attached: Vec::new(), deletions: 0, needs_wake: false }
+    }
+
+    pub(super) fn add(&mut self, channel: Arc<dyn AnyChannel>) {
+        self.waiting.push(channel);
+    }
+
+    pub(super) fn attached(&self) -> &[Arc<dyn AnyChannel>] {
+        &self.attached
+    }
+
+    pub(super) fn are_all_attached(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
+    pub(super) fn find(&self, id: HandlerId) -> Option<&Arc<dyn AnyChannel>> {
+        self.waiting.iter().chain(&self.attached).find(|channel| channel.id() == id)
+    }
+
+    /// Attaches a waiting handler. `begin` gives it its initial state.
+    pub(super) fn attach(&mut self, id: HandlerId, begin: &dyn Fn(&dyn AnyChannel)) {
+        if let Some(at) = self.waiting.iter().position(|channel| channel.id() == id) {
+            let channel = self.waiting.remove(at);
+            begin(&*channel);
+            self.state.status.handlers.lock().add(Arc::clone(channel.shared()));
+            self.attached.push(channel);
+        }
+    }
+
+    pub(super) fn detach(&mut self, id: HandlerId) {
+        self.state.status.remove_blocker(id);
+        if let Some(channel) = self.find(id) {
+            channel.close();
+        }
+        self.waiting.retain(|channel| channel.id() != id);
+        self.attached.retain(|channel| channel.id() != id);
+    }
+
+    /// Returns how many commits have deleted an object, including the current one if it `has_deletion`.
+    pub(super) fn count_deletions(&mut self, has_deletion: bool) -> u64 {
+        if has_deletion {
+            self.deletions = self.state.status.handlers.lock().count_deletion();
+        }
+        self.deletions
+    }
+
+    /// Calls `push` for each attached handler. Reports full rings to the machine, and disconnects overflowed ones.
+    pub(super) fn deliver(
+        &mut self,
+        now: Time,
+        machine: &mut dyn MachineExt,
+        push: &dyn Fn(&dyn AnyChannel) -> Pushed,
+    ) {
+        let InformerState { status, shared, .. } = &*self.state;
+        let mut overflowed = Vec::new();
+        for channel in &self.attached {
+            match push(&**channel) {
+                Pushed::Kept => {}
+                Pushed::FirstHidden => shared.report_hidden_object(status, channel.name()),
+                Pushed::Full => {
+                    status.add_blocker(channel.id(), channel.name());
+                    machine.handle_control(now, ControlInput::Backlog { id: channel.id(), full: true });
+                }
+                Pushed::Overflowed => overflowed.push(Arc::clone(channel)),
+            }
+        }
+        self.needs_wake = true;
+        for channel in overflowed {
+            channel.disconnect();
+            status.handlers.lock().remove(channel.id());
+            status.span.in_scope(|| shared.observe(&Observed::HandlerDisconnected { handler: channel.name() }));
+            machine.handle_control(now, ControlInput::RemoveHandler { id: channel.id() });
+        }
+    }
+
+    /// Wakes the handlers if notifications were pushed since the last call.
+    pub(super) fn wake(&mut self) {
+        if std::mem::take(&mut self.needs_wake) {
+            self.attached.iter().for_each(|channel| channel.wake());
+        }
+    }
+
+    pub(super) fn install_changed(&self) {
+        for channel in &self.attached {
+            channel.install_changed();
+        }
+    }
+
+    /// Reports the changes of a commit that have no notification.
+    pub(super) fn run_hooks(&self, left_out: &[Key], quarantine_changes: &[QuarantineChange]) {
+        if !left_out.is_empty() {
+            for channel in &self.attached {
+                channel.left_out(left_out);
+            }
+        }
+        if !quarantine_changes.is_empty() {
+            for channel in &self.attached {
+                channel.quarantine_changed(quarantine_changes);
+            }
+        }
+    }
+
+    /// Marks the informer as stopped, and closes all handlers.
+    pub(super) fn end(&mut self) {
+        self.state.end(self.waiting.drain(..).chain(self.attached.drain(..)));
+    }
+}

@@ -1,0 +1,286 @@
+//! [`Pipeline`]: the part of a driver that handles objects. It decodes, commits to the store and fills the rings.
+//!
+//! It is compiled for each object type, so whatever needs no object belongs in the driver or in [`Handlers`].
+
+use super::IoAction;
+use super::handlers::Handlers;
+use crate::cache::mutation_detector::{BETWEEN_SLICES, Detector, SLICE};
+use crate::clock::random_seed;
+use crate::guard::{Quiet, drop_each};
+use crate::informer::machine::Machine;
+use crate::informer::reclaim::Replaced;
+use crate::informer::{InformerSpec, Inner};
+use crate::sync::Arc;
+use crate::sync::atomic::Ordering;
+use informer_core::__private::decode::{Filter, filter_mut};
+use informer_core::__private::informer::{ControlInput, MachineExt, left_out};
+use informer_core::decode::{Codec, DecodeJob};
+use informer_core::informer::manual::{Change, Fed};
+use informer_core::informer::{Input, Notice, Output};
+use informer_core::listener::{Batch, Notification};
+use informer_core::reflector::Phase;
+use informer_core::store::Commit;
+use informer_core::time::{Deadline, Time};
+use std::any::Any;
+
+/// An informer's state machine, and what its objects pass through.
+pub(super) struct Pipeline<T> {
+    machine: Machine<T>,
+    codec: Quiet<Codec<T>>,
+    inner: Arc<Inner<T>>,
+    replaced: Replaced<T>,
+    detector: Option<Quiet<Box<Detector<T>>>>,
+    delayed: Option<DelayedCommit<T>>,
+}
+
+/// A commit that is delayed until the mutation detector has hashed all of its objects.
+struct DelayedCommit<T> {
+    commit: Commit<T>,
+    hashed: usize,
+}
+
+/// Why a pipeline has returned to its driver.
+pub(super) enum Yield {
+    Io(IoAction),
+    Notice(Notice),
+    /// The machine has no more outputs, and this deadline.
+    Idle(Option<Deadline>),
+}
+
+/// A [`Pipeline`] without its object type.
+pub(super) trait AnyPipeline: Any + Send {
+    fn machine(&self) -> &dyn MachineExt;
+    fn machine_mut(&mut self) -> &mut dyn MachineExt;
+    /// As [`Machine::update_namespaces`].
+    fn update_namespaces(&mut self, now: Time);
+    /// The codec's filter.
+    fn filter_mut(&mut self) -> &mut Option<Filter>;
+    /// The store's resource version.
+    fn version(&self) -> String;
+    /// Decodes, commits and delivers until the driver must do something.
+    fn run(&mut self, now: Time, handlers: &mut Handlers) -> Yield;
+    /// Drops the objects that were kept for the next decode.
+    fn drop_replaced(&mut self);
+    /// Gives the preloaded objects to the mutation detector, if there is one.
+    fn begin_mutation_checks(&mut self);
+    /// Checks the cached objects for mutation, if a check is due.
+    fn detect_mutations(&mut self, now: Time);
+    fn next_mutation_check(&self) -> Option<Deadline>;
+    fn has_delayed_commit(&self) -> bool;
+}
+
+impl dyn AnyPipeline {
+    /// Passes an input to the state machine.
+    pub(super) fn handle(&mut self, now: Time, input: ControlInput<'_>) {
+        self.machine_mut().handle_control(now, input);
+    }
+
+    /// The pipeline itself. `T` must be the object type of its informer.
+    pub(super) fn typed<T: 'static>(&mut self) -> &mut Pipeline<T> {
+        (self as &mut dyn Any).downcast_mut().expect("a feeder has the object type of its informer")
+    }
+}
+
+impl<T: Send + Sync + 'static> AnyPipeline for Pipeline<T> {
+    fn machine(&self) -> &dyn MachineExt {
+        self.machine.untyped()
+    }
+
+    fn machine_mut(&mut self) -> &mut dyn MachineExt {
+        self.machine.untyped_mut()
+    }
+
+    fn update_namespaces(&mut self, now: Time) {
+        self.machine.update_namespaces(now);
+    }
+
+    fn filter_mut(&mut self) -> &mut Option<Filter> {
+        filter_mut(&mut self.codec)
+    }
+
+    fn version(&self) -> String {
+        self.inner.store.read(|store| store.version().to_string())
+    }
+
+    fn run(&mut self, now: Time, handlers: &mut Handlers) -> Yield {
+        if let Some(DelayedCommit { commit, hashed }) = self.delayed.take()
+            && let Some(deadline) = self.commit(now, commit, hashed, handlers)
+        {
+            return Yield::Io(IoAction::Wait(Some(deadline)));
+        }
+        loop {
+            match self.machine.poll_output() {
+                Output::Send(request) => return Yield::Io(IoAction::Send(request)),
+                Output::Cancel(id) => return Yield::Io(IoAction::Cancel(id)),
+                Output::Pause(id) => return Yield::Io(IoAction::Pause(id)),
+                Output::Resume(id) => return Yield::Io(IoAction::Resume(id)),
+                Output::Notice(notice) => return Yield::Notice(notice),
+                Output::Wait(deadline) => return Yield::Idle(deadline),
+                Output::Decode(job) => {
+                    handlers.wake();
+                    self.decode(now, job);
+                }
+                Output::Commit(commit) => {
+                    if let Some(deadline) = self.commit(now, commit, 0, handlers) {
+                        return Yield::Io(IoAction::Wait(Some(deadline)));
+                    }
+                }
+                Output::Attach(id) => {
+                    handlers.attach(id, &|channel| channel.typed().replay(self.inner.store.snapshot()))
+                }
+                Output::Begin(id) => handlers.attach(id, &|channel| channel.typed().begin(self.inner.store.snapshot())),
+                Output::Complete(id) => {
+                    if let Some(channel) = handlers.find(id) {
+                        channel.complete();
+                    }
+                }
+                Output::Resync(id) => {
+                    if let Some(channel) = handlers.find(id) {
+                        channel.typed().resync(self.inner.store.snapshot());
+                    }
+                }
+                Output::Detach(id) => handlers.detach(id),
+                Output::Unwanted(objects) => drop_each(objects.into_iter()),
+            }
+        }
+    }
+
+    fn drop_replaced(&mut self) {
+        self.replaced.clear();
+    }
+
+    fn begin_mutation_checks(&mut self) {
+        if let Some(detector) = &mut self.detector {
+            detector.methods().begin(self.inner.store.snapshot());
+        }
+    }
+
+    fn detect_mutations(&mut self, now: Time) {
+        // While a commit is delayed, the detector's records are ahead of the store.
+        if let (Some(detector), None) = (&mut self.detector, &self.delayed) {
+            let inner = &self.inner;
+            detector.methods().tick(now, &inner.store, &inner.status.subject, inner.shared.observer.as_ref());
+        }
+    }
+
+    fn next_mutation_check(&self) -> Option<Deadline> {
+        self.detector.as_ref()?.deadline()
+    }
+
+    fn has_delayed_commit(&self) -> bool {
+        self.delayed.is_some()
+    }
+}
+
+impl<T: Send + Sync + 'static> Pipeline<T> {
+    pub(super) fn new(spec: InformerSpec<T>, inner: Arc<Inner<T>>) -> Self {
+        let seed = inner.shared.fixed_seed.unwrap_or_else(random_seed);
+        Pipeline {
+            machine: Machine::new(spec.config, seed, inner.namespaces.clone()),
+            codec: Quiet::new(spec.codec),
+            inner,
+            replaced: Replaced::new(),
+            detector: spec.mutations.map(|check| Quiet::new(Box::new(Detector::new(check)))),
+            delayed: None,
+        }
+    }
+
+    pub(super) fn changes(&mut self, changes: impl IntoIterator<Item = Change<T>>) -> Fed<T> {
+        self.machine.changes(changes)
+    }
+
+    pub(super) fn feed(&mut self, now: Time, fed: Fed<T>) {
+        self.replaced.drop_passed(1);
+        self.machine.handle(now, Input::Fed(fed));
+    }
+
+    fn decode(&mut self, now: Time, mut job: DecodeJob) {
+        if let Some(probe) = self.inner.parent_probe.get() {
+            let misfits = self.inner.misfits.get().copied().unwrap_or_default();
+            informer_core::__private::decode::decode_as_parents(&mut self.codec, *probe, misfits);
+        }
+        job.hash_for(&self.codec);
+        // If an index is removed during the decode, this may be the last reference to its function.
+        let indexers = Quiet::new(self.inner.store.read(|store| {
+            job.probe(store);
+            store.indexers()
+        }));
+        let replaced = self.replaced.take(&job);
+        let decoded = self.inner.shared.decode_pool.decode(job, &self.codec, &indexers, replaced);
+        self.machine.handle(now, Input::Decoded(decoded));
+    }
+
+    /// Applies a commit to the store and delivers its notifications. A mutation detector first hashes the objects in slices,
+    /// starting at `hashed`. If some remain, the commit is delayed, and the deadline for the next slice is returned.
+    fn commit(&mut self, now: Time, commit: Commit<T>, hashed: usize, handlers: &mut Handlers) -> Option<Deadline> {
+        let subject = &self.inner.status.subject;
+        if let Some(detector) = &mut self.detector {
+            if hashed > 0 && self.machine.untyped().phase() == Phase::Stopped {
+                drop_each(commit.into_objects());
+                return None;
+            }
+            if detector.methods().before_commit(&commit, hashed, subject, self.inner.shared.observer.as_ref()) {
+                self.delayed = Some(DelayedCommit { commit, hashed: hashed + SLICE });
+                return Some(Deadline { at: now + BETWEEN_SLICES, why: "mutation check" });
+            }
+        }
+        let is_list = commit.is_list();
+        let may_be_reinstalled = is_list && self.may_be_reinstalled();
+        let mut committed = self.inner.store.commit(commit);
+        self.inner.status.notify_store_changed();
+        if is_list {
+            self.inner.status.lists.fetch_add(1, Ordering::Relaxed);
+        }
+        if may_be_reinstalled {
+            handlers.install_changed();
+        }
+        handlers.run_hooks(left_out(&committed), committed.quarantine_changes());
+        if let Some(detector) = &mut self.detector {
+            let store = &self.inner.store;
+            detector.methods().after_commit(
+                &committed.notifications,
+                store,
+                subject,
+                self.inner.shared.observer.as_ref(),
+            );
+        }
+        // Objects that a list replaced are not kept for a deferred drop, because the next decode may be a long way off.
+        let batch = if is_list {
+            Some(Batch::from(std::mem::take(&mut committed.notifications))).filter(|batch| !batch.is_empty())
+        } else {
+            self.replaced.publish(&mut committed.notifications)
+        };
+        // Deliver first, so that the state machine learns of a full handler before it continues.
+        if let Some(batch) = batch {
+            let has_deletion = batch.iter().any(|notification| matches!(notification, Notification::Deleted { .. }));
+            let deletions = handlers.count_deletions(has_deletion);
+            handlers.deliver(now, self.machine.untyped_mut(), &|channel| channel.typed().push(&batch, deletions));
+            // Frees the objects of a list if no handler holds the batch.
+            drop_each(batch.into_objects());
+        }
+        if !committed.dropped.is_empty() {
+            drop_each(std::mem::take(&mut committed.dropped).into_iter());
+        }
+        self.machine.handle(now, Input::Committed(committed.into_receipt()));
+        None
+    }
+
+    /// A CRD that is deleted and created again between two requests causes no 404, only a relist of an empty cache. A list for
+    /// catching up does not count, because the reconciles that follow could ask for the next one.
+    fn may_be_reinstalled(&self) -> bool {
+        let status = &self.inner.status;
+        self.inner.is_optional
+            && status.synced.load(Ordering::Acquire)
+            && !status.is_absent()
+            && !self.machine.untyped().is_catching_up()
+            && self.inner.store.inspect(|store| store.is_empty())
+    }
+}
+
+impl<T> Drop for Pipeline<T> {
+    fn drop(&mut self) {
+        if let Some(delayed) = self.delayed.take() {
+            drop_each(delayed.commit.into_objects());
+        }
+    }
+}

@@ -65,7 +65,7 @@ fn a_close_during_a_batch_loses_nothing_and_ends_every_thread() {
         read(&pool);
         closer.join().unwrap();
         wait_for_exit(&pool.wait_group);
-        assert_eq!(pool.state.lock().threads, 0);
+        assert_eq!(pool.state.lock().workers.len(), 0);
     });
 }
 

@@ -50,6 +50,7 @@ pub mod errors {
 
 /// Namespace sets, relists and indexes.
 pub mod informer {
+    pub use crate::event::objects_of;
     pub use crate::informer::namespaces::plumbing::{MachineExt, NamespacesExt, cluster_wide_with_fallback};
     pub use crate::informer::registry::by_type_id::ByTypeId;
     pub use crate::informer::untyped::ControlInput;

@@ -2,7 +2,7 @@
 
 use super::{Deliveries, Lent, Next, OnSynced};
 use crate::guard::{self, Quiet};
-use crate::observe::{Observer, notify_observer};
+use crate::observe::{Observed, Observer, notify_observer};
 use crate::sync::Life;
 use crate::sync::Signal;
 use informer_core::listener::Notification;
@@ -65,7 +65,7 @@ impl<T, F> FunctionLoop<T, F> {
     }
 
     fn panicked(&self, text: &str) {
-        self.deliveries.mark_panic(text, |panic| notify_observer(self.observer.as_ref(), panic));
+        self.deliveries.mark_panic(text, reporter(self.observer.as_ref()));
     }
 }
 
@@ -96,7 +96,7 @@ impl<T: Send + Sync, F: FnMut(&Notification<T>) + Send> HandlerLoop for Function
                 }
             }
             Next::Delivery(Lent::Synced) => {
-                self.deliveries.synced(self.on_synced.take(), |panic| notify_observer(self.observer.as_ref(), panic));
+                self.deliveries.synced(self.on_synced.take(), reporter(self.observer.as_ref()));
             }
         }
         Step::Delivered
@@ -105,4 +105,9 @@ impl<T: Send + Sync, F: FnMut(&Notification<T>) + Send> HandlerLoop for Function
     fn signal(&self) -> &Signal {
         self.deliveries.signal()
     }
+}
+
+/// Outside the generic code, so that the callbacks of all handlers have one type.
+fn reporter(observer: Option<&Observer>) -> impl FnOnce(&Observed<'_>) {
+    move |panic| notify_observer(observer, panic)
 }

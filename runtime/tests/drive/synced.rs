@@ -20,7 +20,13 @@ fn refuse(driver: &mut TestDriver, code: u16, body: &str) {
 
 /// Skips the backoff, and returns the target of the next request.
 fn after_backoff(driver: &mut TestDriver) -> String {
-    let (_, deadline) = driver.process(IoEvent::Tick);
+    let (_, mut deadline) = driver.process(IoEvent::Tick);
+    // The driver's checks of the wall clock may fall into the backoff.
+    while let Some(check) = deadline.filter(|deadline| deadline.why == "wall clock") {
+        assert!(check.at.since(Time::ZERO).as_secs() < 3600, "it is tried again");
+        driver.now = check.at;
+        (_, deadline) = driver.process(IoEvent::Tick);
+    }
     driver.now = deadline.expect("it is tried again").at;
     let (sent, _) = driver.process(IoEvent::Tick);
     sent[0].target()

@@ -44,7 +44,7 @@ const STREAM_WINDOW: u32 = 1024 * 1024;
 
 /// Our limit of streams per connection. Servers allow about a hundred. A higher limit would only raise the bound on
 /// unread data, `MAX_STREAMS` × `STREAM_WINDOW`.
-const MAX_STREAMS: u32 = 64;
+const MAX_STREAMS: u32 = 100;
 
 /// The maximum size of a frame and of a response head.
 const BUFFER: u32 = 64 * 1024;

@@ -54,3 +54,35 @@ fn hidden_object_is_reported_once_for_each_handler() {
     let [line] = &lines.lock().clone()[..] else { panic!("expected one warning") };
     assert!(line.starts_with("pods: handler late fell behind"), "{line}");
 }
+
+#[test]
+fn one_driver_keeps_time_for_its_factory_until_it_ends() {
+    struct Count(AtomicU32);
+    impl std::task::Wake for Count {
+        fn wake(self: Arc<Self>) {
+            self.0.fetch_add(1, Ordering::SeqCst);
+        }
+    }
+    let (factory, lines) = observed();
+    factory.informer(spec().namespace("web")).unwrap();
+    let mut keeper = TestDriver::take(&factory);
+    let (_, mut blocked) = factory.informer(spec()).unwrap().channel(HandlerOptions::named("blocked"));
+    let mut other = TestDriver::take(&factory);
+    let wakes = Arc::new(Count(AtomicU32::new(0)));
+    let keepers_guard = keeper.drive.register_waker(std::task::Waker::noop().clone());
+    let _guard = other.drive.register_waker(Arc::clone(&wakes).into());
+    keeper.list(&[]);
+    other.list(&["a"]);
+    assert!(matches!(blocked.try_next(), Next::Delivery(_)));
+    assert_ne!(other.process(IoEvent::Tick).1.unwrap().why, "wall clock");
+
+    for step in 1..=4 {
+        keeper.process_at(Time::ZERO + step * WALL_CLOCK_EVERY, IoEvent::Tick);
+    }
+    assert_eq!(lines.lock().len(), 1, "the handler of the sleeping driver is reported");
+    assert_eq!(wakes.0.load(Ordering::SeqCst), 4, "the frozen wall clock has drifted at each step");
+
+    drop(keepers_guard);
+    assert_eq!(wakes.0.load(Ordering::SeqCst), 5);
+    assert_eq!(other.process(IoEvent::Tick).1.unwrap().why, "wall clock");
+}

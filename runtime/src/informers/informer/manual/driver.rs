@@ -297,7 +297,7 @@ impl Drive for ManualDrive {
     }
 
     fn register_waker(&self, waker: Waker) -> Option<WakerGuard> {
-        Some(self.slot.shared.drivers.register(self.slot.id, waker))
+        Some(self.slot.shared.drivers.register(self.slot.id, waker, None))
     }
 
     fn is_stopped(&self) -> bool {

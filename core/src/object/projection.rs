@@ -43,6 +43,8 @@ use core::any::type_name;
 ///
 /// Writing a projection back would erase the fields that it lacks. The client therefore refuses it as the body of an update,
 /// an apply or a patch, and refuses updates through its `Api`. Pass the changed fields to `merge_patch` as JSON.
+/// **That replaces each list that it names.** To change one item, such as a container, use `strategic_merge_patch` on a
+/// built-in kind, or `json_patch`.
 ///
 /// # Without metadata
 ///

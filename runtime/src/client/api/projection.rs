@@ -54,7 +54,8 @@ impl ApiRequest {
         };
         self.invalid(format_args!(
             "{projection} is a projection, so this write could erase the fields that it lacks; use {patch} with json! of \
-             only the changed fields"
+             only the changed fields. That replaces each list that it names, so change an item of a list with a JSON patch, \
+             or with a strategic merge patch of a built-in kind"
         ))
     }
 }

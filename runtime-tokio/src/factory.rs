@@ -52,10 +52,13 @@ impl Factory {
     ///
     /// # Panics
     ///
-    /// Outside a tokio runtime, or in one built without `enable_time` or `enable_all`; nothing is started in that case.
-    /// Without `enable_io`, informers start but every request fails.
+    /// If the first call is outside a tokio runtime, or in one built without `enable_time` or `enable_all`; nothing is
+    /// started in that case. Without `enable_io`, informers start but every request fails.
     #[track_caller]
     pub fn start(&self) {
+        if self.inner.start_again() {
+            return;
+        }
         let Some(spawner) = self.inner.executor.spawner() else {
             panic!(
                 "Factory::start was called outside a tokio runtime: call it from async code, or under Runtime::enter"

@@ -21,7 +21,8 @@ fn synced_waits_for_an_informer_that_another_thread_is_about_to_start() {
         let caught_up = background!(wait!(waiting.catch_up(LONG)));
         let error = block_on(factory.synced(Duration::from_millis(100))).unwrap_err().to_string();
         assert!(error.contains("\"theirs\": not started"), "{error}");
-        factory.start();
+        let starting = factory.clone();
+        thread::spawn(move || starting.start()).join().unwrap(); // outside any runtime
         synced.join().unwrap().unwrap();
         assert!(theirs.has_synced());
         caught_up.join().unwrap().unwrap();

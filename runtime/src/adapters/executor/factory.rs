@@ -24,6 +24,17 @@ impl AsyncFactory {
         self.core.take_unstarted().into_iter().for_each(|informer| self.spawn_driver(informer));
     }
 
+    /// Like [`start`](Self::start), on the runtime of the first start. Returns false if that is still to come.
+    pub fn start_again(self: &Arc<Self>) -> bool {
+        if self.awaits_start() {
+            return false;
+        }
+        if let Some(spawner) = self.tasks.runner() {
+            self.start(&spawner);
+        }
+        true
+    }
+
     /// Spawns the driver of one informer.
     pub fn spawn_driver(self: &Arc<Self>, informer: Box<dyn Drive>) {
         self.spawn(None, || false, drive(Arc::clone(self), informer));

@@ -30,11 +30,11 @@ pub struct AsyncFactory {
     /// The async runtime.
     pub executor: &'static dyn Executor,
     pub(super) transport: Arc<dyn Transport>,
-    tasks: Launch<Spawner, Deferred>,
+    pub(super) tasks: Launch<Spawner, Deferred>,
 }
 
 /// A task that waits for the factory to start.
-struct Deferred {
+pub(super) struct Deferred {
     work: BoxFuture<'static>,
     /// Declared after `work`, so that it is dropped after it.
     wait_guard: Option<Life>,

@@ -231,6 +231,8 @@ pub enum Observed<'a> {
     /// A stop has timed out while this handler was still running.
     #[non_exhaustive]
     HandlerStuck {
+        /// The URL of the API server.
+        server: &'a str,
         /// What its informer reads.
         subject: &'a str,
         /// The handler's name.
@@ -277,6 +279,8 @@ pub enum Observed<'a> {
         controller: &'a str,
         /// The key.
         key: &'a Key,
+        /// The group and version that the cache reads.
+        api_version: &'a str,
         /// The cache, and its last failure.
         cache: &'a Lagging,
     },
@@ -462,7 +466,7 @@ impl Observed<'_> {
             Observed::IndexUnreadable { subject, error, indexes } => {
                 write!(f, "{subject}: a read found nothing, because {error}; its indexes are [{}]", indexes.join(", "))
             }
-            Observed::HandlerStuck { subject, handler } => {
+            Observed::HandlerStuck { subject, handler, .. } => {
                 write!(f, "{subject}: the stop timed out, and handler {handler} has not returned")
             }
             Observed::SlowHandler { subject, handler, age, .. } => {
@@ -478,8 +482,8 @@ impl Observed<'_> {
                 "{subject}: the saved state lacks an object whose deletion handler {handler} may not have processed, \
                  and the next run will not report it; use Informer::save or Informer::drain_and_save"
             ),
-            Observed::KeyHeld { controller, key, cache } => {
-                write!(f, "controller of {controller}: {key} is held by the cache of {cache}")
+            Observed::KeyHeld { controller, key, api_version, cache } => {
+                write!(f, "controller of {controller}: {key} is held by the cache of {api_version} {cache}")
             }
             Observed::Ignored(line) => f.write_str(line),
         }

@@ -7,11 +7,11 @@ use crate::error::ConfigError;
 use crate::guard;
 use crate::observe::Observed;
 use informer_core::__private::controller::failure_cause;
-use informer_core::Escaped;
 use informer_core::controller::Run;
 use informer_core::informer::Notice;
 use informer_core::reflector::Failure;
 use informer_core::wire::Request;
+use informer_core::{Escaped, Resource};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The target of release 0.1.0, which log filters match.
@@ -32,7 +32,9 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::RolloutChanged { .. } => {
             catching_panic(|| tracing::info!(target: TARGET, "{observed}"));
         }
-        Observed::SlowHandler { server, .. } | Observed::ObjectHidden { server, .. } => {
+        Observed::SlowHandler { server, .. }
+        | Observed::ObjectHidden { server, .. }
+        | Observed::HandlerStuck { server, .. } => {
             catching_panic(|| tracing::warn!(target: TARGET, server, "{observed}"));
         }
         Observed::SavedAhead { .. } | Observed::KeyHeld { .. } => {
@@ -66,7 +68,6 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::ChildRewritten { .. }
         | Observed::StatusRewritten { .. }
         | Observed::IndexUnreadable { .. }
-        | Observed::HandlerStuck { .. }
         | Observed::OwnerScope(_)
         | Observed::HandlerPanic { .. }
         | Observed::HandlerDisconnected { .. }
@@ -154,7 +155,7 @@ impl Span {
     }
 
     #[allow(clippy::wildcard_enum_match_arm)] // future notices are traced with `Debug`
-    pub(crate) fn notice(&self, notice: &Notice, server: &str) {
+    pub(crate) fn notice(&self, notice: &Notice, server: &str, resource: &Resource) {
         catching_panic(|| {
             self.0.in_scope(|| match notice {
                 Notice::Phase(phase) => tracing::debug!(target: TARGET, %phase, "phase"),
@@ -165,10 +166,12 @@ impl Span {
                 Notice::Failure(failure @ Failure { code, reason, message, repeats, retry_in, .. }) => {
                     let [reason, message] = [reason, message].map(|text| Escaped(text).to_string());
                     let advice = failure.advice().map(|text| tracing::field::display(Escaped(&text).to_string()));
+                    let version = &*resource.version;
                     // A filter at the level `warn` disables the span that names the resource.
                     let resource = failure.subject.as_str();
                     tracing::warn!(
-                        target: TARGET, code, reason, message, repeats, ?retry_in, advice, server, resource, "failure"
+                        target: TARGET, code, reason, message, repeats, ?retry_in, advice, server, resource, version,
+                        "failure"
                     );
                 }
                 other => tracing::info!(target: TARGET, notice = ?other),

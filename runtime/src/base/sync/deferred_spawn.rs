@@ -82,6 +82,15 @@ impl<R: Clone, W> Launch<R, W> {
         drop(over); // outside the lock
     }
 
+    /// The executor, between the start and a stop.
+    #[cfg(feature = "async")]
+    pub(crate) fn runner(&self) -> Option<R> {
+        match &*self.0.lock() {
+            State::Running(runner) => Some(runner.clone()),
+            State::Waiting(_) | State::Stopped => None,
+        }
+    }
+
     /// True before the start, unless there was a stop.
     pub fn is_waiting(&self) -> bool {
         matches!(*self.0.lock(), State::Waiting(_))

@@ -408,7 +408,7 @@ impl FactoryCore {
 
     /// Warns about each handler that has not returned. Call it when a stop has timed out.
     pub(crate) fn report_stuck_handlers(&self) {
-        self.shared.handlers.report_stuck(|stuck| self.observe(stuck));
+        self.shared.handlers.report_stuck(&self.shared.server, |stuck| self.observe(stuck));
     }
 
     /// While `may_run` returns false, no reconcile starts and running ones count as cancelled. Sources keep enqueuing. Notify

@@ -25,13 +25,13 @@ impl RunningHandlers {
     }
 
     /// Reports each handler that is closed, and has not ended.
-    pub(crate) fn report_stuck(&self, observe: impl Fn(&Observed<'_>)) {
+    pub(crate) fn report_stuck(&self, server: &str, observe: impl Fn(&Observed<'_>)) {
         // The observer is user code, so it must not run under the lock.
         let entries = self.0.lock().clone();
         for entry in entries {
             let Some(handler) = entry.handler.upgrade() else { continue };
             if handler.closed.load(Ordering::Acquire) && !handler.finished.load(Ordering::Acquire) {
-                observe(&Observed::HandlerStuck { subject: &entry.subject, handler: &handler.name });
+                observe(&Observed::HandlerStuck { server, subject: &entry.subject, handler: &handler.name });
             }
         }
     }

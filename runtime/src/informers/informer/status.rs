@@ -171,6 +171,11 @@ impl Status {
         !self.synced.load(Ordering::Acquire) && self.is_refused()
     }
 
+    /// True if it has never listed because of a 401.
+    pub(crate) fn was_never_authenticated(&self) -> bool {
+        !self.synced.load(Ordering::Acquire) && self.failure.lock().as_ref().is_some_and(|failure| failure.code == 401)
+    }
+
     /// True if the cache may hold objects from before the last of this many rollbacks, and is going to list again.
     pub(crate) fn awaits_relist(&self, rollbacks: u64) -> bool {
         self.freshness.relisted.load(Ordering::SeqCst) < rollbacks

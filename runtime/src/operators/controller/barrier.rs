@@ -1,5 +1,6 @@
 //! [`Barrier`]: holds a managed factory's controllers until the caches contain every write from before a Lease was acquired.
 
+use super::running::ControllerCore;
 use super::startup::GATE_PATIENCE;
 use crate::error::Lagging;
 use crate::factory::FactoryCore;
@@ -34,7 +35,7 @@ impl SyncLimits {
     }
 }
 
-fn is_source(cache: &Arc<dyn AnyCache>, controllers: &[Arc<super::running::ControllerCore>]) -> bool {
+fn is_source(cache: &Arc<dyn AnyCache>, controllers: &[Arc<ControllerCore>]) -> bool {
     let mut sources = Vec::new();
     for controller in controllers {
         controller.add_source_caches(&mut sources);
@@ -69,10 +70,17 @@ impl Barrier {
         let waited = factory.clock().now().since(self.since);
         // A starting server briefly refuses requests too.
         if waited >= skip_after(limits.timeout) {
+            let is_plan = factory.plan.get().is_some();
+            let server = factory.config().server.to_string();
             let may_skip = |cache: &Arc<dyn AnyCache>| {
-                limits.holds_controllers || (cache.status().is_unserved() && !is_source(cache, &controllers))
+                let status = cache.status();
+                let is_refused = status.synced.load(Ordering::Acquire) && status.is_refused();
+                let is_unrelated = || status.is_unserved() && !is_source(cache, &controllers);
+                // Neither a restart nor another replica brings back a cluster that is down.
+                let is_remote = *cache.shared().server != *server && !is_plan;
+                is_remote || (is_refused && (limits.holds_controllers || is_unrelated()))
             };
-            caches.retain(|cache| !(may_skip(cache) && self.skip_if_refused(cache, factory)));
+            caches.retain(|cache| !(may_skip(cache) && self.skip_if_behind(cache, factory)));
         }
         let behind: Vec<_> = caches.iter().filter_map(|cache| self.lag(cache, factory, limits.timeout)).collect();
         if behind.is_empty() {
@@ -87,16 +95,14 @@ impl Barrier {
         Ok(())
     }
 
-    /// Skips a cache that has synced, but has since lost its CRD or permission. Returns true if it is skipped.
-    fn skip_if_refused(&self, cache: &Arc<dyn AnyCache>, factory: &FactoryCore) -> bool {
+    /// Goes on without a cache that has not caught up. Returns true if it is skipped.
+    fn skip_if_behind(&self, cache: &Arc<dyn AnyCache>, factory: &FactoryCore) -> bool {
         let status = cache.status();
-        if !status.synced.load(Ordering::Acquire) || !status.is_refused() {
-            return false;
-        }
         let Some(lag) = cache.poll_catch_up(self.round) else { return false };
         if !status.freshness.is_skipped() {
             factory.observe(&Observed::Ignored(&format!(
-                "the controllers that use this cache wait, and the others run: {lag}"
+                "the controllers that use this cache wait, and the others run: {lag} (server {})",
+                cache.shared().server
             )));
             cache.fail_early_readers();
         }

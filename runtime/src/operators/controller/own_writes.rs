@@ -22,6 +22,12 @@ pub(super) struct ExpectedWrite {
     round: Option<Round>,
 }
 
+/// A cache that lacks a write.
+pub(super) struct LaggingCache {
+    pub(super) api_version: String,
+    pub(super) lag: Lagging,
+}
+
 impl ExpectedWrite {
     /// Describes how a write will show in `cache`. Returns `None` if it cannot affect that cache.
     pub(super) fn new(
@@ -84,13 +90,17 @@ impl ExpectedWrite {
             || self.round.is_some_and(|round| cache.has_caught_up_in(namespace, round))
             || !cache.covers(namespace)
             || cache.status().cannot_sync()
+            || cache.status().was_never_authenticated()
             || (!self.is_source && cache.status().is_unserved())
             || cache.status().ending() == Some(Ending::Requested)
     }
 
     /// Describes the cache, if it lacks the write.
-    pub(super) fn lagging_cache(&self) -> Option<Lagging> {
-        self.cache.upgrade().filter(|cache| !self.is_in(cache)).map(|cache| cache.status().describe_lag())
+    pub(super) fn lagging_cache(&self) -> Option<LaggingCache> {
+        self.cache.upgrade().filter(|cache| !self.is_in(cache)).map(|cache| LaggingCache {
+            api_version: cache.scope().resource.api_version().to_string(),
+            lag: cache.status().describe_lag(),
+        })
     }
 
     pub(super) fn catch_up(&mut self) {

@@ -2,7 +2,7 @@
 
 use super::caches::SourceCaches;
 use super::failures::Failures;
-use super::own_writes::ExpectedWrite;
+use super::own_writes::{ExpectedWrite, LaggingCache};
 use super::relists::Relists;
 use super::rollout::Connect;
 use super::shared::ControllerScope;
@@ -10,7 +10,6 @@ use super::startup::{Ended, Gate, GateCheck};
 use super::trigger::{ADDED, EXTERNAL, PRIMARY, TIMER};
 use crate::api::plan_log::PlanLog;
 use crate::clock::Clock;
-use crate::error::Lagging;
 use crate::factory::Stoppable;
 use crate::factory::halted::{Expectation, HaltedControllers};
 use crate::factory::registry::InformerRegistry;
@@ -145,7 +144,7 @@ pub(super) struct PlanProgress {
 enum Report {
     Undecodable(BadItem),
     WritesTimedOut(Key),
-    HeldBy { cache: Lagging, key: Key },
+    HeldBy { cache: LaggingCache, key: Key },
     Unwatched { source: String, key: Key },
 }
 
@@ -417,7 +416,12 @@ impl ControllerCore {
                 Report::Unwatched { source, key } => {
                     Observed::NamespaceNotWatched { controller: &self.name, source, namespace: key.namespace() }
                 }
-                Report::HeldBy { cache, key } => Observed::KeyHeld { controller: &self.name, key, cache },
+                Report::HeldBy { cache, key } => Observed::KeyHeld {
+                    controller: &self.name,
+                    key,
+                    api_version: &cache.api_version,
+                    cache: &cache.lag,
+                },
                 Report::WritesTimedOut(key) => Observed::OwnWritesTimedOut { controller: &self.name, key },
             });
         }

@@ -1,7 +1,7 @@
 //! Sources, API versions and parents that go away while a controller runs.
 
 use super::super::adapter::itself;
-use super::super::support::{fast_retries, warnings_with};
+use super::super::support::{factory, fast_retries, serve, warnings_with};
 use super::*;
 use informer_runtime::testing::AnyFactory;
 
@@ -120,5 +120,58 @@ fn parent_that_leaves_the_filter_with_our_finalizer_is_named_in_a_warning() {
         );
         until(|| warnings().len() == 2);
         assert!(warnings()[1].contains("ns/a has left") && warnings()[1].contains("Controller::only"));
+    });
+}
+
+#[test]
+fn member_cluster_that_is_down_fails_only_its_readers_when_a_manager_starts_to_lead() {
+    with_cluster(|cluster| {
+        let served = serve();
+        let member = factory(&served);
+        let maps = member.informer_with(fast_retries());
+        member.start();
+        until(|| maps.has_synced());
+        served.with(|server, _| server.inject(Fault::fail(503).always()));
+
+        cluster.site("reads", "10.0.0.1");
+        cluster.site("does-not", "10.0.0.2");
+        let manager =
+            Manager::new(cluster.factory.client().clone(), ManagerOptions::new().handle_signals(false)).unwrap();
+        let lister = maps.lister();
+        let controller = Controller::new(manager.factory().informer::<Site>()).start(move |key, _| {
+            if key.name() == "reads" {
+                _ = lister.get(&key);
+            }
+            reconcile!(Ok(Outcome::done()))
+        });
+        controller.watches(&maps, itself()).unwrap();
+        let handle = manager.handle();
+        let run = background!(wait!(manager.run()));
+        until(|| controller.counts().failures > 1 && controller.counts().done == 1);
+
+        served.with(|server, _| server.clear_faults());
+        until(|| controller.counts().done >= 2);
+        handle.stop();
+        run.join().unwrap().unwrap();
+    });
+}
+
+#[test]
+fn added_source_that_was_never_authenticated_holds_no_key() {
+    with_cluster(|cluster| {
+        cluster.inject(Fault::fail(401).method("GET").resource("configmaps").always());
+        let maps = cluster.factory.informer::<ConfigMap>();
+        let running = cluster.sites().read_own_writes(HOUR).start(|_, cx| {
+            reconcile!({
+                wait!(cx.client().api::<ConfigMap>().create("ns", &json!({"metadata": {"generateName": "child-"}})))?;
+                Ok(Outcome::done())
+            })
+        });
+        running.watches(&maps, itself()).unwrap();
+        cluster.factory.start();
+        for runs in 1..=2 {
+            running.enqueue(Key::new("ns", "a"));
+            until(|| running.counts().done == runs);
+        }
     });
 }

@@ -324,7 +324,7 @@ macro_rules! async_informer {
             /// Adds a handler, before or after the start. It receives every cached object and then the changes, one at a
             /// time and in order. If it falls behind, its pending changes are coalesced: see [`Overflow`](crate::Overflow).
             ///
-            /// The handler runs on the runtime's blocking pool, so it may block. That delays nothing else until the pool
+            /// The handler runs on a pool of threads, so it may block. That delays nothing else until the pool
             /// (about 500 threads by default) is exhausted. A panic is counted and the notification is skipped.
             ///
             /// If the informer has stopped, the handler is never called and the registration

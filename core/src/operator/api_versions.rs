@@ -4,6 +4,7 @@
 //! names, every apply of that object fails with 500 (kubernetes/kubernetes#111937).
 
 use super::json::{managed_fields, union};
+use crate::operator::view::{FieldsEntry, metadata, type_of};
 use alloc::vec::Vec;
 use serde_json::{Value, json};
 
@@ -11,15 +12,15 @@ use serde_json::{Value, json};
 const IDENTITY: [&str; 4] = ["manager", "operation", "apiVersion", "subresource"];
 
 /// The merge patch that gives the outdated entries the API version of `live`, which is from the server. `None` if there are none.
-pub(super) fn migration_patch(live: &Value, is_outdated: impl Fn(&Value) -> bool) -> Option<Value> {
-    let needs_move = |entry: &Value| entry["apiVersion"] != live["apiVersion"] && is_outdated(entry);
-    if !managed_fields(live).iter().any(needs_move) {
+pub(super) fn migration_patch(live: &Value, is_outdated: impl Fn(FieldsEntry<'_>) -> bool) -> Option<Value> {
+    let needs_move = |entry: FieldsEntry<'_>| entry.api_version() != type_of(live).api_version() && is_outdated(entry);
+    if !metadata(live).managed_fields().any(needs_move) {
         return None;
     }
     let mut entries = Vec::<Value>::new();
     for entry in managed_fields(live) {
         let mut entry = entry.clone();
-        if needs_move(&entry) {
+        if needs_move(FieldsEntry(&entry)) {
             entry["apiVersion"] = live["apiVersion"].clone();
         }
         match entries.iter_mut().find(|earlier| IDENTITY.iter().all(|name| earlier[name] == entry[name])) {
@@ -27,9 +28,9 @@ pub(super) fn migration_patch(live: &Value, is_outdated: impl Fn(&Value) -> bool
             None => entries.push(entry),
         }
     }
-    let metadata = &live["metadata"];
+    let metadata = metadata(live);
     Some(json!({"metadata": {
-        "uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"], "managedFields": entries,
+        "uid": metadata.uid(), "resourceVersion": metadata.resource_version(), "managedFields": entries,
     }}))
 }
 
@@ -50,9 +51,9 @@ mod tests {
             json!({"apiVersion": "g/v2", "metadata": {"uid": "u", "resourceVersion": "7", "managedFields": entries}});
         let migrated = [entry("ours", "g/v2", json!({"f:a": {}, "f:b": {}})), theirs];
         assert_eq!(
-            migration_patch(&live, |entry| entry["manager"] == "ours"),
+            migration_patch(&live, |entry| entry.is_of("ours")),
             Some(json!({"metadata": {"uid": "u", "resourceVersion": "7", "managedFields": migrated}}))
         );
-        assert_eq!(migration_patch(&live, |entry| entry["apiVersion"] == "g/v2"), None);
+        assert_eq!(migration_patch(&live, |entry| entry.api_version() == Some("g/v2")), None);
     }
 }

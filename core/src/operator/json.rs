@@ -119,6 +119,11 @@ pub(super) fn remove(value: &mut Value, name: &str) -> Option<Value> {
     value.as_object_mut()?.remove(name)
 }
 
+/// Escapes the name of a member for a JSON pointer.
+pub(super) fn pointer_segment(name: &str) -> String {
+    name.replace('~', "~0").replace('/', "~1")
+}
+
 pub(crate) fn managed_fields(object: &Value) -> &[Value] {
     items(&object["metadata"]["managedFields"])
 }

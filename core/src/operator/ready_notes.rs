@@ -3,8 +3,9 @@
 //!
 //! They are a condition, because a status outlasts the `kubectl replace` that removes an annotation.
 
-use super::json::{items, text};
+use super::view;
 use crate::object::Condition;
+use crate::operator::view::{ConditionView, conditions};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
@@ -35,18 +36,18 @@ pub(crate) struct ReadyNotes {
 impl ReadyNotes {
     /// Reads the notes beside the condition `ready_type`. Those of an unknown format are empty.
     pub(crate) fn read(parent: &Value, ready_type: &str) -> Self {
-        let notes = condition(parent, &ReadyNotes::condition_type(ready_type));
+        let notes = view::condition(parent, &ReadyNotes::condition_type(ready_type));
         let mut read = ReadyNotes::parse(notes);
         // An earlier release changes `Ready`, and leaves the notes.
-        read.is_waiting &= notes["reason"] == condition(parent, ready_type)["reason"];
+        read.is_waiting &= notes.0["reason"] == condition(parent, ready_type)["reason"];
         read
     }
 
     /// True if any condition of `parent` records the loss of the child that has this note.
     pub(crate) fn records_loss(parent: &Value, note: &str) -> bool {
-        items(&parent["status"]["conditions"]).iter().any(|condition| {
+        conditions(parent).iter().any(|condition| {
             // Release 2aa2b9c has stored only the command that allows a new child.
-            let has_command = || text(&condition["message"]).contains(&format!(" {note}{LOST_ENDING}"));
+            let has_command = || condition.message().contains(&format!(" {note}{LOST_ENDING}"));
             ReadyNotes::parse(condition).lost.contains(note) || has_command()
         })
     }
@@ -67,8 +68,8 @@ impl ReadyNotes {
         format!("{ready_type}Notes")
     }
 
-    fn parse(condition: &Value) -> Self {
-        let mut words = text(&condition["message"]).split(' ');
+    fn parse(condition: ConditionView<'_>) -> Self {
+        let mut words = condition.message().split(' ');
         if words.next() != Some(FORMAT) {
             return ReadyNotes::default();
         }
@@ -81,7 +82,7 @@ impl ReadyNotes {
 
 /// The condition of this type, or null.
 pub(crate) fn condition<'a>(object: &'a Value, type_: &str) -> &'a Value {
-    items(&object["status"]["conditions"]).iter().find(|condition| condition["type"] == type_).unwrap_or(&Value::Null)
+    view::condition(object, type_).0
 }
 
 #[cfg(test)]

@@ -3,8 +3,9 @@
 //! A write that changes or removes one of our fields also takes it out of our manager's set. The set says nothing about
 //! the order of a keyed list, or about an empty one.
 
-use super::fieldset::{ListKeys, is_apply_of, pair};
-use crate::operator::json::{field, is_empty, is_leaf, items, managed_fields, members, text, union};
+use super::fieldset::{ListKeys, pair};
+use crate::operator::json::{field, is_empty, is_leaf, items, managed_fields, members};
+use crate::operator::view::{FieldsEntry, metadata, type_of};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -51,8 +52,7 @@ impl Coverage {
 }
 
 pub(super) fn is_built_in(object: &Value) -> bool {
-    let (group, _) = text(&object["apiVersion"]).split_once('/').unwrap_or_default();
-    is_built_in_group(group)
+    is_built_in_group(type_of(object).group())
 }
 
 pub(crate) fn is_built_in_group(group: &str) -> bool {
@@ -60,16 +60,15 @@ pub(crate) fn is_built_in_group(group: &str) -> bool {
 }
 
 pub(super) fn coverage(body: &Value, live: &Value, manager: &str) -> Coverage {
-    let entries = managed_fields(live);
-    let Some(ours) = entries.iter().find(|entry| is_apply_of(entry, manager)) else {
+    let Some(ours) = metadata(live).apply_of(manager) else {
         // Labels and annotations do not change the generation, which decides doubtful cases.
         let matches =
             |part: &str| members(&body["metadata"][part]).all(|(name, value)| live["metadata"][part][name] == *value);
-        let may_match = entries.is_empty() && matches("labels") && matches("annotations");
+        let may_match = managed_fields(live).is_empty() && matches("labels") && matches("annotations");
         return if may_match { Coverage::Doubtful } else { Coverage::LOST };
     };
-    let others = union(entries.iter().filter(|entry| !is_apply_of(entry, manager) && entry["subresource"] != "status"));
-    let root = Node { ours: &ours["fieldsV1"], others: &others, live, omits_empty_values: is_built_in(body) };
+    let others = metadata(live).fields_owned_by(|entry| !entry.is_apply_of(manager) && !entry.is_for_status());
+    let root = Node { ours: ours.fields(), others: &others, live, omits_empty_values: is_built_in(body) };
     let metadata = root.field("metadata").check_members(&body["metadata"], &["name", "namespace"]);
     metadata.below(|| "f:metadata".into()).max(root.check_members(body, &["apiVersion", "kind", "metadata"]))
 }
@@ -79,9 +78,10 @@ pub(crate) fn count_owned_fields(live: &Value, manager: &str) -> u64 {
     fn count(set: &Value) -> u64 {
         members(set).map(|(_, below)| 1 + count(below)).sum()
     }
-    let is_autoscaler =
-        |entry: &Value| entry["subresource"] == "scale" && !text(&entry["manager"]).starts_with("kubectl");
-    count(&union(managed_fields(live).iter().filter(|entry| is_apply_of(entry, manager) || is_autoscaler(entry))))
+    let is_autoscaler = |entry: FieldsEntry<'_>| {
+        entry.subresource() == "scale" && !entry.manager().unwrap_or_default().starts_with("kubectl")
+    };
+    count(&metadata(live).fields_owned_by(|entry| entry.is_apply_of(manager) || is_autoscaler(entry)))
 }
 
 /// One path in our set, in the other managers' sets and in the cached object. Each is null where it lacks the path.

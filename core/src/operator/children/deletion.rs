@@ -7,8 +7,8 @@ use super::leftover::Prunable;
 use super::parent::ConfirmedParent;
 use super::refusal::Refusal;
 use super::repair::ImmutableChange;
-use crate::operator::json::text;
 use crate::operator::rollout::StuckPod;
+use crate::operator::view::metadata;
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;
@@ -61,12 +61,8 @@ impl Deletion {
                 (dependents, format!("the desired object has changed the immutable {change}{orphans}"))
             }
         };
-        let metadata = &live["metadata"];
-        Deletion {
-            uid: text(&metadata["uid"]).into(),
-            version: text(&metadata["resourceVersion"]).into(),
-            dependents,
-            reason,
-        }
+        let uid = metadata(live).uid().unwrap_or_default().into();
+        let version = metadata(live).resource_version().unwrap_or_default().into();
+        Deletion { uid, version, dependents, reason }
     }
 }

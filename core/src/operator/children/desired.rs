@@ -10,6 +10,7 @@ use super::parent::Parent;
 use super::release::Released;
 use crate::object::{Key, Resource};
 use crate::operator::json::{hash, items, members, normalize, normalize_numbers, remove, text};
+use crate::operator::view::{MetadataView, WorkloadView, metadata, type_of};
 use crate::selector::LabelSelector;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -92,7 +93,7 @@ impl Desired {
         let options = check_options(child.options, &body)?;
         normalize_child(&mut body, &options);
         let resource = resource(&body, kinds)?;
-        let key = key(&body["metadata"], resource, parent.key.namespace())?;
+        let key = key(metadata(&body), resource, parent.key.namespace())?;
         remove(&mut body, "status");
         let marks = parent.marks.copies_in(&body);
         remove_copied_notes(&mut body);
@@ -205,8 +206,7 @@ impl Desired {
 
     /// True for a StatefulSet whose claims the reconciler allows the library to delete, by recreating it.
     pub(crate) fn has_disposable_claims(&self) -> bool {
-        self.recreation() == Some(Dependents::Delete)
-            && self.initial()["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete"
+        self.recreation() == Some(Dependents::Delete) && WorkloadView(self.initial()).claims_when_deleted() == "Delete"
     }
 
     /// How to delete the child for a change of an immutable field; `None` if it may not be deleted.
@@ -222,16 +222,15 @@ impl Desired {
         self.options.keep_nulls && has_null_member(&self.body)
     }
 
-    pub(super) fn marker(&self) -> &Value {
-        &self.body["metadata"]["annotations"][ANNOTATION]
+    pub(super) fn marker(&self) -> Option<&str> {
+        metadata(&self.body).annotation(ANNOTATION)
     }
 
     /// The merge patch of labels that brings a stored object back into its informer; null if it is there.
     pub(super) fn selector_labels(&self, live: &Value) -> Value {
-        let is_unmatched =
-            |selector: &&LabelSelector| !selector.matches_labels(|name| live["metadata"]["labels"][name].as_str());
+        let is_unmatched = |selector: &&LabelSelector| !selector.matches_labels(|name| metadata(live).label(name));
         self.selector.as_ref().filter(is_unmatched).map_or(Value::Null, |selector| {
-            selector.requirements().map(|one| (one.key(), self.body["metadata"]["labels"][one.key()].clone())).collect()
+            selector.requirements().map(|one| (one.key(), metadata(&self.body).labels()[one.key()].clone())).collect()
         })
     }
 
@@ -241,12 +240,12 @@ impl Desired {
 }
 
 pub(super) fn is_secret(body: &Value) -> bool {
-    body["kind"] == "Secret" && body["apiVersion"] == "v1"
+    type_of(body).is("v1", "Secret")
 }
 
 /// The control plane writes the rules of such a ClusterRole.
 fn is_aggregated(body: &Value) -> bool {
-    body["kind"] == "ClusterRole" && is_built_in(body) && body["aggregationRule"].is_object()
+    type_of(body).kind() == "ClusterRole" && is_built_in(body) && body["aggregationRule"].is_object()
 }
 
 fn check_options(mut options: Options, body: &Value) -> Result<Options, String> {
@@ -254,7 +253,7 @@ fn check_options(mut options: Options, body: &Value) -> Result<Options, String> 
         let other = if options.keep { "keep" } else { "outlive_parent" };
         return Err(format!("{other} and recreate exclude each other, because recreating deletes the contents"));
     }
-    if options.run_once && (body["kind"] != "Job" || body["apiVersion"] != "batch/v1") {
+    if options.run_once && !type_of(body).is("batch/v1", "Job") {
         return Err("run_once is only for a Job of batch/v1".into());
     }
     options.create_only |= options.run_once && options.recreate.is_none();
@@ -318,8 +317,8 @@ pub(super) fn resource<'a>(
     body: &Value,
     mut kinds: impl Iterator<Item = &'a Resource>,
 ) -> Result<&'a Resource, String> {
-    let api_version = text(&body["apiVersion"]);
-    let kind = text(&body["kind"]);
+    let api_version = type_of(body).api_version().unwrap_or_default();
+    let kind = type_of(body).kind();
     kinds.find(|resource| !kind.is_empty() && resource.kind == kind && resource.is_api_version(api_version)).ok_or_else(
         || {
             format!(
@@ -342,13 +341,10 @@ pub(super) fn remove_copied_notes(body: &mut Value) {
     }
 }
 
-pub(super) fn key(metadata: &Value, resource: &Resource, own: &str) -> Result<Key, String> {
-    let name = text(&metadata["name"]);
-    let namespace = if resource.namespaced {
-        metadata["namespace"].as_str().filter(|name| !name.is_empty()).unwrap_or(own)
-    } else {
-        ""
-    };
+pub(super) fn key(metadata: MetadataView<'_>, resource: &Resource, own: &str) -> Result<Key, String> {
+    let name = metadata.name();
+    let namespace =
+        if resource.namespaced { metadata.namespace().filter(|name| !name.is_empty()).unwrap_or(own) } else { "" };
     if name.is_empty() || name.contains('/') {
         Err(format!("a {} needs a metadata.name without '/'; generateName is not supported", resource.kind))
     } else if !own.is_empty() && namespace != own {
@@ -375,10 +371,11 @@ fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent, options: 
         Some(_) => return Err(format!("metadata.annotations of {key} is not an object")),
         None => {}
     }
-    if controller(metadata).is_some_and(|owner| owner["uid"] != parent.reference.uid) {
+    let stated = MetadataView(metadata);
+    if stated.controller().is_some_and(|owner| !owner.has_uid(&parent.reference.uid)) {
         return Err(format!("{key} names another controlling owner; remove it from metadata.ownerReferences"));
     }
-    let owners = if options.outlive_parent { owners_without(parent, metadata) } else { owners_with(parent, metadata) };
+    let owners = if options.outlive_parent { owners_without(parent, stated) } else { owners_with(parent, stated) };
     remove(metadata, "ownerReferences");
     if !items(&owners).is_empty() {
         metadata["ownerReferences"] = owners;
@@ -386,19 +383,15 @@ fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent, options: 
     Ok(())
 }
 
-pub(super) fn controller(metadata: &Value) -> Option<&Value> {
-    items(&metadata["ownerReferences"]).iter().find(|owner| owner["controller"] == true)
+fn other_owners<'a>(parent: &'a Parent, metadata: MetadataView<'a>) -> impl Iterator<Item = Value> + 'a {
+    metadata.owners().filter(|owner| !owner.has_uid(&parent.reference.uid)).map(|owner| owner.0.clone())
 }
 
-fn other_owners<'a>(parent: &'a Parent, metadata: &'a Value) -> impl Iterator<Item = Value> + 'a {
-    items(&metadata["ownerReferences"]).iter().filter(|owner| owner["uid"] != parent.reference.uid).cloned()
-}
-
-pub(super) fn owners_with(parent: &Parent, metadata: &Value) -> Value {
+pub(super) fn owners_with(parent: &Parent, metadata: MetadataView<'_>) -> Value {
     other_owners(parent, metadata).chain([json!(parent.reference)]).collect()
 }
 
-pub(super) fn owners_without(parent: &Parent, metadata: &Value) -> Value {
+pub(super) fn owners_without(parent: &Parent, metadata: MetadataView<'_>) -> Value {
     other_owners(parent, metadata).collect()
 }
 

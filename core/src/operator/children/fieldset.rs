@@ -3,16 +3,12 @@
 //! A set is a tree of *steps*: `f:name` for a member, `k:{…}` for an item of a keyed list, and `v:…` for an item of a list of
 //! scalars. A path is in the set if its node is `{}` or has the step `.`.
 
-use crate::operator::json::{hash, is_leaf, members, remove, text};
+use crate::operator::json::{hash, is_leaf, members, remove};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::{Map, Value};
-
-pub(super) fn is_apply_of(entry: &Value, manager: &str) -> bool {
-    entry["manager"] == manager && entry["operation"] == "Apply" && text(&entry["subresource"]).is_empty()
-}
 
 /// The items that a set has of one list.
 pub(super) struct ListKeys<'a> {

@@ -2,11 +2,12 @@
 
 use super::coverage::{Coverage, coverage};
 use super::desired::Desired;
-use super::fieldset::{describe, is_apply_of};
+use super::fieldset::describe;
 use super::marker::{ANNOTATION, LEASE_ANNOTATION, Marker};
 use super::parent::Parent;
 use crate::object::Key;
-use crate::operator::json::{is_leaf, managed_fields, text};
+use crate::operator::json::{field, is_leaf};
+use crate::operator::view::{FieldsEntry, metadata};
 use crate::time::{Duration, Time};
 use alloc::format;
 use alloc::string::String;
@@ -62,9 +63,9 @@ impl Desired {
     /// marker, but then owns it.
     pub(super) fn is_overwritten(&self, parent: &Parent, live: &Value) -> bool {
         let owns_marker =
-            |entry: &Value| entry["fieldsV1"]["f:metadata"]["f:annotations"][format!("f:{ANNOTATION}")].is_object();
+            |entry: FieldsEntry<'_>| field(&entry.metadata_fields()["f:annotations"], ANNOTATION).is_object();
         Marker::of(live).is_some_and(|marker| parent.wrote(&marker) && marker.hash != self.hash())
-            && managed_fields(live).iter().any(|entry| is_apply_of(entry, &parent.manager) && owns_marker(entry))
+            && metadata(live).managed_fields().any(|entry| entry.is_apply_of(&parent.manager) && owns_marker(entry))
     }
 
     /// Describes how `live`, which is null if it was deleted, has come to differ from this unchanged child.
@@ -73,7 +74,7 @@ impl Desired {
             return Rival { client: Client::Unknown, action: "deletes it".into() };
         }
         if self.is_overwritten(parent, live) {
-            let lease = text(&live["metadata"]["annotations"][LEASE_ANNOTATION]).strip_prefix("1 ");
+            let lease = metadata(live).annotation(LEASE_ANNOTATION).and_then(|record| record.strip_prefix("1 "));
             return Rival { client: Client::Installation(lease.map(String::from)), action: "changes it".into() };
         }
         let path = match (coverage(&self.body, live, &parent.manager), self.changed_secret_key(live)) {
@@ -81,27 +82,24 @@ impl Desired {
             (_, Some(key)) if !self.options.create_only => ["f:data".into(), format!("f:{key}")].into(),
             _ => Vec::new(),
         };
-        let entries = managed_fields(live).iter();
-        Rival::at(
-            &path,
-            entries.filter(|entry| !is_apply_of(entry, &parent.manager) && entry["subresource"] != "status"),
-        )
+        let entries = metadata(live).managed_fields();
+        Rival::at(&path, entries.filter(|entry| !entry.is_apply_of(&parent.manager) && !entry.is_for_status()))
     }
 }
 
 impl Rival {
     /// The latest of the `managedFields` entries `others` that owns `path`, whose steps are those of `fieldsV1`.
-    pub(in crate::operator) fn at<'a>(path: &[String], others: impl Iterator<Item = &'a Value>) -> Rival {
-        let owns_field = |entry: &&Value| {
-            let node = path.iter().fold(&entry["fieldsV1"], |set, step| if is_leaf(set) { set } else { &set[step] });
+    pub(in crate::operator) fn at<'a>(path: &[String], others: impl Iterator<Item = FieldsEntry<'a>>) -> Rival {
+        let owns_field = |entry: &FieldsEntry<'_>| {
+            let node = path.iter().fold(entry.fields(), |set, step| if is_leaf(set) { set } else { &set[step] });
             !node.is_null()
         };
         // A client that removes a field leaves no entry for it.
-        let writer = others.filter(owns_field).max_by_key(|entry| text(&entry["time"]));
+        let writer = others.filter(owns_field).max_by_key(|entry| entry.time().text().unwrap_or_default());
         let field = if path.is_empty() { "it".into() } else { describe(path.iter().map(String::as_str)) };
         match writer {
             Some(entry) => Rival {
-                client: Client::FieldManager(text(&entry["manager"]).into()),
+                client: Client::FieldManager(entry.manager().unwrap_or_default().into()),
                 action: format!("changes {field}"),
             },
             None => Rival { client: Client::Unknown, action: format!("changes or removes {field}") },

@@ -6,6 +6,7 @@
 use super::marker::{ANNOTATION, Marker, PARENT_ANNOTATION};
 use super::parent::Parent;
 use crate::object::{Key, Meta, Resource};
+use crate::operator::view::metadata;
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;
@@ -28,7 +29,7 @@ impl FormerParent {
 
     /// Reads the annotation of `child`. `None` unless it describes the parent with this `uid`.
     pub(super) fn of(child: &Value, uid: &str) -> Option<Self> {
-        let record = child["metadata"]["annotations"][PARENT_ANNOTATION].as_str()?;
+        let record = metadata(child).annotation(PARENT_ANNOTATION)?;
         let mut parts = described(record, uid)?.splitn(4, ' ');
         let api_version = parts.next()?;
         let kind = parts.next()?;
@@ -39,7 +40,7 @@ impl FormerParent {
             return None;
         }
         let is_namespaced = !key.namespace().is_empty();
-        let namespace = if is_namespaced { child["metadata"]["namespace"].as_str()? } else { "" };
+        let namespace = if is_namespaced { metadata(child).namespace()? } else { "" };
         let resource = Resource::dynamic(group, version, plural, kind, is_namespaced);
         Some(FormerParent { resource, key: Key::new(namespace, key.name()) })
     }
@@ -53,9 +54,9 @@ pub fn unlocated_parent(child: &impl Meta) -> Option<&str> {
 
 /// The name of the parent of `child`, whether or not it has an owner reference.
 pub(crate) fn parent_name(child: &Value) -> Option<&str> {
-    match super::desired::controller(&child["metadata"]) {
-        Some(owner) => owner["name"].as_str(),
-        None => child["metadata"]["annotations"][PARENT_ANNOTATION].as_str()?.rsplit([' ', '/']).next(),
+    match metadata(child).controller() {
+        Some(owner) => owner.name(),
+        None => metadata(child).annotation(PARENT_ANNOTATION)?.rsplit([' ', '/']).next(),
     }
 }
 

@@ -1,11 +1,12 @@
 //! [`Leftover`]: what to do with an object that a parent controls, and that the reconciler has not applied.
 
-use super::desired::{controller, owners_with};
+use super::desired::owners_with;
 use super::marker::{ANNOTATION, Marker};
 use super::parent::Parent;
 use super::step::{Stored, guarded};
 use crate::object::Meta;
 use crate::operator::json::{field, managed_fields};
+use crate::operator::view::metadata;
 use serde_json::{Value, json};
 
 /// The next request for a leftover object.
@@ -45,14 +46,14 @@ impl Parent {
     /// True if `live` is a child of this parent that is never pruned, and is not being deleted.
     pub(crate) fn keeps(&self, live: &Value) -> bool {
         let is_kept = Marker::of(live).is_some_and(|marker| marker.keep && self.wrote(&marker));
-        is_kept && live["metadata"]["deletionTimestamp"].is_null()
+        is_kept && !metadata(live).is_terminating()
     }
 
     /// Decides about one object. `was_applied` is true if this process has applied it, under the same uid.
     pub fn leftover(&self, stored: &Stored, was_applied: bool) -> Leftover {
         let live = stored.object();
-        let metadata = &live["metadata"];
-        let owner = controller(metadata).filter(|owner| owner["uid"] == self.reference.uid);
+        let metadata = metadata(live);
+        let owner = metadata.controller().filter(|owner| owner.has_uid(&self.reference.uid));
         if self.is_orphaning {
             return Leftover::Leave;
         }
@@ -60,7 +61,7 @@ impl Parent {
 
         let is_cached = matches!(stored, Stored::Cached(_));
         let has_entries = !managed_fields(live).is_empty();
-        if metadata["annotations"][ANNOTATION].is_null() {
+        if metadata.annotation(ANNOTATION).is_none() {
             // A transform may have removed the annotations.
             if is_cached && (!has_entries || self.has_written(live, &["annotations", ANNOTATION])) {
                 return Leftover::Read;
@@ -70,7 +71,9 @@ impl Parent {
         }
         match Marker::of(live).filter(|marker| self.wrote(marker)) {
             None => Leftover::Leave,
-            Some(Marker { keep: true, .. }) if owner["apiVersion"] == self.reference.api_version => Leftover::Leave,
+            Some(Marker { keep: true, .. }) if owner.api_version() == Some(&self.reference.api_version) => {
+                Leftover::Leave
+            }
             Some(Marker { keep: true, .. }) if is_cached => Leftover::Read,
             Some(Marker { keep: true, .. }) => {
                 Leftover::Patch(guarded(json!({"metadata": {"ownerReferences": owners_with(self, metadata)}}), live))
@@ -89,16 +92,11 @@ impl Parent {
 
     /// True if our field manager owns this part of the metadata.
     fn has_written(&self, live: &Value, path: &[&str]) -> bool {
-        let owns =
-            |entry: &Value| !path.iter().fold(&entry["fieldsV1"]["f:metadata"], |set, name| field(set, name)).is_null();
-        managed_fields(live).iter().any(|entry| entry["manager"] == *self.manager && owns(entry))
+        let owns = |set| !path.iter().fold(set, |set, name| field(set, name)).is_null();
+        metadata(live).managed_fields().any(|entry| entry.is_of(&self.manager) && owns(entry.metadata_fields()))
     }
 }
 
 fn deletion(live: &Value) -> Leftover {
-    if live["metadata"]["deletionTimestamp"].is_null() {
-        Leftover::Delete(Prunable(()))
-    } else {
-        Leftover::AwaitDeletion
-    }
+    if metadata(live).is_terminating() { Leftover::AwaitDeletion } else { Leftover::Delete(Prunable(())) }
 }

@@ -1,6 +1,7 @@
 //! [`Marker`]: the annotation that identifies a child. It is a stored format; see `docs/stored-formats.md`.
 
 use crate::object::Meta;
+use crate::operator::view::metadata;
 use core::fmt;
 use serde_json::Value;
 
@@ -25,7 +26,7 @@ pub(super) struct Marker<'a> {
 
 impl<'a> Marker<'a> {
     pub(super) fn of(object: &'a Value) -> Option<Self> {
-        Marker::parse(object["metadata"]["annotations"][ANNOTATION].as_str()?)
+        Marker::parse(metadata(object).annotation(ANNOTATION)?)
     }
 
     pub(super) fn parse(text: &'a str) -> Option<Self> {

@@ -5,8 +5,9 @@
 use super::marker::OWN_ANNOTATIONS;
 use super::note::NOTE_PREFIX;
 use crate::object::Meta;
-use crate::operator::json::{items, members, remove, text};
+use crate::operator::json::{items, members, pointer_segment, remove, text};
 use crate::operator::rollout::ROLLOUT_ANNOTATION;
+use crate::operator::view::{WorkloadView, type_of};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -57,8 +58,8 @@ impl Marks {
             if name.starts_with(NOTE_PREFIX) || (is_mark(name, text(member)) && is_parents()) {
                 copies.push(CopiedMark { map: String::new(), name: name.clone() });
             }
-            let step = || name.replace('~', "~0").replace('/', "~1");
-            copies.extend(self.copies_in(member).into_iter().map(|copy| below(&step(), copy)));
+
+            copies.extend(self.copies_in(member).into_iter().map(|copy| below(&pointer_segment(name), copy)));
         }
         for (index, item) in items(value).iter().enumerate() {
             copies.extend(self.copies_in(item).into_iter().map(|copy| below(&format!("{index}"), copy)));
@@ -88,7 +89,7 @@ impl CopiedMark {
 
     /// True if it is in a selector that may be meant for other objects than Pods.
     pub(super) fn may_select_children(&self, body: &Value) -> bool {
-        let has_pods = body["kind"] == "Service" || !body["spec"]["template"].is_null();
+        let has_pods = type_of(body).kind() == "Service" || !WorkloadView(body).template().is_null();
         let selects_pods = has_pods && ["/spec/selector", "/spec/template/"].iter().any(|it| self.map.starts_with(it));
         !selects_pods && ["/match", "/selector", "Selector"].iter().any(|part| self.map.contains(part))
     }
@@ -100,7 +101,7 @@ impl CopiedMark {
             return false;
         }
         match self.map.strip_suffix("/metadata/labels") {
-            Some("") => body["kind"] != "Pod",
+            Some("") => type_of(body).kind() != "Pod",
             Some(template) => template.ends_with("/jobTemplate") || template.contains("/volumeClaimTemplate"),
             None => self.map.ends_with("/annotations") || self.map.ends_with("Annotations"),
         }

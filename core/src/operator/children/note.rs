@@ -4,6 +4,7 @@
 
 use crate::object::{Key, Meta, Resource};
 use crate::operator::json::{members, text};
+use crate::operator::view::metadata;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
@@ -87,7 +88,7 @@ impl Notes {
 
     /// The notes of a parent that is given as JSON.
     pub(super) fn of_json(parent: &Value, manager: &str) -> Self {
-        let annotations = members(&parent["metadata"]["annotations"]);
+        let annotations = members(metadata(parent).annotations());
         Notes::parse(&mut annotations.map(|(name, value)| (name.as_str(), text(value))), manager)
     }
 

@@ -2,11 +2,12 @@
 //!
 //! An apply removes the fields that are in our entry, are no longer stated, and are in no other entry.
 
-use super::fieldset::{ListKeys, is_apply_of, subtract, unstated};
+use super::fieldset::{ListKeys, subtract, unstated};
 use super::parent::Parent;
 use super::relation::Relation;
 use super::release::Released;
-use crate::operator::json::{field, is_empty, is_leaf, managed_fields, members, remove, text, union};
+use crate::operator::json::{field, is_empty, is_leaf, managed_fields, members, remove, union};
+use crate::operator::view::{FieldsEntry, type_of};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -30,7 +31,7 @@ impl Ownership {
         let mut ours = Value::Null;
         let mut others = Vec::new();
         for entry in managed_fields(live) {
-            if is_apply_of(entry, manager) {
+            if FieldsEntry(entry).is_apply_of(manager) {
                 ours = entry.clone();
             } else {
                 others.push(entry.clone());
@@ -58,12 +59,13 @@ impl Ownership {
     /// Removes and returns the entries that [`take_over`](Self::take_over) merges.
     fn remove_authors(&mut self, body: &Value, parent: &Parent, relation: &Relation<'_>) -> Vec<Value> {
         let repairer = parent.repair_manager();
-        let main_author = if *relation == Relation::Unowned { self.main_author(body) } else { Value::Null };
+        let main_author = if *relation == Relation::Unowned { self.main_author(body) } else { None };
         let mut authors = Vec::new();
         for entry in core::mem::take(&mut self.others) {
-            let manager = &entry["manager"];
-            let is_author = *manager == repairer || *manager == main_author || is_predecessor(&entry, parent, relation);
-            if is_author && is_comparable(&entry, body) {
+            let view = FieldsEntry(&entry);
+            let is_main = view.manager() == main_author.as_deref();
+            if (is_main || view.is_of(&repairer) || is_predecessor(view, parent, relation)) && is_comparable(view, body)
+            {
                 authors.push(entry);
             } else {
                 self.others.push(entry);
@@ -72,27 +74,24 @@ impl Ownership {
         authors
     }
 
-    /// The field manager that owns most of what `body` states; null if none owns any. Others have only edited the object.
-    fn main_author(&self, body: &Value) -> Value {
+    /// The field manager that owns most of what `body` states, if one owns any. Others have only edited the object.
+    fn main_author(&self, body: &Value) -> Option<String> {
         let all = union(&self.others);
         let mut candidates = Vec::new();
-        for entry in &self.others {
-            if !is_comparable(entry, body) || EDITORS.contains(&text(&entry["manager"])) {
+        for entry in self.others.iter().map(FieldsEntry) {
+            if !is_comparable(entry, body) || EDITORS.contains(&entry.manager().unwrap_or_default()) {
                 continue;
             }
             let contents = members(body).filter(|(name, _)| *name != "metadata");
-            let owned_values = count_owned_members(contents, &entry["fieldsV1"], &all);
+            let owned_values = count_owned_members(contents, entry.fields(), &all);
             if owned_values > 0 {
-                candidates.push(PossibleCreator {
-                    manager: &entry["manager"],
-                    owned_values,
-                    time: text(&entry["time"]),
-                });
+                let time = entry.time().text().unwrap_or_default();
+                candidates.push(PossibleCreator { manager: entry.manager(), owned_values, time });
             }
         }
         // Of two that own equally much, the earlier writer is the author.
         let author = candidates.iter().max_by_key(|candidate| (candidate.owned_values, Reverse(candidate.time)));
-        author.map_or(Value::Null, |author| author.manager.clone())
+        author?.manager.map(String::from)
     }
 
     /// Removes the released fields from our entry, so that the next apply leaves them in place.
@@ -115,7 +114,7 @@ impl Ownership {
 
     /// The fields that are ours and that `body` does not state; null if there are none.
     pub(super) fn dropped(&self, body: &Value) -> Value {
-        unstated(&self.ours["fieldsV1"], body)
+        unstated(FieldsEntry(&self.ours).fields(), body)
     }
 
     /// Takes `dropped` away from clients that wrote the same values before we did, as a restore does for every field.
@@ -123,11 +122,12 @@ impl Ownership {
     /// Another controller that applies a field still wants it, so its entry is left alone.
     pub(super) fn claim(&mut self, dropped: &Value) {
         for entry in &mut self.others {
-            let is_client = entry["operation"] == "Update" || entry["manager"] == "kubectl";
-            if !is_client || !is_comparable(entry, &self.ours) {
+            let view = FieldsEntry(entry);
+            let is_client = view.operation() == "Update" || view.is_of("kubectl");
+            if !is_client || !is_comparable(view, &self.ours) {
                 continue;
             }
-            let before = entry["fieldsV1"].clone();
+            let before = view.fields().clone();
             subtract(&mut entry["fieldsV1"], dropped);
             self.is_changed |= entry["fieldsV1"] != before;
         }
@@ -141,7 +141,7 @@ impl Ownership {
 
 /// A field manager that may have created an unowned object.
 struct PossibleCreator<'a> {
-    manager: &'a Value,
+    manager: Option<&'a str>,
     /// How many of the values that we state it owns.
     owned_values: usize,
     /// When it last wrote.
@@ -163,21 +163,20 @@ fn inheritable_fields(authors: &[Value]) -> Value {
 }
 
 /// True if the paths of `entry` refer to the main resource, in the API version of `other`, which is a body or an entry.
-fn is_comparable(entry: &Value, other: &Value) -> bool {
-    text(&entry["subresource"]).is_empty() && entry["apiVersion"] == other["apiVersion"]
+fn is_comparable(entry: FieldsEntry<'_>, other: &Value) -> bool {
+    entry.subresource().is_empty() && entry.api_version() == type_of(other).api_version()
 }
 
 /// True if `entry` is from an earlier controller of this child, whose fields should go unless we state them.
-fn is_predecessor(entry: &Value, parent: &Parent, relation: &Relation<'_>) -> bool {
-    let set = &entry["fieldsV1"];
-    let has_our_name = entry["manager"] == *parent.manager;
+fn is_predecessor(entry: FieldsEntry<'_>, parent: &Parent, relation: &Relation<'_>) -> bool {
+    let has_our_name = entry.is_of(&parent.manager);
     match relation {
         // Whichever client restored or replaced the object also owns what administrators and controllers had added.
         Relation::Marked | Relation::Unmarked | Relation::Inherited(_) | Relation::Controlled(_) => false,
-        Relation::OtherManager(manager) => entry["manager"] == *manager,
+        Relation::OtherManager(manager) => entry.is_of(manager),
         Relation::Legacy => {
             let reference = format!("k:{}", json!({"uid": parent.reference.uid}));
-            has_our_name || !set["f:metadata"]["f:ownerReferences"][&reference].is_null()
+            has_our_name || !entry.metadata_fields()["f:ownerReferences"][&reference].is_null()
         }
         Relation::Unowned => has_our_name,
     }

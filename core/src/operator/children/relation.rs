@@ -1,10 +1,8 @@
 //! [`Relation`]: who a stored object belongs to.
 
-use super::desired::controller;
-use super::fieldset::is_apply_of;
 use super::marker::Marker;
 use super::parent::Parent;
-use crate::operator::json::{managed_fields, text};
+use crate::operator::view::{OwnerView, metadata};
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;
@@ -28,17 +26,17 @@ pub(super) enum Relation<'a> {
     /// The object has neither a marker nor a controlling owner.
     Unowned,
     /// The object has this other controlling owner.
-    Controlled(&'a Value),
+    Controlled(OwnerView<'a>),
 }
 
 impl<'a> Relation<'a> {
     /// Classifies `live`. `was_applied` is true if this process has applied an object with the same uid for `parent`.
     pub(super) fn of(live: &'a Value, parent: &Parent, was_applied: bool) -> Self {
-        let owner = controller(&live["metadata"]);
-        if let Some(owner) = owner.filter(|owner| owner["uid"] != parent.reference.uid) {
+        let owner = metadata(live).controller();
+        if let Some(owner) = owner.filter(|owner| !owner.has_uid(&parent.reference.uid)) {
             return Relation::Controlled(owner);
         }
-        let has_our_entry = || managed_fields(live).iter().any(|entry| is_apply_of(entry, &parent.manager));
+        let has_our_entry = || metadata(live).apply_of(&parent.manager).is_some();
         match Marker::of(live) {
             Some(marker) if parent.wrote(&marker) => Relation::Marked,
             Some(marker) if marker.manager == &*parent.manager => Relation::Inherited(marker),
@@ -56,9 +54,9 @@ impl<'a> Relation<'a> {
         match self {
             Relation::Controlled(owner) => Some(format!(
                 "it is controlled by the {} {} with uid {}",
-                text(&owner["kind"]),
-                owner["name"],
-                owner["uid"]
+                owner.kind().unwrap_or_default(),
+                Value::from(owner.name()),
+                Value::from(owner.uid())
             )),
             Relation::OtherManager(manager) if !may_adopt => Some(format!("it is managed by {manager:?}; {ADVICE}")),
             Relation::Unowned if !may_adopt => Some(format!("it exists without an owner; {ADVICE}")),

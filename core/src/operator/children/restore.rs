@@ -1,12 +1,13 @@
 //! Creates a deleted child again as it was last applied, for a parent whose reconciler does not reach it while it waits for a rollout.
 
-use super::fieldset::{ListKeys, is_apply_of};
+use super::fieldset::ListKeys;
 use super::parent::Parent;
 use super::relation::Relation;
 use super::retention::{Retention, is_workload};
 use super::step::{ANCHOR, MUST_NOT_EXIST};
 use crate::object::Resource;
-use crate::operator::json::{is_leaf, managed_fields, members};
+use crate::operator::json::{is_leaf, members};
+use crate::operator::view::metadata;
 use alloc::vec::Vec;
 use serde_json::Value;
 
@@ -19,21 +20,18 @@ pub(crate) fn restoration(deleted: &Value, resource: &Resource, parent: &Parent)
     if !is_simple || Relation::of(deleted, parent, false) != Relation::Marked {
         return None;
     }
-    let entry = managed_fields(deleted).iter().find(|entry| is_apply_of(entry, &parent.manager))?;
+    let entry = metadata(deleted).apply_of(&parent.manager)?;
     let mut anchored = deleted.clone();
     anchored["metadata"][ANCHOR] = "".into();
-    let mut body = owned(&anchored, &entry["fieldsV1"])?;
+    let mut body = owned(&anchored, entry.fields())?;
     body["apiVersion"] = resource.api_version().into();
     body["kind"] = (*resource.kind).into();
-    let metadata = &mut body["metadata"];
-    metadata["name"] = deleted["metadata"]["name"].clone();
-    metadata[ANCHOR] = "".into();
-    metadata["resourceVersion"] = MUST_NOT_EXIST.into();
+    body["metadata"]["name"] = metadata(deleted).stated_name().into();
+    body["metadata"][ANCHOR] = "".into();
+    body["metadata"]["resourceVersion"] = MUST_NOT_EXIST.into();
     // Another client may have taken a field over, and the rest would then pass for the whole.
-    let is_whole = managed_fields(deleted).iter().all(|other| {
-        other == entry
-            || other["subresource"] == "status"
-            || members(&other["fieldsV1"]).all(|(name, _)| name == "f:metadata")
+    let is_whole = metadata(deleted).managed_fields().all(|other| {
+        other == entry || other.is_for_status() || members(other.fields()).all(|(name, _)| name == "f:metadata")
     });
     is_whole.then_some(body)
 }

@@ -1,6 +1,7 @@
 //! Which Pods a workload selects, and whether it will adopt them if it is recreated.
 
 use crate::operator::json::{items, members, text};
+use crate::operator::view::{WorkloadView, metadata, type_of};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -8,7 +9,7 @@ use serde_json::Value;
 
 /// The label selector of a workload's Pods of all templates, if it has one.
 pub(crate) fn pod_selector(workload: &Value) -> Option<String> {
-    let selector = &workload["spec"]["selector"];
+    let selector = WorkloadView(workload).selector();
     let labels = required_labels(selector).map(|(name, value)| format!("{name}={}", text(value)));
     let expressions = items(&selector["matchExpressions"]).iter().map(|requirement| {
         let key = text(&requirement["key"]);
@@ -24,11 +25,11 @@ pub(crate) fn pod_selector(workload: &Value) -> Option<String> {
 
 /// Why a new object with this `selector` may leave Pods of `live` without an owner, if it may.
 pub(super) fn stranded_pods(selector: &Value, live: &Value) -> Option<&'static str> {
-    let old = &live["spec"]["selector"];
+    let old = WorkloadView(live).selector();
     if selector == old || selector.is_null() {
         return None;
     }
-    if !matches(selector, &live["spec"]["template"]["metadata"]["labels"]) {
+    if !matches(selector, metadata(WorkloadView(live).template()).labels()) {
         return Some("its new selector would not match the Pods that are running");
     }
     // A Pod of an earlier template is only known to have the labels that the old selector requires.
@@ -39,8 +40,8 @@ pub(super) fn stranded_pods(selector: &Value, live: &Value) -> Option<&'static s
 
 /// True if the StatefulSet `new` has a claim template that the Pods of `live` lack.
 pub(super) fn adds_claim(new: &Value, live: &Value) -> bool {
-    let [new, old] = [new, live].map(|set| items(&set["spec"]["volumeClaimTemplates"]));
-    new.iter().any(|claim| old.iter().all(|other| other["metadata"]["name"] != claim["metadata"]["name"]))
+    let names = |set| WorkloadView(set).claim_templates().map(|claim| claim.metadata().stated_name());
+    names(new).any(|name| names(live).all(|old| old != name))
 }
 
 fn matches(selector: &Value, labels: &Value) -> bool {
@@ -65,13 +66,12 @@ fn required_labels(selector: &Value) -> impl Iterator<Item = (&String, &Value)> 
 }
 
 fn has_outdated_pods(live: &Value) -> bool {
-    let status = &live["status"];
-    let count = |name: &str| status[name].as_i64().unwrap_or(0);
-    let is_behind =
-        status["observedGeneration"].is_i64() && status["observedGeneration"] != live["metadata"]["generation"];
-    match text(&live["kind"]) {
-        "Deployment" | "StatefulSet" => is_behind || count("updatedReplicas") < count("replicas"),
-        "DaemonSet" => is_behind || count("updatedNumberScheduled") < count("currentNumberScheduled"),
+    let workload = WorkloadView(live);
+    let observed = workload.observed_generation();
+    let is_behind = observed.is_some() && observed != workload.metadata().generation();
+    match type_of(live).kind() {
+        "Deployment" | "StatefulSet" => is_behind || workload.has_outdated_replicas(),
+        "DaemonSet" => is_behind || workload.has_outdated_daemons(),
         _ => false,
     }
 }

@@ -5,13 +5,14 @@
 
 use super::child::{Child, Options};
 use super::desired::{SERVER_METADATA, is_secret, key, move_string_data, remove_copied_notes, resource};
-use super::fieldset::{ListKeys, is_apply_of, unstated};
+use super::fieldset::{ListKeys, unstated};
 use super::leftover::Leftover;
 use super::marker::{Marker, OWN_ANNOTATIONS};
 use super::parent::Parent;
 use super::step::guarded;
 use crate::object::{DynamicObject, Key, Resource};
-use crate::operator::json::{field, hash, is_empty, is_leaf, items, managed_fields, members, normalize, remove, text};
+use crate::operator::json::{field, hash, is_empty, is_leaf, items, managed_fields, members, normalize, remove};
+use crate::operator::view::{FieldsEntry, metadata, type_of};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -53,11 +54,11 @@ impl SharedFields {
         let mut body = child.body?;
         normalize(&mut body);
         let resource = resource(&body, kinds)?;
-        let metadata = &body["metadata"];
+        let metadata = metadata(&body);
         let key = key(metadata, resource, if resource.namespaced { parent.key.namespace() } else { "" })?;
         let mut reserved = SERVER_METADATA.iter().chain(&["ownerReferences", "finalizers"]);
-        let marker = OWN_ANNOTATIONS.iter().find(|name| !metadata["annotations"][name].is_null());
-        if let Some(name) = reserved.find(|name| !is_empty(&metadata[name])).or(marker) {
+        let marker = OWN_ANNOTATIONS.iter().find(|name| !metadata.annotations()[name].is_null());
+        if let Some(name) = reserved.find(|name| !is_empty(&metadata.0[name])).or(marker) {
             return Err(format!("{name} cannot be set on the shared object {key}; state only your own fields"));
         }
         remove(&mut body, "status");
@@ -73,22 +74,22 @@ impl SharedFields {
         if Marker::of(live).is_some_and(|marker| parent.wrote(&marker)) {
             return SharedStep::Owned;
         }
-        let mut entries = managed_fields(live).to_vec();
-        let ours = entries.iter().find(|entry| is_apply_of(entry, &self.manager));
-        let set = ours.map_or(&Value::Null, |entry| &entry["fieldsV1"]);
+        let ours = metadata(live).apply_of(&self.manager);
+        let set = ours.map_or(&Value::Null, FieldsEntry::fields);
         let mut fields = self.body.clone();
         remove(&mut fields["metadata"], "name");
         remove(&mut fields, "apiVersion");
         remove(&mut fields, "kind");
         // Once the CRD drops the version of an entry, everyone's applies fail. An apply moves ours to the current one.
-        let is_current = ours.is_none_or(|entry| entry["apiVersion"] == self.body["apiVersion"]);
+        let is_current = ours.is_none_or(|entry| entry.api_version() == type_of(&self.body).api_version());
         if is_applied(&fields, live, set) && unstated(set, &fields).is_null() && is_current {
             return SharedStep::Done;
         }
         // The entry from before `keep` was added or removed would conflict with the new one.
         let earlier = parent.shared_manager(!self.keep);
+        let mut entries = managed_fields(live).to_vec();
         for entry in &mut entries {
-            if is_apply_of(entry, &earlier) {
+            if FieldsEntry(entry).is_apply_of(&earlier) {
                 entry["manager"] = self.manager.as_str().into();
             }
             disown_missing_maps(&mut entry["fieldsV1"], &fields, live);
@@ -111,8 +112,7 @@ impl Parent {
 
     /// Decides about a shared object that is no longer applied. `live` is from the server, or null.
     pub(crate) fn withdrawal(&self, live: &Value) -> Leftover {
-        let manager = self.shared_manager(false);
-        let has_fields = managed_fields(live).iter().any(|entry| is_apply_of(entry, &manager));
+        let has_fields = metadata(live).apply_of(&self.shared_manager(false)).is_some();
         if has_fields { Leftover::Withdraw } else { Leftover::Leave }
     }
 }
@@ -126,7 +126,7 @@ pub fn is_shared(child: &Child) -> bool {
 pub fn shared_managers(object: &DynamicObject) -> Vec<String> {
     let json = Some(object.json()).filter(|json| json.contains(PREFIX));
     let object: Value = json.and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default();
-    let managers = managed_fields(&object).iter().map(|entry| text(&entry["manager"]));
+    let managers = metadata(&object).managed_fields().filter_map(FieldsEntry::manager);
     managers.filter(|name| name.starts_with(PREFIX)).map(String::from).collect()
 }
 

@@ -2,13 +2,14 @@
 
 use super::child::Options;
 use super::coverage::{Coverage, coverage, is_built_in};
-use super::desired::{Desired, controller, owners_with, owners_without};
+use super::desired::{Desired, owners_with, owners_without};
 use super::marker::{ANNOTATION, Marker};
 use super::note::Carried;
 use super::ownership::Ownership;
 use super::parent::Parent;
 use super::relation::Relation;
-use crate::operator::json::{field, items, managed_fields, members, text, union};
+use crate::operator::json::{field, managed_fields, members, pointer_segment, text, union};
+use crate::operator::view::metadata;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -133,7 +134,7 @@ impl Desired {
 
     /// Why writing `live` adopts it, if it does.
     pub(super) fn adoption(&self, parent: &Parent, live: &Value, was_applied: bool) -> Option<String> {
-        let lacks_owner = self.has_owner() && controller(&live["metadata"]).is_none();
+        let lacks_owner = self.has_owner() && metadata(live).controller().is_none();
         Relation::of(live, parent, was_applied).adoption(lacks_owner)
     }
 
@@ -148,7 +149,7 @@ impl Desired {
     fn step_from_cache(&self, parent: &Parent, live: &Value, known: &Known) -> ChildStep {
         if Relation::of(live, parent, false) != Relation::Marked
             || !self.has_right_owner(parent, live)
-            || is_terminating(live)
+            || metadata(live).is_terminating()
         {
             return ChildStep::Read;
         }
@@ -172,7 +173,7 @@ impl Desired {
     }
 
     fn step_from_server(&self, parent: &Parent, live: &Value, known: &Known) -> ChildStep {
-        if is_terminating(live) {
+        if metadata(live).is_terminating() {
             return ChildStep::AwaitDeletion;
         }
         let relation = Relation::of(live, parent, known.was_applied);
@@ -181,7 +182,7 @@ impl Desired {
         }
         // A child that outlives its parent has no owner reference to show that it still has one.
         if let Relation::Inherited(Marker { keep: true, parent_uid, .. }) = relation {
-            if controller(&live["metadata"]).is_none() && known.deleted_parent.as_deref() != Some(parent_uid) {
+            if metadata(live).controller().is_none() && known.deleted_parent.as_deref() != Some(parent_uid) {
                 return ChildStep::CheckFormerParent(parent_uid.into());
             }
         }
@@ -195,7 +196,7 @@ impl Desired {
 
     fn need(&self, parent: &Parent, live: &Value, relation: &Relation<'_>, known: &Known) -> Need {
         // The garbage collector removes the reference when the parent is deleted with the orphan policy.
-        let is_controlled = controller(&live["metadata"]).is_some();
+        let is_controlled = metadata(live).controller().is_some();
         if !is_controlled && (self.has_owner() || *relation != Relation::Marked) && !known.is_parent_confirmed {
             return Need::ConfirmedParent;
         }
@@ -240,24 +241,19 @@ impl Desired {
         if self.options.keep_nulls {
             replace_with_nulls(body, live, "", &mut operations);
         }
-        if operations.is_empty() {
-            return None;
-        }
-        let version = &live["metadata"]["resourceVersion"];
-        operations.push(json!({"op": "replace", "path": "/metadata/resourceVersion", "value": version}));
-        Some(operations.into())
+        guarded_operations(operations, live)
     }
 
     /// Compares the marker, and then the contents.
     pub(super) fn drift(&self, parent: &Parent, live: &Value, verified: Option<Verified>) -> Drift {
-        if live["metadata"]["annotations"][ANNOTATION] != *self.marker() {
+        if metadata(live).annotation(ANNOTATION) != self.marker() {
             return Drift::Certain;
         }
         if self.options.create_only {
             return Drift::None;
         }
         let generation = verified.filter(|then| then.fingerprint == self.fingerprint).and_then(|then| then.generation);
-        let is_same_generation = generation.map(|then| live["metadata"]["generation"] == then);
+        let is_same_generation = generation.map(|then| metadata(live).generation() == Some(then));
         let is_likely = match coverage(&self.body, live, &parent.manager) {
             Coverage::Complete => false,
             Coverage::Unverified => is_same_generation == Some(false),
@@ -281,22 +277,21 @@ impl Desired {
     /// The garbage collector cannot follow a reference to an API version that is no longer served.
     fn has_right_owner(&self, parent: &Parent, live: &Value) -> bool {
         let reference = &parent.reference;
-        let metadata = &live["metadata"];
         if !self.has_owner() {
-            return items(&metadata["ownerReferences"]).iter().all(|owner| owner["uid"] != reference.uid);
+            return !metadata(live).is_owned_by(&reference.uid);
         }
-        controller(metadata).is_some_and(|owner| {
-            owner["uid"] == reference.uid
-                && owner["apiVersion"] == reference.api_version
-                && owner["kind"] == reference.kind
-                && owner["name"] == reference.name
+        metadata(live).controller().is_some_and(|owner| {
+            owner.has_uid(&reference.uid)
+                && owner.api_version() == Some(&reference.api_version)
+                && owner.kind() == Some(&reference.kind)
+                && owner.name() == Some(&reference.name)
         })
     }
 
     fn patch_metadata(&self, parent: &Parent, live: &Value, labels: Value) -> ChildStep {
         let owners = if self.has_owner() { owners_with } else { owners_without };
         let mut metadata =
-            json!({"annotations": {ANNOTATION: self.marker()}, "ownerReferences": owners(parent, &live["metadata"])});
+            json!({"annotations": {ANNOTATION: self.marker()}, "ownerReferences": owners(parent, metadata(live))});
         if !labels.is_null() {
             metadata["labels"] = labels;
         }
@@ -321,10 +316,6 @@ impl Desired {
     }
 }
 
-fn is_terminating(live: &Value) -> bool {
-    !live["metadata"]["deletionTimestamp"].is_null()
-}
-
 fn add_anchor(body: &mut Value) {
     if body["metadata"][ANCHOR].is_null() {
         body["metadata"][ANCHOR] = "".into();
@@ -333,16 +324,26 @@ fn add_anchor(body: &mut Value) {
 
 /// Adds the uid and version of `live` as preconditions.
 pub(super) fn guarded(mut body: Value, live: &Value) -> Value {
-    body["metadata"]["resourceVersion"] = live["metadata"]["resourceVersion"].clone();
-    body["metadata"]["uid"] = live["metadata"]["uid"].clone();
+    body["metadata"]["resourceVersion"] = metadata(live).resource_version().into();
+    body["metadata"]["uid"] = metadata(live).uid().into();
     body
+}
+
+/// The JSON patch of `operations`, with the version of `live` as a precondition. `None` if there are no operations.
+pub(super) fn guarded_operations(mut operations: Vec<Value>, live: &Value) -> Option<Value> {
+    if operations.is_empty() {
+        return None;
+    }
+    let version = metadata(live).resource_version();
+    operations.push(json!({"op": "replace", "path": "/metadata/resourceVersion", "value": version}));
+    Some(operations.into())
 }
 
 /// An apply of null leaves a map or list in place, and only empties it.
 fn replace_with_nulls(body: &Value, live: &Value, pointer: &str, operations: &mut Vec<Value>) {
     for (name, value) in members(body) {
         let stored = &live[name];
-        let pointer = format!("{pointer}/{}", name.replace('~', "~0").replace('/', "~1"));
+        let pointer = format!("{pointer}/{}", pointer_segment(name));
         if value.is_null() && (stored.is_object() || stored.is_array()) {
             operations.push(json!({"op": "replace", "path": pointer, "value": null}));
         } else if stored.is_object() {

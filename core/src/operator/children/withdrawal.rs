@@ -1,9 +1,10 @@
 //! The patches that end a field manager's part in a shared object, if the server refuses the apply for that.
 
-use super::fieldset::{ListKeys, is_apply_of, select, subtract, unstated};
+use super::fieldset::{ListKeys, select, subtract, unstated};
 use super::refusal::Refusal;
-use super::step::guarded;
-use crate::operator::json::{is_empty, is_leaf, items, managed_fields, members, union};
+use super::step::{guarded, guarded_operations};
+use crate::operator::json::{is_empty, is_leaf, items, managed_fields, members, pointer_segment};
+use crate::operator::view::{FieldsEntry, metadata};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -12,7 +13,7 @@ use serde_json::{Value, json};
 /// True if `refusal` is about a field of `manager`, or one that contains it. Any other only depends on those, as a mount does on
 /// its volume, and may still change.
 pub(crate) fn refuses_own_field(live: &Value, manager: &str, refusal: &Refusal) -> bool {
-    let owned = union(managed_fields(live).iter().filter(|entry| is_apply_of(entry, manager)));
+    let owned = metadata(live).fields_owned_by(|entry| entry.is_apply_of(manager));
     refusal.causes().iter().any(|cause| has_path(&owned, &cause.members()))
 }
 
@@ -38,7 +39,7 @@ fn has_path(set: &Value, names: &[&str]) -> bool {
 pub(crate) fn abandonment(live: &Value, manager: &str, refusal: Option<&Refusal>) -> Value {
     let mut entries = managed_fields(live).to_vec();
     entries.retain_mut(|entry| {
-        if !is_apply_of(entry, manager) {
+        if !FieldsEntry(entry).is_apply_of(manager) {
             return true;
         }
         let owned = entry["fieldsV1"].clone();
@@ -60,16 +61,12 @@ pub(crate) fn abandonment(live: &Value, manager: &str, refusal: Option<&Refusal>
 ///
 /// In that apply, Kubernetes 1.34 turns it into null, which the schema of a custom resource refuses.
 pub(crate) fn emptying(live: &Value, manager: &str, body: &Value) -> Option<Value> {
-    let (ours, others): (Vec<_>, Vec<_>) = managed_fields(live).iter().partition(|entry| is_apply_of(entry, manager));
-    let root = Node { live, stated: body, dropped: &unstated(&union(ours), body), others: &union(others) };
+    let ours = metadata(live).fields_owned_by(|entry| entry.is_apply_of(manager));
+    let others = metadata(live).fields_owned_by(|entry| !entry.is_apply_of(manager));
+    let root = Node { live, stated: body, dropped: &unstated(&ours, body), others: &others };
     let mut operations = Vec::new();
     root.add_operations("", &mut operations);
-    if operations.is_empty() {
-        return None;
-    }
-    let version = &live["metadata"]["resourceVersion"];
-    operations.push(json!({"op": "replace", "path": "/metadata/resourceVersion", "value": version}));
-    Some(operations.into())
+    guarded_operations(operations, live)
 }
 
 /// One place in the stored object, in the applied body, and in two field sets.
@@ -109,8 +106,7 @@ impl<'a> Node<'a> {
             |live, stated, step: &str| Node { live, stated, dropped: &self.dropped[step], others: &self.others[step] };
         let mut contents = Vec::new();
         for (name, live) in members(self.live) {
-            let segment = name.replace('~', "~0").replace('/', "~1");
-            contents.push((segment, below(live, &self.stated[name], &format!("f:{name}"))));
+            contents.push((pointer_segment(name), below(live, &self.stated[name], &format!("f:{name}"))));
         }
         let keys = ListKeys::of(self.dropped);
         let stated_steps = keys.steps_of(items(self.stated));

@@ -2,6 +2,7 @@
 
 use crate::operator::children::{NOTE_PREFIX, OWN_ANNOTATIONS};
 use crate::operator::json::{members, remove, text};
+use crate::operator::view::type_of;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
@@ -39,7 +40,7 @@ pub(super) fn status_fields(before: &Value, after: &Value) -> BTreeSet<String> {
 
 fn content(object: &Value) -> Value {
     let mut object = object.clone();
-    if object["kind"] == "Job" {
+    if type_of(&object).kind() == "Job" {
         remove_job_labels(&mut object);
     }
     for name in ["apiVersion", "kind", "status"] {

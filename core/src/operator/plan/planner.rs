@@ -6,6 +6,7 @@ use super::values::Values;
 use super::{Action, Change, ObjectName, ParentChanges, Plan};
 use crate::object::Resource;
 use crate::operator::children::Dependents;
+use crate::operator::view::metadata;
 use crate::redact::{MessageOrigin, redact};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -82,7 +83,7 @@ impl Planner {
             },
             Effect::Change { before, after } => {
                 // With another version, the status is that of a write by someone else between the two requests.
-                if before["metadata"]["resourceVersion"] == after["metadata"]["resourceVersion"] {
+                if metadata(before).resource_version() == metadata(after).resource_version() {
                     self.add_status(parent, object, before, after);
                 }
                 let fields = content_fields(before, after);

@@ -2,7 +2,7 @@
 
 use super::ObjectName;
 use crate::operator::children::Dependents;
-use crate::operator::json::items;
+use crate::operator::view::{ContainerView, PodView, WorkloadView, metadata};
 use serde_json::Value;
 
 /// When the Pods are replaced.
@@ -40,7 +40,9 @@ impl Restart {
     pub(super) fn of_change(object: &ObjectName, before: &Value, after: &Value) -> Option<Self> {
         let workload = Workload::of(object).filter(|_| keeps_running(before, after))?;
         match workload {
-            Workload::Rolling if before["spec"]["template"] != after["spec"]["template"] => Some(Restart::of(after)),
+            Workload::Rolling if WorkloadView(before).template() != WorkloadView(after).template() => {
+                Some(Restart::of(after))
+            }
             Workload::Rolling => is_resumed(before, after).then_some(Restart::Now),
             Workload::ReplicaSet => None,
             Workload::Pod => (!images(before).eq(images(after))).then_some(Restart::Now),
@@ -61,13 +63,12 @@ impl Restart {
 
     /// When this workload replaces Pods that have an old template.
     fn of(workload: &Value) -> Self {
-        let spec = &workload["spec"];
-        let partition = spec["updateStrategy"]["rollingUpdate"]["partition"].as_i64();
-        if spec["paused"] == true {
+        let workload = WorkloadView(workload);
+        if workload.is_paused() {
             Restart::Paused
-        } else if spec["updateStrategy"]["type"] == "OnDelete" {
+        } else if workload.update_strategy() == "OnDelete" {
             Restart::OnDelete
-        } else if partition.is_some_and(|partition| partition >= spec["replicas"].as_i64().unwrap_or(1)) {
+        } else if workload.partition().is_some_and(|partition| partition >= workload.wanted_replicas()) {
             Restart::Partitioned
         } else {
             Restart::Now
@@ -95,12 +96,12 @@ impl Restart {
 
 /// True if deleting `stored` with these `DeleteOptions` stops Pods. If it is null, the object is assumed to have some.
 pub(super) fn deletion_stops_pods(object: &ObjectName, stored: &Value, options: &Value) -> bool {
-    let status = &stored["status"];
+    let workload = WorkloadView(stored);
     let has_pods = match (Workload::of(object), object.group.as_str(), object.kind.as_str()) {
-        (Some(Workload::Pod), ..) => return status["phase"] != "Succeeded" && status["phase"] != "Failed",
-        (Some(Workload::Rolling | Workload::ReplicaSet), ..) => stored["spec"]["replicas"] != 0,
-        (None, "batch", "Job") => stored.is_null() || status["active"].as_i64().is_some_and(|active| active > 0),
-        (None, "batch", "CronJob") => stored.is_null() || !items(&status["active"]).is_empty(),
+        (Some(Workload::Pod), ..) => return !PodView(stored).has_ended(),
+        (Some(Workload::Rolling | Workload::ReplicaSet), ..) => !workload.is_scaled_to_zero(),
+        (None, "batch", "Job") => stored.is_null() || workload.active_pods() > 0,
+        (None, "batch", "CronJob") => stored.is_null() || workload.active_jobs().next().is_some(),
         (None, ..) => false,
     };
     has_pods && dependents(object, stored, options) == Dependents::Delete
@@ -108,7 +109,7 @@ pub(super) fn deletion_stops_pods(object: &ObjectName, stored: &Value, options: 
 
 /// The server goes by the options, then by the object's finalizers, and then by the default of its kind.
 fn dependents(object: &ObjectName, stored: &Value, options: &Value) -> Dependents {
-    let has_finalizer = |name: &str| items(&stored["metadata"]["finalizers"]).iter().any(|entry| entry == name);
+    let has_finalizer = |name: &str| metadata(stored).finalizers().any(|entry| entry == name);
     let orphans = match (options["orphanDependents"].as_bool(), options["propagationPolicy"].as_str()) {
         (Some(orphans), _) => orphans,
         (None, Some(policy)) => policy == "Orphan",
@@ -120,21 +121,17 @@ fn dependents(object: &ObjectName, stored: &Value, options: &Value) -> Dependent
 }
 
 fn keeps_running(before: &Value, after: &Value) -> bool {
-    before["spec"]["replicas"] != 0 && after["spec"]["replicas"] != 0
+    !WorkloadView(before).is_scaled_to_zero() && !WorkloadView(after).is_scaled_to_zero()
 }
 
 /// True if the change lets go of a rollout that was waiting.
 fn is_resumed(before: &Value, after: &Value) -> bool {
-    let count = |name: &str| before["status"][name].as_i64().unwrap_or(0);
-    let has_old_pods = count("updatedReplicas") < count("replicas")
-        || count("updatedNumberScheduled") < count("currentNumberScheduled");
-    let partition = |workload: &Value| workload["spec"]["updateStrategy"]["rollingUpdate"]["partition"].as_i64();
-    let was_waiting =
-        Restart::of(before) != Restart::Now || partition(before).unwrap_or(0) > partition(after).unwrap_or(0);
+    let has_old_pods = WorkloadView(before).has_outdated_replicas() || WorkloadView(before).has_outdated_daemons();
+    let partition = |workload| WorkloadView(workload).partition().unwrap_or(0);
+    let was_waiting = Restart::of(before) != Restart::Now || partition(before) > partition(after);
     has_old_pods && was_waiting && Restart::of(after) == Restart::Now
 }
 
-fn images(pod: &Value) -> impl Iterator<Item = &Value> {
-    let containers = items(&pod["spec"]["initContainers"]).iter().chain(items(&pod["spec"]["containers"]));
-    containers.map(|container| &container["image"])
+fn images(pod: &Value) -> impl Iterator<Item = Option<&str>> {
+    PodView(pod).init_containers().chain(PodView(pod).containers()).map(ContainerView::image)
 }

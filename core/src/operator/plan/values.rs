@@ -1,7 +1,8 @@
 //! [`Values`]: container images and replica counts, the only values that a plan shows.
 
 use super::ObjectName;
-use crate::operator::json::{items, text};
+use crate::operator::json::items;
+use crate::operator::view::{ContainerView, WorkloadView, type_of};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use serde_json::Value;
@@ -63,11 +64,11 @@ fn images<'a>(name: &ObjectName, object: &'a Value) -> BTreeMap<&'a str, &'a str
         ("batch", "CronJob") => &spec["jobTemplate"]["spec"]["template"]["spec"],
         _ => &Value::Null,
     };
-    let containers = CONTAINER_LISTS.into_iter().flat_map(|list| items(&pod[list]));
-    containers.filter_map(|container| Some((text(&container["name"]), container["image"].as_str()?))).collect()
+    let containers = CONTAINER_LISTS.into_iter().flat_map(|list| items(&pod[list])).map(ContainerView);
+    containers.filter_map(|container| Some((container.name().unwrap_or_default(), container.image()?))).collect()
 }
 
 fn replicas(object: &Value) -> Option<i64> {
     // A Scale leaves out a count of zero.
-    object["spec"]["replicas"].as_i64().or((object["kind"] == "Scale").then_some(0))
+    WorkloadView(object).stated_replicas().or((type_of(object).kind() == "Scale").then_some(0))
 }

@@ -1,11 +1,8 @@
 //! [`Cause`]: one reason for which a workload is not ready.
 
 use super::events::EventQuery;
-use crate::operator::json::text;
-use crate::wire::rfc3339_seconds;
 use alloc::format;
 use alloc::string::String;
-use serde_json::Value;
 
 /// An ordinary start waits this many seconds for a node, a volume or a Secret.
 pub(super) const BRIEF: u64 = 20;
@@ -66,9 +63,4 @@ impl Cause {
 
 fn shortened(detail: &str) -> String {
     detail.lines().next().unwrap_or_default().chars().take(MAX_DETAIL_CHARS).collect()
-}
-
-/// The seconds from a timestamp to the Unix time `now`, or 0 if there is none.
-pub(super) fn age(timestamp: &Value, now: u64) -> u64 {
-    rfc3339_seconds(text(timestamp)).map_or(0, |time| now.saturating_sub(time))
 }

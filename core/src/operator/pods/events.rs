@@ -1,7 +1,7 @@
 //! [`EventQuery`]: the causes that only Events show.
 
 use crate::operator::json::text;
-use crate::wire::rfc3339_seconds;
+use crate::operator::view::{MetadataView, Timestamp};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -29,13 +29,13 @@ pub(super) struct EventQuery {
 }
 
 impl EventQuery {
-    pub(super) fn new(object: &Value, container: Option<&str>) -> Self {
-        EventQuery { uid: text(&object["metadata"]["uid"]).into(), container: container.map(String::from) }
+    pub(super) fn new(object: MetadataView<'_>, container: Option<&str>) -> Self {
+        EventQuery { uid: object.uid().unwrap_or_default().into(), container: container.map(String::from) }
     }
 
     /// The details in the object's `events`, the latest first.
     pub(super) fn details(&self, events: &[Value]) -> Vec<String> {
-        let time = |event: &Value| rfc3339_seconds(text(&event["lastTimestamp"])).unwrap_or(0);
+        let time = |event: &Value| Timestamp(&event["lastTimestamp"]).seconds().unwrap_or(0);
         let successes = events.iter().filter(|event| SUCCESSES.contains(&text(&event["reason"])));
         let succeeded = successes.map(time).max().filter(|_| self.container.is_none());
         let mut found: Vec<_> = events.iter().filter_map(|event| Some((time(event), self.detail(event)?))).collect();

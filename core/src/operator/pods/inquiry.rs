@@ -5,12 +5,14 @@ use super::pace::{Permit, SharedPace};
 use super::symptoms::causes;
 use super::workload::Workload;
 use crate::operator::field_mask::FieldMask;
-use crate::operator::json::hash;
 use crate::operator::readiness::Clocks;
 use crate::operator::rollout::StuckPod;
+use crate::operator::view::MetadataView;
 use crate::time::{Duration, Time};
 use alloc::boxed::Box;
 use alloc::string::String;
+use core::hash::BuildHasher;
+use foldhash::quality::FixedState;
 use serde_json::Value;
 
 /// Most workloads are ready by then, and cost no request.
@@ -48,8 +50,9 @@ impl Inquiry {
 
     /// Records that the workload with this `metadata` is not ready.
     pub(crate) fn unready(&mut self, now: Time, metadata: &Value) {
-        let spec = hash(&metadata["uid"]) ^ hash(&metadata["generation"]);
-        let version = hash(&metadata["resourceVersion"]);
+        let metadata = MetadataView(metadata);
+        let spec = FixedState::default().hash_one((metadata.uid(), metadata.generation()));
+        let version = FixedState::default().hash_one(metadata.resource_version());
         if spec != self.spec {
             *self = Inquiry { spec, due: now + FIRST_DELAY, ..Inquiry::default() };
         } else if version != self.version && !self.is_queued {
@@ -112,7 +115,8 @@ impl Inquiry {
     /// True if the Pods of this version of the workload are being polled, and none was stuck.
     pub(crate) fn watches_for_stuck_pod(&self, now: Time, metadata: &Value) -> bool {
         let is_polling = self.unready_since.is_some_and(|since| now.since(since) >= FIRST_DELAY);
-        is_polling && !self.has_stuck_pod && self.version == hash(&metadata["resourceVersion"])
+        let version = FixedState::default().hash_one(MetadataView(metadata).resource_version());
+        is_polling && !self.has_stuck_pod && self.version == version
     }
 
     fn read_pods(&mut self, workload: Workload<'_>, pods: &[Value], unix: u64) {

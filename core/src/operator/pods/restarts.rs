@@ -1,22 +1,18 @@
 //! When a container that should keep running has last ended.
 
-use crate::operator::json::{items, text};
-use crate::wire::rfc3339_seconds;
+use crate::operator::view::{ContainerStatusView, PodView};
 use serde_json::Value;
 
 /// The Unix time of the last crash among `pods`. Those of Jobs, and those that are evicted or deleted, are meant to end.
 pub(crate) fn last_restart(pods: &[Value]) -> Option<u64> {
-    let should_run = |pod: &&Value| {
-        pod["metadata"]["deletionTimestamp"].is_null()
-            && pod["status"]["phase"] == "Running"
-            && !["Never", "OnFailure"].contains(&text(&pod["spec"]["restartPolicy"]))
+    let should_run = |pod: &PodView<'_>| {
+        !pod.is_terminating() && pod.phase() == "Running" && !matches!(pod.restart_policy(), "Never" | "OnFailure")
     };
-    let states = pods.iter().filter(should_run).flat_map(|pod| {
-        let containers = items(&pod["status"]["containerStatuses"]).iter();
-        let all = containers.clone().chain(items(&pod["status"]["initContainerStatuses"]));
-        containers.map(|container| &container["state"]).chain(all.map(|container| &container["lastState"]))
+    let ends = pods.iter().map(PodView).filter(should_run).flat_map(|pod| {
+        let current = pod.container_statuses().map(ContainerStatusView::terminated);
+        current.chain(pod.all_statuses().map(ContainerStatusView::last_terminated))
     });
-    states.filter_map(|state| rfc3339_seconds(text(&state["terminated"]["finishedAt"]))).max()
+    ends.filter_map(|end| end.finished().seconds()).max()
 }
 
 #[cfg(test)]

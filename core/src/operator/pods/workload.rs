@@ -2,7 +2,7 @@
 
 use crate::object::Resource;
 use crate::operator::children::{is_built_in_group, is_workload, pod_selector};
-use crate::operator::json::{items, text};
+use crate::operator::view::{PodView, WorkloadView};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -27,14 +27,16 @@ pub(crate) struct Workload<'a> {
     pub(crate) object: &'a Value,
 }
 
-impl Workload<'_> {
+impl<'a> Workload<'a> {
+    pub(super) fn view(self) -> WorkloadView<'a> {
+        WorkloadView(self.object)
+    }
+
     /// True if its status shows that Pods may still be started from an earlier template, even if it counts as ready.
     pub(crate) fn may_use_earlier_template(self) -> bool {
-        let status = &self.object["status"];
-        let count = |name: &str| status[name].as_i64().unwrap_or(0);
         match self.kind {
-            "StatefulSet" | "Deployment" => count("updatedReplicas") < count("replicas"),
-            "CronJob" => !items(&status["active"]).is_empty(),
+            "StatefulSet" | "Deployment" => self.view().has_outdated_replicas(),
+            "CronJob" => self.view().active_jobs().next().is_some(),
             _ => false,
         }
     }
@@ -44,32 +46,32 @@ impl Workload<'_> {
         if self.kind != "CronJob" {
             return pod_selector(self.object);
         }
-        let jobs = Vec::from_iter(items(&self.object["status"]["active"]).iter().map(|job| text(&job["uid"])));
+        let jobs = Vec::from_iter(self.view().active_jobs().map(|job| job.uid().unwrap_or_default()));
         (!jobs.is_empty()).then(|| format!("{JOB_LABEL} in ({})", jobs.join(",")))
     }
 
     /// True if `pods` has a Pod of each [earlier template](Self::may_use_earlier_template), and so shows what those name.
     pub(crate) fn shows_earlier_templates(self, pods: &[Value]) -> bool {
-        let status = &self.object["status"];
-        let has_pod = |label: &str, value: &Value| pods.iter().any(|pod| pod["metadata"]["labels"][label] == *value);
+        let view = self.view();
+        let pods = || pods.iter().map(PodView);
         match self.kind {
-            "StatefulSet" => has_pod("controller-revision-hash", &status["currentRevision"]),
-            "CronJob" => items(&status["active"]).iter().all(|job| has_pod(JOB_LABEL, &job["uid"])),
-            _ => Some(pods.iter().filter(|pod| self.owns(pod)).count() as u64) >= status["replicas"].as_u64(),
+            "StatefulSet" => pods().any(|pod| pod.revision() == view.current_revision()),
+            "CronJob" => view.active_jobs().all(|job| pods().any(|pod| pod.metadata().label(JOB_LABEL) == job.uid())),
+            _ => pods().filter(|pod| self.owns(*pod)).count() as i64 >= view.replicas(),
         }
     }
 
     /// The selectors of different workloads can overlap.
-    pub(super) fn owns(self, pod: &Value) -> bool {
-        let metadata = &self.object["metadata"];
-        let mut owners = items(&pod["metadata"]["ownerReferences"]).iter();
+    pub(super) fn owns(self, pod: PodView<'_>) -> bool {
+        let own = self.view().metadata();
+        let mut owners = pod.metadata().owners();
         match self.kind {
-            "Pod" => pod["metadata"]["uid"] == metadata["uid"],
+            "Pod" => pod.metadata().uid() == own.uid(),
             "Deployment" => owners.any(|owner| {
-                let deployment = text(&owner["name"]).rsplit_once('-').map(|(name, _hash)| name);
-                owner["kind"] == "ReplicaSet" && deployment == metadata["name"].as_str()
+                let deployment = owner.name().and_then(|name| name.rsplit_once('-')).map(|(name, _hash)| name);
+                owner.kind() == Some("ReplicaSet") && deployment == own.stated_name()
             }),
-            _ => owners.any(|owner| owner["uid"] == metadata["uid"]),
+            _ => owners.any(|owner| owner.uid() == own.uid()),
         }
     }
 }

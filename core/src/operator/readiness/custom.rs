@@ -1,9 +1,10 @@
 //! The general rules for custom resources: the conventions that many controllers share. `known_kinds` has the exceptions.
 
 use super::evidence::{Finding, LastWrite};
-use super::status::{count, explanation, find, is_current, is_outdated, not_observed, unavailable, updating};
+use super::status::{explanation, is_current, is_outdated, not_observed, unavailable, updating};
 use super::{Readiness, known_kinds};
 use crate::operator::json::{items, members, text};
+use crate::operator::view::{ConditionView, Conditions, WorkloadView};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -54,11 +55,11 @@ pub(super) fn examine(group: &str, kind: &str, write: &LastWrite<'_>) -> Finding
 }
 
 /// The conditions on which a verdict of ready rests.
-pub(super) fn witnesses<'a>(group: &str, kind: &str, object: &'a Value) -> Vec<&'a Value> {
+pub(super) fn witnesses<'a>(group: &str, kind: &str, object: &'a Value) -> Vec<ConditionView<'a>> {
     let own = conditions(object);
     let mut witnesses: Vec<_> = match known_kinds::required_conditions(group, kind) {
         [] => summary(own).into_iter().collect(),
-        names => names.iter().filter_map(|name| find(own, name)).collect(),
+        names => names.iter().filter_map(|name| own.find(name)).collect(),
     };
     witnesses.extend(attachments(object).filter_map(acceptance));
     witnesses
@@ -71,53 +72,53 @@ fn objection(group: &str, kind: &str, object: &Value, flag: Option<bool>) -> Opt
         .or_else(|| known_kinds::required_conditions(group, kind).iter().find_map(|name| require(own, name, object)))
         .or_else(|| check_listeners(object))
         .or_else(|| check_attachments(object))
-        .or_else(|| if find(own, "Ready").is_some() { None } else { check_without_ready(own, object, flag) })
+        .or_else(|| if own.find("Ready").is_some() { None } else { check_without_ready(own, object, flag) })
 }
 
-fn conditions(object: &Value) -> &[Value] {
+fn conditions(object: &Value) -> Conditions<'_> {
     let status = &object["status"];
-    items(status.get("conditions").unwrap_or(&status["conditionedStatus"]["conditions"]))
+    Conditions(status.get("conditions").unwrap_or(&status["conditionedStatus"]["conditions"]))
 }
 
-fn summary(conditions: &[Value]) -> Option<&Value> {
-    SUMMARIES.iter().find_map(|name| find(conditions, name))
+fn summary(conditions: Conditions<'_>) -> Option<ConditionView<'_>> {
+    SUMMARIES.iter().find_map(|name| conditions.find(name))
 }
 
 /// The first of these conditions that is true, and is not left from an earlier generation.
-fn raised<'a>(conditions: &'a [Value], names: &[&str], object: &Value) -> Option<&'a Value> {
-    let mut present = names.iter().filter_map(|name| find(conditions, name));
-    present.find(|condition| condition["status"] == "True" && !is_outdated(condition, object))
+fn raised<'a>(conditions: Conditions<'a>, names: &[&str], object: &Value) -> Option<ConditionView<'a>> {
+    let mut present = names.iter().filter_map(|name| conditions.find(name));
+    present.find(|&condition| condition.is_true() && !is_outdated(condition, object))
 }
 
-fn describe(condition: &Value) -> String {
-    explanation(condition, &format!("its condition {} is {}", text(&condition["type"]), text(&condition["status"])))
+fn describe(condition: ConditionView<'_>) -> String {
+    explanation(condition, &format!("its condition {} is {}", condition.type_(), condition.status()))
 }
 
-fn failure(conditions: &[Value], object: &Value) -> Option<Readiness> {
-    raised(conditions, &FAILURES, object).map(|failure| Readiness::failed(text(&failure["type"]), describe(failure)))
+fn failure(conditions: Conditions<'_>, object: &Value) -> Option<Readiness> {
+    raised(conditions, &FAILURES, object).map(|failure| Readiness::failed(failure.type_(), describe(failure)))
 }
 
-fn check_conditions(conditions: &[Value], object: &Value) -> Option<Readiness> {
+fn check_conditions(conditions: Conditions<'_>, object: &Value) -> Option<Readiness> {
     // A controller that has renewed its summary may have abandoned other conditions.
     let is_renewed = summary(conditions).is_some_and(|summary| is_current(summary, object));
     let unmet = || {
-        let present = SUMMARIES.iter().chain(&PREREQUISITES).filter_map(|name| find(conditions, name));
-        present.filter(|condition| !(is_renewed && is_outdated(condition, object))).find_map(|one| check(one, object))
+        let present = SUMMARIES.iter().chain(&PREREQUISITES).filter_map(|name| conditions.find(name));
+        present.filter(|&condition| !(is_renewed && is_outdated(condition, object))).find_map(|one| check(one, object))
     };
     let obstacle = || raised(conditions, &OBSTACLES, object);
     failure(conditions, object)
         .or_else(unmet)
-        .or_else(|| obstacle().map(|obstacle| Readiness::in_progress(text(&obstacle["type"]), describe(obstacle))))
+        .or_else(|| obstacle().map(|obstacle| Readiness::in_progress(obstacle.type_(), describe(obstacle))))
 }
 
 /// Checks a condition that should be true.
-fn check(condition: &Value, object: &Value) -> Option<Readiness> {
+fn check(condition: ConditionView<'_>, object: &Value) -> Option<Readiness> {
     if is_outdated(condition, object) {
         return Some(not_observed());
     }
-    let name = text(&condition["type"]);
-    let is_refusal = matches!(name, "Accepted" | "Admitted") && condition["reason"] != "Pending";
-    match text(&condition["status"]) {
+    let name = condition.type_();
+    let is_refusal = matches!(name, "Accepted" | "Admitted") && condition.reason() != "Pending";
+    match condition.status() {
         "True" => None,
         "False" if is_refusal => Some(Readiness::failed(&format!("Not{name}"), describe(condition))),
         _ if name == "Ready" => Some(Readiness::in_progress("NotReady", explanation(condition, "it is not ready"))),
@@ -125,8 +126,8 @@ fn check(condition: &Value, object: &Value) -> Option<Readiness> {
     }
 }
 
-fn require(conditions: &[Value], name: &str, object: &Value) -> Option<Readiness> {
-    match find(conditions, name) {
+fn require(conditions: Conditions<'_>, name: &str, object: &Value) -> Option<Readiness> {
+    match conditions.find(name) {
         Some(condition) => check(condition, object),
         None => Some(Readiness::in_progress("NotReady", format!("it has no {name} condition yet"))),
     }
@@ -135,7 +136,7 @@ fn require(conditions: &[Value], name: &str, object: &Value) -> Option<Readiness
 /// A Gateway is `Programmed` even if some of its listeners are not.
 fn check_listeners(object: &Value) -> Option<Readiness> {
     items(&object["status"]["listeners"]).iter().find_map(|listener| {
-        let not_ready = check_conditions(items(&listener["conditions"]), object)?;
+        let not_ready = check_conditions(Conditions(&listener["conditions"]), object)?;
         Some(not_ready.about(&format!("listener {}", text(&listener["name"]))))
     })
 }
@@ -152,13 +153,13 @@ fn attachments(object: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// An OpenShift router reports only `Admitted`.
-fn acceptance(entry: &Value) -> Option<&Value> {
-    let conditions = items(&entry["conditions"]);
-    summary(conditions).or_else(|| find(conditions, "Admitted"))
+fn acceptance(entry: &Value) -> Option<ConditionView<'_>> {
+    let conditions = Conditions(&entry["conditions"]);
+    summary(conditions).or_else(|| conditions.find("Admitted"))
 }
 
 fn is_outdated_entry(entry: &Value, object: &Value) -> bool {
-    items(&entry["conditions"]).iter().all(|condition| is_outdated(condition, object))
+    Conditions(&entry["conditions"]).iter().all(|condition| is_outdated(condition, object))
 }
 
 /// Controllers differ in which members of a reference they repeat, and in whether they fill in the namespace.
@@ -176,7 +177,7 @@ fn check_attachments(object: &Value) -> Option<Readiness> {
     let not_ready = attachments(object).find_map(|entry| {
         let names = [&entry["parentRef"]["name"], &entry["ancestorRef"]["name"], &entry["routerName"]];
         let name = names.into_iter().find_map(Value::as_str).unwrap_or("its parent");
-        let conditions = items(&entry["conditions"]);
+        let conditions = Conditions(&entry["conditions"]);
         let not_ready = check_conditions(conditions, object).map(|not_ready| not_ready.about(name));
         not_ready.or_else(|| acceptance(entry).is_none().then(|| unanswered(name)))
     });
@@ -190,28 +191,31 @@ fn check_attachments(object: &Value) -> Option<Readiness> {
 }
 
 /// `Available` and its like stay true through a rollout, as they do in a Deployment.
-fn check_without_ready(conditions: &[Value], object: &Value, flag: Option<bool>) -> Option<Readiness> {
+fn check_without_ready(conditions: Conditions<'_>, object: &Value, flag: Option<bool>) -> Option<Readiness> {
     let status = &object["status"];
     if flag == Some(false) {
-        return Some(Readiness::in_progress("NotReady", explanation(&status["error"], "it is not ready")));
+        return Some(Readiness::in_progress(
+            "NotReady",
+            explanation(ConditionView(&status["error"]), "it is not ready"),
+        ));
     }
     if flag.is_none() && summary(conditions).is_none() {
         return None;
     }
-    let progressing = find(conditions, "Progressing").filter(|condition| !is_outdated(condition, object));
+    let progressing = conditions.find("Progressing").filter(|&condition| !is_outdated(condition, object));
     if let Some(progressing) = progressing {
-        if progressing["reason"] == "ProgressDeadlineExceeded" {
+        if progressing.reason() == "ProgressDeadlineExceeded" {
             return Some(Readiness::failed("ProgressDeadlineExceeded", describe(progressing)));
         }
         // Kinds that copy a Deployment's conditions end a rollout with this reason.
-        if progressing["status"] != "False" && progressing["reason"] != "NewReplicaSetAvailable" {
+        if !progressing.is_false() && progressing.reason() != "NewReplicaSetAvailable" {
             return Some(Readiness::in_progress("Progressing", describe(progressing)));
         }
     }
-    let existing = count(object, "replicas");
+    let existing = WorkloadView(object).replicas();
     let available = status["availableReplicas"].as_i64().or(status["readyReplicas"].as_i64());
     updating(status["updatedReplicas"].as_i64().unwrap_or(existing), existing)
-        .or_else(|| unavailable(available?, object["spec"]["replicas"].as_i64().unwrap_or(existing)))
+        .or_else(|| unavailable(available?, WorkloadView(object).stated_replicas().unwrap_or(existing)))
 }
 
 fn check_phase(object: &Value) -> Option<Readiness> {
@@ -220,7 +224,7 @@ fn check_phase(object: &Value) -> Option<Readiness> {
 }
 
 fn silent(object: &Value) -> Readiness {
-    let names: Vec<_> = conditions(object).iter().map(|condition| text(&condition["type"])).take(8).collect();
+    let names: Vec<_> = conditions(object).iter().map(|condition| condition.type_()).take(8).collect();
     let others = if names.is_empty() { String::new() } else { format!(", only {}", names.join(", ")) };
     let message = format!("it has no Ready condition{others}; a kind that never has one needs Controller::ready_when");
     Readiness::in_progress("NoReadyCondition", message)

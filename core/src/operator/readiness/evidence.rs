@@ -3,9 +3,9 @@
 //! It reads only the object, so the result is the same after a restart or a failover.
 
 use super::Readiness;
-use super::status::{is_current, not_observed};
-use crate::operator::json::{field, items, managed_fields, text};
-use crate::wire::rfc3339_seconds;
+use super::status::{is_current, not_observed, whole_status};
+use crate::operator::json::field;
+use crate::operator::view::{ConditionView, FieldsEntry, Timestamp, conditions, metadata};
 use serde_json::Value;
 
 /// What an object alone shows. Each case has the best guess, which `ReadinessMemory::conclude` may replace.
@@ -65,28 +65,29 @@ impl<'a> LastWrite<'a> {
 
     /// True if the object has had only one spec, so that any status describes it.
     pub(super) fn has_first_spec(&self) -> bool {
-        self.object["metadata"]["generation"] == 1
+        metadata(self.object).generation() == Some(1)
     }
 
     /// True if `time`, from the status, is after the write. Times are whole seconds, so an equal one proves nothing.
     ///
     /// The clock of the status' author may be ahead, so the server must have recorded a later write too.
-    pub(super) fn precedes(&self, time: &Value) -> bool {
-        let is_later = |time: &Value| self.time.zip(seconds(time)).is_some_and(|(written, time)| written < time);
-        is_later(time) && managed_fields(self.object).iter().any(|entry| is_later(&entry["time"]))
+    pub(super) fn precedes(&self, time: Timestamp<'_>) -> bool {
+        let is_later =
+            |time: Timestamp<'_>| self.time.zip(time.seconds()).is_some_and(|(written, time)| written < time);
+        is_later(time) && metadata(self.object).managed_fields().any(|entry| is_later(entry.time()))
     }
 
     /// Marks a verdict of ready or failed that may describe an earlier spec. Ready rests on the conditions in `witnesses`.
-    pub(super) fn weigh(&self, readiness: Readiness, witnesses: &[&Value]) -> Finding {
-        let status = &self.object["status"];
-        let is_new =
-            |condition: &Value| is_current(condition, self.object) || self.precedes(&condition["lastTransitionTime"]);
-        let is_certain = if self.has_first_spec() || is_current(status, self.object) {
+    pub(super) fn weigh(&self, readiness: Readiness, witnesses: &[ConditionView<'_>]) -> Finding {
+        let is_new = |condition: ConditionView<'_>| {
+            is_current(condition, self.object) || self.precedes(condition.last_transition())
+        };
+        let is_certain = if self.has_first_spec() || is_current(whole_status(self.object), self.object) {
             true
         } else if readiness.is_ready() {
             !witnesses.is_empty() && witnesses.iter().copied().all(is_new)
         } else if readiness.is_failed() {
-            witnesses.iter().copied().chain(items(&status["conditions"])).any(is_new)
+            witnesses.iter().copied().chain(conditions(self.object).iter()).any(is_new)
         } else {
             true
         };
@@ -96,16 +97,10 @@ impl<'a> LastWrite<'a> {
 
 /// The server renews the time of a manager's entry only when that manager changes the object.
 pub(super) fn write_time(object: &Value, writes: Writes<'_>) -> Option<u64> {
-    let counts = |entry: &&Value| match writes {
-        Writes::Of(manager) => {
-            entry["manager"] == manager && entry["operation"] == "Apply" && text(&entry["subresource"]).is_empty()
-        }
-        Writes::Any => !field(&entry["fieldsV1"], "spec").is_null(),
+    let counts = |entry: &FieldsEntry<'_>| match writes {
+        Writes::Of(manager) => entry.is_apply_of(manager),
+        Writes::Any => !field(entry.fields(), "spec").is_null(),
         Writes::Unknown => false,
     };
-    managed_fields(object).iter().filter(counts).filter_map(|entry| seconds(&entry["time"])).max()
-}
-
-fn seconds(time: &Value) -> Option<u64> {
-    rfc3339_seconds(time.as_str()?)
+    metadata(object).managed_fields().filter(counts).filter_map(|entry| entry.time().seconds()).max()
 }

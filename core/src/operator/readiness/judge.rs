@@ -1,12 +1,13 @@
 //! [`Judge`]: picks the rule for a kind, and applies it to one object.
 
 use super::evidence::{Finding, LastWrite, Writes, write_time};
-use super::status::{is_outdated, not_observed};
+use super::status::{is_outdated, not_observed, whole_status};
 use super::{Readiness, ReadinessRule, built_in, custom, known_kinds, pod};
 use crate::object::{Key, Resource};
 use crate::operator::children::{is_built_in_group, parent_name};
 use crate::operator::field_mask::FieldMask;
-use crate::operator::json::{members, text};
+use crate::operator::json::members;
+use crate::operator::view::{WorkloadView, metadata, type_of};
 use serde_json::Value;
 
 const ALL: FieldMask = FieldMask::ALL;
@@ -161,12 +162,12 @@ impl<'a> Judge<'a> {
 
     /// Returns a result if the status says nothing about the current spec. A failure in it would be an old one.
     fn check_currency(&self, object: &Value) -> Option<Readiness> {
-        if !object["metadata"]["deletionTimestamp"].is_null() {
+        if metadata(object).is_terminating() {
             return Some(Readiness::in_progress("Terminating", "it is being deleted"));
         }
         let is_workload = matches!(self.class, Class::Workload(_));
-        let is_missing = is_workload && object["status"]["observedGeneration"].as_i64().unwrap_or(0) == 0;
-        (is_missing || is_outdated(&object["status"], object)).then(not_observed)
+        let is_missing = is_workload && WorkloadView(object).observed_generation().unwrap_or(0) == 0;
+        (is_missing || is_outdated(whole_status(object), object)).then(not_observed)
     }
 
     /// The user's rule reads the same status as a built-in one, so its verdict can be just as old.
@@ -200,7 +201,6 @@ impl Readiness {
     /// assert_eq!(readiness.message(), "1 of 2 Pods are updated");
     /// ```
     pub fn of(object: &Value) -> Self {
-        let (group, _) = text(&object["apiVersion"]).split_once('/').unwrap_or_default();
-        Judge::of_kind(group, text(&object["kind"])).examine(object).into_readiness()
+        Judge::of_kind(type_of(object).group(), type_of(object).kind()).examine(object).into_readiness()
     }
 }

@@ -1,8 +1,9 @@
 //! The common custom kinds that the general rules in `custom` would misjudge.
 
 use super::Readiness;
-use super::status::{condition, count, explanation, not_observed, surplus, unavailable, updating, wanted_replicas};
+use super::status::{explanation, not_observed, surplus, unavailable, updating, whole_status};
 use crate::operator::json::{members, text};
+use crate::operator::view::{WorkloadView, condition, metadata};
 use alloc::format;
 use serde_json::Value;
 
@@ -48,21 +49,25 @@ pub(super) fn rule(group: &str, kind: &str) -> Option<fn(&Value) -> Option<Readi
 fn argo_rollout(object: &Value) -> Option<Readiness> {
     let status = &object["status"];
     // With `workloadRef`, the template is in another object, which has a generation of its own.
-    let workload = &object["metadata"]["annotations"]["rollout.argoproj.io/workload-generation"];
-    let observed = &status["workloadObservedGeneration"];
-    if members(status).next().is_none() || (workload.is_string() && observed.is_string() && workload != observed) {
+    let workload = metadata(object).annotation("rollout.argoproj.io/workload-generation");
+    let observed = status["workloadObservedGeneration"].as_str();
+    if members(status).next().is_none() || (workload.is_some() && observed.is_some() && workload != observed) {
         return Some(not_observed());
     }
     let progressing = condition(object, "Progressing");
-    let wanted = wanted_replicas(object);
+    let rollout = WorkloadView(object);
+    let wanted = rollout.wanted_replicas();
     match text(&status["phase"]) {
-        "Degraded" => Some(Readiness::failed("Degraded", explanation(status, "it is degraded"))),
-        _ if progressing["status"] == "False" => {
+        "Degraded" => Some(Readiness::failed("Degraded", explanation(whole_status(object), "it is degraded"))),
+        _ if progressing.is_false() => {
             Some(Readiness::failed("Degraded", explanation(progressing, "it makes no progress")))
         }
-        "Healthy" | "" => updating(count(object, "updatedReplicas"), wanted)
-            .or_else(|| surplus(count(object, "replicas"), wanted))
-            .or_else(|| unavailable(count(object, "availableReplicas"), wanted)),
-        phase => Some(Readiness::in_progress("Updating", explanation(status, &format!("its phase is {phase}")))),
+        "Healthy" | "" => updating(rollout.updated_replicas(), wanted)
+            .or_else(|| surplus(rollout.replicas(), wanted))
+            .or_else(|| unavailable(rollout.available_replicas(), wanted)),
+        phase => Some(Readiness::in_progress(
+            "Updating",
+            explanation(whole_status(object), &format!("its phase is {phase}")),
+        )),
     }
 }

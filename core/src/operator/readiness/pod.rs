@@ -5,8 +5,8 @@
 use super::Readiness;
 use super::evidence::{Finding, LastWrite};
 use super::image::{Comparison, compare};
-use super::status::{condition, explanation, is_current, is_outdated, not_observed};
-use crate::operator::json::{items, text};
+use super::status::{explanation, is_current, is_outdated, not_observed, whole_status};
+use crate::operator::view::{ConditionView, ContainerStatusView, ContainerView, PodView, condition};
 use alloc::format;
 use serde_json::Value;
 
@@ -19,53 +19,52 @@ const DEFAULT_GRACE_SECONDS: u64 = 30;
 pub(super) fn examine(write: &LastWrite<'_>) -> Finding {
     let pod = write.object;
     let ready = condition(pod, "Ready");
-    Finding::Final(match text(&pod["status"]["phase"]) {
+    Finding::Final(match PodView(pod).phase() {
         "Succeeded" => Readiness::ready(),
-        "Failed" => Readiness::failed("PodFailed", explanation(&pod["status"], "it has failed")),
-        _ if ready["status"] != "True" => Readiness::in_progress("NotReady", explanation(ready, "it is not ready")),
+        "Failed" => Readiness::failed("PodFailed", explanation(whole_status(pod), "it has failed")),
+        _ if !ready.is_true() => Readiness::in_progress("NotReady", explanation(ready, "it is not ready")),
         _ if is_outdated(ready, pod) => not_observed(),
         _ if write.has_first_spec() => Readiness::ready(),
         _ => return examine_containers(write, ready),
     })
 }
 
-fn examine_containers(write: &LastWrite<'_>, ready: &Value) -> Finding {
+fn examine_containers(write: &LastWrite<'_>, ready: ConditionView<'_>) -> Finding {
     let pod = write.object;
     let mut has_restarted = false;
     let mut are_all_known = true;
-    for (container, status) in running_containers(pod) {
+    for (container, status) in running_containers(PodView(pod)) {
         // A container that has started since the write has the new spec, whatever its image is called.
-        if write.precedes(&status["state"]["running"]["startedAt"]) {
+        if write.precedes(status.running_since()) {
             has_restarted = true;
             continue;
         }
-        match compare(text(&container["image"]), text(&status["image"]), text(&status["imageID"])) {
+        match compare(container.image().unwrap_or_default(), status.image(), status.image_id()) {
             Comparison::Same => {}
             Comparison::Unknown => are_all_known = false,
             Comparison::Different => return other_image(write, container, status),
         }
     }
-    let is_observed = is_current(&pod["status"], pod) || is_current(ready, pod);
-    if are_all_known && (is_observed || has_restarted || write.precedes(&ready["lastTransitionTime"])) {
+    let is_observed = is_current(whole_status(pod), pod) || is_current(ready, pod);
+    if are_all_known && (is_observed || has_restarted || write.precedes(ready.last_transition())) {
         return Finding::Final(Readiness::ready());
     }
     Finding::Undated { readiness: Readiness::ready(), written: write.time }
 }
 
 /// The containers and sidecars, each with its status or null. Other init containers do not run again for a new image.
-fn running_containers(pod: &Value) -> impl Iterator<Item = (&Value, &Value)> {
-    let sidecars = items(&pod["spec"]["initContainers"]).iter().filter(|init| init["restartPolicy"] == "Always");
-    items(&pod["spec"]["containers"]).iter().chain(sidecars).map(|container| {
-        let lists = ["containerStatuses", "initContainerStatuses"].map(|list| items(&pod["status"][list]));
-        let status = lists.into_iter().flatten().find(|status| status["name"] == container["name"]);
-        (container, status.unwrap_or(&Value::Null))
+fn running_containers(pod: PodView<'_>) -> impl Iterator<Item = (ContainerView<'_>, ContainerStatusView<'_>)> {
+    let sidecars = pod.init_containers().filter(|init| init.restart_policy() == "Always");
+    pod.containers().chain(sidecars).map(move |container| {
+        let status = pod.all_statuses().find(|status| status.name() == container.name());
+        (container, status.unwrap_or(ContainerStatusView(&Value::Null)))
     })
 }
 
-fn other_image(write: &LastWrite<'_>, container: &Value, status: &Value) -> Finding {
-    let name = text(&container["name"]);
-    let message = format!("container {name} runs {}, not {}", text(&status["image"]), text(&container["image"]));
-    let grace = write.object["spec"]["terminationGracePeriodSeconds"].as_u64().unwrap_or(DEFAULT_GRACE_SECONDS);
+fn other_image(write: &LastWrite<'_>, container: ContainerView<'_>, status: ContainerStatusView<'_>) -> Finding {
+    let name = container.name().unwrap_or_default();
+    let message = format!("container {name} runs {}, not {}", status.image(), container.image().unwrap_or_default());
+    let grace = PodView(write.object).grace_period_seconds().unwrap_or(DEFAULT_GRACE_SECONDS);
     let alias_from = write.time.map(|written| written.saturating_add(grace).saturating_add(ALIAS_AFTER_SECONDS));
     Finding::OtherImage { readiness: Readiness::in_progress("Updating", message), alias_from }
 }

@@ -1,55 +1,42 @@
 //! Reads the parts of a status that many kinds share: generations, conditions and counts of Pods.
 
 use super::{NOT_OBSERVED, NOT_OBSERVED_MESSAGE, Readiness};
-use crate::operator::json::{items, text};
+use crate::operator::view::{ConditionView, condition, metadata};
 use alloc::format;
 use alloc::string::String;
 use serde_json::Value;
 
+/// The status of `object`, read as a condition. Some have a reason, a message and an observed generation of their own.
+pub(super) fn whole_status(object: &Value) -> ConditionView<'_> {
+    ConditionView(&object["status"])
+}
+
 /// The generation that a status or a condition describes. Argo Rollouts writes it as a string.
-fn observed_generation(report: &Value) -> Option<i64> {
-    let observed = &report["observedGeneration"];
-    observed.as_i64().or_else(|| observed.as_str()?.parse().ok())
+fn observed_generation(report: ConditionView<'_>) -> Option<i64> {
+    report.observed_generation().or_else(|| report.0["observedGeneration"].as_str()?.parse().ok())
 }
 
 /// True if `report` describes an older generation of `object`. `report` is a status or a condition.
-pub(super) fn is_outdated(report: &Value, object: &Value) -> bool {
-    let generations = observed_generation(report).zip(object["metadata"]["generation"].as_i64());
+pub(super) fn is_outdated(report: ConditionView<'_>, object: &Value) -> bool {
+    let generations = observed_generation(report).zip(metadata(object).generation());
     generations.is_some_and(|(observed, current)| observed < current)
 }
 
 /// True if `report` names the current generation of `object`. A report that names none is neither current nor outdated.
-pub(super) fn is_current(report: &Value, object: &Value) -> bool {
-    observed_generation(report).is_some_and(|observed| object["metadata"]["generation"] == observed)
-}
-
-pub(super) fn find<'a>(conditions: &'a [Value], name: &str) -> Option<&'a Value> {
-    conditions.iter().find(|condition| condition["type"] == name)
+pub(super) fn is_current(report: ConditionView<'_>, object: &Value) -> bool {
+    observed_generation(report).is_some_and(|observed| metadata(object).generation() == Some(observed))
 }
 
 pub(super) fn not_observed() -> Readiness {
     Readiness::stage(NOT_OBSERVED, NOT_OBSERVED_MESSAGE)
 }
 
-pub(super) fn condition<'a>(object: &'a Value, name: &str) -> &'a Value {
-    find(items(&object["status"]["conditions"]), name).unwrap_or(&Value::Null)
+pub(super) fn true_condition<'a>(object: &'a Value, name: &str) -> Option<ConditionView<'a>> {
+    Some(condition(object, name)).filter(|condition| condition.is_true())
 }
 
-pub(super) fn true_condition<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
-    Some(condition(object, name)).filter(|condition| condition["status"] == "True")
-}
-
-pub(super) fn explanation(condition: &Value, default: &str) -> String {
-    let given = [text(&condition["message"]), text(&condition["reason"])];
-    given.into_iter().find(|text| !text.is_empty()).unwrap_or(default).into()
-}
-
-pub(super) fn count(object: &Value, name: &str) -> i64 {
-    object["status"][name].as_i64().unwrap_or(0)
-}
-
-pub(super) fn wanted_replicas(object: &Value) -> i64 {
-    object["spec"]["replicas"].as_i64().unwrap_or(1)
+pub(super) fn explanation(condition: ConditionView<'_>, default: &str) -> String {
+    [condition.message(), condition.reason()].into_iter().find(|text| !text.is_empty()).unwrap_or(default).into()
 }
 
 pub(super) fn updating(updated: i64, wanted: i64) -> Option<Readiness> {

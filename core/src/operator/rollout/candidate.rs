@@ -6,10 +6,9 @@ use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
 use crate::object::Resource;
 use crate::operator::children::{content_hash, is_built_in_group, is_workload};
 use crate::operator::field_mask::FieldMask;
-use crate::operator::json::{items, text};
 use crate::operator::readiness::{IN_PROGRESS, NOT_APPLIED, POD_PROBLEM, RECONCILE_FAILED};
 use crate::operator::ready_notes::ReadyNotes;
-use crate::wire::rfc3339_seconds;
+use crate::operator::view::{ConditionView, WorkloadView, condition, conditions, metadata};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
@@ -125,7 +124,7 @@ impl StoredChild {
             owned_fields: 0,
             hash: (resource.kind != "Job").then(|| content_hash(object).unwrap_or_default()),
             is_workload: keeps_running(resource),
-            has_pods: keeps_running(resource) && object["spec"]["replicas"] != 0,
+            has_pods: keeps_running(resource) && !WorkloadView(object).is_scaled_to_zero(),
             takes_inputs: is_workload(resource) || ["Secret", "ConfigMap"].contains(&&*resource.kind),
         }
     }
@@ -134,22 +133,19 @@ impl StoredChild {
 impl Candidate {
     /// Describes a parent that has the [`ROLLOUT_FIELDS`], without its children. `ready_type` is the type of its condition `Ready`.
     pub fn new(parent: &Value, condition_type: &str, ready_type: &str) -> Self {
-        let metadata = &parent["metadata"];
-        let conditions = items(&parent["status"]["conditions"]);
-        let ready = conditions.iter().find(|condition| condition["type"] == ready_type);
-        let rolled_out = conditions.iter().find(|condition| condition["type"] == condition_type);
+        let metadata = metadata(parent);
         let state = RolloutState::read(parent, condition_type);
         Candidate {
             created_at: created_at(parent, condition_type).filter(|_| state.is_none()).map(String::from),
             state,
-            is_condition_false: rolled_out.is_some_and(|condition| condition["status"] != "True"),
-            uid: text(&metadata["uid"]).into(),
-            version: text(&metadata["resourceVersion"]).into(),
-            generation: metadata["generation"].as_i64(),
-            annotation: text(&metadata["annotations"][ROLLOUT_ANNOTATION]).into(),
-            is_canary: metadata["labels"][ROLLOUT_ANNOTATION] == "canary",
+            is_condition_false: conditions(parent).find(condition_type).is_some_and(|it| !it.is_true()),
+            uid: metadata.uid().unwrap_or_default().into(),
+            version: metadata.resource_version().unwrap_or_default().into(),
+            generation: metadata.generation(),
+            annotation: metadata.annotation(ROLLOUT_ANNOTATION).unwrap_or_default().into(),
+            is_canary: metadata.label(ROLLOUT_ANNOTATION) == Some("canary"),
             is_noted_as_waiting: ReadyNotes::read(parent, ready_type).is_waiting,
-            ready: ready.cloned().unwrap_or_default(),
+            ready: condition(parent, ready_type).0.clone(),
             ..Candidate::default()
         }
     }
@@ -223,45 +219,49 @@ impl Candidate {
 
     /// The Unix time since which its stored condition `Ready` is true for the current generation.
     pub(crate) fn ready_since(&self) -> Option<u64> {
-        self.steady_since().filter(|_| self.ready["status"] == "True" && self.is_generation_observed())
+        self.steady_since().filter(|_| self.ready().is_true() && self.is_generation_observed())
     }
 
     pub(super) fn is_generation_observed(&self) -> bool {
-        self.ready["observedGeneration"].as_i64() == self.generation
+        self.ready().observed_generation() == self.generation
     }
 
     /// The Unix time since which `Ready` has not been false. A paused parent's is unknown, and a controller may write none.
     pub(super) fn steady_since(&self) -> Option<u64> {
-        (self.ready["status"] != "False").then(|| self.ready_time())
+        (!self.ready().is_false()).then(|| self.ready_time())
     }
 
     /// The Unix time since which `Ready` is false. Before an admission, it may have been so only because something was withheld.
     pub(super) fn unready_since(&self) -> Option<u64> {
         let admission = self.state.as_ref().filter(|state| state.phase == RolloutPhase::Progressing);
-        (self.ready["status"] == "False").then(|| self.ready_time().max(admission.map_or(0, |state| state.since)))
+        self.ready().is_false().then(|| self.ready_time().max(admission.map_or(0, |state| state.since)))
+    }
+
+    fn ready(&self) -> ConditionView<'_> {
+        ConditionView(&self.ready)
     }
 
     fn ready_time(&self) -> u64 {
-        rfc3339_seconds(text(&self.ready["lastTransitionTime"])).unwrap_or(0)
+        self.ready().last_transition().seconds().unwrap_or(0)
     }
 
     /// True if its status is not ready for a reason other than a failure or its children, as after `End::waiting`.
     pub(super) fn was_waiting(&self) -> bool {
         // Release 2aa2b9c has no notes.
         let has_other_reason =
-            ![RECONCILE_FAILED, NOT_APPLIED, IN_PROGRESS, POD_PROBLEM].contains(&text(&self.ready["reason"]));
-        self.is_noted_as_waiting || (self.ready["status"] == "False" && has_other_reason && self.are_children_ready())
+            ![RECONCILE_FAILED, NOT_APPLIED, IN_PROGRESS, POD_PROBLEM].contains(&self.ready().reason());
+        self.is_noted_as_waiting || (self.ready().is_false() && has_other_reason && self.are_children_ready())
     }
 
     /// True if an edit was admitted, and no reconcile of it has reported its result.
     pub(super) fn was_interrupted(&self) -> bool {
         let admitted = self.state.as_ref().and_then(|state| state.generation);
-        self.ready["observedGeneration"].as_i64().is_some_and(|reported| Some(reported) < admitted)
+        self.ready().observed_generation().is_some_and(|reported| Some(reported) < admitted)
     }
 
     /// True if its status shows a failed reconcile.
     pub(super) fn was_failing(&self) -> bool {
-        [RECONCILE_FAILED, NOT_APPLIED].contains(&text(&self.ready["reason"]))
+        [RECONCILE_FAILED, NOT_APPLIED].contains(&self.ready().reason())
     }
 
     fn has_workload(&self) -> bool {

@@ -2,8 +2,9 @@
 
 use super::notes::Notes;
 use crate::object::Condition;
-use crate::operator::json::{items, text};
-use crate::wire::{rfc3339, rfc3339_seconds};
+use crate::operator::json::items;
+use crate::operator::view::{ConditionView, conditions, metadata};
+use crate::wire::rfc3339;
 use alloc::format;
 use alloc::string::String;
 use serde_json::{Value, json};
@@ -87,20 +88,20 @@ pub struct RolloutState {
 
 impl RolloutState {
     pub(super) fn read(parent: &Value, condition_type: &str) -> Option<Self> {
-        let condition = items(&parent["status"]["conditions"]).iter().find(|one| one["type"] == condition_type)?;
+        let condition = conditions(parent).find(condition_type)?;
         // A reason from a later release may mean that the children have changed.
         let phase = RolloutPhase::ALL
             .into_iter()
-            .find(|phase| condition["reason"] == phase.name())
+            .find(|phase| condition.reason() == phase.name())
             .unwrap_or(RolloutPhase::Progressing);
-        let message = text(&condition["message"]);
+        let message = condition.message();
         let (completed, target) = message.split_once(ARROW).unwrap_or((message, message));
-        let notes = items(&parent["status"]["conditions"]).iter().find(|one| one["type"] == notes_type(condition_type));
+        let notes = conditions(parent).find(&notes_type(condition_type));
         // Release 0.1.2 leaves the notes in place when it changes the phase.
-        let stored = notes.filter(|notes| notes["reason"] == phase.name()).unwrap_or(&Value::Null);
-        let mut notes = Notes::parse(text(&stored["message"]), target);
+        let stored = notes.filter(|notes| notes.reason() == phase.name()).unwrap_or(ConditionView::ABSENT);
+        let mut notes = Notes::parse(stored.message(), target);
         // Earlier releases also leave them in place when they apply an edit of a complete parent.
-        if stored["observedGeneration"] != condition["observedGeneration"] {
+        if stored.observed_generation() != condition.observed_generation() {
             notes.trial.touch();
         }
         Some(RolloutState {
@@ -108,8 +109,8 @@ impl RolloutState {
             phase,
             completed: completed.into(),
             target: target.into(),
-            generation: condition["observedGeneration"].as_i64(),
-            since: rfc3339_seconds(text(&condition["lastTransitionTime"])).unwrap_or(0),
+            generation: condition.observed_generation(),
+            since: condition.last_transition().seconds().unwrap_or(0),
         })
     }
 
@@ -126,14 +127,18 @@ impl RolloutState {
 
     /// The merge patch of the status that gives `parent` this state at the Unix time `now`. It has a version precondition.
     pub fn patch(&self, parent: &Value, condition_type: &str, now: u64) -> Value {
-        let mut conditions = items(&parent["status"]["conditions"]).to_vec();
-        let index = conditions.iter().position(|one| one["type"] == condition_type).unwrap_or(conditions.len());
+        let mut conditions = items(conditions(parent).0).to_vec();
+        let index =
+            conditions.iter().position(|one| ConditionView(one).has_type(condition_type)).unwrap_or(conditions.len());
         // An admission to another revision restarts the timer.
         let is_same_target =
             RolloutState::read(parent, condition_type).is_some_and(|earlier| earlier.target == self.target);
         let continues = is_same_target || !self.phase.is_changing();
-        let earlier = conditions.get(index).filter(|earlier| continues && earlier["status"] == self.phase.status());
-        let time = earlier.and_then(|earlier| earlier["lastTransitionTime"].as_str());
+        let earlier = conditions
+            .get(index)
+            .map(ConditionView)
+            .filter(|earlier| continues && earlier.status() == self.phase.status());
+        let time = earlier.and_then(|earlier| earlier.last_transition().text());
         let condition = json!({
             "type": condition_type, "status": self.phase.status(), "reason": self.phase.name(), "message": self.message(),
             "observedGeneration": self.generation, "lastTransitionTime": time.map_or_else(|| rfc3339(now), String::from),
@@ -145,9 +150,9 @@ impl RolloutState {
             notes
         });
         conditions.splice(index..conditions.len().min(index + 1), [condition]);
-        conditions.retain(|one| one["type"] != notes_type(condition_type));
+        conditions.retain(|one| !ConditionView(one).has_type(&notes_type(condition_type)));
         conditions.extend(notes);
-        json!({"metadata": {"resourceVersion": parent["metadata"]["resourceVersion"]}, "status": {"conditions": conditions}})
+        json!({"metadata": {"resourceVersion": metadata(parent).resource_version()}, "status": {"conditions": conditions}})
     }
 
     /// True if `stored` has all of this state, and a time. A CRD or a cached type may drop parts of a condition.

@@ -3,8 +3,7 @@
 //! A StatefulSet replaces no Pod while one is not ready, even if that has a template which was since corrected.
 
 use crate::operator::children::pod_selector;
-use crate::operator::json::{items, text};
-use crate::wire::rfc3339_seconds;
+use crate::operator::view::{OwnerView, PodView, WorkloadView};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
@@ -18,71 +17,47 @@ pub struct StuckPod(());
 
 /// The label selector of the Pods of `set`, if one of them may be stuck.
 pub(crate) fn stuck_pod_selector(set: &Value) -> Option<String> {
-    let status = &set["status"];
-    let count = |name: &str| status[name].as_i64().unwrap_or(0);
-    let is_current =
-        status["observedGeneration"] == set["metadata"]["generation"] && status["updateRevision"].is_string();
-    let replaces_pods =
-        set["spec"]["updateStrategy"]["type"] != "OnDelete" && set["metadata"]["deletionTimestamp"].is_null();
-    let is_stalled = count("readyReplicas") < count("replicas") && count("updatedReplicas") < count("replicas");
-    (is_current && replaces_pods && is_stalled).then(|| pod_selector(set))?
+    let set = WorkloadView(set);
+    let is_current = set.observed_generation() == set.metadata().generation() && set.update_revision().is_some();
+    let replaces_pods = set.update_strategy() != "OnDelete" && !set.metadata().is_terminating();
+    let is_stalled = set.ready_replicas() < set.replicas() && set.has_outdated_replicas();
+    (is_current && replaces_pods && is_stalled).then(|| pod_selector(set.0))?
 }
 
 impl StuckPod {
     /// Finds one among `pods`. `set` must have been read from the server after them.
     pub fn find<'a>(set: &Value, pods: &'a [Value]) -> Option<(&'a Value, StuckPod)> {
-        blocking_pods(set, pods).into_iter().rev().find(|pod| !may_recover(set, pod)).map(|pod| (pod, StuckPod(())))
+        let set = WorkloadView(set);
+        blocking_pods(set, pods).into_iter().rfind(|pod| !may_recover(set, *pod)).map(|pod| (pod.0, StuckPod(())))
     }
 }
 
 /// The unready Pods of a superseded template for which `set` waits. Some of them may be recovering.
-pub(crate) fn blocking_pods<'a>(set: &Value, pods: &'a [Value]) -> Vec<&'a Value> {
-    let is_owned = |pod: &&Value| {
-        let mut owners = items(&pod["metadata"]["ownerReferences"]).iter();
-        owners.any(|owner| owner["controller"] == true && owner["uid"] == set["metadata"]["uid"])
-    };
-    let owned: Vec<&Value> = pods.iter().filter(is_owned).collect();
+pub(crate) fn blocking_pods<'a>(set: WorkloadView<'_>, pods: &'a [Value]) -> Vec<PodView<'a>> {
+    let is_set = |owner: OwnerView<'_>| owner.is_controller() && owner.uid() == set.metadata().uid();
+    let owned = Vec::from_iter(pods.iter().map(PodView).filter(|pod| pod.metadata().owners().any(is_set)));
     // One at a time, as the StatefulSet does.
-    if stuck_pod_selector(set).is_none() || owned.iter().any(|pod| !pod["metadata"]["deletionTimestamp"].is_null()) {
+    if stuck_pod_selector(set.0).is_none() || owned.iter().any(|pod| pod.is_terminating()) {
         return Vec::new();
     }
     // The new template may be the broken one, so a member of the last good one that is only starting must not get it.
-    let status = &set["status"];
-    let is_in_doubt = owned.iter().any(|pod| *revision(pod) == status["updateRevision"] && !is_ready(pod));
-    let is_spared = |pod: &Value| is_in_doubt && *revision(pod) == status["currentRevision"];
-    owned.into_iter().filter(|pod| is_superseded(set, pod) && !is_ready(pod) && !is_spared(pod)).collect()
+    let is_in_doubt = owned.iter().any(|pod| pod.revision() == set.update_revision() && !pod.is_ready());
+    let is_spared = |pod: PodView<'_>| is_in_doubt && pod.revision() == set.current_revision();
+    owned.into_iter().filter(|&pod| is_superseded(set, pod) && !pod.is_ready() && !is_spared(pod)).collect()
 }
 
-fn is_superseded(set: &Value, pod: &Value) -> bool {
-    let revision = revision(pod);
-    let ordinal = text(&pod["metadata"]["name"]).rsplit('-').next().and_then(|ordinal| ordinal.parse::<i64>().ok());
-    let first_updated = set["spec"]["updateStrategy"]["rollingUpdate"]["partition"].as_i64().unwrap_or(0)
-        + set["spec"]["ordinals"]["start"].as_i64().unwrap_or(0);
-    revision.is_string() && *revision != set["status"]["updateRevision"] && ordinal >= Some(first_updated)
+fn is_superseded(set: WorkloadView<'_>, pod: PodView<'_>) -> bool {
+    let ordinal = pod.name().rsplit('-').next().and_then(|ordinal| ordinal.parse::<i64>().ok());
+    let first_updated = set.partition().unwrap_or(0) + set.first_ordinal();
+    pod.revision().is_some() && pod.revision() != set.update_revision() && ordinal >= Some(first_updated)
 }
 
 /// A member of the last good template may be recovering, which a deletion would interrupt.
-fn may_recover(set: &Value, pod: &Value) -> bool {
-    let ready = ready_condition(pod);
-    let time = |value: &Value| rfc3339_seconds(text(value));
-    let was_never_ready = ready.is_null()
-        || time(&ready["lastTransitionTime"])
-            .zip(time(&pod["status"]["startTime"]))
-            .is_some_and(|(since, start)| since <= start + FIRST_REPORT_SECONDS);
+fn may_recover(set: WorkloadView<'_>, pod: PodView<'_>) -> bool {
+    let ready = pod.condition("Ready");
+    let times = ready.last_transition().seconds().zip(pod.started().seconds());
+    let was_never_ready = !ready.exists() || times.is_some_and(|(since, start)| since <= start + FIRST_REPORT_SECONDS);
     // After a late crash, that template is the broken one.
-    let mut containers = items(&pod["status"]["containerStatuses"]).iter();
-    let keeps_crashing = containers.any(|container| container["state"]["waiting"]["reason"] == "CrashLoopBackOff");
-    *revision(pod) == set["status"]["currentRevision"] && !was_never_ready && !keeps_crashing
-}
-
-fn revision(pod: &Value) -> &Value {
-    &pod["metadata"]["labels"]["controller-revision-hash"]
-}
-
-fn ready_condition(pod: &Value) -> &Value {
-    items(&pod["status"]["conditions"]).iter().find(|condition| condition["type"] == "Ready").unwrap_or(&Value::Null)
-}
-
-fn is_ready(pod: &Value) -> bool {
-    ready_condition(pod)["status"] == "True"
+    let keeps_crashing = pod.container_statuses().any(|container| container.waiting().reason() == "CrashLoopBackOff");
+    pod.revision() == set.current_revision() && !was_never_ready && !keeps_crashing
 }

@@ -3,6 +3,7 @@
 use super::fields::Ownership;
 use crate::object::Condition;
 use crate::operator::json::{hash, items, members, text};
+use crate::operator::view::{ConditionView, Conditions, conditions, type_of};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::{Value, json};
@@ -22,7 +23,7 @@ impl ConditionChanges {
         let mut wanted = Vec::<Value>::new();
         let mut removed_types = Vec::new();
         for mut condition in conditions {
-            wanted.retain(|earlier| earlier["type"] != condition.type_);
+            wanted.retain(|earlier| !ConditionView(earlier).has_type(&condition.type_));
             removed_types.retain(|earlier| *earlier != condition.type_);
             if condition.is_absent {
                 removed_types.push(condition.type_);
@@ -39,7 +40,7 @@ impl ConditionChanges {
     }
 
     pub(super) fn leave(&mut self, type_: &str) {
-        self.wanted.retain(|wanted| wanted["type"] != type_);
+        self.wanted.retain(|wanted| !ConditionView(wanted).has_type(type_));
         self.removed_types.retain(|removed| removed != type_);
     }
 
@@ -49,14 +50,14 @@ impl ConditionChanges {
 
     /// Each type with its wanted condition, which is null for one to remove.
     pub(super) fn stated(&self) -> impl Iterator<Item = (&str, &Value)> {
-        let wanted = self.wanted.iter().map(|wanted| (text(&wanted["type"]), wanted));
+        let wanted = self.wanted.iter().map(|wanted| (ConditionView(wanted).type_(), wanted));
         wanted.chain(self.removed_types.iter().map(|removed| (removed.as_str(), &Value::Null)))
     }
 
     /// The types that [`apply`](Self::apply) changes.
     pub(super) fn differing(&self, stored: &Value) -> impl Iterator<Item = &str> {
-        let differs = |(name, wanted): &(&str, &Value)| match items(stored).iter().find(|it| it["type"] == *name) {
-            Some(stored) => wanted.is_null() || !is_as_wanted(stored, wanted),
+        let differs = |(name, wanted): &(&str, &Value)| match Conditions(stored).find(name) {
+            Some(stored) => wanted.is_null() || !is_as_wanted(stored.0, wanted),
             None => !wanted.is_null(),
         };
         self.stated().filter(differs).map(|(name, _)| name)
@@ -67,14 +68,15 @@ impl ConditionChanges {
         // The server sets some conditions, such as `PodScheduled`, without an owner.
         let may_exist = !ownership.is_tracked
             || ownership.owners().below("conditions").has_any()
-            || cached["kind"] == "PartialObjectMetadata";
-        !self.removed_types.is_empty() && items(&cached["status"]["conditions"]).is_empty() && may_exist
+            || type_of(cached).kind() == "PartialObjectMetadata";
+        !self.removed_types.is_empty() && conditions(cached).iter().next().is_none() && may_exist
     }
 
     /// The new list if it differs, or null if none is left.
     pub(super) fn apply(&self, stored: &Value, now: &str) -> Option<Value> {
         let mut conditions = items(stored).to_vec();
-        conditions.retain(|condition| !self.removed_types.iter().any(|removed| condition["type"] == *removed));
+        conditions
+            .retain(|condition| !self.removed_types.iter().any(|removed| ConditionView(condition).has_type(removed)));
         let renewed = self.renewed.iter().filter(|renewed| !is_contradicted(renewed, items(stored)));
         for wanted in renewed.chain(&self.wanted) {
             set_condition(&mut conditions, wanted, now);

@@ -6,6 +6,7 @@
 
 use crate::object::Resource;
 use crate::operator::json::{hash, managed_fields, normalize};
+use crate::operator::view::FieldsEntry;
 use serde_json::Value;
 
 /// A hash of the parts of an object that a [`StatusWrite`](super::StatusWrite) reads.
@@ -18,7 +19,7 @@ impl StatusDigest {
         let metadata = &object["metadata"];
         let mut parts = alloc::vec![&object["status"], &metadata["name"]];
         let mut status_entries =
-            managed_fields(object).iter().filter(|entry| entry["subresource"] == "status").peekable();
+            managed_fields(object).iter().filter(|entry| FieldsEntry(entry).is_for_status()).peekable();
         if status_entries.peek().is_some() {
             parts.extend(status_entries);
         } else {

@@ -1,9 +1,9 @@
 //! Which status fields are a controller's, and the merge patch that sets and removes them.
 
-use crate::operator::json::{field, is_leaf, managed_fields, members, normalize, union};
+use crate::operator::json::{field, is_leaf, managed_fields, members, normalize};
+use crate::operator::view::metadata;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
-use alloc::vec::Vec;
 use serde_json::{Map, Value};
 
 /// What an object's `managedFields` say about its status.
@@ -16,11 +16,11 @@ pub(super) struct Ownership {
 
 impl Ownership {
     pub(super) fn of(object: &Value, manager: &str) -> Self {
-        let entries = managed_fields(object);
-        let (ours, others): (Vec<_>, Vec<_>) = entries.iter().partition(|entry| entry["manager"] == manager);
         // A leaf here comes from writing an empty status. It does not make the status atomic.
-        let status = |entries| Some(union(entries)["f:status"].take()).filter(|set| !is_leaf(set)).unwrap_or_default();
-        Ownership { is_tracked: !entries.is_empty(), ours: status(ours), others: status(others) }
+        let status = |mut set: Value| Some(set["f:status"].take()).filter(|set| !is_leaf(set)).unwrap_or_default();
+        let ours = status(metadata(object).fields_owned_by(|entry| entry.is_of(manager)));
+        let others = status(metadata(object).fields_owned_by(|entry| !entry.is_of(manager)));
+        Ownership { is_tracked: !managed_fields(object).is_empty(), ours, others }
     }
 
     pub(super) fn owners(&self) -> Owners<'_> {

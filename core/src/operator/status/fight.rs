@@ -6,7 +6,8 @@
 use super::fields::Ownership;
 use super::{StatusUpdate, StatusWrite};
 use crate::operator::children::{Rewrites, Rival};
-use crate::operator::json::{hash, managed_fields, members, text};
+use crate::operator::json::{hash, members};
+use crate::operator::view::{conditions, metadata};
 use crate::time::{Duration, Time};
 use alloc::boxed::Box;
 use alloc::format;
@@ -59,7 +60,7 @@ impl StatusFight {
         let ownership = Ownership::of(live, &update.manager);
         let patch = write.changes(live, &ownership, write.earlier.as_ref().unwrap_or(&Value::Null));
         let fields = patch.keys().filter(|name| *name != "conditions").map(|name| Part::Field(name));
-        let conditions = update.conditions.differing(&live["status"]["conditions"]).map(Part::Condition);
+        let conditions = update.conditions.differing(conditions(live).0).map(Part::Condition);
         let mut rivals = Vec::new();
         for part in fields.chain(conditions) {
             let path = match part {
@@ -69,7 +70,7 @@ impl StatusFight {
                     ["f:status".into(), "f:conditions".into(), format!("k:{}", json!({"type": name}))].into()
                 }
             };
-            let others = managed_fields(live).iter().filter(|entry| text(&entry["manager"]) != update.manager);
+            let others = metadata(live).managed_fields().filter(|entry| !entry.is_of(&update.manager));
             rivals.push(Rival::at(&path, others));
         }
         // A part without another owner may differ only because the server prunes it.

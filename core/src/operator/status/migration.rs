@@ -6,7 +6,8 @@
 
 use super::status_manager;
 use crate::operator::api_versions::migration_patch;
-use crate::operator::json::{managed_fields, text};
+use crate::operator::json::managed_fields;
+use crate::operator::view::{FieldsEntry, metadata, type_of};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use serde_json::Value;
@@ -35,28 +36,33 @@ pub(crate) struct ParentMigration {
 impl ParentMigration {
     /// True if `object` has an entry of the controller `manager` with another version than `api_version`.
     pub(crate) fn is_due(object: &Value, api_version: &str, manager: &str) -> bool {
-        managed_fields(object).iter().any(|entry| entry["apiVersion"] != api_version && is_ours(entry, manager))
+        metadata(object)
+            .managed_fields()
+            .any(|entry| entry.api_version() != Some(api_version) && is_ours(entry, manager))
     }
 
     /// Starts a migration that [is due](Self::is_due), or after an apply has met a dropped version. `live` is from the server.
     pub(crate) fn new(live: &Value, manager: &str) -> Self {
-        let others = managed_fields(live).iter().filter(|entry| !is_ours(entry, manager));
-        let untested = others.map(|entry| text(&entry["apiVersion"])).filter(|version| live["apiVersion"] != *version);
-        let untested = untested.map(String::from).collect();
+        let others = metadata(live).managed_fields().filter(|entry| !is_ours(*entry, manager));
+        let versions = others.map(|entry| entry.api_version().unwrap_or_default());
+        let untested =
+            versions.filter(|version| type_of(live).api_version() != Some(version)).map(String::from).collect();
         ParentMigration { live: live.clone(), manager: manager.into(), untested, dropped: BTreeSet::new() }
     }
 
     /// Returns the next request.
     pub(crate) fn step(&mut self) -> MigrationStep {
         while let Some(version) = self.untested.first() {
-            match migration_patch(&self.live, |entry| is_ours(entry, &self.manager) || entry["apiVersion"] != *version)
-            {
+            let moves = |entry: FieldsEntry<'_>| is_ours(entry, &self.manager) || entry.api_version() != Some(version);
+            match migration_patch(&self.live, moves) {
                 Some(patch) => return MigrationStep::Probe(patch),
                 // No other version can have caused the failure.
                 None => self.dropped.extend(self.untested.pop_first()),
             }
         }
-        let moves = |entry: &Value| is_ours(entry, &self.manager) || self.dropped.contains(text(&entry["apiVersion"]));
+        let moves = |entry: FieldsEntry<'_>| {
+            is_ours(entry, &self.manager) || self.dropped.contains(entry.api_version().unwrap_or_default())
+        };
         migration_patch(&self.live, moves).map_or(MigrationStep::Done, MigrationStep::Patch)
     }
 
@@ -69,8 +75,8 @@ impl ParentMigration {
     }
 }
 
-fn is_ours(entry: &Value, manager: &str) -> bool {
-    entry["manager"] == manager || entry["manager"] == status_manager(manager)
+fn is_ours(entry: FieldsEntry<'_>, manager: &str) -> bool {
+    entry.is_of(manager) || entry.is_of(&status_manager(manager))
 }
 
 #[cfg(test)]
@@ -84,8 +90,9 @@ mod tests {
         let entries: Vec<_> =
             entries.iter().map(|(name, version)| json!({"manager": name, "apiVersion": version})).collect();
         let live = json!({"apiVersion": "v3", "metadata": {"managedFields": entries}});
-        let versions =
-            |object: &Value| Vec::from_iter(managed_fields(object).iter().map(|it| text(&it["apiVersion"]))).join(" ");
+        let versions = |object: &Value| {
+            Vec::from_iter(metadata(object).managed_fields().filter_map(FieldsEntry::api_version)).join(" ")
+        };
         let mut migration = ParentMigration::new(&live, "c");
         let mut probes = 0;
         loop {

@@ -38,6 +38,7 @@ pub use report::StatusReport;
 use super::children::Parent;
 use super::json::{difference, hash, items, managed_fields, members, merge, remove, to_json};
 use crate::object::{Condition, Resource};
+use crate::operator::view::metadata;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -123,7 +124,7 @@ impl StatusUpdate {
     /// True if `status.observedGeneration` has to be written.
     fn changes_generation(&self, object: &Value) -> bool {
         // Another controller may have seen a newer generation. One beyond the object's comes from a restored backup.
-        let valid = self.generation..=object["metadata"]["generation"].as_i64();
+        let valid = self.generation..=metadata(object).generation();
         let observed = object["status"]["observedGeneration"].as_i64();
         self.writes_generation && self.generation.is_some() && !valid.contains(&observed)
     }
@@ -209,7 +210,7 @@ impl StatusWrite {
             StatusSource::Patch => Map::new(),
         };
         self.has_changed |= !changes.is_empty();
-        let version = &live["metadata"]["resourceVersion"];
+        let version = metadata(live).resource_version();
         let may_claim = source != StatusSource::Claim && (self.has_changed || is_first_statement(&ownership));
         if may_claim && self.has_unowned_fields(live, &ownership) {
             // It includes the fields that the patch will remove, so that it neither removes nor releases them.
@@ -217,7 +218,7 @@ impl StatusWrite {
             for name in RESERVED {
                 remove(&mut status, name);
             }
-            let metadata = json!({"name": live["metadata"]["name"], "resourceVersion": version});
+            let metadata = json!({"name": metadata(live).stated_name(), "resourceVersion": version});
 
             StatusStep::Claim(json!({
                 "apiVersion": live["apiVersion"], "kind": live["kind"], "metadata": metadata, "status": status,

@@ -4,8 +4,8 @@
 
 use crate::object::Condition;
 use crate::operator::field_mask::FieldMask;
-use crate::operator::json::{items, text};
 use crate::operator::readiness::IN_PROGRESS;
+use crate::operator::view::conditions;
 use crate::time::{Duration, Time};
 use serde_json::Value;
 
@@ -39,12 +39,12 @@ impl ProgressDelay {
         ready: &mut Condition,
     ) -> Option<Duration> {
         let due = self.due.take().unwrap_or(now + DELAY);
-        let stored = items(&parent["status"]["conditions"]).iter().find(|stored| stored["type"] == ready_type)?;
-        let message = text(&stored["message"]);
+        let stored = conditions(parent).find(ready_type)?;
+        let message = stored.message();
         let is_same_state = Self::applies_to(ready)
-            && stored["status"] == ready.status
-            && stored["reason"] == ready.reason
-            && stored["observedGeneration"] == parent["metadata"]["generation"]
+            && stored.status() == ready.status
+            && stored.reason() == ready.reason
+            && stored.observes(parent)
             && child_in(message) == child_in(&ready.message);
         if !is_same_state || message == ready.message || now >= due {
             return None;

@@ -1,16 +1,42 @@
-//! [`MetadataView`], with an object's owners and `managedFields`.
+//! [`MetadataView`], with an object's owners and `managedFields`, and [`TypeView`].
 
 use super::{Items, Timestamp};
+use crate::operator::json::union;
 use serde_json::Value;
 
 pub(crate) fn metadata(object: &Value) -> MetadataView<'_> {
     MetadataView(&object["metadata"])
 }
 
+pub(crate) fn type_of(object: &Value) -> TypeView<'_> {
+    TypeView(object)
+}
+
+view! {
+    /// The `apiVersion` and `kind` of an object. A cached type may lack them.
+    TypeView {
+        api_version: Option<&'a str> = "apiVersion";
+        kind: &'a str = "kind";
+    }
+}
+
+impl<'a> TypeView<'a> {
+    /// Empty for the core group.
+    pub(crate) fn group(self) -> &'a str {
+        self.api_version().and_then(|version| version.split_once('/')).map_or("", |(group, _)| group)
+    }
+
+    pub(crate) fn is(self, api_version: &str, kind: &str) -> bool {
+        self.kind() == kind && self.api_version() == Some(api_version)
+    }
+}
+
 view! {
     /// The `metadata` of an object or a template.
     MetadataView {
         name: &'a str = "name";
+        /// Unlike `name`, it tells an absent name from an empty one.
+        stated_name: Option<&'a str> = "name";
         namespace: Option<&'a str> = "namespace";
         uid: Option<&'a str> = "uid";
         resource_version: Option<&'a str> = "resourceVersion";
@@ -28,7 +54,7 @@ view! {
 impl<'a> MetadataView<'a> {
     /// False for an object without a name, even if `name` is empty.
     pub(crate) fn has_name(self, name: &str) -> bool {
-        self.0["name"] == name
+        self.stated_name() == Some(name)
     }
 
     pub(crate) fn has_uid(self, uid: &str) -> bool {
@@ -55,6 +81,16 @@ impl<'a> MetadataView<'a> {
     /// True if any owner, controlling or not, has this uid.
     pub(crate) fn is_owned_by(self, uid: &str) -> bool {
         self.owners().any(|owner| owner.has_uid(uid))
+    }
+
+    /// The entry of the server-side applies of `manager`.
+    pub(crate) fn apply_of(self, manager: &str) -> Option<FieldsEntry<'a>> {
+        self.managed_fields().find(|entry| entry.is_apply_of(manager))
+    }
+
+    /// Builds the union of the field sets of the entries that `counts` selects.
+    pub(crate) fn fields_owned_by(self, counts: impl Fn(FieldsEntry<'a>) -> bool) -> Value {
+        union(self.managed_fields().filter(|entry| counts(*entry)).map(|entry| entry.0))
     }
 }
 

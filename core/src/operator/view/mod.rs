@@ -11,14 +11,11 @@
 //! | [`Items`] | No items |
 //! | Another view | A view whose members are all absent |
 
-// Some accessors have no caller yet.
-#![allow(dead_code, unused_imports)]
-
 /// Defines a view, and an accessor for each line `name: type = path;`.
 macro_rules! view {
     ($(#[$doc:meta])* $view:ident { $($(#[$member_doc:meta])* $name:ident: $type:ty = $($path:literal)/+;)* }) => {
         $(#[$doc])*
-        #[derive(Clone, Copy)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) struct $view<'a>(pub(crate) &'a serde_json::Value);
 
         impl<'a> $crate::operator::view::Read<'a> for $view<'a> {
@@ -45,7 +42,7 @@ mod workload;
 
 pub(crate) use claim::ClaimView;
 pub(crate) use condition::{ConditionView, Conditions, condition, conditions};
-pub(crate) use metadata::{FieldsEntry, MetadataView, metadata};
+pub(crate) use metadata::{FieldsEntry, MetadataView, OwnerView, metadata, type_of};
 pub(crate) use pod::{ContainerStatusView, ContainerView, PodView};
 pub(crate) use workload::WorkloadView;
 
@@ -95,10 +92,14 @@ view! {
     Timestamp {}
 }
 
-impl Timestamp<'_> {
+impl<'a> Timestamp<'a> {
+    pub(crate) fn text(self) -> Option<&'a str> {
+        self.0.as_str()
+    }
+
     /// The Unix time.
     pub(crate) fn seconds(self) -> Option<u64> {
-        rfc3339_seconds(self.0.as_str()?)
+        rfc3339_seconds(self.text()?)
     }
 
     /// The seconds until the Unix time `now`, or 0 if there is no time.

@@ -53,6 +53,11 @@ impl WorkloadView<'_> {
     pub(crate) fn has_outdated_replicas(self) -> bool {
         self.updated_replicas() < self.replicas()
     }
+
+    /// True if some Pods of a DaemonSet have an earlier template.
+    pub(crate) fn has_outdated_daemons(self) -> bool {
+        self.updated_number_scheduled() < self.current_number_scheduled()
+    }
 }
 
 view! {

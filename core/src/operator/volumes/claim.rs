@@ -3,8 +3,8 @@
 use crate::escape::ShellWord;
 use crate::object::{Key, Resource};
 use crate::operator::field_mask::FieldMask;
-use crate::operator::json::{items, text};
-use crate::wire::rfc3339_seconds;
+use crate::operator::json::items;
+use crate::operator::view::{ClaimView, WorkloadView};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -45,12 +45,10 @@ impl Claim {
 
     /// `None` for a claim that was never bound. One that is being rescued has the phase `Lost`, and still counts.
     pub fn read(claim: &Value) -> Option<Self> {
-        let volume = claim["spec"]["volumeName"].as_str().filter(|_| claim["status"]["phase"] != "Pending")?;
-        Some(Claim {
-            volume: volume.into(),
-            created: rfc3339_seconds(text(&claim["metadata"]["creationTimestamp"]))?,
-            is_terminating: claim["metadata"]["deletionTimestamp"].is_string(),
-        })
+        let claim = ClaimView(claim);
+        let volume = claim.volume_name().filter(|_| claim.phase() != "Pending")?;
+        let created = claim.metadata().created().seconds()?;
+        Some(Claim { volume: volume.into(), created, is_terminating: claim.metadata().is_terminating() })
     }
 }
 
@@ -68,13 +66,13 @@ pub(crate) fn is_stateful_set(resource: &Resource) -> bool {
 
 /// The claims of the Pods that a StatefulSet wants. They are found by name, because a restored claim may have no labels.
 pub(crate) fn claims_of(key: &Key, set: &Value) -> Vec<ClaimUse> {
-    let spec = &set["spec"];
-    let first = spec["ordinals"]["start"].as_u64().unwrap_or(0);
-    let ordinals = first..first.saturating_add(spec["replicas"].as_u64().unwrap_or(1));
+    let set = WorkloadView(set);
+    let first = u64::try_from(set.first_ordinal()).unwrap_or(0);
+    let ordinals = first..first.saturating_add(u64::try_from(set.wanted_replicas()).unwrap_or(1));
     let claims = ordinals.take(MAX_CLAIMS).flat_map(|ordinal| {
-        items(&spec["volumeClaimTemplates"]).iter().map(move |template| {
+        set.claim_templates().map(move |template| {
             let pod = format!("{}-{ordinal}", key.name());
-            let name = format!("{}-{pod}", text(&template["metadata"]["name"]));
+            let name = format!("{}-{pod}", template.metadata().name());
             ClaimUse { key: Key::new(key.namespace(), &name), set: key.name().into(), pod }
         })
     });
@@ -103,8 +101,8 @@ pub(crate) fn rescue<'a>(claims: impl IntoIterator<Item = &'a (ClaimUse, Claim)>
 
 /// True if the object with this uid owns a claim, or a StatefulSet with claim templates, in a `list` of `resource`.
 pub(crate) fn owns_volumes(uid: &str, resource: &Resource, list: &Value) -> bool {
-    items(&list["items"]).iter().any(|object| {
-        let has_volumes = !is_stateful_set(resource) || !items(&object["spec"]["volumeClaimTemplates"]).is_empty();
-        has_volumes && items(&object["metadata"]["ownerReferences"]).iter().any(|owner| owner["uid"] == uid)
+    items(&list["items"]).iter().map(WorkloadView).any(|object| {
+        let has_volumes = !is_stateful_set(resource) || object.claim_templates().next().is_some();
+        has_volumes && object.metadata().is_owned_by(uid)
     })
 }

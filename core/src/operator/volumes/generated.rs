@@ -7,7 +7,8 @@ use crate::escape::ShellWord;
 use crate::object::Key;
 use crate::operator::Readiness;
 use crate::operator::field_mask::FieldMask;
-use crate::operator::json::{items, text};
+
+use crate::operator::view::{MetadataView, metadata};
 use crate::wire::{rfc3339, rfc3339_seconds};
 use alloc::format;
 use alloc::string::String;
@@ -50,17 +51,17 @@ impl Generated {
     }
 
     /// True if the Secret with this metadata was already in use, and was inherited along with `claim`.
-    fn was_added_beside(&self, other: &Value, claim: &Claim) -> bool {
+    fn was_added_beside(&self, other: MetadataView<'_>, claim: &Claim) -> bool {
         // A Secret without the note is from an earlier release, or was accepted.
-        self.predecessors.iter().any(|name| other["name"] == **name)
+        self.predecessors.iter().any(|name| other.has_name(name))
             && Generated::read(other).is_none_or(|other| other.at <= claim.created || other.at < self.parent_created)
     }
 
-    fn read(metadata: &Value) -> Option<Self> {
-        let mut words = text(&metadata["annotations"][GENERATED]).strip_prefix("1 ")?.split(' ');
+    fn read(metadata: MetadataView<'_>) -> Option<Self> {
+        let mut words = metadata.annotation(GENERATED)?.strip_prefix("1 ")?.split(' ');
         Some(Generated {
             // The operator's clock may be ahead of the server's.
-            at: rfc3339_seconds(words.next()?)?.min(rfc3339_seconds(text(&metadata["creationTimestamp"]))?),
+            at: rfc3339_seconds(words.next()?)?.min(metadata.created().seconds()?),
             parent_created: rfc3339_seconds(words.next()?)?,
             predecessors: words.map(String::from).collect(),
         })
@@ -87,12 +88,12 @@ impl NewSecret {
         neighbours: &[Value],
         is_required: impl Fn(&str) -> bool,
     ) -> Option<Self> {
-        let generated = Generated::read(&secret["metadata"])?;
+        let secret = metadata(secret);
+        let generated = Generated::read(secret)?;
         let claim_age = generated.at.checked_sub(claim.created)?;
-        let owners = items(&secret["metadata"]["ownerReferences"]);
-        let outlives_parent = owners.iter().all(|owner| owner["controller"] != true);
-        let is_renewal = generated.predecessors.iter().any(|name| secret["metadata"]["name"] == **name);
-        let has_old_password = neighbours.iter().any(|other| generated.was_added_beside(&other["metadata"], claim));
+        let outlives_parent = secret.controller().is_none();
+        let is_renewal = generated.predecessors.iter().any(|name| secret.has_name(name));
+        let has_old_password = neighbours.iter().any(|other| generated.was_added_beside(metadata(other), claim));
         let is_inherited = is_renewal || (claim.created < generated.parent_created && !has_old_password);
         match generated.predecessors.into_iter().find(|name| !is_required(name)) {
             Some(old) if outlives_parent => Some(NewSecret::Replaces(old)),

@@ -5,6 +5,7 @@
 use super::claim::{Claim, ClaimUse, MAX_CLAIMS, claims_of};
 use crate::object::Key;
 use crate::operator::field_mask::FieldMask;
+use crate::operator::view::WorkloadView;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
@@ -62,9 +63,9 @@ impl VolumeRecord {
     /// Forgets the claims that a StatefulSet has let go, and adds those that are bound for the first time.
     pub(crate) fn observe(&mut self, key: &Key, object: &Value, claims: &[(ClaimUse, Claim)]) {
         let set = short_hash(key.as_str());
-        let spec = &object["spec"];
-        let deletes_claims = spec["persistentVolumeClaimRetentionPolicy"]["whenScaled"] == "Delete";
-        let is_only_stopped = spec["replicas"] == 0 && !deletes_claims;
+
+        let deletes_claims = WorkloadView(object).claims_when_scaled() == "Delete";
+        let is_only_stopped = WorkloadView(object).is_scaled_to_zero() && !deletes_claims;
         let wanted: BTreeSet<u32> = claims_of(key, object).iter().map(|it| short_hash(it.key.as_str())).collect();
         self.by_claim.retain(|claim, entry| entry.set != set || is_only_stopped || wanted.contains(claim));
         // A deleted claim that is not recorded yet may be left from a scale-down.

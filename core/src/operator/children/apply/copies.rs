@@ -9,6 +9,7 @@ use crate::operator::children::marker::content_hash;
 use crate::operator::children::marks::CopiedMark;
 use crate::operator::children::parent::Parent;
 use crate::operator::json::hash;
+use crate::operator::view::type_of;
 use alloc::format;
 use serde_json::Value;
 
@@ -18,7 +19,7 @@ impl Desired {
         let live = if self.options.create_only { &Value::Null } else { live };
         // A stored child gets a harmless label with its next change, because a Pod template may have its labels or its
         // `resourceVersion`. A Service gets it at once, because monitors select by it.
-        let is_service = self.body["apiVersion"] == "v1" && self.body["kind"] == "Service";
+        let is_service = type_of(&self.body).is("v1", "Service");
         if self.copies.is_some() && !live.is_null() && !is_service {
             let mut unchanged = self.clone();
             unchanged.match_some(parent, live, |_| true);

@@ -8,7 +8,7 @@ use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep,
 use crate::operator::children::created::Past;
 use crate::operator::children::note::{Note, Notes};
 use crate::operator::ready_notes::ReadyNotes;
-use crate::wire::rfc3339_seconds;
+use crate::operator::view::metadata;
 use alloc::string::String;
 use serde_json::Value;
 
@@ -32,7 +32,7 @@ impl Apply<'_> {
 
     /// `parent` is from the server.
     pub(super) fn creation_checked(&mut self, parent: &Value) -> ApplyStep {
-        if parent["metadata"]["uid"] != self.setting.parent.reference.uid {
+        if !metadata(parent).has_uid(&self.setting.parent.reference.uid) {
             return ApplyStep::Fail(ApplyFailure::ParentChanged);
         }
         let notes = Notes::of_json(parent, &self.setting.parent.manager);
@@ -40,7 +40,7 @@ impl Apply<'_> {
         self.is_renewal = notes.permits_creation(&self.note_name());
         if !is_lost || self.is_renewal {
             self.creation = Creation::Allowed;
-            self.parent_created = parent["metadata"]["creationTimestamp"].as_str().and_then(rfc3339_seconds);
+            self.parent_created = metadata(parent).created().seconds();
             return self.decide();
         }
         self.creation = Creation::Forbidden;

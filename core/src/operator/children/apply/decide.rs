@@ -10,7 +10,7 @@ use crate::operator::children::refusal::Refusal;
 use crate::operator::children::relation::Relation;
 use crate::operator::children::repair::has_contents;
 use crate::operator::children::step::{ChildStep, Stored};
-use crate::operator::json::text;
+use crate::operator::view::{metadata, type_of};
 use crate::time::Duration;
 use alloc::format;
 use alloc::string::String;
@@ -96,7 +96,7 @@ impl Apply<'_> {
 
     /// Empty if there is no object.
     pub(super) fn stored_uid(&self) -> &str {
-        text(&self.stored.object()["metadata"]["uid"])
+        metadata(self.stored.object()).uid().unwrap_or_default()
     }
 
     pub(super) fn parent_read(&mut self, parent: &Value) -> ApplyStep {
@@ -130,12 +130,9 @@ impl Apply<'_> {
 
     pub(super) fn former_parent_checked(&mut self, uid: String, result: Result<Value, Refusal>) -> ApplyStep {
         let conflict = match result {
-            Ok(parent) if parent["metadata"]["uid"] == uid => {
-                format!(
-                    "it belongs to the parent with uid {uid}, the {} {}",
-                    text(&parent["kind"]),
-                    parent["metadata"]["name"]
-                )
+            Ok(parent) if metadata(&parent).has_uid(&uid) => {
+                let name = Value::from(metadata(&parent).stated_name());
+                format!("it belongs to the parent with uid {uid}, the {} {name}", type_of(&parent).kind())
             }
             Err(Refusal::Rejected(code)) if !self.desired.options.adopt => format!(
                 "it was applied for the parent with uid {uid}, and the request for that parent has failed with {code}; if it \
@@ -194,7 +191,7 @@ impl Apply<'_> {
 
     /// The reconciler may not have run between the last change of the object and its deletion.
     pub(super) fn remember_deleted(&mut self, object: &Value) {
-        let version = Version::new(text(&object["metadata"]["resourceVersion"]));
+        let version = Version::new(metadata(object).resource_version().unwrap_or_default());
         let is_outdated = self.memory.last.as_ref().is_some_and(|last| version.is_before(&last.version));
         if self.is_ours(object) && has_contents(object) && !is_outdated {
             self.memory.carried = self.desired.carried(object);
@@ -203,7 +200,7 @@ impl Apply<'_> {
 
     /// True if `object` is this parent's child, or becomes that without a further condition.
     fn is_ours(&self, object: &Value) -> bool {
-        let was_applied = self.memory.was_applied(text(&object["metadata"]["uid"]));
+        let was_applied = self.memory.was_applied(metadata(object).uid().unwrap_or_default());
         match Relation::of(object, self.setting.parent, was_applied) {
             Relation::Marked | Relation::Unmarked | Relation::Legacy => true,
             Relation::Inherited(marker) => !marker.keep,

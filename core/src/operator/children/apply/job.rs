@@ -13,7 +13,8 @@ use crate::operator::children::marker::ANNOTATION;
 use crate::operator::children::memory::Success;
 use crate::operator::children::note::{Note, Notes};
 use crate::operator::children::relation::Relation;
-use crate::operator::json::{hash, items};
+use crate::operator::json::hash;
+use crate::operator::view::{WorkloadView, conditions, metadata};
 use alloc::boxed::Box;
 use serde_json::{Value, json};
 
@@ -36,7 +37,7 @@ impl Apply<'_> {
         let live = self.stored.object();
         let has_succeeded = self.has_succeeded(live);
         let is_applied = self.is_applied(live);
-        let is_gone = live.is_null() || !live["metadata"]["deletionTimestamp"].is_null();
+        let is_gone = live.is_null() || metadata(live).is_terminating();
         if !has_succeeded && !is_gone {
             return None;
         }
@@ -73,13 +74,12 @@ impl Apply<'_> {
     }
 
     fn has_succeeded(&self, job: &Value) -> bool {
-        let is_complete = |condition: &Value| condition["type"] == "Complete" && condition["status"] == "True";
         Relation::of(job, self.setting.parent, false) == Relation::Marked
-            && items(&job["status"]["conditions"]).iter().any(is_complete)
+            && conditions(job).iter().any(|condition| condition.has_type("Complete") && condition.is_true())
     }
 
     fn is_applied(&self, job: &Value) -> bool {
-        job["metadata"]["annotations"][ANNOTATION] == *self.desired.marker()
+        metadata(job).annotation(ANNOTATION) == self.desired.marker()
     }
 
     fn success_note(&self) -> Note {
@@ -89,7 +89,7 @@ impl Apply<'_> {
 
     /// `parent` is from the server, or null.
     pub(super) fn notes_read(&mut self, parent: &Value) -> ApplyStep {
-        if parent["metadata"]["uid"] != self.setting.parent.reference.uid {
+        if !metadata(parent).has_uid(&self.setting.parent.reference.uid) {
             return ApplyStep::Fail(ApplyFailure::TryAgain("its parent was deleted".into()));
         }
         match (self.success_in(parent), self.remembered_success()) {
@@ -143,14 +143,14 @@ impl Apply<'_> {
     }
 
     pub(super) fn template_hash(&self) -> u64 {
-        if self.desired.runs_once() { hash(&self.desired.stated()["spec"]["template"]) } else { 0 }
+        if self.desired.runs_once() { hash(WorkloadView(self.desired.stated()).template()) } else { 0 }
     }
 
     /// The merge patch that gives the Job its TTL, unless it has one.
     fn ttl_patch(&self) -> Option<Value> {
         let live = self.stored.object();
         let ttl = self.desired.ttl.as_ref().filter(|_| self.setting.mode != ApplyMode::ReadOnly)?;
-        let patch = json!({"metadata": {"uid": live["metadata"]["uid"]}, "spec": {"ttlSecondsAfterFinished": ttl}});
+        let patch = json!({"metadata": {"uid": metadata(live).uid()}, "spec": {"ttlSecondsAfterFinished": ttl}});
         live["spec"]["ttlSecondsAfterFinished"].is_null().then_some(patch)
     }
 

@@ -9,7 +9,7 @@ use crate::operator::children::memory::{Circumstances, Rejection};
 use crate::operator::children::refusal::Refusal;
 use crate::operator::children::repair::{Diagnoser, Diagnosis, DiagnosisStep, Repair, Subject};
 use crate::operator::children::step::Stored;
-use crate::operator::json::text;
+use crate::operator::view::metadata;
 use crate::time::Duration;
 use alloc::boxed::Box;
 use alloc::format;
@@ -89,14 +89,14 @@ impl Apply<'_> {
 
     fn diagnose(&mut self, RefusedApply { body, refusal }: RefusedApply) -> ApplyStep {
         let live = self.stored.object();
-        let metadata = &live["metadata"];
+        let metadata = metadata(live);
         let mut immutable_fields = self.immutable_fields();
         immutable_fields.retain(|field| field.applies_to(live));
-        let state = metadata["generation"].as_i64().map(|generation| generation.to_string());
+        let state = metadata.generation().map(|generation| generation.to_string());
         let circumstances = Circumstances {
             fingerprint: self.desired.fingerprint,
             uid: self.stored_uid().into(),
-            state: state.unwrap_or_else(|| text(&metadata["resourceVersion"]).into()),
+            state: state.unwrap_or_else(|| metadata.resource_version().unwrap_or_default().into()),
             immutable_fields,
         };
         let is_current = |earlier: &&Rejection| {

@@ -9,7 +9,8 @@ use crate::operator::children::memory::UpToDate;
 use crate::operator::children::refusal::Refusal;
 use crate::operator::children::repair::editable;
 use crate::operator::children::step::{Stored, Verified, guarded};
-use crate::operator::json::{managed_fields, text};
+use crate::operator::json::managed_fields;
+use crate::operator::view::metadata;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -33,11 +34,11 @@ struct Revision {
 
 impl Revision {
     fn of(object: &Value) -> Self {
-        let metadata = &object["metadata"];
+        let metadata = metadata(object);
         Revision {
-            uid: text(&metadata["uid"]).into(),
-            resource_version: text(&metadata["resourceVersion"]).into(),
-            generation: metadata["generation"].as_i64(),
+            uid: metadata.uid().unwrap_or_default().into(),
+            resource_version: metadata.resource_version().unwrap_or_default().into(),
+            generation: metadata.generation(),
         }
     }
 }
@@ -118,13 +119,13 @@ impl Apply<'_> {
             }
             (Err(refusal), None) => return self.give_up(&refusal),
         };
-        let Ok(Header { metadata }) = serde_json::from_slice(&response) else {
+        let Ok(Header { metadata: written }) = serde_json::from_slice(&response) else {
             return ApplyStep::Fail(ApplyFailure::BadResponse);
         };
-        if self.stored.object()["metadata"]["resourceVersion"] != metadata.resource_version {
+        if metadata(self.stored.object()).resource_version() != Some(&written.resource_version) {
             self.effort.writes = Writes::Effective;
         }
-        self.settle(&metadata);
+        self.settle(&written);
         self.succeed(ChildObject::Response(response))
     }
 
@@ -169,8 +170,7 @@ impl Apply<'_> {
     /// A mutating webhook acts on any update, and so could restart Pods although only an annotation is sent.
     pub(super) fn record_checked(&mut self, patch: Value, result: Result<Value, Refusal>) -> ApplyStep {
         let mut expected = editable(self.stored.object());
-        expected["metadata"]["annotations"][FIELDS_ANNOTATION] =
-            patch["metadata"]["annotations"][FIELDS_ANNOTATION].clone();
+        expected["metadata"]["annotations"][FIELDS_ANNOTATION] = metadata(&patch).annotation(FIELDS_ANNOTATION).into();
         match result {
             // The server erases all `managedFields` if one names an API version that was dropped.
             Ok(after) if editable(&after) == expected && !managed_fields(&after).is_empty() => {

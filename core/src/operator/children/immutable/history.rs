@@ -6,8 +6,9 @@
 use super::leaves::Leaves;
 use super::{Basis, ImmutableField, Pointer, table};
 use crate::operator::children::desired::Desired;
-use crate::operator::children::marker::{FIELDS_ANNOTATION, Marker};
-use crate::operator::json::{hash, text};
+use crate::operator::children::marker::{FIELDS_ANNOTATION, content_hash};
+use crate::operator::json::hash;
+use crate::operator::view::{metadata, type_of};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -29,8 +30,7 @@ type Hashes = BTreeMap<String, String>;
 impl Desired {
     /// The immutable fields of this child, given those in the `schema` of its kind.
     pub(in crate::operator::children) fn immutable_fields(&self, schema: &[ImmutableField]) -> Vec<ImmutableField> {
-        let (group, _) = text(&self.body["apiVersion"]).split_once('/').unwrap_or_default();
-        let built_in = table::rows(group, text(&self.body["kind"]))
+        let built_in = table::rows(type_of(&self.body).group(), type_of(&self.body).kind())
             .map(|row| ImmutableField { pointer: Pointer::new(row.pointer), basis: Basis::Table(row) });
         built_in.chain(schema.iter().chain(&self.named_fields).cloned()).collect()
     }
@@ -39,7 +39,7 @@ impl Desired {
     pub(in crate::operator::children) fn fields_record(&self, fields: &[ImmutableField]) -> String {
         let recorded = fields.iter().filter(|field| self.may_record(field));
         let hashes: Hashes = recorded.map(|field| (field.pointer.to_string(), self.hash_of(field))).collect();
-        format!("1 {:016x} {}", marker_hash(self.stated()).unwrap_or_default(), json!(hashes))
+        format!("1 {:016x} {}", content_hash(self.stated()).unwrap_or_default(), json!(hashes))
     }
 
     /// True if `live` has a record of each of these fields.
@@ -61,7 +61,7 @@ impl Desired {
         if !self.may_record(field) {
             return History::Unknown;
         }
-        if marker_hash(live) == marker_hash(self.stated()) {
+        if content_hash(live) == content_hash(self.stated()) {
             return History::Unchanged;
         }
         match hashes(live).and_then(|mut hashes| hashes.remove(&field.pointer.to_string())) {
@@ -108,14 +108,10 @@ fn leaves(recorded: &str) -> Option<Leaves> {
     Leaves::parse(if recorded.is_empty() { recorded } else { recorded.split_once(' ')?.1 })
 }
 
-fn marker_hash(object: &Value) -> Option<u64> {
-    Marker::of(object).map(|marker| marker.hash)
-}
-
 /// `None` if the record is missing, or if a release that does not write it has applied another object since.
 fn hashes(live: &Value) -> Option<Hashes> {
-    let record = live["metadata"]["annotations"][FIELDS_ANNOTATION].as_str()?;
+    let record = metadata(live).annotation(FIELDS_ANNOTATION)?;
     let (applied, hashes) = record.strip_prefix("1 ")?.split_once(' ')?;
     let applied = u64::from_str_radix(applied, 16).ok()?;
-    serde_json::from_str(hashes).ok().filter(|_| marker_hash(live).is_none_or(|hash| hash == applied))
+    serde_json::from_str(hashes).ok().filter(|_| content_hash(live).is_none_or(|hash| hash == applied))
 }

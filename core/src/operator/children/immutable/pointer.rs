@@ -1,5 +1,6 @@
 //! [`Pointer`]: a JSON pointer in which a list item is selected by its `name`, and all items or members by `*`.
 
+use crate::operator::json::pointer_segment;
 use crate::operator::json::{items, members, remove};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -60,7 +61,7 @@ impl Pointer {
 /// Prints the pointer as a user would write it.
 impl fmt::Display for Pointer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|segment| write!(f, "/{}", segment.replace('~', "~0").replace('/', "~1")))
+        self.0.iter().try_for_each(|segment| write!(f, "/{}", pointer_segment(segment)))
     }
 }
 

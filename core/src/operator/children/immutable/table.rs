@@ -3,7 +3,7 @@
 //! A field that may only grow or shrink is not listed. Nor is any of a CustomResourceDefinition or a Node, because deleting one
 //! also deletes its objects or Pods.
 
-use crate::operator::json::text;
+use crate::operator::view::ClaimView;
 use serde_json::Value;
 
 /// One immutable field.
@@ -32,7 +32,9 @@ impl Condition {
         match self {
             Condition::Always => true,
             Condition::Sealed => live["immutable"] == true,
-            Condition::Unbound => text(&live["spec"]["volumeName"]).is_empty() && live["status"]["phase"] != "Bound",
+            Condition::Unbound => {
+                ClaimView(live).volume_name().is_none_or(str::is_empty) && ClaimView(live).phase() != "Bound"
+            }
         }
     }
 }

@@ -1,8 +1,9 @@
 //! [`Draft`]: the object that an apply would produce, with the parts that could be removed from it.
 
 use super::compare::includes;
-use crate::operator::children::fieldset::{ListKeys, describe, is_apply_of, pair};
+use crate::operator::children::fieldset::{ListKeys, describe, pair};
 use crate::operator::json::{difference, field, is_leaf, items, managed_fields, members, remove, text, union};
+use crate::operator::view::metadata;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
@@ -324,7 +325,7 @@ pub(in crate::operator::children) fn applied(body: &Value, live: &Value, manager
 
 /// The contents, and the metadata that clients write.
 pub(in crate::operator::children) fn editable(object: &Value) -> Value {
-    let metadata = members(&object["metadata"]).filter(|(name, _)| EDITABLE_METADATA.contains(&name.as_str()));
+    let metadata = members(metadata(object).0).filter(|(name, _)| EDITABLE_METADATA.contains(&name.as_str()));
     let mut editable = contents(object);
     editable["metadata"] = metadata.map(|(name, value)| (name.clone(), value.clone())).collect::<Map<_, _>>().into();
     editable
@@ -349,11 +350,10 @@ struct Sets {
 
 impl Sets {
     fn of(live: &Value, manager: &str) -> Self {
-        let entries = managed_fields(live);
         Sets {
-            ours: union(entries.iter().filter(|entry| is_apply_of(entry, manager))),
-            others: union(entries.iter().filter(|entry| !is_apply_of(entry, manager))),
-            all: union(entries),
+            ours: metadata(live).fields_owned_by(|entry| entry.is_apply_of(manager)),
+            others: metadata(live).fields_owned_by(|entry| !entry.is_apply_of(manager)),
+            all: union(managed_fields(live)),
         }
     }
 

@@ -31,6 +31,7 @@ use super::refusal::{Cause, Refusal};
 use super::relation::Relation;
 use super::step::guarded;
 use crate::operator::json::{managed_fields, members, remove, union};
+use crate::operator::view::metadata;
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -83,7 +84,7 @@ pub(super) struct Repair {
 impl Repair {
     /// Moves the patch from `old` to the newer state `live`. Returns false if more than the status and metadata has changed.
     pub(super) fn rebase(&mut self, old: &Value, live: &Value) -> bool {
-        let is_same = old["metadata"]["uid"] == live["metadata"]["uid"] && contents(old) == contents(live);
+        let is_same = metadata(old).uid() == metadata(live).uid() && contents(old) == contents(live);
         let patch = self.patch.as_mut().filter(|patch| is_same && patch["metadata"]["managedFields"].is_null());
         patch.map(|patch| *patch = guarded(patch.take(), live)).is_some()
     }

@@ -9,13 +9,13 @@
 use super::compare::{drops_list_part, includes};
 use super::draft::{Path, merge_patch, names};
 use super::{Diagnoser, Diagnosis, DiagnosisStep, ImmutableChange, RepairStage, Subject};
-use crate::operator::children::fieldset::is_apply_of;
 use crate::operator::children::immutable::{History, ImmutableField};
-use crate::operator::children::marker::Marker;
+use crate::operator::children::marker::content_hash;
 use crate::operator::children::refusal::Refusal;
 use crate::operator::children::relation::Relation;
 use crate::operator::children::step::ANCHOR;
-use crate::operator::json::{field, managed_fields};
+use crate::operator::json::field;
+use crate::operator::view::{ClaimView, WorkloadView, metadata, type_of};
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -40,7 +40,7 @@ enum Author {
 impl Diagnoser {
     /// Decides why the update with only our own changes is refused.
     pub(super) fn conclude(&mut self, subject: Subject<'_>) -> DiagnosisStep {
-        if subject.live["kind"] == "PersistentVolumeClaim" && self.is_shrinking_claim(subject.live) {
+        if type_of(subject.live).kind() == "PersistentVolumeClaim" && self.is_shrinking_claim(subject.live) {
             return blocked("a claim cannot shrink; state its stored size, or use Child::release".into());
         }
         let authors: Vec<_> =
@@ -81,7 +81,7 @@ impl Diagnoser {
     }
 
     fn is_shrinking_claim(&self, live: &Value) -> bool {
-        let has_volume = live["spec"]["volumeName"].is_string() || live["status"]["phase"] == "Bound";
+        let has_volume = ClaimView(live).volume_name().is_some() || ClaimView(live).phase() == "Bound";
         has_volume && self.update_causes().any(|cause| cause.field == CLAIM_SIZE)
     }
 
@@ -115,7 +115,7 @@ impl Diagnoser {
 
     fn change(&self, subject: Subject<'_>, fields: &[&ImmutableField]) -> ImmutableChange {
         let new = if self.created.is_null() { subject.desired.initial() } else { &self.created };
-        ImmutableChange { fields: list(fields), selector: new["spec"]["selector"].clone() }
+        ImmutableChange { fields: list(fields), selector: WorkloadView(new).selector().clone() }
     }
 }
 
@@ -125,20 +125,19 @@ impl Subject<'_> {
         let Subject { desired, parent, live } = self;
         match Relation::of(live, parent, false) {
             Relation::Marked => {
-                let hash = |object| Marker::of(object).map(|marker| marker.hash);
                 // A write to `stringData` changes a value without taking it over.
                 let is_theirs = |key: &str| {
-                    managed_fields(live).iter().any(|entry| !field(&entry["fieldsV1"]["f:stringData"], key).is_null())
+                    metadata(live).managed_fields().any(|entry| !field(&entry.fields()["f:stringData"], key).is_null())
                 };
                 match desired.changed_secret_key(live) {
                     Some(key) => !is_theirs(key),
-                    None => hash(live) != hash(&desired.body),
+                    None => content_hash(live) != content_hash(&desired.body),
                 }
             }
             // The hash is gone. But an entry with the anchor is from an apply, so its fields have the values that we applied.
-            Relation::Unmarked | Relation::Legacy => managed_fields(live).iter().any(|entry| {
-                is_apply_of(entry, &parent.manager) && !field(&entry["fieldsV1"]["f:metadata"], ANCHOR).is_null()
-            }),
+            Relation::Unmarked | Relation::Legacy => metadata(live)
+                .managed_fields()
+                .any(|entry| entry.is_apply_of(&parent.manager) && !field(entry.metadata_fields(), ANCHOR).is_null()),
             Relation::Inherited(_) | Relation::OtherManager(_) | Relation::Unowned | Relation::Controlled(_) => false,
         }
     }

@@ -74,6 +74,12 @@ pub mod needs {
     };
 }
 
+/// Parsers of the API's dates and quantities.
+pub mod parse {
+    pub use crate::wire::date::parse_timestamp;
+    pub use crate::wire::quantity::quantity;
+}
+
 /// Projections.
 pub mod projection {
     pub use crate::decode::codec::projection_of;

@@ -11,6 +11,7 @@ use crate::schema::normalize::fill_defaults;
 use crate::schema::{Schema, items, take, text};
 use crate::status::Cause;
 use base64::prelude::{BASE64_STANDARD, Engine};
+use informer_core::__private::parse::quantity;
 use serde_json::{Value, json};
 
 /// The fields that a core Event and an `events.k8s.io` Event name differently.
@@ -200,4 +201,9 @@ fn default(object: &mut Value, name: &str, value: Value) {
 
 fn items_mut<'a>(object: &'a mut Value, pointer: &str) -> &'a mut [Value] {
     object.pointer_mut(pointer).and_then(Value::as_array_mut).map_or(&mut [], Vec::as_mut_slice)
+}
+
+/// A quantity in thousandths, which is the server's precision.
+fn thousandths(value: &Value) -> Option<f64> {
+    Some((quantity(value)? * 1000.0).round())
 }

@@ -11,7 +11,6 @@ pub(crate) mod needs;
 mod openapi;
 pub(crate) mod plan;
 pub(crate) mod pods;
-mod quantity;
 pub(crate) mod readiness;
 pub(crate) mod ready_notes;
 mod releases;

@@ -24,14 +24,45 @@ pub fn rfc3339(unix_seconds: u64) -> String {
 /// assert_eq!(informer_core::wire::rfc3339_seconds("2025-12-32T23:59:59Z"), None);
 /// ```
 pub fn rfc3339_seconds(text: &str) -> Option<u64> {
-    let (date, time) = text.strip_suffix('Z')?.split_once('T')?;
-    let mut parts = date.split('-');
-    let year = parts.next()?;
-    let month = parts.next()?;
-    let day = parts.next()?;
-    let is_whole = year.len() == 4 && month.len() == 2 && day.len() == 2 && time.len() == 8 && parts.next().is_none();
-    let month = number(month, 2)?.checked_sub(1).filter(|month| (0..12).contains(month))?;
-    seconds_at(number(year, 4)?, month, number(day, 2)?, time).filter(|_| is_whole)?.try_into().ok()
+    let is_plain = text.len() == 20 && text.bytes().skip(4).step_by(3).eq(*b"--T::Z");
+    let (seconds, _) = parse_timestamp(text).filter(|_| is_plain)?;
+    seconds.try_into().ok()
+}
+
+/// Parses any RFC 3339 timestamp to a Unix time and its nanoseconds.
+///
+/// As in ISO 8601, the dashes and colons may be missing, and so may the seconds and the minutes. Annotations in brackets, from
+/// RFC 9557, are ignored.
+pub fn parse_timestamp(text: &str) -> Option<(i64, u32)> {
+    let text = text.split_once('[').filter(|_| text.ends_with(']')).map_or(text, |(text, _)| text);
+    let (date, rest) = text.split_once(['T', 't', ' '])?;
+    let (time, zone) = rest.split_at(rest.find(['Z', 'z', '+', '-'])?);
+    let (time, fraction) = time.split_once(['.', ',']).unwrap_or((time, "0"));
+    let [year_in_century, month, day] = pairs(date.get(2..)?, '-')?;
+    let year = 100 * number(date.get(..2)?, 2)? + year_in_century;
+    let offset = match zone.split_at(1) {
+        ("Z" | "z", "") => 0,
+        ("+", offset) => seconds_of_day(pairs(offset, ':')?)?,
+        ("-", offset) => -seconds_of_day(pairs(offset, ':')?)?,
+        _ => return None,
+    };
+    let seconds = seconds_at(year, month - 1, day, pairs(time, ':')?)? - offset;
+    let nanoseconds = number(fraction, 9)? * 10_i64.pow(9 - fraction.len() as u32);
+    Some((seconds, nanoseconds as u32))
+}
+
+/// One to three numbers of two digits, with or without a `separator` between them. Those that are missing are 0.
+fn pairs(mut text: &str, separator: char) -> Option<[i64; 3]> {
+    let mut numbers = [0; 3];
+    for slot in &mut numbers {
+        let (digits, rest) = text.split_at_checked(2)?;
+        *slot = number(digits, 2)?;
+        if rest.is_empty() {
+            return Some(numbers);
+        }
+        text = rest.strip_prefix(separator).unwrap_or(rest);
+    }
+    None
 }
 
 /// Parses an HTTP date to a Unix time: `Sun, 06 Nov 1994 08:49:37 GMT`, `Sunday, 06-Nov-94 08:49:37 GMT` or
@@ -63,19 +94,22 @@ pub(crate) fn unix_seconds(text: &str) -> Option<i64> {
 
 fn seconds(year: i64, month: &str, day: i64, time: &str) -> Option<i64> {
     const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    seconds_at(year, MONTHS.iter().position(|&known| known == month)? as i64, day, time)
+    let month = MONTHS.iter().position(|&known| known == month)? as i64;
+    let mut clock = time.split(':').map(|part| number(part, 2));
+    let time = [clock.next()??, clock.next()??, clock.next()??];
+    seconds_at(year, month, day, time).filter(|_| year >= 1601 && clock.next().is_none())
 }
 
-/// Like [`seconds`], with a zero-based month.
-fn seconds_at(year: i64, month: i64, day: i64, time: &str) -> Option<i64> {
-    let mut clock = time.split(':').map(|part| number(part, 2));
-    let hour = clock.next()??;
-    let minute = clock.next()??;
-    let second = clock.next()??;
-    // A leap second counts as the first one of the next minute.
-    let is_time = clock.next().is_none() && hour < 24 && minute < 60 && second <= 60;
-    let is_date = year >= 1601 && (1..=days_of(month, year)).contains(&day);
-    (is_time && is_date).then(|| (days_before(year, month) + day - 1) * 86_400 + hour * 3600 + minute * 60 + second)
+/// The Unix time of a date in UTC, with a zero-based month.
+fn seconds_at(year: i64, month: i64, day: i64, time: [i64; 3]) -> Option<i64> {
+    let is_date = (0..12).contains(&month) && (1..=days_of(month, year)).contains(&day);
+    let time = seconds_of_day(time).filter(|_| is_date)?;
+    Some((days_before(year, month) + day - 1) * 86_400 + time)
+}
+
+/// A leap second counts as the first one of the next minute.
+fn seconds_of_day([hour, minute, second]: [i64; 3]) -> Option<i64> {
+    (hour < 24 && minute < 60 && second <= 60).then_some(hour * 3600 + minute * 60 + second)
 }
 
 fn is_leap(year: i64) -> bool {
@@ -141,6 +175,39 @@ mod tests {
             "2026-01-01-01T00:00:00Z",
         ] {
             assert_eq!(rfc3339_seconds(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn timestamps_with_fractions_and_offsets_are_parsed() {
+        for (text, milliseconds) in [
+            ("2026-01-01T00:00:00Z", 0),
+            ("2026-01-01t00:00:00.5z", 500),
+            ("2026-01-01 00:00:00,250000000+00:00", 250),
+            ("2026-01-01T05:30:00+05:30", 0),
+            ("2025-12-31T16:00:00.001-0800", 1),
+            ("20260101T010000+01", 0),
+            ("2026-01-01T01:00+01:00[Europe/Paris]", 0),
+        ] {
+            assert_eq!(parse_timestamp(text), Some((1_767_225_600, milliseconds * 1_000_000)), "{text}");
+        }
+        assert_eq!(parse_timestamp("0001-01-01T00:00:00Z"), Some((-62_135_596_800, 0)));
+    }
+
+    #[test]
+    fn malformed_timestamps_are_rejected() {
+        for text in [
+            "tomorrow",
+            "2026-01-01T00:00:00",
+            "2026-01T00:00:00Z",
+            "2026-01-01T00:00:00.Z",
+            "2026-01-01T00:00:00.0123456789Z",
+            "2026-01-01T00:00:00Z01",
+            "2026-01-01T00:00:00+1:00",
+            "2026-01-01T00:00:00:00Z",
+            "2é6-01-01T00:00:00Z",
+        ] {
+            assert_eq!(parse_timestamp(text), None, "{text}");
         }
     }
 

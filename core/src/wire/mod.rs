@@ -14,6 +14,7 @@
 //! |---|---|
 //! | `request`, `percent` | requests and percent-encoding |
 //! | `head`, `date` | response headers and dates |
+//! | `quantity` | quantities, such as `500m` |
 //! | `body`, `gzip`, `crc32` | the content encoding |
 //! | `json`, `protobuf` | list and watch bodies |
 //! | `accept` | the choice between them |
@@ -40,7 +41,7 @@ mod accept;
 mod batch;
 mod body;
 mod crc32;
-mod date;
+pub(crate) mod date;
 mod error;
 mod excerpt;
 mod gzip;
@@ -49,6 +50,7 @@ mod json;
 mod limits;
 mod percent;
 mod protobuf;
+pub(crate) mod quantity;
 mod request;
 pub(crate) mod status;
 #[cfg(test)]

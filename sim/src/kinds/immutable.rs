@@ -3,7 +3,7 @@
 //! The real server compares objects after it has dropped unknown fields and set defaults. The simulator stores these kinds as
 //! they were sent, so it does both on copies here.
 
-use super::{default, default_pull_policies, items_mut};
+use super::{default, default_pull_policies, items_mut, thousandths};
 use crate::schema::normalize::{fill_defaults, prune};
 use crate::schema::{Schema, items, take, text};
 use crate::status::Cause;
@@ -163,7 +163,7 @@ fn normalize(value: &mut Value, has_quantities: bool) {
     match value {
         Value::Object(members) => {
             for (name, member) in members.iter_mut() {
-                match quantity(member).filter(|_| has_quantities || name == "sizeLimit") {
+                match thousandths(member).filter(|_| has_quantities || name == "sizeLimit") {
                     Some(number) => *member = number.into(),
                     None => normalize(member, matches!(name.as_str(), "requests" | "limits" | "capacity")),
                 }
@@ -177,21 +177,4 @@ fn normalize(value: &mut Value, has_quantities: bool) {
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
-}
-
-/// Parses a quantity, in thousandths, which is the server's precision.
-fn quantity(value: &Value) -> Option<f64> {
-    let number = value.as_f64().or_else(|| {
-        let digits = text(value).trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
-        let suffix = &text(value)[digits.len()..];
-        let power = |units: [&str; 6]| (1..).zip(units).find(|(_, unit)| *unit == suffix).map(|(power, _)| power);
-        let factor = match suffix {
-            "" => 1.0,
-            "m" => 0.001,
-            _ => (power(["k", "M", "G", "T", "P", "E"]).map(|power| 1000_f64.powi(power)))
-                .or_else(|| power(["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"]).map(|power| 1024_f64.powi(power)))?,
-        };
-        Some(digits.parse::<f64>().ok()? * factor)
-    })?;
-    Some((number * 1000.0).round())
 }

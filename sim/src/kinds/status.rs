@@ -1,5 +1,6 @@
 //! The status that the server gives to new objects of built-in kinds.
 
+use super::thousandths;
 use crate::schema::builtin::{ALWAYS, ZERO};
 use crate::schema::{Schema, items};
 use serde_json::{Value, json};
@@ -51,7 +52,8 @@ fn qos_class(spec: &Value) -> &'static str {
     let mut any = false;
     let mut guaranteed = true;
     for (part, name) in parts.into_iter().flat_map(|part| [(part, "cpu"), (part, "memory")]) {
-        let [request, limit] = ["requests", "limits"].map(|side| quantity(&part["resources"][side][name]));
+        let [request, limit] =
+            ["requests", "limits"].map(|side| thousandths(&part["resources"][side][name]).map(|it| it as u128));
         let request = request.or(limit).unwrap_or(0);
         let limit = limit.unwrap_or(0);
         any |= request > 0 || limit > 0;
@@ -62,19 +64,4 @@ fn qos_class(spec: &Value) -> &'static str {
         (true, false) => "Burstable",
         (true, true) => "Guaranteed",
     }
-}
-
-/// A quantity in thousandths.
-fn quantity(value: &Value) -> Option<u128> {
-    let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let number = text.trim_end_matches(char::is_alphabetic);
-    let factor = match &text[number.len()..] {
-        "" => 1.0,
-        "m" => 1e-3,
-        unit => {
-            let power = "KMGTPE".find(unit.trim_end_matches('i').to_uppercase().as_str())? as i32 + 1;
-            if unit.ends_with('i') { 1024_f64 } else { 1000_f64 }.powi(power)
-        }
-    };
-    Some((number.parse::<f64>().ok()? * factor * 1e3).round() as u128)
 }

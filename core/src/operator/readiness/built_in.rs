@@ -4,8 +4,8 @@ use super::Readiness;
 use super::status::{explanation, not_observed, true_condition};
 use super::status::{surplus, unavailable, updating};
 use crate::operator::json::{items, text};
-use crate::operator::quantity::quantity;
 use crate::operator::view::{ClaimView, WorkloadView, condition};
+use crate::wire::quantity::quantity;
 use alloc::format;
 use serde_json::Value;
 

@@ -4,6 +4,7 @@ use super::process::{self, Captured};
 use super::{Secret, credential_error};
 use crate::error::ConfigError;
 use crate::sync::Mutex;
+use informer_core::__private::parse::parse_timestamp;
 use informer_core::time::Time;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -137,12 +138,14 @@ impl Exec {
             (None, None) => return Err("returned neither a token nor a client certificate".into()),
             _ => return Err("returned only one of clientCertificateData and clientKeyData".into()),
         };
-        // Plugins write 9999-12-31 for "never", which is just beyond jiff's range.
+        // Plugins write 9999-12-31 for "never".
         let expires = status.expiration_timestamp.filter(|text| !text.starts_with("9999-"));
-        let expires = expires.map(|text| text.parse::<jiff::Timestamp>());
-        let expires = expires.transpose().map_err(|_| "returned an expirationTimestamp that is not RFC 3339")?;
+        let expires =
+            expires.map(|text| parse_timestamp(&text).ok_or("returned an expirationTimestamp that is not RFC 3339"));
         // Go's zero time, in the year 1, means no expiry.
-        let expires = expires.and_then(|at| Duration::try_from(at.as_duration()).ok()).map(|since| Time::ZERO + since);
+        let expires = expires
+            .transpose()?
+            .and_then(|(seconds, nanos)| Some(Time::ZERO + Duration::new(seconds.try_into().ok()?, nanos)));
         Ok(Output { token, certificate, expires })
     }
 

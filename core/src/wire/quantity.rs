@@ -22,7 +22,7 @@ const UNITS: [(&str, f64); 15] = [
 ];
 
 /// The approximate value, or `None` if `value` is not a valid quantity.
-pub(super) fn quantity(value: &Value) -> Option<f64> {
+pub fn quantity(value: &Value) -> Option<f64> {
     let Some(text) = value.as_str() else { return value.as_f64() };
     let with_unit = UNITS.iter().find_map(|(unit, factor)| Some((text.strip_suffix(unit)?, *factor)));
     let (digits, factor) = with_unit.unwrap_or((text, 1.0));

@@ -48,12 +48,13 @@ pub mod errors {
     pub use crate::wire::status::may_be_applied;
 }
 
-/// Namespace sets, relists and indexes.
+/// Namespace sets, relists, indexes and versions.
 pub mod informer {
     pub use crate::event::objects_of;
     pub use crate::informer::namespaces::plumbing::{MachineExt, NamespacesExt, cluster_wide_with_fallback};
     pub use crate::informer::registry::by_type_id::ByTypeId;
     pub use crate::informer::untyped::ControlInput;
+    pub use crate::object::identity::stored_version;
     pub use crate::reflector::awaiting_install::DiscoveryCache;
     pub use crate::reflector::rollback::{Relist, Rollbacks};
     pub use crate::store::commit::left_out;
@@ -92,7 +93,6 @@ pub mod projection {
 pub mod plan {
     pub use crate::operator::plan::{
         Effect, Ending, ObjectName, Planner, mark_if_changed, restore_preconditions, restrict_status, restrict_warning,
-        stored_version,
     };
 }
 

@@ -1,5 +1,6 @@
 //! A top-level module may import only the modules listed before it. Test code is exempt.
 
+use crate::source::{self, is_test, read};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -27,12 +28,20 @@ fn files(path: PathBuf) -> Vec<PathBuf> {
 
 /// The first segment of each path that starts at the crate root, in a file `depth` modules below it.
 fn imports(source: &str, depth: usize) -> Vec<String> {
+    segments_after(&code(source).replace(&format!("use {}", "super::".repeat(depth)), "crate::"), "crate::")
+}
+
+/// The source without its comments and tests, on one line.
+fn code(source: &str) -> String {
     // In an exported macro, `crate` is the adapter that expands it.
     let lines =
         source.lines().take_while(|line| !["mod tests {", "#[macro_export]"].iter().any(|end| line.ends_with(end)));
-    let code = lines.map(|line| line.split("//").next().unwrap()).collect::<String>();
-    let code = code.replace(&format!("use {}", "super::".repeat(depth)), "crate::");
-    let paths = code.split("crate::").skip(1).flat_map(|rest| match rest.strip_prefix('{') {
+    lines.map(|line| line.split("//").next().unwrap()).collect()
+}
+
+/// The segment that follows `root` in each path of `code`.
+fn segments_after(code: &str, root: &str) -> Vec<String> {
+    let paths = code.split(root).skip(1).flat_map(|rest| match rest.strip_prefix('{') {
         Some(group) => group.split(';').next().unwrap().split(',').collect(),
         None => vec![rest],
     });
@@ -70,6 +79,52 @@ fn modules_import_only_lower_layers() {
                         faults.push(format!("{name}: {} imports {import}", path.display()));
                     }
                 }
+            }
+        }
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
+}
+
+/// The core's modules that informers must not know.
+const OPERATOR_LAYERS: [&str; 3] = ["operator", "controller", "reconcile"];
+
+/// An acknowledged stream retries its items as a controller does, and its public API has the controller's `Verdict`.
+const USES_CONTROLLER: &str = "runtime/src/informers/events/acked.rs";
+
+/// The modules of the core's `file` that re-export an item of [`OPERATOR_LAYERS`].
+fn reexporting_modules(file: &str) -> Vec<String> {
+    let source = read(format!("core/src/{file}"));
+    let blocks = source.split("\npub mod ").skip(1);
+    let blocks = blocks.filter(|block| imports(block, 1).iter().any(|layer| OPERATOR_LAYERS.contains(&layer.as_str())));
+    blocks.map(|block| block.split(' ').next().unwrap().to_string()).collect()
+}
+
+/// The paths by which `source` imports from [`OPERATOR_LAYERS`].
+fn operator_imports(source: &str) -> Vec<String> {
+    let below = |root: &str| segments_after(&code(source), root);
+    let old_paths = reexporting_modules("compat.rs");
+    let plumbing = reexporting_modules("__private.rs");
+    let mut found = below("informer_core::");
+    found.retain(|module| OPERATOR_LAYERS.contains(&module.as_str()) || old_paths.contains(module));
+    let private = below("__private::").into_iter().filter(|module| plumbing.contains(module));
+    found.extend(private.map(|module| format!("__private::{module}")));
+    found
+}
+
+#[test]
+fn operator_imports_are_found_in_every_form() {
+    let source = "use informer_core::__private::children::X;\nuse informer_core::__private::{decode, needs::Y};\n\
+        use informer_core::{Key, operator::Z};\nuse informer_core::store::Goal;\nfn f() { informer_core::controller::g() }";
+    assert_eq!(operator_imports(source), ["operator", "controller", "__private::children", "__private::needs"]);
+}
+
+#[test]
+fn informers_import_nothing_of_the_cores_operator_layers() {
+    let mut faults = Vec::new();
+    for file in source::files("runtime/src/informers").into_iter().filter(|file| !is_test(file)) {
+        for import in operator_imports(&read(&file)) {
+            if file != Path::new(USES_CONTROLLER) || import != "controller" {
+                faults.push(format!("{} imports {import}", file.display()));
             }
         }
     }

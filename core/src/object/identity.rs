@@ -444,6 +444,14 @@ impl<S: AsRef<str>> Version<S> {
     }
 }
 
+/// A plan puts this before a stored version, to stand for the one that a write would give its object.
+pub(crate) const PLACEHOLDER_PREFIX: &str = "planned-";
+
+/// The version that a plan's placeholder was made from. Any other version is returned as it is.
+pub fn stored_version(version: &str) -> &str {
+    version.strip_prefix(PLACEHOLDER_PREFIX).unwrap_or(version)
+}
+
 impl<A: AsRef<str>, B: AsRef<str>> PartialEq<Version<B>> for Version<A> {
     fn eq(&self, other: &Version<B>) -> bool {
         self.0.as_ref() == other.0.as_ref()

@@ -31,7 +31,7 @@ mod content_hash;
 mod dynamic;
 mod foreign;
 mod from_value;
-mod identity;
+pub(crate) mod identity;
 mod impl_object;
 #[cfg(feature = "k8s-openapi")]
 mod interop;
@@ -54,8 +54,8 @@ pub use condition::{Condition, StatusCondition};
 pub(crate) use content_hash::ContentHash;
 pub use dynamic::DynamicObject;
 pub use foreign::Foreign;
-pub(crate) use identity::same_incarnation;
 pub use identity::{Key, KeyError, KeyRef, Uid, UidRef, Version, VersionRef};
+pub(crate) use identity::{PLACEHOLDER_PREFIX, same_incarnation, stored_version};
 pub(crate) use json::repair_utf8;
 #[doc(hidden)]
 pub use meta::LossyObjectMeta as ObjectMeta;

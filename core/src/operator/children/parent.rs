@@ -5,9 +5,9 @@ use super::marks::Marks;
 use super::note::{NOTE_PREFIX, Note, Notes};
 use crate::object::{
     Key, LossyObjectMeta, Meta, Obj, Object, OwnerError, OwnerReference, Resource, Version, controller_reference,
+    stored_version,
 };
 use crate::operator::json::hash;
-use crate::operator::plan::stored_version;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;

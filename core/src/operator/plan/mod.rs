@@ -17,7 +17,7 @@ pub use message::{restrict_status, restrict_warning};
 pub use name::ObjectName;
 pub use planner::{Effect, Ending, Planner};
 pub(crate) use version::mark_changed;
-pub use version::{mark_if_changed, restore_preconditions, stored_version};
+pub use version::{mark_if_changed, restore_preconditions};
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};

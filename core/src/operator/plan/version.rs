@@ -4,11 +4,10 @@
 //! version with a prefix. That makes it a valid label value, and lets a later request of the plan use it as a precondition.
 
 use super::diff::content_fields;
+use crate::object::PLACEHOLDER_PREFIX;
 use crate::operator::json::text;
 use alloc::format;
 use serde_json::Value;
-
-const PREFIX: &str = "planned-";
 
 /// Stands in for the stored version of a new object. Every cache has reached it, so a wait for it ends at once.
 const FIRST_VERSION: &str = "1";
@@ -18,11 +17,6 @@ const VERSION: &str = "/metadata/resourceVersion";
 /// Where an object, a merge patch, the options of a delete, and an eviction have their precondition.
 const PRECONDITIONS: [&str; 3] =
     [VERSION, "/preconditions/resourceVersion", "/deleteOptions/preconditions/resourceVersion"];
-
-/// The version that a plan's placeholder was made from. Any other version is returned as it is.
-pub fn stored_version(version: &str) -> &str {
-    version.strip_prefix(PREFIX).unwrap_or(version)
-}
 
 /// Gives `after`, the response to a dry run, a placeholder if the real write would give it a new version. Returns true if it did.
 ///
@@ -71,13 +65,13 @@ pub fn restore_preconditions(body: &mut Value) -> bool {
 
 fn restore(holder: &mut Value, pointer: &str) -> bool {
     let Some(version) = holder.pointer_mut(pointer) else { return false };
-    let Some(stored) = text(version).strip_prefix(PREFIX) else { return false };
+    let Some(stored) = text(version).strip_prefix(PLACEHOLDER_PREFIX) else { return false };
     *version = stored.into();
     true
 }
 
 fn placeholder(stored: &Value) -> Value {
-    format!("{PREFIX}{}", stored.pointer(VERSION).and_then(Value::as_str).unwrap_or(FIRST_VERSION)).into()
+    format!("{PLACEHOLDER_PREFIX}{}", stored.pointer(VERSION).and_then(Value::as_str).unwrap_or(FIRST_VERSION)).into()
 }
 
 fn set_version(object: &mut Value, version: Value) {
@@ -107,7 +101,7 @@ mod tests {
             (None, object("7", 1, 1), "planned-7"),
             (Some(&Value::Null), object("99", 1, 1), "planned-1"),
         ] {
-            assert_eq!(mark_if_changed(before, &mut after), expected.starts_with(PREFIX));
+            assert_eq!(mark_if_changed(before, &mut after), expected.starts_with(PLACEHOLDER_PREFIX));
             assert_eq!(after["metadata"]["resourceVersion"], expected);
         }
     }

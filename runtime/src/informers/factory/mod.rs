@@ -27,7 +27,6 @@ use crate::informer::decode_pool::DecodePool;
 use crate::informer::driver::Drive;
 use crate::informer::manual::{FedSpec, Feeder};
 use crate::informer::namespaces::{NamespaceSet, Namespaces, SetKind, checked_names};
-use crate::informer::pace::DiagnosisPace;
 use crate::informer::rollbacks::SharedRollbacks;
 use crate::informer::source::Source;
 use crate::informer::{FactoryShared, Health, InformerHandle, InformerSpec};
@@ -38,6 +37,7 @@ use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, Signal, Weak};
 use informer_core::informer::registry::Scope;
 use informer_core::wire::Request;
+use std::any::Any;
 use std::io;
 use std::time::Duration;
 use waits::{SyncWait, Wait, block_on_wait};
@@ -102,7 +102,7 @@ impl FactoryCore {
         let rollbacks = options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.rollbacks)).unwrap_or_default();
         rollbacks.subscribe(&drivers);
         let clock = options.async_runtime.map_or_else(Clock::start, |tasks| Clock::reading(tasks.now));
-        let pace = options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.pace));
+        let attachments = options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.attachments));
         let core = FactoryCore {
             config,
             shared: Arc::new(FactoryShared {
@@ -123,7 +123,7 @@ impl FactoryCore {
                 decode_pool: Arc::new(new_pool(decode_threads, Arc::clone(&wait_group))),
                 discovery: Default::default(),
                 rollbacks,
-                pace: pace.unwrap_or_else(|| Arc::new(DiagnosisPace::new(clock))),
+                attachments: attachments.unwrap_or_default(),
                 lease: options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.lease)).unwrap_or_default(),
             }),
             parent_shared: options.parent_shared,
@@ -196,8 +196,15 @@ impl FactoryCore {
         &self.shared.lease
     }
 
-    pub(crate) fn pace(&self) -> &Arc<DiagnosisPace> {
-        &self.shared.pace
+    /// The one value of this type that a factory shares with those of its shards. The first call creates it, under a lock.
+    pub(crate) fn attachment<T: Any + Send + Sync>(&self, create: impl FnOnce() -> T) -> Arc<T> {
+        let mut attachments = self.shared.attachments.lock();
+        if let Some(known) = attachments.iter().find_map(|any| Arc::clone(any).downcast().ok()) {
+            return known;
+        }
+        let created = Arc::new(create());
+        attachments.push(created.clone());
+        created
     }
 
     pub(crate) fn observer(&self) -> Option<Observer> {

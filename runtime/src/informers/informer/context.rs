@@ -2,7 +2,6 @@
 
 use super::defaults::InformerDefaults;
 use super::discovery_cache::SharedDiscovery;
-use super::pace::DiagnosisPace;
 use super::rollbacks::SharedRollbacks;
 use super::status::Status;
 use super::wakeups::Wakeups;
@@ -12,9 +11,10 @@ use crate::informer::decode_pool::DecodePool;
 use crate::observe::panics::PanicLog;
 use crate::observe::trace::Trace;
 use crate::observe::{Observed, Observer, ResponseHook, notify_observer};
-use crate::sync::{Arc, OnceLock, Signal};
+use crate::sync::{Arc, Mutex, OnceLock, Signal};
 use informer_core::Key;
 use informer_core::time::Time;
+use std::any::Any;
 
 /// The state that a factory shares with its informers and their drivers.
 pub(crate) struct FactoryShared {
@@ -39,7 +39,8 @@ pub(crate) struct FactoryShared {
     pub(crate) discovery: std::sync::Arc<SharedDiscovery>,
     /// The factory of a shard has that of its manager's factory.
     pub(crate) rollbacks: Arc<SharedRollbacks>,
-    pub(crate) pace: Arc<DiagnosisPace>,
+    /// The values of higher layers, one of each type. The factory of a shard has those of its manager's factory.
+    pub(crate) attachments: Arc<Mutex<Vec<Arc<dyn Any + Send + Sync>>>>,
     /// The Lease of its manager's election, or else the name of its first group of shards.
     pub(crate) lease: Arc<OnceLock<Key>>,
 }

@@ -1,13 +1,17 @@
 //! [`Demand`]: which objects of its scope the users of an informer need.
 
+use informer_core::__private::decode::Encoded;
 use informer_core::Resource;
+
+/// True if an object can be a child of an object of one of the resources.
+pub(crate) type ChildTest = fn(&Encoded<'_>, &[Resource]) -> bool;
 
 /// An informer's demand grows with each request until it starts, and is fixed from then on.
 #[derive(Clone)]
 pub(crate) enum Demand {
     All,
     /// Those that can be children of these resources. Only `manages_kind` requests this, and it gives out no handle.
-    ChildrenOf(Vec<Resource>),
+    ChildrenOf(Vec<Resource>, ChildTest),
     /// Those that pass the user's filter.
     Filtered,
 }
@@ -15,7 +19,7 @@ pub(crate) enum Demand {
 impl Demand {
     /// True if the user of `other` would share this informer, were it not for the library's own filter.
     pub(crate) fn would_share_unfiltered(&self, other: &Demand) -> bool {
-        matches!((self, other), (Demand::ChildrenOf(_), Demand::All | Demand::ChildrenOf(_)))
+        matches!((self, other), (Demand::ChildrenOf(..), Demand::All | Demand::ChildrenOf(..)))
     }
 
     /// Adds the demand of another user. Returns false if that user needs another informer.
@@ -23,10 +27,11 @@ impl Demand {
         match (&mut *self, other) {
             (Demand::Filtered, _) | (_, Demand::Filtered) => return false,
             (Demand::All, _) => {}
-            (Demand::ChildrenOf(known), Demand::ChildrenOf(more)) if more.iter().all(|it| known.contains(it)) => {}
-            (Demand::ChildrenOf(_), _) if has_started => return false,
-            (Demand::ChildrenOf(known), Demand::ChildrenOf(more)) => known.extend_from_slice(more),
-            (Demand::ChildrenOf(_), Demand::All) => *self = Demand::All,
+            (Demand::ChildrenOf(known, _), Demand::ChildrenOf(more, _)) if more.iter().all(|it| known.contains(it)) => {
+            }
+            (Demand::ChildrenOf(..), _) if has_started => return false,
+            (Demand::ChildrenOf(known, _), Demand::ChildrenOf(more, _)) => known.extend_from_slice(more),
+            (Demand::ChildrenOf(..), Demand::All) => *self = Demand::All,
         }
         true
     }

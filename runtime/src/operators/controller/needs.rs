@@ -19,6 +19,14 @@ pub(super) struct Declared {
     pub(super) stated: Vec<Need>,
 }
 
+impl dyn AnyCache {
+    /// What it has to read from the API server, if it reads from there.
+    pub(crate) fn kind_use(&self) -> Option<KindUse> {
+        let namespaces = self.needed_namespaces()?;
+        Some(KindUse { resource: self.scope().resource.clone(), namespaces, is_optional: self.is_optional() })
+    }
+}
+
 impl FactoryCore {
     /// Adds what the controllers and informers need now.
     pub(crate) fn add_needs(&self, needs: &mut Needs) {

@@ -11,6 +11,7 @@ mod former_parents;
 pub(crate) mod host;
 pub(crate) mod kinds;
 mod notices;
+pub(crate) mod pace;
 pub(crate) mod read_source;
 pub(crate) mod requests;
 pub(crate) mod response;

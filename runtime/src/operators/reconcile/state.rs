@@ -3,12 +3,12 @@
 use super::fleet::Fleet;
 use super::host::Host;
 use super::kinds::ChildKind;
+use super::pace::DiagnosisPace;
 use super::read_source::ReadSource;
 use super::run::ActiveRun;
 use super::tracker::Owner;
 use crate::error::Error;
 use crate::informer::AnyCache;
-use crate::informer::pace::DiagnosisPace;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
 use informer_core::__private::controller::{Dependencies, Query};

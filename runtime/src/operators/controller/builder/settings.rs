@@ -21,11 +21,13 @@ use crate::observe::Observed;
 use crate::reconcile::claims::Claims;
 use crate::reconcile::fleet::Fleet;
 use crate::reconcile::kinds::{ChildKind, child_kind};
+use crate::reconcile::pace::DiagnosisPace;
 use crate::reconcile::read_source::{ReadSource, Stamp};
 use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, AtomicU64};
 use crate::sync::{Arc, Mutex, OnceLock, Signal};
 use crate::workqueue::RateLimiter;
+use informer_core::__private::children::can_be_child;
 use informer_core::__private::controller::Admission;
 use informer_core::__private::readiness::ReadinessRule;
 use informer_core::__private::reconcile::{Policy, Rules};
@@ -152,7 +154,7 @@ impl Settings {
         resource: Resource,
     ) {
         let mut spec = InformerSpec::<DynamicObject>::of(resource);
-        spec.demand = Demand::ChildrenOf(vec![primary.scope().resource.clone()]);
+        spec.demand = Demand::ChildrenOf(vec![primary.scope().resource.clone()], can_be_child);
         let informer = self.related(factory, Arc::clone(&primary)).informer(spec);
         self.add_children(&informer, primary);
     }
@@ -344,7 +346,7 @@ impl Settings {
             field_manager: self.field_manager.take(),
             rules,
             host: OnceLock::new(),
-            pace: Arc::clone(factory.pace()),
+            pace: DiagnosisPace::of(factory),
             limitations: Mutex::default(),
             own_namespace: factory.config().namespace.clone(),
             event_source: Arc::clone(event_source),

@@ -1,7 +1,8 @@
 //! [`DiagnosisPace`]: the rate limit that a factory's controllers and its shards share for their lists of Pods and Events.
 
 use crate::clock::Clock;
-use crate::sync::Mutex;
+use crate::factory::FactoryCore;
+use crate::sync::{Arc, Mutex};
 use informer_core::__private::reconcile::{Pace, Permit, SharedPace};
 use std::time::Duration;
 
@@ -13,8 +14,8 @@ pub(crate) struct DiagnosisPace {
 }
 
 impl DiagnosisPace {
-    pub(crate) fn new(clock: Clock) -> Self {
-        DiagnosisPace { clock, pace: Mutex::default() }
+    pub(crate) fn of(factory: &FactoryCore) -> Arc<Self> {
+        factory.attachment(|| DiagnosisPace { clock: factory.clock(), pace: Mutex::default() })
     }
 }
 

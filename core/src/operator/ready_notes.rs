@@ -3,9 +3,8 @@
 //!
 //! They are a condition, because a status outlasts the `kubectl replace` that removes an annotation.
 
-use super::view;
 use crate::object::Condition;
-use crate::operator::view::{ConditionView, conditions};
+use crate::operator::view::{self, ConditionView, conditions};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
@@ -39,7 +38,7 @@ impl ReadyNotes {
         let notes = view::condition(parent, &ReadyNotes::condition_type(ready_type));
         let mut read = ReadyNotes::parse(notes);
         // An earlier release changes `Ready`, and leaves the notes.
-        read.is_waiting &= notes.0["reason"] == condition(parent, ready_type)["reason"];
+        read.is_waiting &= notes.0["reason"] == view::condition(parent, ready_type).0["reason"];
         read
     }
 

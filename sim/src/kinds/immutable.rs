@@ -5,7 +5,7 @@
 
 use super::{default, default_pull_policies, items_mut, thousandths};
 use crate::schema::normalize::{fill_defaults, prune};
-use crate::schema::{Schema, items, take, text};
+use crate::schema::{Schema, items, take};
 use crate::status::Cause;
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Which status fields are a controller's, and the merge patch that sets and removes them.
 
 use crate::operator::json::{field, is_leaf, managed_fields, members, normalize};
-use crate::operator::view::metadata;
+use crate::operator::view::{FieldsEntry, metadata};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use serde_json::{Map, Value};
@@ -16,11 +16,13 @@ pub(super) struct Ownership {
 
 impl Ownership {
     pub(super) fn of(object: &Value, manager: &str) -> Self {
-        // A leaf here comes from writing an empty status. It does not make the status atomic.
-        let status = |mut set: Value| Some(set["f:status"].take()).filter(|set| !is_leaf(set)).unwrap_or_default();
-        let ours = status(metadata(object).fields_owned_by(|entry| entry.is_of(manager)));
-        let others = status(metadata(object).fields_owned_by(|entry| !entry.is_of(manager)));
-        Ownership { is_tracked: !managed_fields(object).is_empty(), ours, others }
+        let status = |is_ours: bool| {
+            let counts = |entry: FieldsEntry<'_>| entry.is_of(manager) == is_ours && !entry.status_fields().is_null();
+            let set = metadata(object).fields_owned_by(counts)["f:status"].take();
+            // A leaf here comes from writing an empty status. It does not make the status atomic.
+            if is_leaf(&set) { Value::Null } else { set }
+        };
+        Ownership { is_tracked: !managed_fields(object).is_empty(), ours: status(true), others: status(false) }
     }
 
     pub(super) fn owners(&self) -> Owners<'_> {

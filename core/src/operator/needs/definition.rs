@@ -9,9 +9,7 @@ use crate::operator::{openapi, releases};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use serde::Deserialize;
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 /// The server keeps these members of a resource whatever the schema says, and publishes its own schema for them.
 const IMPLICIT: [&str; 3] = ["apiVersion", "kind", "metadata"];
@@ -58,13 +56,6 @@ pub enum Served {
     No,
     /// With the differences in its scope, kind and subresources.
     Yes(Vec<String>),
-}
-
-/// The kinds that a schema describes.
-#[derive(Deserialize)]
-struct Kinds {
-    #[serde(rename = "x-kubernetes-group-version-kind")]
-    kinds: Vec<Value>,
 }
 
 impl<'a> ExpectedVersion<'a> {
@@ -115,17 +106,9 @@ impl<'a> ExpectedVersion<'a> {
 
     /// Lists what the schema in the OpenAPI `document` of its API version lacks. `None` if the document does not have the kind.
     pub fn compare_schema(&self, document: &[u8]) -> Option<Differences> {
-        let schemas = openapi::schemas(document)?;
-        let kind = &self.spec["names"]["kind"];
-        let is_ours = |named: &Value| {
-            named["group"] == self.spec["group"] && named["version"] == self.version["name"] && named["kind"] == *kind
-        };
-        let describes_kind = |schema: &&RawValue| {
-            serde_json::from_str::<Kinds>(schema.get()).is_ok_and(|described| described.kinds.iter().any(is_ours))
-        };
-        let candidates = schemas.iter().filter(|(name, _)| name.ends_with(text(kind)));
-        let installed = candidates.map(|(_, schema)| *schema).find(describes_kind)?;
-        let installed: Value = serde_json::from_str(installed.get()).ok()?;
+        let kind = text(&self.spec["names"]["kind"]);
+        let installed =
+            openapi::schema_of(document, text(&self.spec["group"]), Some(text(&self.version["name"])), kind)?;
         let mut lacking = Vec::new();
         let expected = &self.version["schema"]["openAPIV3Schema"];
         compare(expected, &installed, "", &mut lacking);

@@ -56,11 +56,7 @@ impl fmt::Display for CheckReport {
     }
 }
 
-impl fmt::Debug for CheckReport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
+crate::debug_is_display!(CheckReport);
 
 /// The contents of a [`CheckReport`]. The messages are not escaped.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -4,6 +4,7 @@ use super::group::Group;
 use super::values::Transition;
 use super::{Action, Change, ObjectName, Plan};
 use crate::escape::Escaped;
+use crate::operator::needs::abridged;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -50,22 +51,14 @@ impl fmt::Display for Plan {
     }
 }
 
-impl fmt::Debug for Plan {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
+crate::debug_is_display!(Plan);
 
 /// Writes the line that names up to [`MAX_PARENTS`] parents and the number of further ones.
 fn write_heading(f: &mut fmt::Formatter<'_>, group: &Group<'_>) -> fmt::Result {
     let Some((first, others)) = group.parents.split_first() else { return writeln!(f, "Operator") };
-    write!(f, "{first}")?;
-    for parent in others.iter().take(MAX_PARENTS - 1) {
-        write!(f, ", {}", Escaped(&parent.key))?;
-    }
-    if group.parents.len() > MAX_PARENTS {
-        write!(f, " and {} more", group.parents.len() - MAX_PARENTS)?;
-    }
+    let mut names = Vec::from([first.to_string()]);
+    names.extend(others.iter().map(|parent| Escaped(&parent.key).to_string()));
+    f.write_str(&abridged(&names, MAX_PARENTS))?;
     let entry = &group.pattern.entry;
     let note = match others {
         [] if entry.is_paused => " (paused: it may change when it is resumed)",
@@ -136,11 +129,6 @@ fn short_name(object: &ObjectName, parent: Option<&ObjectName>) -> String {
 
 /// Writes up to [`MAX_FIELDS`] field paths and the number of further ones, and ends the line.
 fn write_fields(f: &mut fmt::Formatter<'_>, fields: &BTreeSet<String>) -> fmt::Result {
-    for (index, field) in fields.iter().take(MAX_FIELDS).enumerate() {
-        write!(f, "{} {}", if index == 0 { ':' } else { ',' }, Escaped(field))?;
-    }
-    if fields.len() > MAX_FIELDS {
-        write!(f, " and {} more", fields.len() - MAX_FIELDS)?;
-    }
-    writeln!(f)
+    let names = Vec::from_iter(fields.iter().map(|field| Escaped(field).to_string()));
+    if names.is_empty() { writeln!(f) } else { writeln!(f, ": {}", abridged(&names, MAX_FIELDS)) }
 }

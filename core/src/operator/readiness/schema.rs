@@ -2,7 +2,7 @@
 
 use super::custom::is_signal;
 use crate::object::Resource;
-use crate::operator::json::{items, members};
+use crate::operator::json::members;
 use crate::operator::openapi;
 use serde_json::Value;
 
@@ -20,13 +20,7 @@ pub enum StatusSchema {
 impl StatusSchema {
     /// Reads the OpenAPI `document` of the API version of `resource`. `None` if that lacks the kind.
     pub fn read(document: &[u8], resource: &Resource) -> Option<Self> {
-        let schemas = openapi::schemas(document)?;
-        let is_wanted = |one: &Value| one["group"] == *resource.group && one["kind"] == *resource.kind;
-        // The document describes all kinds of the API version, so only those with the right name are parsed.
-        let named = schemas.iter().filter(|(name, _)| name.rsplit('.').next() == Some(&resource.kind));
-        let mut schemas = named.filter_map(|(_, schema)| serde_json::from_str::<Value>(schema.get()).ok());
-        let schema = schemas.find(|schema| items(&schema["x-kubernetes-group-version-kind"]).iter().any(is_wanted))?;
-        Some(StatusSchema::of(&schema))
+        Some(StatusSchema::of(&openapi::schema_of(document, &resource.group, None, &resource.kind)?))
     }
 
     fn of(root: &Value) -> Self {

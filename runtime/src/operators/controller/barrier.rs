@@ -85,7 +85,7 @@ impl Barrier {
         let behind: Vec<_> = caches.iter().filter_map(|cache| self.lag(cache, factory, limits.timeout)).collect();
         if behind.is_empty() {
             factory.fresh.store(true, Ordering::SeqCst);
-            factory.controllers().iter().for_each(|controller| controller.signal().notify());
+            factory.wake_controllers();
         } else if waited >= limits.timeout {
             return Err(behind);
         } else if waited >= GATE_PATIENCE && !self.reported {

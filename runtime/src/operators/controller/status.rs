@@ -149,6 +149,13 @@ impl FactoryCore {
     pub fn controllers(&self) -> Vec<Arc<ControllerCore>> {
         self.dependents.controllers()
     }
+
+    /// Makes each controller check again whether it may run.
+    pub(crate) fn wake_controllers(&self) {
+        for controller in self.controllers() {
+            controller.signal().notify();
+        }
+    }
 }
 
 impl Dependents {

@@ -3,6 +3,7 @@
 use crate::clock::random_seed;
 use informer_core::Key;
 use informer_core::leader::{Timing, TimingError};
+use informer_core::selector::is_subdomain;
 use std::time::Duration;
 
 /// The Lease that the replicas of an operator compete for.
@@ -61,10 +62,10 @@ impl LeaderElection {
     pub(crate) fn resolve(self, default_namespace: &str) -> Result<(Key, String, Timing), String> {
         let name = &self.name;
         let namespace = self.namespace.as_deref().unwrap_or(default_namespace);
-        if name.len() > 253 || !name.split('.').all(is_dns_label) {
+        if !is_subdomain(name) {
             return Err(format!("the Lease name {name:?} is not a lowercase DNS subdomain of at most 253 characters"));
         }
-        if namespace.len() > 63 || !is_dns_label(namespace) {
+        if namespace.len() > 63 || namespace.contains('.') || !is_subdomain(namespace) {
             return Err(format!("the namespace {namespace:?} is not a lowercase DNS label of at most 63 characters"));
         }
         let identity = self.identity.unwrap_or_else(|| {
@@ -76,11 +77,4 @@ impl LeaderElection {
         }
         Ok((Key::new(namespace, name), identity, self.timing.map_err(|error| error.to_string())?))
     }
-}
-
-fn is_dns_label(label: &str) -> bool {
-    let alphanumeric = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
-    label.starts_with(alphanumeric)
-        && label.ends_with(alphanumeric)
-        && label.chars().all(|c| alphanumeric(c) || c == '-')
 }

@@ -143,8 +143,8 @@ impl Slot {
     /// Opens the fence, and wakes the workers that wait for that.
     fn open(&self) {
         self.is_open.store(true, Ordering::Release);
-        for controller in self.factory.iter().flat_map(|factory| factory.core().controllers()) {
-            controller.signal().notify();
+        if let Some(factory) = &self.factory {
+            factory.core().wake_controllers();
         }
     }
 

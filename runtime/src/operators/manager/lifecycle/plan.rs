@@ -154,9 +154,7 @@ impl Planning {
         may_run.store(true, Ordering::SeqCst);
         for factory in [main].into_iter().chain(self.shards.iter().map(|shard| shard.core())) {
             self.barriers.push(Barrier::new(factory, round));
-            for controller in factory.controllers() {
-                controller.signal().notify();
-            }
+            factory.wake_controllers();
         }
     }
 

@@ -25,9 +25,7 @@ impl ManagerCore {
         if self.barrier.is_none() && self.handle.is_leader() && !is_checking() {
             let round = if self.handle.elector().is_some() { Round::now() } else { self.started };
             self.barrier = Some(Barrier::new(factory, round));
-            for controller in factory.controllers() {
-                controller.signal().notify();
-            }
+            factory.wake_controllers();
         }
         let limits = self.sync_limits();
         let Some(barrier) = &mut self.barrier else { return Some(true) };

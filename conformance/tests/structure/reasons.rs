@@ -25,8 +25,8 @@ fn computed(source: &str, argument: &str) -> Vec<String> {
     };
     match argument {
         "self.phase.name()" => names_in("RolloutPhase::Complete => ", "}"),
-        r#"text(&failure["type"])"# => names_in("const FAILURES: ", "];\n"),
-        r#"text(&obstacle["type"])"# => names_in("const OBSTACLES: ", "];\n"),
+        "failure.type_()" => names_in("const FAILURES: ", "];\n"),
+        "obstacle.type_()" => names_in("const OBSTACLES: ", "];\n"),
         r#"&format!("Not{name}")"# => {
             let mut types = [names_in("const SUMMARIES: ", "];\n"), names_in("const PREREQUISITES: ", "];\n")].concat();
             let (_, required) = source.split_once("fn required_conditions(").unwrap();

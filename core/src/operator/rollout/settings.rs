@@ -15,14 +15,80 @@ const MAX_REVISION_BYTES: usize = 128;
 /// States are counted by the period in which they began, so a repair timeout may last this part longer.
 const PERIODS_PER_TIMEOUT: u64 = 16;
 
-/// The operator's revision, and how many parents may change to it at once. Pass it to `Controller::rollout`.
+/// Moves the parents to a new revision of the operator a few at a time, and stops if they do not become ready. Pass it
+/// to `Controller::rollout`.
 ///
 /// ```
-/// use informer_core::controller::Rollout;
+/// # mod informer_tokio { pub use informer_core::controller::Rollout; }
+/// use informer_tokio::Rollout;
 ///
-/// let rollout = Rollout::new(env!("CARGO_PKG_VERSION")).max_parents(2);
-/// # drop(rollout);
+/// // Two parents change at a time, and a rollback also replaces the Pods that never started.
+/// let rollout = Rollout::new(env!("CARGO_PKG_VERSION")).max_parents(2).replace_stuck_pods();
 /// ```
+///
+/// The manual's page "Safe upgrades" follows one rollout with `kubectl`. The exact rules are below. In them, *the
+/// timeout* is the [`repair_timeout`](Self::repair_timeout), which is 10 minutes by default.
+///
+/// # Slots
+///
+/// A parent needs a *slot* before the new revision may change its children. It frees the slot when its Pods run and are
+/// ready again. So a broken release stops as soon as the parents that it has broken hold all slots.
+///
+/// A rollout starts with one slot. Each success adds one, up to a tenth of the parents, and there is only one while a
+/// parent is failing. [`max_parents`](Self::max_parents) sets a fixed number instead.
+///
+/// A new parent needs no slot, and neither does one whose children stay the same. A parent that fails, pauses or skips a
+/// child before its first change takes none.
+///
+/// # The order of parents
+///
+/// 1. Parents with the label `informer-rollout=canary`.
+/// 2. Parents that have failed in a slot of an earlier revision, because this revision may be the correction. One that
+///    has been unready for the timeout gets the revision at once.
+/// 3. Parents whose spec was edited.
+/// 4. Healthy parents.
+/// 5. All others.
+///
+/// In a rollback, the parents that are unready, or have crashed within the timeout, go back together and need no slots.
+///
+/// # When a parent fails in its slot
+///
+/// The fault may be the release's or the parent's own. What happens depends on the parent's state before its turn:
+///
+/// | Before its turn, the parent | The failure | It keeps its slot |
+/// |---|---|---|
+/// | Was healthy and untouched | Counts against the release | Until it is ready, or an administrator releases it |
+/// | Was edited or paused, had a changed input, or had a recent fault | Is *in doubt* | Likewise, but for the timeout at most once the revision is proven |
+/// | Had been unready for the timeout | Is its own | For the timeout at most. An edit of such a parent does not wait for a slot. |
+///
+/// A revision is *proven* once a parent that was healthy and untouched has run it for the timeout.
+///
+/// Parents in doubt could take all slots before the revision is proven, and nothing would then show whether it works. So
+/// if every holder is in doubt and has had its slot for the timeout, one healthy and untouched parent gets a spare slot.
+/// A holder that was only briefly unready before its turn, as in a node drain, does not lead to a spare slot.
+///
+/// # When a parent fails after its success
+///
+/// While other parents wait, a success is provisional. A parent that fails again takes its slot back. It keeps the slot
+/// until it has been ready for 30 s, and none of its containers has restarted for the timeout.
+///
+/// A container can crash without making its parent unready for long. So before each further parent starts, the library
+/// checks the Pods of the first three parents that have changed for restarts. That includes a parent that has paused in
+/// its slot. Without the permission to `list` Pods, any failure counts as a restart until the revision is proven.
+///
+/// # `Ready` of a waiting parent
+///
+/// A parent that waits for a slot stays ready, except in these cases:
+///
+/// - One of its children is unready, missing, edited by another client, or scaled to zero.
+/// - An edit of its spec or a changed input is withheld until its turn.
+/// - Its reconciles were failing before it began to wait.
+///
+/// The inputs that count are up to 32 Secrets, ConfigMaps and custom resources that the reconciler reads by name. A change
+/// of any other input shows only if it alters the child that waits. An edit that was taken back counts as withheld too,
+/// and so does a new label on an input. The edit of a child is noticed only from the parent's first reconcile in the
+/// rollout on.
+#[doc(alias = "canary", alias = "upgrade")]
 #[derive(Clone, Debug)]
 #[must_use = "pass it to `Controller::rollout`"]
 pub struct Rollout {

@@ -130,7 +130,7 @@ macro_rules! controller_methods {
                 ///
                 /// # Special cases
                 ///
-                /// The manual's page on upgrades has the five rules.
+                /// [`Rollout`](crate::Rollout) has the rules, and [Safe upgrades](crate::manual::upgrades) a worked case.
                 ///
                 /// | A parent that | |
                 /// |---|---|

@@ -23,7 +23,8 @@ fn has_heading(page: &Path, anchor: &str) -> bool {
 
 #[test]
 fn links_lead_to_files_and_headings() {
-    let top_level = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"].map(PathBuf::from);
+    let top_level =
+        ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "INTERNALS.md", "CHANGELOG.md"].map(PathBuf::from);
     let pages = files("docs").into_iter().filter(|path| path.extension().is_some_and(|extension| extension == "md"));
     let mut broken = Vec::new();
     for page in pages.chain(top_level) {

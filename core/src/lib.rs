@@ -12,6 +12,9 @@
 //! [`informer`] covers the path from bytes to handlers, and [`controller`] the path from handlers to reconcilers. Each
 //! has a complete example.
 //!
+//! The examples on types that the adapters re-export, such as [`Obj`] and [`Resource`], import them from `informer_tokio`.
+//! Without an adapter, import them from the module of this crate that documents them.
+//!
 //! # Codes
 //!
 //! Some test names start with a rule code, such as `b077` for a known production bug or `trap_78` for a client-go

@@ -24,53 +24,38 @@ const STOP_POLL: Duration = Duration::from_millis(100);
 /// enqueued while running, it runs again afterwards. An error or panic is reported to the factory's observer and retried
 /// with backoff.
 ///
-/// ```no_run
-/// use informer_blocking::triggers::generation_changed;
-/// use informer_blocking::{Client, Controller, DynamicObject, Factory, Outcome, Resource};
-/// use std::time::Duration;
-///
-/// let factory = Factory::new(Client::connect_default()?);
-/// let widgets = factory.informer_of::<DynamicObject>(Resource::namespaced("example.com", "v1", "widgets", "Widget"));
-/// let pods = factory.informer_of::<DynamicObject>(Resource::namespaced("", "v1", "pods", "Pod"));
-/// let controller = Controller::new(widgets).when(generation_changed()).owns(&pods).workers(2);
-/// let running = controller.start(|key, cx| {
-///     match cx.get(&key) {
-///         None => println!("{key} is gone"),
-///         Some(widget) => println!("{key} is at version {}", widget.version()),
-///     }
-///     Ok(Outcome::done())
-/// });
-/// factory.start();
-/// running.wait(Duration::MAX)?;
-/// # Ok::<(), informer_blocking::Error>(())
-/// ```
-///
-/// To test the triggers without a server, use [`Factory::fed`](crate::Factory::fed). To test only the reconciler, call it
-/// with a context from [`Context::new`].
+/// An [`Operator`](crate::Operator) creates it for you. Declare the kinds that the reconciler uses, and end with
+/// [`reconcile`](Self::reconcile):
 ///
 /// ```
-/// use informer_blocking::{Context, DynamicObject, Key, Lister, Obj, Object, Outcome, ReconcileError, Resource};
-/// use std::time::Duration;
+/// use informer_blocking::prelude::*;
+/// # type Site = DynamicObject;
+/// # type Deployment = DynamicObject;
+/// # type Secret = DynamicObject;
+/// # type Pod = DynamicObject;
 ///
-/// /// In production: `controller.start(reconcile)`.
-/// fn reconcile(key: Key, cx: Context<DynamicObject>) -> Result<Outcome, ReconcileError> {
-///     let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
-///     if !widget.json().contains("\"size\"") {
-///         return Err(ReconcileError::give_up("spec.size is missing"));
-///     }
-///     Ok(Outcome::requeue_after(Duration::from_secs(60)))
+/// fn declare(sites: Controller<Site>) -> Reconciler<Site> {
+///     sites
+///         .manages_kind::<Deployment>() // for `cx.apply_child`
+///         .fetches::<Secret>() // for `cx.fetch`
+///         .needs::<Pod>(&["list"]) // for your own calls through `cx.client()`
+///         .supports_plan()
+///         .rollout(Rollout::new(env!("CARGO_PKG_VERSION")))
+///         .reconcile(reconcile)
 /// }
 ///
-/// let widgets = Resource::namespaced("example.com", "v1", "widgets", "Widget");
-/// let json = br#"{"metadata": {"namespace": "web", "name": "shop", "uid": "u", "resourceVersion": "1"}, "spec": {}}"#;
-/// let widget = Obj::of(DynamicObject::decode(json, &widgets)?).ok_or("no name")?;
-/// let (shop, gone) = (Key::new("web", "shop"), Key::new("web", "gone"));
+/// fn reconcile(site: Obj<Site>, cx: Context<Site>) -> Result<End, ReconcileError> {
+///     // Apply the children here.
+///     Ok(End::complete())
+/// }
 ///
-/// let cx = Context::new(Lister::of([widget]));
-/// assert!(reconcile(shop, cx.clone()).unwrap_err().gives_up());
-/// assert_eq!(reconcile(gone, cx.with_attempt(3)), Ok(Outcome::done()));
-/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// // In a program without an `Operator`:
+/// fn add_controller(factory: &Factory) {
+///     declare(Controller::new(factory.informer::<Site>()).field_manager("site-operator")).start();
+/// }
 /// ```
+///
+/// [`ContextExt`](crate::ContextExt) has the calls of a reconciler. To test one, use [the test kit](crate::manual::testing).
 #[must_use = "a controller does nothing until `start` or `run`"]
 pub struct Controller<T> {
     builder: ControllerBuilder<T>,
@@ -78,11 +63,14 @@ pub struct Controller<T> {
     factory: Arc<Inner>,
 }
 
-informer_runtime::controller_methods!();
+// Rustdoc lists the methods in this order.
 informer_runtime::__reconciler!();
+informer_runtime::controller_methods!();
 
+/// # Timeouts
 impl<T: Object> Controller<T> {
-    /// Sets how long a reconcile may take before it is reported. Zero, the default, means no limit.
+    /// Sets how long a reconcile may take before it is reported. Zero means no limit. The default is 5 minutes, and zero in the
+    /// older forms.
     ///
     /// A thread cannot be cancelled. A reconcile past its deadline is reported once as
     /// [`Observed::Overdue`](crate::Observed::Overdue) and listed by [`stuck`](RunningController::stuck) until it returns. Its
@@ -92,8 +80,32 @@ impl<T: Object> Controller<T> {
         self.builder = self.builder.reconcile_deadline(deadline);
         self
     }
+}
 
-    /// Starts the workers. They wait for the controller's informers to sync, so start the factory too.
+/// # Older forms
+///
+/// These start a reconciler that receives a key, and prunes and writes its status by itself. For new code, use
+/// [`reconcile`](Self::reconcile), unless the reconciler must run for keys that have no object. See
+/// [Older forms](crate::manual::older_forms).
+impl<T: Object> Controller<T> {
+    /// Starts a reconciler of the older form, which receives a key. For new code, use [`reconcile`](Self::reconcile).
+    ///
+    /// The workers wait for the controller's informers to sync, so start the factory too.
+    ///
+    /// ```no_run
+    /// use informer_blocking::prelude::*;
+    ///
+    /// # fn example(widgets: Informer<DynamicObject>, pods: Informer<DynamicObject>) {
+    /// Controller::new(widgets).when(generation_changed()).owns(&pods).start(|key, cx| {
+    ///     let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) }; // deleted
+    ///     println!("{key} is at version {}, attempt {}", widget.version(), cx.attempt());
+    ///     Ok(Outcome::done())
+    /// });
+    /// # }
+    /// ```
+    ///
+    /// To test such a reconciler alone, call it with a context from [`Context::new`]. To test its triggers without a server, use
+    /// [`Factory::fed`](crate::Factory::fed).
     ///
     /// # Panics
     ///
@@ -123,19 +135,6 @@ impl<T: Object> Controller<T> {
         let watched = Arc::clone(&core);
         factory.spawn("informer-watchdog", Some(lives.enter()), move || watch(&watched));
         RunningController { workers: Workers { core, lives, factory } }
-    }
-
-    /// Like [`start`](Self::start), for a reconciler that takes the cached object. It is not called for an object that is gone or
-    /// being deleted, whose children Kubernetes deletes.
-    ///
-    /// A finalizer needs `start`. `Api::reconcile_finalizer` and `add_finalizer` say so if they are called here.
-    #[deprecated(note = "use `reconcile`, which also prunes, writes the status and can have a finalizer")]
-    pub fn start_with_object<F>(mut self, reconcile: F) -> RunningController
-    where
-        F: Fn(Obj<T>, Context<T>) -> Result<Outcome, ReconcileError> + Send + Sync + 'static,
-    {
-        self.builder = self.builder.skips_deletions();
-        self.start(move |key, cx| live_object(&cx, &key).map_or(Ok(Outcome::done()), |object| reconcile(object, cx)))
     }
 
     /// Like [`start`](Self::start), for a reconciler with its own error type, such as an enum or `anyhow::Error`.
@@ -171,6 +170,19 @@ impl<T: Object> Controller<T> {
             }
             running.lives.signal().wait_past(seen, None);
         }
+    }
+
+    /// Like [`start`](Self::start), for a reconciler that takes the cached object. It is not called for an object that is gone or
+    /// being deleted, whose children Kubernetes deletes.
+    ///
+    /// A finalizer needs `start`. `Api::reconcile_finalizer` and `add_finalizer` say so if they are called here.
+    #[deprecated(note = "use `reconcile`, which also prunes, writes the status and can have a finalizer")]
+    pub fn start_with_object<F>(mut self, reconcile: F) -> RunningController
+    where
+        F: Fn(Obj<T>, Context<T>) -> Result<Outcome, ReconcileError> + Send + Sync + 'static,
+    {
+        self.builder = self.builder.skips_deletions();
+        self.start(move |key, cx| live_object(&cx, &key).map_or(Ok(Outcome::done()), |object| reconcile(object, cx)))
     }
 }
 
@@ -229,6 +241,15 @@ fn watch(core: &ControllerCore) {
 
 /// A handle to a started controller. Dropping it does not stop the controller; dropping the last
 /// [`Factory`](crate::Factory) does.
+///
+/// ```
+/// use informer_blocking::{Key, RunningController};
+///
+/// /// `running` is the result of `start`.
+/// fn on_outside_event(running: &RunningController) {
+///     running.enqueue(Key::new("web", "shop"));
+/// }
+/// ```
 #[derive(Clone)]
 pub struct RunningController {
     workers: Workers,

@@ -156,6 +156,8 @@ impl Factory {
 
     /// Starts the informers requested since the last call, without waiting. It does nothing after a stop.
     ///
+    /// See the example on [`Factory`].
+    ///
     /// # Panics
     ///
     /// If the driver thread cannot be spawned. Nothing is started in that case, and the next call tries again.

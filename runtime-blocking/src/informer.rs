@@ -18,6 +18,16 @@ use std::time::Duration;
 ///
 /// It dereferences to [`InformerHandle`], which has the listers, indexes and status. It is cheap to clone and does
 /// not keep its [`Factory`](crate::Factory) running.
+///
+/// ```
+/// use informer_blocking::prelude::*;
+///
+/// fn log(factory: &Factory) -> Lister<DynamicObject> {
+///     let pods = factory.informer_of::<DynamicObject>(Resource::namespaced("", "v1", "pods", "Pod"));
+///     pods.handle(|event| println!("{event}")); // on a thread of its own
+///     pods.lister()
+/// }
+/// ```
 #[doc(alias = "SharedInformer", alias = "SharedIndexInformer", alias = "reflector")]
 pub struct Informer<T> {
     pub(crate) handle: InformerHandle<T>,
@@ -37,6 +47,8 @@ impl<T: Send + Sync + 'static> Informer<T> {
     /// If the informer has stopped, the handler is never called and the registration
     /// [is closed](Registration::is_closed).
     ///
+    /// See the example on [`Informer`].
+    ///
     /// # Panics
     ///
     /// If a thread cannot be spawned.
@@ -46,6 +58,8 @@ impl<T: Send + Sync + 'static> Informer<T> {
     }
 
     /// Like [`handle`](Self::handle), with a name, a resync period or an overflow policy.
+    ///
+    /// See the example on [`HandlerOptions`].
     ///
     /// # Panics
     ///

@@ -33,6 +33,8 @@ impl Factory {
     ///
     /// With the `async-std` feature, a call from an async-std task or `async_std::task::block_on` chooses async-std.
     /// Any other call chooses smol's global executor.
+    ///
+    /// See the example on [`Factory`].
     pub fn start(&self) {
         self.inner.start(&global_spawner());
     }

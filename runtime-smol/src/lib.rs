@@ -20,6 +20,8 @@
 //! With the `k8s-openapi` feature, write `factory.informer_with(InformerSpec::<Pod>::new().without_managed_fields())`. With `kube`,
 //! types that derive `CustomResource` work too. Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
 //!
+//! The examples on types that all adapters share import them from `informer_tokio`. They have the same paths in `informer_smol`.
+//!
 //! To write an operator, start with an [`Operator`]. It runs informers and [`Controller`]s with leader election, probes and metrics, until
 //! SIGTERM. The [`manual`] has a [tutorial](manual::tutorial), guides and reference pages.
 //!

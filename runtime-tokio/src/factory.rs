@@ -50,6 +50,8 @@ impl Factory {
     /// Starts the informers requested since the last call, without waiting. The first call also starts the handlers and
     /// controllers added so far, and all of the factory's tasks run on that call's runtime.
     ///
+    /// See the example on [`Factory`].
+    ///
     /// # Panics
     ///
     /// If the first call is outside a tokio runtime, or in one built without `enable_time` or `enable_all`; nothing is

@@ -29,6 +29,23 @@ pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
 ///
 /// A `resource` argument is a plural, `plural.group` or a kind. A `name` is `namespace/name`, or just the name of an
 /// object that is cluster-scoped or in the namespace `default`.
+///
+/// ```
+/// use informer_testkit::{Cluster, Error};
+/// use informer_tokio::Operator;
+/// use serde_json::json;
+///
+/// async fn site_gets_a_deployment(operator: &Operator) -> Result<(), Error> {
+///     let cluster = Cluster::new()?;
+///     let running = cluster.run(operator)?;
+///     cluster.apply_file("tests/site.yaml")?;
+///     cluster.patch("sites", "shop", &json!({"spec": {"image": "nginx"}}))?;
+///     let idle = cluster.idle(running.factory()).await?;
+///     assert!(idle.problems.is_empty(), "{:?}", idle.problems);
+///     assert!(cluster.get("deployments", "shop")?.is_some());
+///     cluster.delete("sites", "shop")
+/// }
+/// ```
 #[derive(Clone, Debug)]
 #[doc(alias = "envtest")]
 pub struct Cluster {
@@ -61,6 +78,8 @@ impl Cluster {
     }
 
     /// Starts the [simulator](Self::simulated), or a [real server](Self::real) if `INFORMER_TEST_SERVER` is `real`.
+    ///
+    /// See the example on [`Cluster`].
     ///
     /// # Errors
     ///
@@ -303,6 +322,8 @@ impl Cluster {
     /// [Applies](Self::apply) a file, or the `.yaml`, `.yml` and `.json` files of a folder in the order of their names.
     /// The CRDs and Namespaces of all those files go first. Subfolders are not read.
     ///
+    /// See the example on [`Cluster`].
+    ///
     /// # Errors
     ///
     /// If a file cannot be read or applied, or if the file or folder has no object, as after a failed `helm template`.
@@ -318,6 +339,8 @@ impl Cluster {
 
     /// Applies a JSON merge patch. A `status` in it is written too, so a test can act as the kubelet or as another
     /// controller.
+    ///
+    /// See the example on [`Cluster`].
     ///
     /// # Errors
     ///
@@ -341,6 +364,8 @@ impl Cluster {
     ///
     /// It returns when the dependents, or the contents of a Namespace, have been deleted too, unless finalizers hold them.
     ///
+    /// See the example on [`Cluster`].
+    ///
     /// # Errors
     ///
     /// If it does not exist. On a real server without kube-controller-manager, also if it is a Namespace or leaves
@@ -359,6 +384,8 @@ impl Cluster {
     }
 
     /// An object, or `None` if it does not exist.
+    ///
+    /// See the example on [`Cluster`].
     ///
     /// # Errors
     ///

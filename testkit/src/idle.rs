@@ -86,6 +86,8 @@ impl Cluster {
 
     /// [`wait_idle`](Self::wait_idle) for async tests, on any executor.
     ///
+    /// See the example on [`Cluster`].
+    ///
     /// # Errors
     ///
     /// As `wait_idle`.

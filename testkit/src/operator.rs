@@ -31,6 +31,8 @@ impl Cluster {
     ///
     /// The replica handles no signals, sets up no logging and opens no port. On tokio, call this inside the runtime.
     ///
+    /// See the example on [`Cluster`].
+    ///
     /// # Errors
     ///
     /// If a CRD or a setting of the operator is invalid.

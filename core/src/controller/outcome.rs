@@ -26,7 +26,19 @@ use alloc::string::{String, ToString};
 use core::error::Error;
 use core::fmt;
 
-/// What should happen after a successful reconcile.
+/// What a reconciler of the older `Controller::start` returns on success. One of `Controller::reconcile` returns
+/// [`End`](crate::controller::End).
+///
+/// It says only when the key runs again. Unlike `End`, it prunes nothing and writes no status.
+///
+/// ```
+/// # mod informer_tokio { pub use informer_core::controller::Outcome; }
+/// use informer_tokio::Outcome;
+/// use std::time::Duration;
+///
+/// let minute = Duration::from_secs(60);
+/// assert_eq!(Outcome::requeue_after(minute), Outcome::RequeueAfter(minute));
+/// ```
 #[doc(alias = "Action")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -56,6 +68,21 @@ impl Outcome {
 /// conversion is why the type cannot implement [`Error`] itself.
 ///
 /// The message includes the error's sources, separated by `: `, except those that it already contains.
+///
+/// ```
+/// # mod informer_tokio { pub use informer_core::controller::ReconcileError; }
+/// use informer_tokio::ReconcileError;
+///
+/// fn replicas(text: &str) -> Result<u32, ReconcileError> {
+///     if text.is_empty() {
+///         return Err(ReconcileError::give_up("spec.replicas is missing")); // runs again only after a change
+///     }
+///     Ok(text.parse()?) // retried with backoff
+/// }
+///
+/// assert!(replicas("").unwrap_err().gives_up());
+/// assert_eq!(replicas("many").unwrap_err().message(), "invalid digit found in string");
+/// ```
 #[derive(Clone, PartialEq, Eq)]
 #[must_use]
 pub struct ReconcileError {
@@ -134,7 +161,10 @@ impl fmt::Debug for ReconcileError {
     }
 }
 
-/// How a reconcile ended.
+/// The library's record of how a reconcile ended, for observers. A reconciler does not return it.
+///
+/// It covers errors, panics and timeouts too. Return [`End`](crate::controller::End) from a reconciler, or [`Outcome`] from one
+/// of the older form.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Verdict {

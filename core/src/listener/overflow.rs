@@ -1,6 +1,8 @@
 //! Policies for a handler that falls behind.
 
 /// What happens when a handler falls behind. The running call does not count against a limit.
+///
+/// Pass it to `HandlerOptions::with_overflow`, which has an example.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Overflow {

@@ -7,6 +7,15 @@ use serde::{Deserialize, Serialize};
 /// One entry of `status.conditions`, in the standard form (`metav1.Condition`).
 ///
 /// With the feature `schemars` or `kube` it implements `JsonSchema`, for a derived CustomResourceDefinition.
+///
+/// ```
+/// # mod informer_tokio { pub use informer_core::object::Condition; }
+/// use informer_tokio::Condition;
+///
+/// // Pass it to `cx.report_condition`, which adds the time and the generation.
+/// let backed_up = Condition::new("BackedUp", false, "BucketMissing", "the bucket backups does not exist");
+/// assert!(!backed_up.is_true());
+/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
@@ -50,7 +59,8 @@ impl Condition {
     /// remove the entry.
     ///
     /// ```
-    /// use informer_core::object::Condition;
+    /// # mod informer_tokio { pub use informer_core::object::Condition; }
+    /// use informer_tokio::Condition;
     ///
     /// let mut conditions = vec![Condition::new("Degraded", true, "DiskFull", "")];
     /// assert!(Condition::absent("Degraded").set_in(&mut conditions, "2026-01-01T00:00:00Z"));

@@ -18,7 +18,8 @@ use serde_json::{Map, Value};
 /// and `Serialize` still provide them.
 ///
 /// ```
-/// use informer_core::object::{DynamicObject, Object, Resource};
+/// # mod informer_tokio { pub use informer_core::{object::DynamicObject, object::Object, object::Resource}; }
+/// use informer_tokio::{DynamicObject, Object, Resource};
 ///
 /// let widgets = Resource::namespaced("example.com", "v1", "widgets", "Widget");
 /// let json = br#"{"metadata": {"name": "a"}, "spec": {"size": 3}}"#;
@@ -75,7 +76,8 @@ impl DynamicObject {
     /// half of an object.
     ///
     /// ```
-    /// use informer_core::object::{DynamicObject, Object, Resource};
+    /// # mod informer_tokio { pub use informer_core::{object::DynamicObject, object::Object, object::Resource}; }
+    /// use informer_tokio::{DynamicObject, Object, Resource};
     ///
     /// let widgets = Resource::namespaced("example.com", "v1", "widgets", "Widget");
     /// let json = br#"{"metadata": {"name": "a", "managedFields": [{"manager": "kubectl"}]}, "spec": {"size": 3}}"#;

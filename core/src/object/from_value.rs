@@ -8,7 +8,8 @@ impl<T: Object> Obj<T> {
     /// name or no version.
     ///
     /// ```
-    /// use informer_core::{DynamicObject, Obj, Object, Resource};
+    /// # mod informer_tokio { pub use informer_core::{DynamicObject, Obj, Object, Resource}; }
+    /// use informer_tokio::{DynamicObject, Obj, Object, Resource};
     ///
     /// let pods = Resource::namespaced("", "v1", "pods", "Pod");
     /// let json = br#"{"metadata": {"namespace": "web", "name": "a", "uid": "u", "resourceVersion": "7"}}"#;

@@ -7,8 +7,8 @@
 /// [`projection!`](crate::projection), which reads protobuf and guards against writes that erase the other fields.
 ///
 /// ```
-/// use informer_core::object::Metadata;
-/// use informer_core::{Object, Resource, impl_object};
+/// # mod informer_tokio { pub use informer_core::{object::Metadata, Object, Resource, impl_object}; }
+/// use informer_tokio::{Metadata, Object, Resource, impl_object};
 ///
 /// #[derive(serde::Deserialize)]
 /// struct Widget {

@@ -7,6 +7,15 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 /// Read access to an object's `metadata`, whatever struct holds it.
+///
+/// ```
+/// # mod informer_tokio { pub use informer_core::object::{Meta, Object}; }
+/// use informer_tokio::{Meta, Object};
+///
+/// fn is_paused(object: &impl Object) -> bool {
+///     object.metadata().annotation("example.com/paused") == Some("true")
+/// }
+/// ```
 pub trait Meta {
     /// The generation, which the server increments when the spec changes; `None` for kinds that have none.
     fn generation(&self) -> Option<i64>;

@@ -16,7 +16,8 @@ use serde_json::Value;
 /// It has all fields of [`LossyObjectMeta`], with the same names and types.
 ///
 /// ```
-/// use informer_core::object::Metadata;
+/// # mod informer_tokio { pub use informer_core::object::Metadata; }
+/// use informer_tokio::Metadata;
 ///
 /// let json = serde_json::json!({
 ///     "name": "web-x7k2p", "generateName": "web-", "managedFields": [{"manager": "kubectl"}], "addedLater": 1,

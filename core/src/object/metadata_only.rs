@@ -17,6 +17,16 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 ///
 /// The server does not send the object's own kind. `MetadataOnly<DynamicObject>` takes it from the [`Resource`], for
 /// owner references and events, and serializes it in the field `metadataOf`.
+///
+/// ```
+/// # mod informer_tokio { pub use informer_core::object::{DynamicObject, Meta, MetadataOnly, Object}; }
+/// use informer_tokio::{DynamicObject, Meta, MetadataOnly, Object};
+///
+/// /// `secret` comes from an informer such as `factory.informer::<MetadataOnly<Secret>>()`.
+/// fn is_mirrored(secret: &MetadataOnly<DynamicObject>) -> bool {
+///     secret.metadata().label("example.com/mirror").is_some()
+/// }
+/// ```
 #[doc(alias = "PartialObjectMetadata", alias = "PartialObjectMeta", alias = "metadata_watcher")]
 #[derive(Clone, Eq)]
 pub struct MetadataOnly<K> {

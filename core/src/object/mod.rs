@@ -82,7 +82,7 @@ use triomphe::ThinArc;
 /// The feature `k8s-openapi` implements it for the types of that crate. The feature `kube` implements it for every
 /// `kube::Resource`, including those derived with `kube::CustomResource`. For your own type, use
 /// [`impl_object!`](crate::impl_object), or [`projection!`](crate::projection) if it has some of the fields of another
-/// type. [`DynamicObject`] holds the JSON of any kind.
+/// type. Both macros have an example. [`DynamicObject`] holds the JSON of any kind.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` does not implement `Object`, so its Kubernetes resource is unknown",
     note = "k8s-openapi's types implement it with the feature `k8s-openapi` of informer-core, informer-tokio or informer-blocking, \
@@ -225,7 +225,9 @@ impl From<serde_json::Error> for DecodeError {
 /// The key, uid and version borrow from the handle. Use [`KeyRef::to_key`] and the like to keep them longer.
 ///
 /// ```
-/// use informer_core::object::{Key, Obj, Uid, Version};
+/// # mod informer_tokio { pub use informer_core::{object::Key, object::Obj, object as objects}; }
+/// use informer_tokio::objects::{Uid, Version};
+/// use informer_tokio::{Key, Obj};
 ///
 /// let pod = Obj::new(Key::new("web", "a"), Uid::new("u-1"), Version::new("7"), "any value");
 /// assert_eq!(pod.key().namespace(), "web");

@@ -7,7 +7,8 @@ use core::fmt;
 /// A resource of the API: group, version, plural name, kind and scope.
 ///
 /// ```
-/// use informer_core::object::Resource;
+/// # mod informer_tokio { pub use informer_core::object::Resource; }
+/// use informer_tokio::Resource;
 ///
 /// let pods = Resource::namespaced("", "v1", "pods", "Pod");
 /// assert_eq!(pods.path(None), "/api/v1/pods");
@@ -162,7 +163,8 @@ impl core::str::FromStr for Resource {
     /// A resource that is not built in gets an empty kind, which accepts any kind, and is assumed to be namespaced.
     ///
     /// ```
-    /// use informer_core::Resource;
+    /// # mod informer_tokio { pub use informer_core::Resource; }
+    /// use informer_tokio::Resource;
     ///
     /// let deployments: Resource = "deployments.apps".parse().unwrap();
     /// assert_eq!(deployments, Resource::namespaced("apps", "v1", "deployments", "Deployment"));

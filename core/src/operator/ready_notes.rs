@@ -1,5 +1,5 @@
 //! [`ReadyNotes`]: the facts behind a parent's `Ready` that a later process needs. It is a stored format; see
-//! `docs/stored-formats.md`.
+//! `INTERNALS.md`.
 //!
 //! They are a condition, because a status outlasts the `kubectl replace` that removes an annotation.
 

@@ -22,7 +22,8 @@ const SELECTOR: &str = "field selector";
 /// equal. Every selector round-trips through `to_string` and `parse`.
 ///
 /// ```
-/// use informer_core::selector::FieldSelector;
+/// # mod informer_tokio { pub use informer_core::selector::FieldSelector; }
+/// use informer_tokio::FieldSelector;
 ///
 /// let selector: FieldSelector = r"spec.nodeName=n1,status.phase!=a\,b".parse()?;
 /// let field = |name: &str| match name {

@@ -14,6 +14,15 @@ const SELECTOR: &str = "label selector";
 
 /// Requirements on labels, all of which must hold.
 ///
+/// ```
+/// # mod informer_tokio { pub use informer_core::selector::LabelSelector; }
+/// use informer_tokio::LabelSelector;
+///
+/// let selector: LabelSelector = "app=shop,!canary".parse()?;
+/// assert_eq!(selector, LabelSelector::eq("app", "shop")?.and(LabelSelector::absent("canary")?));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
 /// The grammar is that of apimachinery's `labels.Parse`, and so of kubectl's `-l`:
 ///
 /// | text | holds if |

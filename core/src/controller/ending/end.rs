@@ -3,7 +3,10 @@
 use crate::operator::Readiness;
 use crate::time::Duration;
 
-/// How a reconcile or a cleanup has ended. The library then prunes, and writes the condition `Ready`.
+/// What a reconciler or a cleanup returns to `Controller::reconcile`. The library then prunes, and writes `Ready`.
+///
+/// The older `Controller::start` takes an [`Outcome`](crate::controller::Outcome) instead, and observers receive a
+/// [`Verdict`](crate::controller::Verdict) for either.
 ///
 /// | The reconciler returns | Children that it has not applied | `Ready` |
 /// |---|---|---|
@@ -13,12 +16,14 @@ use crate::time::Duration;
 /// | An error, or it panics or times out | Stay | False, with the cause |
 ///
 /// ```
-/// use informer_core::controller::End;
+/// # mod informer_tokio { pub use informer_core::controller::End; }
+/// use informer_tokio::End;
 /// use std::time::Duration;
 ///
 /// let end = End::waiting("Provisioning", "the bucket is not ready").requeue_after(Duration::from_secs(5));
 /// assert_ne!(end, End::complete());
 /// ```
+#[doc(alias = "Action", alias = "Result", alias = "Requeue")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use = "return it from the reconciler"]
 pub struct End {
@@ -41,6 +46,8 @@ impl End {
     /// The reconciler has applied every child that should exist. They need not be ready yet.
     ///
     /// From a cleanup, it means that the finalizer can be removed.
+    ///
+    /// See the example on [`End`].
     pub const fn complete() -> Self {
         End { kind: EndKind::Complete, requeue: None }
     }
@@ -48,6 +55,8 @@ impl End {
     /// The reconciler cannot go on yet. `reason` is one word in CamelCase, and `message` says what it waits for.
     ///
     /// It runs again when its parent, a child or an object that it has read changes, and otherwise after a minute.
+    ///
+    /// See the example on [`End`].
     pub fn waiting(reason: &str, message: impl AsRef<str>) -> Self {
         End { kind: EndKind::Waiting(Readiness::in_progress(reason, message)), requeue: None }
     }
@@ -58,6 +67,8 @@ impl End {
     }
 
     /// Runs the reconciler again after `delay`, or earlier if something changes.
+    ///
+    /// See the example on [`End`].
     pub fn requeue_after(self, delay: Duration) -> Self {
         End { requeue: Some(delay), ..self }
     }

@@ -14,6 +14,23 @@ use serde_json::Value;
 /// namespace defaults to the parent's. Set only the fields that this controller manages. Null counts as not set, and
 /// `status` is ignored.
 ///
+/// `cx.apply_child` also takes the object itself, so you need a `Child` only for its options.
+///
+/// ```
+/// # mod informer_tokio { pub use informer_core::controller::Child; }
+/// use informer_tokio::Child;
+/// use serde_json::json;
+///
+/// // A generated password is written once, and stays when the parent is deleted.
+/// let metadata = json!({"name": "orders-password"});
+/// let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": {"password": "…"}});
+/// let password = Child::new(secret).create_only().outlive_parent();
+///
+/// // An autoscaler may change the count after the creation.
+/// # let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}});
+/// let web = Child::new(deployment).release("/spec/replicas");
+/// ```
+///
 /// # Edits by others
 ///
 /// If someone changes or removes one of your fields, or reorders one of your lists, it is restored. What they add, such as a label,
@@ -91,6 +108,8 @@ pub enum Dependents {
 
 impl Child {
     /// A child that is created, kept up to date, and deleted when it is no longer wanted.
+    ///
+    /// See the example on [`Child`].
     pub fn new(object: impl IntoChild) -> Self {
         object.into_child()
     }
@@ -102,6 +121,8 @@ impl Child {
     /// Rotate a create-only password with `kubectl patch` or `replace`. If a Secret or ConfigMap is deleted, a controller from
     /// `Controller::reconcile` waits for it to be restored, unless you add [`recreate`](Self::recreate). The older forms create
     /// a new one.
+    ///
+    /// See the example on [`Child`].
     pub fn create_only(mut self) -> Self {
         self.options.create_only = true;
         self
@@ -118,6 +139,8 @@ impl Child {
     ///
     /// A later parent gets it only once the server no longer has the earlier one, which the library checks. If the child does not
     /// name that parent, the library lists the parents' resource instead, once for all such children of the namespace.
+    ///
+    /// See the example on [`Child`].
     #[doc(alias = "retain", alias = "orphan")]
     pub fn outlive_parent(mut self) -> Self {
         self.options.outlive_parent = true;
@@ -244,6 +267,8 @@ impl Child {
     /// If someone deletes the child, it is created again with the released values, and the replica count, that the operator's
     /// informer last saw. If it was down at the time, it has seen none. So **state `replicas`, and release it, if a count of 1
     /// could cost data**, as with the retention policy `whenScaled: Delete`.
+    ///
+    /// See the example on [`Child`].
     #[doc(alias = "ignoreDifferences", alias = "ignore_changes")]
     pub fn release(mut self, pointer: &str) -> Self {
         self.options.released.push(pointer.into());

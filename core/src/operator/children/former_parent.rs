@@ -1,7 +1,7 @@
 //! [`FormerParent`]: the parent that a kept child was applied for. Another parent gets the child only once that one is gone.
 //!
 //! Such a child may have no owner reference, and its marker has only a uid. So a second annotation says where to find the
-//! parent. It is a stored format; see `docs/stored-formats.md`.
+//! parent. It is a stored format; see `INTERNALS.md`.
 
 use super::marker::{ANNOTATION, Marker, PARENT_ANNOTATION};
 use super::parent::Parent;

@@ -1,4 +1,4 @@
-//! [`Marker`]: the annotation that identifies a child. It is a stored format; see `docs/stored-formats.md`.
+//! [`Marker`]: the annotation that identifies a child. It is a stored format; see `INTERNALS.md`.
 
 use crate::object::Meta;
 use core::fmt;

@@ -1,6 +1,6 @@
 //! [`Note`]: an annotation of the parent that records what must be known about a child when that does not exist.
 //!
-//! It is a stored format; see `docs/stored-formats.md`.
+//! It is a stored format; see `INTERNALS.md`.
 
 use crate::object::{Key, Meta, Resource};
 use crate::operator::json::{members, text};

@@ -17,7 +17,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::{Value, json};
 
-/// These two are parts of a field manager's name, which is a stored format; see `docs/stored-formats.md`.
+/// These two are parts of a field manager's name, which is a stored format; see `INTERNALS.md`.
 pub(super) const PREFIX: &str = "informer-shared-";
 const KEEP_SUFFIX: &str = "-keep";
 

@@ -33,8 +33,8 @@ pub(super) const VERBS: [&str; 15] = [
 /// name is an error when the operator starts, or prints its manifests.
 ///
 /// ```
-/// use informer_core::Resource;
-/// use informer_core::operator::Need;
+/// # mod informer_tokio { pub use informer_core::{Resource, operator::Need}; }
+/// use informer_tokio::{Need, Resource};
 ///
 /// const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
 /// let evictions = Need::new(PODS, &["create"]).subresource("eviction").in_namespace("shop");

@@ -17,6 +17,17 @@ const NAMED_DIFFERENCES: usize = 50;
 ///
 /// `Display` prints one line for each problem, with the declaration that has the need and the rule to add, and then a summary.
 /// `Debug` prints the same text.
+///
+/// ```
+/// # mod informer_tokio { pub use informer_core::operator::CheckReport; }
+/// use informer_tokio::CheckReport;
+/// use std::process::ExitCode;
+///
+/// fn finish(report: &CheckReport) -> ExitCode {
+///     println!("{report}");
+///     ExitCode::from(report.exit_code())
+/// }
+/// ```
 #[derive(Clone, PartialEq, Eq)]
 pub struct CheckReport(Findings);
 

@@ -27,6 +27,16 @@ use values::Values;
 
 /// What an operator would create, change, recreate and delete if it ran now. `Manager::plan` returns it.
 ///
+/// ```
+/// # mod informer_tokio { pub use informer_core::controller::Plan; }
+/// use informer_tokio::Plan;
+///
+/// fn is_safe_to_deploy(plan: &Plan) -> bool {
+///     println!("{plan}");
+///     plan.is_complete() && plan.restarts().is_empty()
+/// }
+/// ```
+///
 /// `Display` prints it by parent, groups parents that have the same changes, and ends with a summary. It names the changed
 /// fields, and shows no values but container images and replica counts. `Debug` prints the same text.
 ///

@@ -189,7 +189,8 @@ impl Readiness {
     /// names no generation at once, and a custom resource without a status is ready only if its kind is well known.
     ///
     /// ```
-    /// use informer_core::controller::Readiness;
+    /// # mod informer_tokio { pub use informer_core::controller::Readiness; }
+    /// use informer_tokio::Readiness;
     ///
     /// let deployment = serde_json::json!({
     ///     "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"generation": 2}, "spec": {"replicas": 2},

@@ -51,6 +51,24 @@ const NOT_OBSERVED_MESSAGE: &str = "its controller has not seen the latest spec"
 /// Ready means that the applied spec is fully in effect: no Pod of an earlier template is left, for example. Failed is not
 /// final, because the next spec may repair the child. `Display` is the message.
 ///
+/// ```
+/// # mod informer_tokio { pub use informer_core::controller::Readiness; }
+/// use informer_tokio::Readiness;
+/// use serde_json::{Value, json};
+///
+/// /// A rule for `Controller::ready_when`.
+/// fn bucket_readiness(bucket: &Value) -> Readiness {
+///     match bucket["status"]["state"].as_str() {
+///         Some("Online") => Readiness::ready(),
+///         Some("Broken") => Readiness::failed("BucketBroken", "the provider reports a fault"),
+///         _ => Readiness::in_progress("Provisioning", "the bucket is not online yet"),
+///     }
+/// }
+///
+/// assert!(bucket_readiness(&json!({"status": {"state": "Online"}})).is_ready());
+/// assert_eq!(bucket_readiness(&json!({})).reason(), "Provisioning");
+/// ```
+///
 /// # Built-in kinds
 ///
 /// An object that is being deleted is in progress. So is one whose `status.observedGeneration` is behind. Otherwise:

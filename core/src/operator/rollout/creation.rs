@@ -1,4 +1,4 @@
-//! The creation note: an annotation with the revision that found a parent new. It is a stored format; see `docs/stored-formats.md`.
+//! The creation note: an annotation with the revision that found a parent new. It is a stored format; see `INTERNALS.md`.
 //!
 //! A parent that has a workload but no state needs a slot. So a crash between a new parent's first child and its first status
 //! would make the other children wait for a rollout. The note prevents that, and costs no write because it goes with the finalizer.

@@ -1,4 +1,4 @@
-//! [`Notes`]: what a rollout remembers about a parent besides its phase. It is a stored format; see `docs/stored-formats.md`.
+//! [`Notes`]: what a rollout remembers about a parent besides its phase. It is a stored format; see `INTERNALS.md`.
 //!
 //! They are a condition of their own, because release 0.1.2 reads the whole message of `RolledOut` as revisions.
 

@@ -145,6 +145,8 @@ impl Rollout {
     ///
     /// A StatefulSet waits for such a Pod for ever, so a rollback would otherwise need a person. A Pod of the last template that
     /// all Pods had is deleted only if it has never been ready, or is in a crash loop. It needs the verbs `list` and `delete` on Pods.
+    ///
+    /// See the example on [`Rollout`].
     pub fn replace_stuck_pods(mut self) -> Self {
         self.replaces_stuck_pods = true;
         self

@@ -17,7 +17,8 @@ use serde_json::{Map, Value};
 /// `cx.report`.
 ///
 /// ```
-/// use informer_core::operator::ParentStatus;
+/// # mod informer_tokio { pub use informer_core::operator::ParentStatus; }
+/// use informer_tokio::ParentStatus;
 ///
 /// #[derive(Default, serde::Deserialize, serde::Serialize)]
 /// struct Fields {

@@ -1,4 +1,4 @@
-//! [`Generated`]: when the operator made up a Secret. It is a stored format; see `docs/stored-formats.md`.
+//! [`Generated`]: when the operator made up a Secret. It is a stored format; see `INTERNALS.md`.
 //!
 //! The request that creates the Secret stores it, so no crash can separate the two. A restore keeps it, unlike `creationTimestamp`.
 

@@ -1,4 +1,4 @@
-//! [`VolumeRecord`]: the volume that each claim of a parent has had. It is a stored format; see `docs/stored-formats.md`.
+//! [`VolumeRecord`]: the volume that each claim of a parent has had. It is a stored format; see `INTERNALS.md`.
 //!
 //! It is a condition, because a status outlasts `kubectl replace`, and is written at the end of a reconcile anyway.
 

@@ -11,7 +11,7 @@
 //!
 //! The format is JSON Lines: a header, then one line per object. The caller converts values to and from JSON; the key,
 //! uid and version are stored separately, so a transform may drop them. The header names the collection and the schema,
-//! and a mismatch is an error. `docs/stored-formats.md` lists the fields.
+//! and a mismatch is an error. `INTERNALS.md` lists the fields.
 //!
 //! ```
 //! use informer_core::store::checkpoint::Saved;
@@ -78,6 +78,8 @@ use xxhash_rust::xxh64::xxh64;
 const FORMAT_VERSION: u32 = 1;
 
 /// The objects of a collection at one resource version, from which a later run can start.
+///
+/// `Informer::save` returns it, and `InformerSpec::read_saved` reads it back. Both have an example.
 #[derive(Clone)]
 pub struct Saved<T> {
     of: String,
@@ -208,6 +210,8 @@ impl<T> Saved<T> {
     }
 
     /// Serializes the state as lines without line feeds. `json` serializes one value.
+    ///
+    /// The manual's page "Embedding" saves a cache to a file.
     pub fn lines<'a>(
         &'a self,
         json: impl Fn(&T) -> Result<String, DecodeError> + 'a,

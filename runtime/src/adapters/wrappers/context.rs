@@ -37,26 +37,32 @@ macro_rules! __context_ext {
             impl<T> Sealed for Context<T> {}
 
             /// The methods of [`Context`] that use this runtime's [`Client`]. The prelude includes it.
+            ///
+            /// ```
+            #[doc = $crate::doc_use!(@prelude)]
+            /// use serde_json::json;
+            /// # type Site = DynamicObject;
+            /// # type Secret = DynamicObject;
+            ///
+            /// /// Its controller declares `fetches::<Secret>()` and `manages_kind::<ConfigMap>()`.
+            #[doc = concat!($crate::doc_use!(@async $($await)?), "fn reconcile(site: Obj<Site>, cx: Context<Site>) -> Result<End, ReconcileError> {")]
+            ///     let key = Key::new(site.key().namespace(), "tls");
+            #[doc = concat!("    if cx.fetch::<Secret>(&key)", $crate::doc_use!(@await $($await)?), "?.is_none() {")]
+            ///         // The reconciler runs again when the Secret appears.
+            ///         return Ok(End::waiting("NoCertificate", "the Secret tls does not exist"));
+            ///     }
+            ///     let metadata = json!({"name": site.key().name()});
+            ///     let settings = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"tls": "on"}});
+            #[doc = concat!("    if cx.apply_child(&site, settings)", $crate::doc_use!(@await $($await)?), "?.was_changed() {")]
+            ///         cx.events().normal(&site, "Configured", "Apply", "the settings have changed");
+            ///     }
+            ///     Ok(End::complete())
+            /// }
+            /// ```
+            ///
+            /// [`Context::report`] writes the status. `prune_children` and `set_status` are mainly for the
+            /// [older forms](crate::manual::older_forms) of a controller.
             pub trait ContextExt<T>: Sealed {
-                /// Returns the factory's client, bound to this reconcile and with the controller's field manager.
-                ///
-                /// On any thread or task, and also after the reconcile has returned, its writes count for
-                /// [`read_own_writes`](crate::Controller::read_own_writes) and fail once the controller is aborted or has
-                /// lost its Lease.
-                fn client(&self) -> Client;
-
-                /// Returns the controller's recorder of Kubernetes Events. It reports under the name of the field manager, or of
-                /// [`Controller::event_source`](crate::Controller::event_source).
-                fn events(&self) -> EventRecorder;
-
-                /// Sets the client. Without one, every request of a context from [`Context::new`] fails.
-                #[must_use]
-                fn with_client(self, client: Client) -> Self;
-
-                /// Returns the controller of this reconcile, for example to add a source. It is `None` for a context from
-                /// [`Context::new`], and may be after the controller has ended.
-                fn controller(&self) -> Option<crate::RunningController>;
-
                 /// Makes a child of `parent` exist as given, with an owner reference. It sends nothing if the child is up to date.
                 ///
                 /// `parent` is the object that is being reconciled. Declare the child's kind with
@@ -68,6 +74,20 @@ macro_rules! __context_ext {
                 ///
                 /// Each deletion, recreation, adoption and repair is logged at `info` with its reason. A key that changes one child
                 /// five times in a row is logged and flagged on the status page.
+                ///
+                /// ```
+                #[doc = $crate::doc_use!(@prelude)]
+                /// use serde_json::json;
+                /// # type Site = DynamicObject;
+                ///
+                #[doc = concat!($crate::doc_use!(@async $($await)?), "fn reconcile(site: Obj<Site>, cx: Context<Site>) -> Result<End, ReconcileError> {")]
+                ///     let metadata = json!({"name": site.key().name()});
+                ///     let spec = json!({"selector": {"example.com/site": site.key().name()}, "ports": [{"port": 80}]});
+                ///     let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec});
+                #[doc = concat!("    cx.apply_child(&site, service)", $crate::doc_use!(@await $($await)?), "?; // a typed object works too: `&service`")]
+                ///     Ok(End::complete()) // prunes the children that were not applied
+                /// }
+                /// ```
                 ///
                 /// # When a request is sent
                 ///
@@ -103,10 +123,41 @@ macro_rules! __context_ext {
                 /// or the informer has listed again, and keys that run at that moment each send a request. The result is never
                 /// older than an earlier one for that key.
                 ///
+                /// See the example on [`ContextExt`].
+                ///
                 /// # Errors
                 ///
                 /// If the kind was not declared, the key's namespace is missing or not watched, the request fails, or the object does not fit `K`.
                 fn fetch<K: Object>(&self, key: &Key) -> $crate::__context_ext!(@returns Option<K> $(, $await)?);
+
+                /// Returns the factory's client, bound to this reconcile and with the controller's field manager.
+                ///
+                /// On any thread or task, and also after the reconcile has returned, its writes count for
+                /// [`read_own_writes`](crate::Controller::read_own_writes) and fail once the controller is aborted or has
+                /// lost its Lease.
+                ///
+                /// [`Api`](crate::Api) has an example of its calls.
+                fn client(&self) -> Client;
+
+                /// Returns the controller's recorder of Kubernetes Events. It reports under the name of the field manager, or of
+                /// [`Controller::event_source`](crate::Controller::event_source).
+                ///
+                /// See the example on [`ContextExt`].
+                fn events(&self) -> EventRecorder;
+
+                /// Deletes the children of a `parent` that is being deleted, ahead of the garbage collector. Call it in a
+                /// finalizer's cleanup. It succeeds once they are gone, but their own dependents, such as Pods, may remain.
+                ///
+                /// It leaves [kept](Child::keep) children and those of other field managers, and does nothing if the deletion
+                /// has the orphan policy.
+                ///
+                /// The [tutorial](crate::manual::tutorial#5-a-finalizer) has an example.
+                ///
+                /// # Errors
+                ///
+                /// If a request fails, or `parent` is not being deleted. [`Error::TryAgain`] while a finalizer or grace period
+                /// holds a child; its removal runs the reconciler again.
+                fn delete_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?);
 
                 /// Returns true if this reconcile may disrupt `parent`. Otherwise, return early; the key runs again when its turn
                 /// comes. A [`Reconciler`](crate::Reconciler) needs it only for other work than its children, such as restarting a member.
@@ -123,7 +174,15 @@ macro_rules! __context_ext {
                 where
                     T: Serialize;
 
-                /// Deletes this controller's children of `parent` that this reconcile has not applied. A
+                /// Returns the controller of this reconcile, for example to add a source. It is `None` for a context from
+                /// [`Context::new`], and may be after the controller has ended.
+                fn controller(&self) -> Option<crate::RunningController>;
+
+                /// Sets the client. Without one, every request of a context from [`Context::new`] fails.
+                #[must_use]
+                fn with_client(self, client: Client) -> Self;
+
+                /// For the older forms: deletes this controller's children of `parent` that this reconcile has not applied. A
                 /// [`Reconciler`](crate::Reconciler) returns `End::complete` instead. Otherwise, call it after the last
                 /// [`apply_child`](Self::apply_child), also if there was none. It does nothing while `parent` is being deleted
                 /// or waits for a rollout. If all children are ready, it also completes the parent's rollout.
@@ -137,20 +196,10 @@ macro_rules! __context_ext {
                 /// and with [`Error::TryAgain`] if the server has a newer spec, labels or annotations than `parent`.
                 fn prune_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?);
 
-                /// Deletes the children of a `parent` that is being deleted, ahead of the garbage collector. Call it in a
-                /// finalizer's cleanup. It succeeds once they are gone, but their own dependents, such as Pods, may remain.
-                ///
-                /// It leaves [kept](Child::keep) children and those of other field managers, and does nothing if the deletion
-                /// has the orphan policy.
-                ///
-                /// # Errors
-                ///
-                /// If a request fails, or `parent` is not being deleted. [`Error::TryAgain`] while a finalizer or grace period
-                /// holds a child; its removal runs the reconciler again.
-                fn delete_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?);
-
                 /// Writes this controller's status fields and conditions, with the generation of `parent` as `observedGeneration`.
                 /// Returns true if the status changed; an unchanged one is not written.
+                ///
+                /// A [`Reconciler`](crate::Reconciler) usually calls [`Context::report`] instead.
                 ///
                 /// `fields` is a struct or a JSON object. Fields that an earlier call wrote and this one omits are removed, as
                 /// are null ones. Pass `()` to write only conditions. Conditions of other types stay as they are;

@@ -13,60 +13,30 @@ macro_rules! controller_methods {
             use std::time::Duration;
             use $crate::controller::ControllerBuilder;
 
+            /// # Declarations
+            ///
+            /// The kinds that the reconciler uses, and how their changes reach the cluster.
             impl<T: Object> Controller<T> {
                 /// Creates a controller for the objects in `primary`. Each change or deletion enqueues the object's key.
+                ///
+                /// See the example on [`Controller`].
                 #[doc(alias = "For")]
                 pub fn new(primary: Informer<T>) -> Self {
                     let Informer { handle, factory } = primary;
                     Controller { builder: ControllerBuilder::new(handle.clone()), handle, factory }
                 }
 
-                /// Enqueues a primary object only for changes that pass `predicate`. With several calls, all must pass.
-                #[doc(alias = "WithPredicates", alias = "predicate_filter")]
-                #[must_use]
-                pub fn when(mut self, predicate: impl Predicate<T>) -> Self {
-                    self.builder = self.builder.when(predicate);
-                    self
-                }
-
-                /// Sets the name under which this controller writes, in at most 121 characters. Children and status require it.
-                ///
-                /// It identifies the controller's fields and children, so keep it across releases, and give every other
-                /// controller of the same objects another one.
-                #[doc(alias = "FieldOwner")]
-                #[must_use]
-                pub fn field_manager(mut self, name: &str) -> Self {
-                    self.builder = self.builder.field_manager(name);
-                    self
-                }
-
-                /// Sets the `reportingController` of [`cx.events()`](crate::ContextExt::events), such as `example.com/operator`.
-                /// The default is the field manager.
-                #[must_use]
-                pub fn event_source(mut self, name: &str) -> Self {
-                    self.builder = self.builder.event_source(name);
-                    self
-                }
-
-                /// Keeps [`set_status`](crate::ContextExt::set_status) from writing `status.observedGeneration`.
-                ///
-                /// That field says that a spec was acted on, so only the main controller of a resource should write it. This
-                /// controller's conditions still get their own `observedGeneration`.
-                #[must_use]
-                pub fn without_observed_generation(mut self) -> Self {
-                    self.builder = self.builder.without_observed_generation();
-                    self
-                }
-
-                /// Declares a kind of children for [`apply_child`](crate::ContextExt::apply_child) and
-                /// [`prune_children`](crate::ContextExt::prune_children).
+                /// Declares a kind of children for [`apply_child`](crate::ContextExt::apply_child) and for pruning.
                 ///
                 /// It includes [`owns`](Self::owns), and [`read_own_writes`](Self::read_own_writes) with a default of 5 s. It watches
                 /// the [controller's namespaces](Self::related), and caches the JSON of only those objects that can be children.
                 ///
+                /// See the example on [`Controller`].
+                ///
                 /// # Panics
                 ///
                 /// Where [`Factory::informer`](crate::Factory::informer) does.
+                #[doc(alias = "Owns", alias = "children")]
                 #[must_use]
                 #[track_caller]
                 pub fn manages_kind<U: Object>(mut self) -> Self {
@@ -75,46 +45,36 @@ macro_rules! controller_methods {
                     self
                 }
 
-                /// Like [`manages_kind`](Self::manages_kind), with an informer of your own from [`related`](Self::related): one with a
-                /// selector, or of an optional kind.
+                /// Declares a kind for [`fetch`](crate::ContextExt::fetch). Use it for Secrets and ConfigMaps, of which an operator
+                /// reads only a few.
                 ///
-                /// The informer should keep `managedFields`; without them, every child is read once after a restart. Each type of
-                /// informer adds seconds to the build, so prefer one of `DynamicObject`. Children can still be typed.
+                /// Only names and versions are watched, in the same namespaces as for [`manages_kind`](Self::manages_kind). An object
+                /// is requested when it is read, and kept while a key has read it. That needs the verbs `get`, `list` and `watch`.
                 ///
-                /// A child that the informer would not receive, for example because it lacks the selector's label, is an error.
-                /// A [filter](crate::InformerSpec::filter) is not checked, and must keep every child.
+                /// See the example on [`Controller`].
                 ///
-                /// | The child's informer caches | Notes |
-                /// |---|---|
-                /// | `DynamicObject`, as with `manages_kind` | Everything works, in about the memory of the JSON. For your own, use `InformerSpec::of(Deployment::resource())`. |
-                /// | A whole type, or `Compact` | Everything works, but each type adds seconds to your build. |
-                /// | A `projection!` | It does not compile. `manages_kind` accepts one, and caches whole objects. |
-                /// | `MetadataOnly` | `parse` on the result and `run_once` fail. A reordered list is noticed only through the generation, and not across a restart. A Secret is read after a restart, a relist or a change. |
-                /// | Anything without `managedFields` or annotations | One read after a restart, and after a change. |
-                /// | Anything without owner references | Children are not pruned, and their changes run no reconcile. That is logged as a warning. |
+                /// # Panics
+                ///
+                /// Where [`Factory::informer`](crate::Factory::informer) does.
                 #[must_use]
-                pub fn manages<U: Object + $crate::api::adapter::imports::Serialize>(
-                    mut self,
-                    informer: &Informer<U>,
-                ) -> Self {
-                    self.builder = self.builder.manages(informer);
+                #[track_caller]
+                pub fn fetches<U: Object>(mut self) -> Self {
+                    const { assert!(!U::DYNAMIC, "this type has no resource of its own") };
+                    self.builder = self.builder.fetches(&self.factory.core, U::resource());
                     self
                 }
 
-                /// Replaces the rule that tells whether a child of this resource is ready.
+                /// Declares the RBAC verbs of the reconciler's direct calls for objects of type `U`, in the
+                /// [controller's namespaces](Self::related), as in `.needs::<Pod>(&["get", "delete"])`.
                 ///
-                /// `rule` receives the child as JSON. It is not called while the child is being deleted, or its
-                /// `status.observedGeneration` is behind. [`Readiness::of`](crate::Readiness::of) is the built-in rule.
+                /// They are printed and [checked](crate::ManagerOptions::check_needs) with the verbs that follow from the other
+                /// declarations. For a subresource or another namespace, use [`Operator::need`](crate::Operator::need).
                 ///
-                /// After a change of a Pod or custom resource whose status names no generation, a verdict of ready or failed
-                /// counts once that status is newer than the change, or after 10 s.
+                /// See the example on [`Controller`].
+                #[doc(alias = "rbac")]
                 #[must_use]
-                pub fn ready_when(
-                    mut self,
-                    resource: $crate::exports::Resource,
-                    rule: impl Fn(&$crate::__private::Value) -> $crate::exports::Readiness + Send + Sync + 'static,
-                ) -> Self {
-                    self.builder = self.builder.ready_when(resource, rule);
+                pub fn needs<U: Object>(mut self, verbs: &[&str]) -> Self {
+                    self.builder = self.builder.needs(crate::Need::of::<U>(verbs));
                     self
                 }
 
@@ -127,6 +87,8 @@ macro_rules! controller_methods {
                 /// The conditions need `type`, `status`, `reason`, `message`, `observedGeneration` and `lastTransitionTime`. A
                 /// parent's slot is written there before any child, so the limit holds with concurrent workers, lagging caches,
                 /// crashes and failover.
+                ///
+                /// See the example on [`Controller`].
                 ///
                 /// # Special cases
                 ///
@@ -179,34 +141,32 @@ macro_rules! controller_methods {
                     self
                 }
 
-                /// Declares a kind for [`fetch`](crate::ContextExt::fetch). Use it for Secrets and ConfigMaps, of which an operator
-                /// reads only a few.
+                /// Lets this controller run in [`Manager::plan`](crate::Manager::plan). One that does not makes the plan incomplete.
                 ///
-                /// Only names and versions are watched, in the same namespaces as for [`manages_kind`](Self::manages_kind). An object
-                /// is requested when it is read, and kept while a key has read it. That needs the verbs `get`, `list` and `watch`.
+                /// A plan stops only writes to the API server. Check [`Context::is_plan`](crate::Context::is_plan) before the
+                /// reconciler changes anything else, such as a database or a cloud account.
                 ///
-                /// # Panics
-                ///
-                /// Where [`Factory::informer`](crate::Factory::informer) does.
+                /// See the example on [`Controller`].
                 #[must_use]
-                #[track_caller]
-                pub fn fetches<U: Object>(mut self) -> Self {
-                    const { assert!(!U::DYNAMIC, "this type has no resource of its own") };
-                    self.builder = self.builder.fetches(&self.factory.core, U::resource());
+                pub fn supports_plan(mut self) -> Self {
+                    self.builder = self.builder.supports_plan();
                     self
                 }
 
-                /// Like [`fetches`](Self::fetches), for the objects in one further namespace, such as a registry's credentials in
-                /// the operator's own. Call both to fetch from the parents' namespaces too.
+                /// Replaces the rule that tells whether a child of this resource is ready.
                 ///
-                /// # Panics
+                /// `rule` receives the child as JSON. It is not called while the child is being deleted, or its
+                /// `status.observedGeneration` is behind. [`Readiness::of`](crate::Readiness::of) is the built-in rule.
                 ///
-                /// Where [`Factory::informer`](crate::Factory::informer) does.
+                /// After a change of a Pod or custom resource whose status names no generation, a verdict of ready or failed
+                /// counts once that status is newer than the change, or after 10 s.
                 #[must_use]
-                #[track_caller]
-                pub fn fetches_in<U: Object>(mut self, namespace: &str) -> Self {
-                    const { assert!(!U::DYNAMIC, "this type has no resource of its own") };
-                    self.builder = self.builder.fetches_in(&self.factory.core, U::resource(), Some(namespace));
+                pub fn ready_when(
+                    mut self,
+                    resource: $crate::exports::Resource,
+                    rule: impl Fn(&$crate::__private::Value) -> $crate::exports::Readiness + Send + Sync + 'static,
+                ) -> Self {
+                    self.builder = self.builder.ready_when(resource, rule);
                     self
                 }
 
@@ -223,6 +183,8 @@ macro_rules! controller_methods {
                 ///
                 /// Controllers with the same fixed namespaces share one informer for each kind. An informer that can fall back is
                 /// shared only by the controllers of one `multi_namespace` informer, and stops with it.
+                ///
+                /// See the example on [`watches_fn`](Self::watches_fn).
                 ///
                 /// # Panics
                 ///
@@ -241,22 +203,89 @@ macro_rules! controller_methods {
                     self
                 }
 
-                /// Declares the RBAC verbs of the reconciler's direct calls for objects of type `U`, in the
-                /// [controller's namespaces](Self::related), as in `.needs::<Pod>(&["get", "delete"])`.
+                /// Like [`manages_kind`](Self::manages_kind), with an informer of your own from [`related`](Self::related): one with a
+                /// selector, or of an optional kind.
                 ///
-                /// They are printed and [checked](crate::ManagerOptions::check_needs) with the verbs that follow from the other
-                /// declarations. For a subresource or another namespace, use [`Operator::need`](crate::Operator::need).
-                #[doc(alias = "rbac")]
+                /// The informer should keep `managedFields`; without them, every child is read once after a restart. Each type of
+                /// informer adds seconds to the build, so prefer one of `DynamicObject`. Children can still be typed.
+                ///
+                /// A child that the informer would not receive, for example because it lacks the selector's label, is an error.
+                /// A [filter](crate::InformerSpec::filter) is not checked, and must keep every child.
+                ///
+                /// | The child's informer caches | Notes |
+                /// |---|---|
+                /// | `DynamicObject`, as with `manages_kind` | Everything works, in about the memory of the JSON. For your own, use `InformerSpec::of(Deployment::resource())`. |
+                /// | A whole type, or `Compact` | Everything works, but each type adds seconds to your build. |
+                /// | A `projection!` | It does not compile. `manages_kind` accepts one, and caches whole objects. |
+                /// | `MetadataOnly` | `parse` on the result and `run_once` fail. A reordered list is noticed only through the generation, and not across a restart. A Secret is read after a restart, a relist or a change. |
+                /// | Anything without `managedFields` or annotations | One read after a restart, and after a change. |
+                /// | Anything without owner references | Children are not pruned, and their changes run no reconcile. That is logged as a warning. |
                 #[must_use]
-                pub fn needs<U: Object>(mut self, verbs: &[&str]) -> Self {
-                    self.builder = self.builder.needs(crate::Need::of::<U>(verbs));
+                pub fn manages<U: Object + $crate::api::adapter::imports::Serialize>(
+                    mut self,
+                    informer: &Informer<U>,
+                ) -> Self {
+                    self.builder = self.builder.manages(informer);
                     self
+                }
+
+                /// Like [`fetches`](Self::fetches), for the objects in one further namespace, such as a registry's credentials in
+                /// the operator's own. Call both to fetch from the parents' namespaces too.
+                ///
+                /// # Panics
+                ///
+                /// Where [`Factory::informer`](crate::Factory::informer) does.
+                #[must_use]
+                #[track_caller]
+                pub fn fetches_in<U: Object>(mut self, namespace: &str) -> Self {
+                    const { assert!(!U::DYNAMIC, "this type has no resource of its own") };
+                    self.builder = self.builder.fetches_in(&self.factory.core, U::resource(), Some(namespace));
+                    self
+                }
+            }
+
+            /// # Triggers
+            ///
+            /// A parent already runs when it changes, or one of its children or tracked reads does. These narrow that, or add other sources.
+            impl<T: Object> Controller<T> {
+                /// Enqueues a primary object only for changes that pass `predicate`. With several calls, all must pass.
+                ///
+                /// See the example on [`watches_fn`](Self::watches_fn).
+                #[doc(alias = "WithPredicates", alias = "predicate_filter")]
+                #[must_use]
+                pub fn when(mut self, predicate: impl Predicate<T>) -> Self {
+                    self.builder = self.builder.when(predicate);
+                    self
+                }
+
+                /// When an object in `informer` changes, enqueues the keys that `map` returns for its old and its new state.
+                ///
+                /// ```
+                #[doc = $crate::doc_use!(@prelude)]
+                /// # type Site = DynamicObject;
+                /// # type Pod = DynamicObject;
+                ///
+                /// fn with_triggers(sites: Controller<Site>) -> Controller<Site> {
+                ///     let pods = sites.related(InformerSpec::<Pod>::new().without_managed_fields());
+                ///     sites.when(generation_changed()).watches_fn(&pods, |pod| [pod.key().to_key()]) // the Site of the same name
+                /// }
+                /// ```
+                #[doc(alias = "Watches", alias = "EnqueueRequestsFromMapFunc")]
+                #[must_use]
+                pub fn watches_fn<U: Object, K: IntoIterator<Item = Key>>(
+                    self,
+                    informer: &Informer<U>,
+                    map: impl Fn(&Obj<U>) -> K + Send + Sync + 'static,
+                ) -> Self {
+                    self.watches(informer, mapped(map))
                 }
 
                 /// When an object in `informer` changes, enqueues its controlling owner if that is of this controller's kind.
                 ///
+                /// Use it for objects that you create with your own calls. [`manages_kind`](Self::manages_kind) includes it.
+                ///
                 /// If the primary resource was parsed from a name and has no kind, the kind is taken from the first owner
-                /// reference whose UID matches a cached object.
+                /// reference whose UID matches a cached object. Until then, references to owners that are not cached are ignored.
                 #[must_use]
                 pub fn owns<U: Object>(mut self, informer: &Informer<U>) -> Self {
                     self.builder = self.builder.owns(informer);
@@ -264,12 +293,142 @@ macro_rules! controller_methods {
                 }
 
                 /// When an object in `informer` changes, enqueues the keys that `mapper` returns.
+                ///
+                /// For a closure, use [`watches_fn`](Self::watches_fn). Ready-made mappers are in [`triggers`](crate::triggers).
                 #[must_use]
                 pub fn watches<U: Object>(mut self, informer: &Informer<U>, mapper: impl Mapper<U>) -> Self {
                     self.builder = self.builder.watches(informer, mapper);
                     self
                 }
 
+                /// Waits for `delay` after a key's first event, so that a burst of events causes one reconcile. Later events do
+                /// not extend the wait. Initial lists, resyncs, retries and requeues are not delayed. The default is zero.
+                ///
+                /// The delay also applies to `enqueue`, but not to `enqueue_all`.
+                #[must_use]
+                pub fn debounce(mut self, delay: Duration) -> Self {
+                    self.builder = self.builder.debounce(delay);
+                    self
+                }
+            }
+
+            /// # Settings
+            impl<T: Object> Controller<T> {
+                /// Sets the name under which this controller writes, in at most 121 characters. Children and status require it.
+                ///
+                /// It identifies the controller's fields and children, so keep it across releases, and give every other
+                /// controller of the same objects another one.
+                ///
+                /// See the example on [`Controller`].
+                #[doc(alias = "FieldOwner")]
+                #[must_use]
+                pub fn field_manager(mut self, name: &str) -> Self {
+                    self.builder = self.builder.field_manager(name);
+                    self
+                }
+
+                /// Sets the name in logs, spans and metrics. The default is the name of the primary resource.
+                #[must_use]
+                pub fn named(mut self, name: &str) -> Self {
+                    self.builder = self.builder.named(name);
+                    self
+                }
+
+                /// Sets the `reportingController` of [`cx.events()`](crate::ContextExt::events), such as `example.com/operator`.
+                /// The default is the field manager.
+                #[must_use]
+                pub fn event_source(mut self, name: &str) -> Self {
+                    self.builder = self.builder.event_source(name);
+                    self
+                }
+
+                /// Sets how many reconciles can run at once, each for a different key. `usize::MAX` means no limit, and zero
+                /// counts as 1 and logs a warning. [`reconcile`](Self::reconcile) has its own default; that of the older forms is 4.
+                ///
+                /// Workers beyond the first four start on demand and end when they are idle, so a high limit costs nothing at rest.
+                #[doc(alias = "MaxConcurrentReconciles", alias = "concurrency")]
+                #[must_use]
+                pub fn workers(mut self, workers: usize) -> Self {
+                    self.builder = self.builder.workers(workers);
+                    self
+                }
+
+                /// Replaces the retry delays. The default is exponential, from 5 ms to 1,000 s.
+                ///
+                /// If the last API response of a failed reconcile had a `Retry-After`, the retry waits at least that long.
+                ///
+                /// A failed reconcile is not run again by its own writes to the reconciled object, such as an error in its status.
+                /// If the error's text varies, each attempt changes the object. From the second such failure in a row, the retry
+                /// therefore waits at least 1 s, then 4 s and then 16 s, whatever the rate limiter says. Another client's change
+                /// still runs the key at once, and so does the own write of a reconcile that has succeeded.
+                ///
+                /// An own write is recognised by its `resourceVersion` precondition, which `set_status` and updates have. A patch
+                /// without one is recognised only if it differs from the patches of the failed attempt before it. After `give_up`,
+                /// such a patch still runs the key, 16 s later.
+                #[must_use]
+                pub fn rate_limiter(mut self, limiter: RateLimiter<Key>) -> Self {
+                    self.builder = self.builder.rate_limiter(limiter);
+                    self
+                }
+
+                /// Delays a key's next reconcile until the caches contain what its earlier ones wrote. This prevents conflicts, and
+                /// duplicates of children that use `generateName`.
+                ///
+                /// It covers writes through [`cx.client()`](crate::ContextExt::client), and through any other client of the same
+                /// server URL on the reconciler's own thread or task. A cache that lacks a write after `timeout` is brought up to
+                /// date with a consistent read, and the key waits for that. Zero turns the feature off.
+                ///
+                /// The caches are the controller's sources and its factory's other informers. Usually the response names the new
+                /// version, and the key is released when that version's event arrives. Some writes cannot be recognised that way:
+                ///
+                /// | Write | Why not | What happens instead |
+                /// |---|---|---|
+                /// | An eviction, a collection delete, a raw request | The response has no version. | The cache catches up at once. A collection delete that selects nothing is not awaited. |
+                /// | One that timed out or was cancelled in flight | It may still be applied. | The cache catches up after the timeout. |
+                /// | To an object that the cache's labels or names exclude | No event adds it. | The key waits until the object is not in the cache, which is usually at once. |
+                /// | To an object that another field selector may exclude | An event may never come. | Without an event, the cache catches up after 250 ms. |
+                ///
+                /// Of several namespaces, only the written one catches up. A key is never released onto a cache that is behind:
+                /// while a cache cannot catch up, its errors are logged and the status page lists the key. An informer that has
+                /// never synced because of a 403 or 404 is not waited for.
+                #[doc(alias = "expectations")]
+                #[must_use]
+                pub fn read_own_writes(mut self, timeout: Duration) -> Self {
+                    self.builder = self.builder.read_own_writes(timeout);
+                    self
+                }
+
+                /// Makes the controller also reconcile keys whose object cannot be decoded. By default they wait until
+                /// it decodes or is deleted.
+                ///
+                /// The reconciler must then use [`Context::lookup`](crate::Context::lookup), because `get` returns `None` or an
+                /// old version for such an object. Every change to it triggers a reconcile, unless `labels_match` rejects it.
+                /// Other predicates need a decoded object and are not asked.
+                ///
+                /// Plain `owns` follows the owner references of an undecodable child. With a predicate or a mapper of your own, or
+                /// `labels_match`, `owns` and `watches` ignore an object that has never decoded.
+                #[must_use]
+                pub fn reconcile_undecodable(mut self) -> Self {
+                    self.builder = self.builder.reconcile_undecodable();
+                    self
+                }
+
+                /// Keeps [`set_status`](crate::ContextExt::set_status) from writing `status.observedGeneration`.
+                ///
+                /// That field says that a spec was acted on, so only the main controller of a resource should write it. This
+                /// controller's conditions still get their own `observedGeneration`.
+                #[must_use]
+                pub fn without_observed_generation(mut self) -> Self {
+                    self.builder = self.builder.without_observed_generation();
+                    self
+                }
+            }
+
+            /// # Other spellings
+            ///
+            /// These add a predicate to [`owns`](Self::owns) and [`watches`](Self::watches), or take a closure in place of one. Most
+            /// controllers need none of them.
+            impl<T: Object> Controller<T> {
                 /// Like [`owns`](Self::owns), for the changes that pass `predicate`.
                 #[must_use]
                 pub fn owns_when<U: Object>(mut self, informer: &Informer<U>, predicate: impl Predicate<U>) -> Self {
@@ -305,16 +464,6 @@ macro_rules! controller_methods {
                     self.owns_when(informer, predicate)
                 }
 
-                /// When an object in `informer` changes, enqueues the keys that `map` returns for its old and its new state.
-                #[must_use]
-                pub fn watches_fn<U: Object, K: IntoIterator<Item = Key>>(
-                    self,
-                    informer: &Informer<U>,
-                    map: impl Fn(&Obj<U>) -> K + Send + Sync + 'static,
-                ) -> Self {
-                    self.watches(informer, mapped(map))
-                }
-
                 /// Like [`watches_fn`](Self::watches_fn), for the changes that pass `predicate`.
                 #[must_use]
                 pub fn watches_when_fn<U: Object, K: IntoIterator<Item = Key>>(
@@ -324,104 +473,6 @@ macro_rules! controller_methods {
                     map: impl Fn(&Obj<U>) -> K + Send + Sync + 'static,
                 ) -> Self {
                     self.watches_when(informer, predicate, mapped(map))
-                }
-
-                /// Lets this controller run in [`Manager::plan`](crate::Manager::plan). One that does not makes the plan incomplete.
-                ///
-                /// A plan stops only writes to the API server. Check [`Context::is_plan`](crate::Context::is_plan) before the
-                /// reconciler changes anything else, such as a database or a cloud account.
-                #[must_use]
-                pub fn supports_plan(mut self) -> Self {
-                    self.builder = self.builder.supports_plan();
-                    self
-                }
-
-                /// Sets the name in logs, spans and metrics. The default is the name of the primary resource.
-                #[must_use]
-                pub fn named(mut self, name: &str) -> Self {
-                    self.builder = self.builder.named(name);
-                    self
-                }
-
-                /// Makes the controller also reconcile keys whose object cannot be decoded. By default they wait until
-                /// it decodes or is deleted.
-                ///
-                /// The reconciler must then use [`Context::lookup`](crate::Context::lookup), because `get` returns `None` or an
-                /// old version for such an object. Every change to it triggers a reconcile, unless `labels_match` rejects it.
-                /// Other predicates need a decoded object and are not asked.
-                ///
-                /// Plain `owns` follows the owner references of an undecodable child. With a predicate or a mapper of your own, or
-                /// `labels_match`, `owns` and `watches` ignore an object that has never decoded.
-                #[must_use]
-                pub fn reconcile_undecodable(mut self) -> Self {
-                    self.builder = self.builder.reconcile_undecodable();
-                    self
-                }
-
-                /// Delays a key's next reconcile until the caches contain what its earlier ones wrote. This prevents conflicts, and
-                /// duplicates of children that use `generateName`.
-                ///
-                /// It covers writes through [`cx.client()`](crate::ContextExt::client), and through any other client of the same
-                /// server URL on the reconciler's own thread or task. A cache that lacks a write after `timeout` is brought up to
-                /// date with a consistent read, and the key waits for that. Zero turns the feature off.
-                ///
-                /// The caches are the controller's sources and its factory's other informers. Usually the response names the new
-                /// version, and the key is released when that version's event arrives. Some writes cannot be recognised that way:
-                ///
-                /// | Write | Why not | What happens instead |
-                /// |---|---|---|
-                /// | An eviction, a collection delete, a raw request | The response has no version. | The cache catches up at once. A collection delete that selects nothing is not awaited. |
-                /// | One that timed out or was cancelled in flight | It may still be applied. | The cache catches up after the timeout. |
-                /// | To an object that the cache's labels or names exclude | No event adds it. | The key waits until the object is not in the cache, which is usually at once. |
-                /// | To an object that another field selector may exclude | An event may never come. | Without an event, the cache catches up after 250 ms. |
-                ///
-                /// Of several namespaces, only the written one catches up. A key is never released onto a cache that is behind:
-                /// while a cache cannot catch up, its errors are logged and the status page lists the key. An informer that has
-                /// never synced because of a 403 or 404 is not waited for.
-                #[doc(alias = "expectations")]
-                #[must_use]
-                pub fn read_own_writes(mut self, timeout: Duration) -> Self {
-                    self.builder = self.builder.read_own_writes(timeout);
-                    self
-                }
-
-                /// Waits for `delay` after a key's first event, so that a burst of events causes one reconcile. Later events do
-                /// not extend the wait. Initial lists, resyncs, retries and requeues are not delayed. The default is zero.
-                ///
-                /// The delay also applies to `enqueue`, but not to `enqueue_all`.
-                #[must_use]
-                pub fn debounce(mut self, delay: Duration) -> Self {
-                    self.builder = self.builder.debounce(delay);
-                    self
-                }
-
-                /// Replaces the retry delays. The default is exponential, from 5 ms to 1,000 s.
-                ///
-                /// If the last API response of a failed reconcile had a `Retry-After`, the retry waits at least that long.
-                ///
-                /// A failed reconcile is not run again by its own writes to the reconciled object, such as an error in its status.
-                /// If the error's text varies, each attempt changes the object. From the second such failure in a row, the retry
-                /// therefore waits at least 1 s, then 4 s and then 16 s, whatever the rate limiter says. Another client's change
-                /// still runs the key at once, and so does the own write of a reconcile that has succeeded.
-                ///
-                /// An own write is recognised by its `resourceVersion` precondition, which `set_status` and updates have. A patch
-                /// without one is recognised only if it differs from the patches of the failed attempt before it. After `give_up`,
-                /// such a patch still runs the key, 16 s later.
-                #[must_use]
-                pub fn rate_limiter(mut self, limiter: RateLimiter<Key>) -> Self {
-                    self.builder = self.builder.rate_limiter(limiter);
-                    self
-                }
-
-                /// Sets how many reconciles can run at once, each for a different key. The default is 4, and `usize::MAX` means no
-                /// limit. Zero counts as 1 and logs a warning.
-                ///
-                /// Workers beyond the first four start on demand and end when they are idle, so a high limit costs nothing at rest.
-                #[doc(alias = "MaxConcurrentReconciles", alias = "concurrency")]
-                #[must_use]
-                pub fn workers(mut self, workers: usize) -> Self {
-                    self.builder = self.builder.workers(workers);
-                    self
                 }
 
                 /// Like [`rate_limiter`](Self::rate_limiter), for the core's limiter type.
@@ -550,11 +601,11 @@ macro_rules! controller_methods {
     };
 }
 
-/// Defines an async adapter's `Controller`, with extra documentation, and its `RunningController`.
+/// Defines an async adapter's `Controller` and its `RunningController`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! async_controller {
-    ($(#[$doc:meta])*) => {
+    () => {
         use crate::{Context, Error, InformerHandle, Key, Object, Outcome, ReconcileError};
         use std::fmt;
         use std::time::Duration;
@@ -568,41 +619,51 @@ macro_rules! async_controller {
         /// it is enqueued while running, it runs again afterwards. An error or panic is reported to the factory's observer
         /// and retried with backoff.
         ///
-        /// ```no_run
-        #[doc = $crate::doc_use!("Controller, DynamicObject, Factory, Outcome, Resource, triggers::generation_changed")]
+        /// An [`Operator`](crate::Operator) creates it for you. Declare the kinds that the reconciler uses, and end with
+        /// [`reconcile`](Self::reconcile):
         ///
-        /// # fn example(factory: Factory) {
-        /// let widgets = Resource::namespaced("example.com", "v1", "widgets", "Widget");
-        /// let pods = factory.informer_of::<DynamicObject>(Resource::namespaced("", "v1", "pods", "Pod"));
-        /// let running = Controller::new(factory.informer_of::<DynamicObject>(widgets))
-        ///     .when(generation_changed())
-        ///     .owns(&pods)
-        ///     .workers(2)
-        ///     .start(|key, cx| async move {
-        ///         let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) }; // deleted
-        ///         println!("{key} is at version {}, attempt {}", widget.version(), cx.attempt());
-        ///         Ok(Outcome::done())
-        ///     });
-        /// factory.start();
-        /// assert_eq!(running.counts().panics, 0);
-        /// # }
+        /// ```
+        #[doc = $crate::doc_use!(@prelude)]
+        /// # type Site = DynamicObject;
+        /// # type Deployment = DynamicObject;
+        /// # type Secret = DynamicObject;
+        /// # type Pod = DynamicObject;
+        ///
+        /// fn declare(sites: Controller<Site>) -> Reconciler<Site> {
+        ///     sites
+        ///         .manages_kind::<Deployment>() // for `cx.apply_child`
+        ///         .fetches::<Secret>() // for `cx.fetch`
+        ///         .needs::<Pod>(&["list"]) // for your own calls through `cx.client()`
+        ///         .supports_plan()
+        ///         .rollout(Rollout::new(env!("CARGO_PKG_VERSION")))
+        ///         .reconcile(reconcile)
+        /// }
+        ///
+        /// async fn reconcile(site: Obj<Site>, cx: Context<Site>) -> Result<End, ReconcileError> {
+        ///     // Apply the children here.
+        ///     Ok(End::complete())
+        /// }
+        ///
+        /// // In a program without an `Operator`:
+        /// fn add_controller(factory: &Factory) {
+        ///     declare(Controller::new(factory.informer::<Site>()).field_manager("site-operator")).start();
+        /// }
         /// ```
         ///
-        /// To test the triggers without a server, use [`Factory::fed`](crate::Factory::fed). To test only the reconciler,
-        /// call it with a context from [`Context::new`].
-        ///
-        $(#[$doc])*
+        /// [`ContextExt`](crate::ContextExt) has the calls of a reconciler. To test one, use [the test kit](crate::manual::testing).
         pub struct Controller<T> {
             builder: ControllerBuilder<T>,
             handle: InformerHandle<T>,
             factory: Arc<AsyncFactory>,
         }
 
-        $crate::controller_methods!();
+        // Rustdoc lists the methods in this order.
         $crate::__reconciler!(Fut);
+        $crate::controller_methods!();
 
+        /// # Timeouts
         impl<T: Object> Controller<T> {
-            /// Limits how long a reconcile can take. Zero, the default, means no limit.
+            /// Limits how long a reconcile can take. Zero means no limit. The default is 5 minutes, and zero in the older forms.
             ///
             /// At the deadline the future is dropped and the key is retried with backoff, so the reconciler must be safe to
             /// cancel at any `await`. Tasks that it spawned keep running unless dropping their handles cancels them.
@@ -615,37 +676,41 @@ macro_rules! async_controller {
                 self.builder = self.builder.reconcile_deadline(deadline);
                 self
             }
+        }
 
-            /// Starts the workers, or queues them until the factory starts. Stopping the factory stops the controller.
+        /// # Older forms
+        ///
+        /// These start a reconciler that receives a key, and prunes and writes its status by itself. For new code, use
+        /// [`reconcile`](Self::reconcile), unless the reconciler must run for keys that have no object. See
+        /// [Older forms](crate::manual::older_forms).
+        impl<T: Object> Controller<T> {
+            /// Starts a reconciler of the older form, which receives a key. For new code, use [`reconcile`](Self::reconcile).
+            ///
+            /// The workers are queued until the factory starts. Stopping the factory stops the controller.
             ///
             /// A factory that is never started is reported as [`Observed::ControllerWaits`](crate::Observed::ControllerWaits),
             /// provided that this method is called inside the async runtime.
+            ///
+            /// ```no_run
+            #[doc = $crate::doc_use!(@prelude)]
+            ///
+            /// # fn example(widgets: Informer<DynamicObject>, pods: Informer<DynamicObject>) {
+            /// Controller::new(widgets).when(generation_changed()).owns(&pods).start(|key, cx| async move {
+            ///     let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) }; // deleted
+            ///     println!("{key} is at version {}, attempt {}", widget.version(), cx.attempt());
+            ///     Ok(Outcome::done())
+            /// });
+            /// # }
+            /// ```
+            ///
+            /// To test such a reconciler alone, call it with a context from [`Context::new`]. To test its triggers without a server, use
+            /// [`Factory::fed`](crate::Factory::fed).
             pub fn start<F, Fut>(self, reconcile: F) -> RunningController
             where
                 F: Fn(Key, Context<T>) -> Fut + Send + Sync + 'static,
                 Fut: Future<Output = Result<Outcome, ReconcileError>> + Send + 'static,
             {
                 RunningController { workers: Workers::start(self.factory, self.builder, &self.handle, reconcile) }
-            }
-
-            /// Like [`start`](Self::start), for a reconciler that takes the cached object. It is not called for an object that is
-            /// gone or being deleted, whose children Kubernetes deletes.
-            ///
-            /// A finalizer needs `start`. `Api::reconcile_finalizer` and `add_finalizer` say so if they are called here.
-            #[deprecated(note = "use `reconcile`, which also prunes, writes the status and can have a finalizer")]
-            pub fn start_with_object<F, Fut>(mut self, reconcile: F) -> RunningController
-            where
-                F: Fn(crate::Obj<T>, Context<T>) -> Fut + Send + Sync + 'static,
-                Fut: Future<Output = Result<Outcome, ReconcileError>> + Send + 'static,
-            {
-                self.builder = self.builder.skips_deletions();
-                self.start(move |key, cx| {
-                    let call = $crate::__private::live_object(&cx, &key).map(|object| reconcile(object, cx));
-                    async move {
-                        let Some(call) = call else { return Ok(Outcome::done()) };
-                        call.await
-                    }
-                })
             }
 
             /// Like [`start`](Self::start), for a reconciler with its own error type, such as an enum or `anyhow::Error`.
@@ -677,6 +742,26 @@ macro_rules! async_controller {
             {
                 self.start(reconcile).workers.run().await;
             }
+
+            /// Like [`start`](Self::start), for a reconciler that takes the cached object. It is not called for an object that is
+            /// gone or being deleted, whose children Kubernetes deletes.
+            ///
+            /// A finalizer needs `start`. `Api::reconcile_finalizer` and `add_finalizer` say so if they are called here.
+            #[deprecated(note = "use `reconcile`, which also prunes, writes the status and can have a finalizer")]
+            pub fn start_with_object<F, Fut>(mut self, reconcile: F) -> RunningController
+            where
+                F: Fn(crate::Obj<T>, Context<T>) -> Fut + Send + Sync + 'static,
+                Fut: Future<Output = Result<Outcome, ReconcileError>> + Send + 'static,
+            {
+                self.builder = self.builder.skips_deletions();
+                self.start(move |key, cx| {
+                    let call = $crate::__private::live_object(&cx, &key).map(|object| reconcile(object, cx));
+                    async move {
+                        let Some(call) = call else { return Ok(Outcome::done()) };
+                        call.await
+                    }
+                })
+            }
         }
 
         impl<T> fmt::Debug for Controller<T> {
@@ -687,6 +772,15 @@ macro_rules! async_controller {
 
         /// A handle to a started controller. Dropping it does not stop the controller; dropping the last
         /// [`Factory`](crate::Factory) does.
+        ///
+        /// ```
+        #[doc = $crate::doc_use!("Key, RunningController")]
+        ///
+        /// /// `running` is the result of `start`.
+        /// fn on_outside_event(running: &RunningController) {
+        ///     running.enqueue(Key::new("web", "shop"));
+        /// }
+        /// ```
         #[derive(Clone)]
         pub struct RunningController {
             workers: Workers,

@@ -29,9 +29,74 @@ macro_rules! factory_methods {
             }
 
             impl Factory {
+                /// Creates a factory with default options. Nothing runs until [`start`](Self::start).
+                ///
+                /// See the example on [`Factory`].
+                #[doc(alias = "NewSharedInformerFactory")]
+                pub fn new(client: Client) -> Self {
+                    Factory::with_options(client, FactoryOptions::default())
+                }
+
+                /// Returns the shared informer for objects of type `T`. A new informer starts with the next
+                /// [`start`](Self::start).
+                ///
+                /// See the example on [`Factory`].
+                ///
+                /// # Panics
+                ///
+                /// If [`try_informer`](Self::try_informer) would fail.
+                #[doc(alias = "InformerFor")]
+                #[track_caller]
+                pub fn informer<T: Object>(&self) -> Informer<T> {
+                    self.informer_with(InformerSpec::new())
+                }
+
+                /// Returns the shared informer that `spec` describes, for example one limited to a namespace. A new
+                /// informer starts with the next [`start`](Self::start).
+                ///
+                /// See the example on [`InformerSpec`].
+                ///
+                /// # Panics
+                ///
+                /// If [`try_informer`](Self::try_informer) would fail.
+                #[track_caller]
+                pub fn informer_with<T: Send + Sync + 'static>(&self, spec: InformerSpec<T>) -> Informer<T> {
+                    match self.try_informer(spec) {
+                        Ok(informer) => informer,
+                        Err(error) => panic!("{error}"), // not in a closure, which would hide the caller's location
+                    }
+                }
+
+                /// Returns the shared informer for `resource`. Use it with types that can hold any resource, such as
+                /// [`DynamicObject`](crate::DynamicObject).
+                ///
+                /// # Panics
+                ///
+                /// If [`try_informer`](Self::try_informer) would fail.
+                #[doc(alias = "ForResource")]
+                #[track_caller]
+                pub fn informer_of<T: Object>(&self, resource: Resource) -> Informer<T> {
+                    self.informer_with(InformerSpec::of(resource))
+                }
+
+                /// Like [`informer_with`](Self::informer_with), but returns an error instead of panicking.
+                ///
+                /// # Errors
+                ///
+                /// If an informer for the same type and scope exists with different options, the factory has stopped, or
+                /// the factory is [offline](Self::offline).
+                pub fn try_informer<T: Send + Sync + 'static>(
+                    &self,
+                    spec: InformerSpec<T>,
+                ) -> Result<Informer<T>, Error> {
+                    Ok(Informer::new(self.inner.core.informer(spec)?, Arc::clone(&self.inner)))
+                }
+
                 /// Waits until every informer that was requested before this call has completed its first list.
                 ///
                 /// Handlers may still be processing that list. [`Informer::synced`] waits for one informer only.
+                ///
+                /// See the example on [`Factory`].
                 ///
                 /// # Errors
                 ///
@@ -44,22 +109,12 @@ macro_rules! factory_methods {
                     self.inner.synced(within)$(.$await)?
                 }
 
-                /// Waits until every cache contains all writes that the server had completed before this call.
-                ///
-                /// It costs each informer a consistent read. A [`Manager`](crate::Manager) does this when it starts to lead; call it if you
-                /// have your own election. Manually populated informers and forbidden namespaces of a multi-namespace informer are skipped.
-                ///
-                /// # Errors
-                ///
-                /// [`Error::NotSynced`] and [`Error::Stopped`], as for [`synced`](Self::synced).
-                pub $($async)? fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
-                    self.inner.catch_up(timeout)$(.$await)?
-                }
-
                 /// Stops everything, and waits until all tasks or threads, handler calls and reconciles have ended. Caches stay readable.
                 ///
                 /// Notifications that a handler has not received yet are discarded. To deliver them first, call `drain` or
                 /// `drain_async` on its [`Registration`](crate::handlers::Registration).
+                ///
+                /// See the example on [`Factory`].
                 ///
                 /// # Errors
                 ///
@@ -73,10 +128,16 @@ macro_rules! factory_methods {
                     self.inner.stop(within)$(.$await)?
                 }
 
-                /// Creates a factory with default options. Nothing runs until [`start`](Self::start).
-                #[doc(alias = "NewSharedInformerFactory")]
-                pub fn new(client: Client) -> Self {
-                    Factory::with_options(client, FactoryOptions::default())
+                /// Waits until every cache contains all writes that the server had completed before this call.
+                ///
+                /// It costs each informer a consistent read. A [`Manager`](crate::Manager) does this when it starts to lead; call it if you
+                /// have your own election. Manually populated informers and forbidden namespaces of a multi-namespace informer are skipped.
+                ///
+                /// # Errors
+                ///
+                /// [`Error::NotSynced`] and [`Error::Stopped`], as for [`synced`](Self::synced).
+                pub $($async)? fn catch_up(&self, timeout: Duration) -> Result<(), Error> {
+                    self.inner.catch_up(timeout)$(.$await)?
                 }
 
                 /// Creates a factory without a server, for a program or test whose informers are all [fed](Self::fed).
@@ -104,63 +165,15 @@ macro_rules! factory_methods {
                     Factory::with_options(Client::offline(), options)
                 }
 
-                /// Returns the shared informer for objects of type `T`. A new informer starts with the next
-                /// [`start`](Self::start).
+                /// Returns a reference-counted handle to the informer that `spec` describes. It is not a Kubernetes Lease.
                 ///
-                /// # Panics
-                ///
-                /// If [`try_informer`](Self::try_informer) would fail.
-                #[doc(alias = "InformerFor")]
-                #[track_caller]
-                pub fn informer<T: Object>(&self) -> Informer<T> {
-                    self.informer_with(InformerSpec::new())
-                }
-
-                /// Returns the shared informer for `resource`. Use it with types that can hold any resource, such as
-                /// [`DynamicObject`](crate::DynamicObject).
-                ///
-                /// # Panics
-                ///
-                /// If [`try_informer`](Self::try_informer) would fail.
-                #[doc(alias = "ForResource")]
-                #[track_caller]
-                pub fn informer_of<T: Object>(&self, resource: Resource) -> Informer<T> {
-                    self.informer_with(InformerSpec::of(resource))
-                }
-
-                /// Returns the shared informer that `spec` describes, for example one limited to a namespace. A new
-                /// informer starts with the next [`start`](Self::start).
-                ///
-                /// # Panics
-                ///
-                /// If [`try_informer`](Self::try_informer) would fail.
-                #[track_caller]
-                pub fn informer_with<T: Send + Sync + 'static>(&self, spec: InformerSpec<T>) -> Informer<T> {
-                    match self.try_informer(spec) {
-                        Ok(informer) => informer,
-                        Err(error) => panic!("{error}"), // not in a closure, which would hide the caller's location
-                    }
-                }
-
-                /// Like [`informer_with`](Self::informer_with), but returns an error instead of panicking.
-                ///
-                /// # Errors
-                ///
-                /// If an informer for the same type and scope exists with different options, the factory has stopped, or
-                /// the factory is [offline](Self::offline).
-                pub fn try_informer<T: Send + Sync + 'static>(
-                    &self,
-                    spec: InformerSpec<T>,
-                ) -> Result<Informer<T>, Error> {
-                    Ok(Informer::new(self.inner.core.informer(spec)?, Arc::clone(&self.inner)))
-                }
-
-                /// Returns a reference-counted handle to the informer that `spec` describes. The informer stops when the
-                /// last lease is dropped, unless it was also requested without a lease.
+                /// The informer stops when the last such handle is dropped, unless it was also requested without one.
+                /// [`Informer::synced`] has an example. For leader election, see [`LeaderElection`](crate::LeaderElection).
                 ///
                 /// # Errors
                 ///
                 /// The same as [`try_informer`](Self::try_informer).
+                #[doc(alias = "refcount", alias = "RemoveInformer")]
                 pub fn lease<T: Send + Sync + 'static>(
                     &self,
                     spec: InformerSpec<T>,

@@ -45,9 +45,9 @@ macro_rules! informer_methods {
                 /// ```no_run
                 #[doc = $crate::doc_use!("DynamicObject, Informer")]
                 ///
-                #[doc = concat!(" # ", $doc_async, "fn example(pods: Informer<DynamicObject>) {")]
+                #[doc = concat!("# ", $doc_async, "fn example(pods: Informer<DynamicObject>) {")]
                 /// let mut events = pods.events();
-                #[doc = concat!(" while let Some(event) = events.next()", $doc_await, " {")]
+                #[doc = concat!("while let Some(event) = events.next()", $doc_await, " {")]
                 ///     println!("{event}");
                 /// }
                 /// # }
@@ -78,14 +78,14 @@ macro_rules! informer_methods {
                 /// ```no_run
                 #[doc = $crate::doc_use!("DynamicObject, Informer, Key")]
                 ///
-                #[doc = concat!(" # ", $doc_async, "fn example(pods: Informer<DynamicObject>) {")]
-                #[doc = concat!(" # ", $doc_async, "fn copy(_: &DynamicObject) -> std::io::Result<()> { Ok(()) }")]
-                #[doc = concat!(" # ", $doc_async, "fn erase(_: &Key) -> std::io::Result<()> { Ok(()) }")]
+                #[doc = concat!("# ", $doc_async, "fn example(pods: Informer<DynamicObject>) {")]
+                #[doc = concat!("# ", $doc_async, "fn copy(_: &DynamicObject) -> std::io::Result<()> { Ok(()) }")]
+                #[doc = concat!("# ", $doc_async, "fn erase(_: &Key) -> std::io::Result<()> { Ok(()) }")]
                 /// let mut items = pods.items(Default::default());
-                #[doc = concat!(" while let Some(item) = items.next()", $doc_await, " {")]
+                #[doc = concat!("while let Some(item) = items.next()", $doc_await, " {")]
                 ///     let outcome = match item.object() {
-                #[doc = concat!("         Some(pod) => copy(pod)", $doc_await, ",")]
-                #[doc = concat!("         None => erase(item.key())", $doc_await, ",")]
+                #[doc = concat!("        Some(pod) => copy(pod)", $doc_await, ",")]
+                #[doc = concat!("        None => erase(item.key())", $doc_await, ",")]
                 ///     };
                 ///     match outcome {
                 ///         Ok(()) => item.done(),
@@ -104,9 +104,9 @@ macro_rules! informer_methods {
                 /// ```no_run
                 #[doc = $crate::doc_use!("DynamicObject, Informer, Meta, Object, handlers::ItemOptions")]
                 ///
-                #[doc = concat!(" # ", $doc_async, "fn example(pods: Informer<DynamicObject>) {")]
+                #[doc = concat!("# ", $doc_async, "fn example(pods: Informer<DynamicObject>) {")]
                 /// let mut items = pods.items_filtered(ItemOptions::default(), |pod| pod.metadata().label("tier") == Some("web"));
-                #[doc = concat!(" while let Some(item) = items.next()", $doc_await, " {")]
+                #[doc = concat!("while let Some(item) = items.next()", $doc_await, " {")]
                 ///     match item.object() {
                 ///         Some(pod) => println!("{} matches", pod.key()),
                 ///         None => println!("{} was deleted or no longer matches", item.key()),
@@ -128,10 +128,10 @@ macro_rules! informer_methods {
                 /// ```no_run
                 #[doc = $crate::doc_use!("DynamicObject, Error, Factory, InformerSpec")]
                 ///
-                #[doc = concat!(" # ", $doc_async, "fn example(factory: Factory) -> Result<(), Error> {")]
+                #[doc = concat!("# ", $doc_async, "fn example(factory: Factory) -> Result<(), Error> {")]
                 /// let pods = factory.lease(InformerSpec::<DynamicObject>::of("pods".parse()?).namespace("shop"))?;
                 /// factory.start();
-                #[doc = concat!(" pods.synced(std::time::Duration::from_secs(30))", $doc_await, "?;")]
+                #[doc = concat!("pods.synced(std::time::Duration::from_secs(30))", $doc_await, "?;")]
                 /// # Ok(())
                 /// # }
                 /// ```
@@ -175,8 +175,8 @@ macro_rules! informer_methods {
                 /// ```no_run
                 #[doc = $crate::doc_use!("DynamicObject, Error, Informer, Key")]
                 ///
-                #[doc = concat!(" # ", $doc_async, "fn example(pods: Informer<DynamicObject>, key: Key) -> Result<(), Error> {")]
-                #[doc = concat!(" pods.wait_until(&key, |pod| pod.is_none(), std::time::Duration::from_secs(60))", $doc_await, "?;")]
+                #[doc = concat!("# ", $doc_async, "fn example(pods: Informer<DynamicObject>, key: Key) -> Result<(), Error> {")]
+                #[doc = concat!("pods.wait_until(&key, |pod| pod.is_none(), std::time::Duration::from_secs(60))", $doc_await, "?;")]
                 /// # Ok(())
                 /// # }
                 /// ```
@@ -207,8 +207,8 @@ macro_rules! informer_methods {
                 /// ```no_run
                 #[doc = $crate::doc_use!("DynamicObject, Error, Informer")]
                 ///
-                #[doc = concat!(" # ", $doc_async, "fn example(pods: Informer<DynamicObject>) -> Result<(), Error> {")]
-                #[doc = concat!(" let saved = pods.save(std::time::Duration::from_secs(30))", $doc_await, "?;")]
+                #[doc = concat!("# ", $doc_async, "fn example(pods: Informer<DynamicObject>) -> Result<(), Error> {")]
+                #[doc = concat!("let saved = pods.save(std::time::Duration::from_secs(30))", $doc_await, "?;")]
                 /// println!("{} Pods at version {}", saved.objects().len(), saved.version());
                 /// # Ok(())
                 /// # }
@@ -232,6 +232,8 @@ macro_rules! informer_methods {
                 ///
                 /// Call it before `stop`. The next run then reports whatever these handlers have not received. The cache
                 /// and the controllers keep running.
+                ///
+                /// [Saving the cache](crate::manual::embedding#saving-the-cache) has an example.
                 ///
                 /// # Errors
                 ///
@@ -329,6 +331,8 @@ macro_rules! async_informer {
             ///
             /// If the informer has stopped, the handler is never called and the registration
             /// [is closed](Registration::is_closed).
+            ///
+            /// See the example on [`Informer`].
             #[doc(alias = "AddEventHandler")]
             pub fn handle<F>(&self, function: F) -> Registration
             where
@@ -338,6 +342,8 @@ macro_rules! async_informer {
             }
 
             /// Like [`handle`](Self::handle), with a name, a resync period or an overflow policy.
+            ///
+            /// See the example on [`HandlerOptions`].
             #[doc(alias = "AddEventHandlerWithResyncPeriod", alias = "AddEventHandlerWithOptions")]
             pub fn handle_with<F>(&self, options: HandlerOptions, function: F) -> Registration
             where
@@ -353,6 +359,8 @@ macro_rules! async_informer {
             ///
             /// The next notification is delivered when the previous future completes. The handler owns its notification,
             /// which holds reference-counted objects and no copies.
+            ///
+            /// See the example on [`Informer`].
             pub fn handle_async<F, Fut>(&self, function: F) -> Registration
             where
                 F: FnMut(Notification<T>) -> Fut + Send + 'static,
@@ -362,6 +370,8 @@ macro_rules! async_informer {
             }
 
             /// Like [`handle_async`](Self::handle_async), with a name, a resync period or an overflow policy.
+            ///
+            /// See the example on [`HandlerOptions`].
             pub fn handle_async_with<F, Fut>(&self, options: HandlerOptions, mut function: F) -> Registration
             where
                 F: FnMut(Notification<T>) -> Fut + Send + 'static,

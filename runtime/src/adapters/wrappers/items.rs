@@ -15,6 +15,8 @@ macro_rules! async_item_stream {
 
         /// A [`Stream`] of changed keys, each of which must be acknowledged. See [`Item`].
         ///
+        /// See the example on [`Informer::items`](crate::Informer::items).
+        ///
         /// Clones share the stream, and each item goes to one of them. Dropping the last clone removes the handler. The
         /// stream ends when the informer stops or the [registration](ItemSource::registration) is removed; undelivered
         /// items, including retries, are then discarded.

@@ -49,21 +49,23 @@ macro_rules! manager {
 
         /// Runs an operator's informers, leader election, controllers and [tasks](Self::add_task) until SIGTERM.
         ///
+        /// An [`Operator`](crate::Operator) creates and runs one for you. Building it by hand, as below, is the older form.
+        ///
         /// A controller belongs to the manager if the informer passed to `Controller::new` comes from
         /// [`factory`](Self::factory). It reconciles only during [`run`](Self::run), and only on the leader.
         ///
         /// ```no_run
         #[doc = $crate::doc_use!("Client, Controller, DynamicObject, LeaderElection, Manager, ManagerOptions, Outcome")]
         ///
-        #[doc = concat!(" ", $doc_fn)]
+        #[doc = $doc_fn]
         /// let options = ManagerOptions::new().leader_election(LeaderElection::new("pod-printer"));
         /// let manager = Manager::new(Client::connect_default()?, options)?;
         /// let pods = manager.factory().informer_of::<DynamicObject>("pods".parse()?);
-        #[doc = concat!(" Controller::new(pods).named(\"printer\").start(|key, _|", $doc_async, " {")]
+        #[doc = concat!("Controller::new(pods).named(\"printer\").start(|key, _|", $doc_async, " {")]
         ///     println!("{key}");
         ///     Ok(Outcome::done())
         /// });
-        #[doc = concat!(" manager.run()", $doc_await, "?;")]
+        #[doc = concat!("manager.run()", $doc_await, "?;")]
         /// # Ok(())
         /// # }
         /// ```

@@ -25,11 +25,28 @@ mod sharding;
 mod standalone;
 mod tasks;
 
-/// Expands to a `use` line for a doc example that names the adapter being compiled.
+/// Expands to a part of a doc example for the adapter being compiled: a `use` line, or the words that only async code has.
+///
+/// Unlike a `///` line, the text of a `#[doc]` attribute must not start with a space, because rustdoc would show it.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! doc_use {
     ($names:literal) => {
-        concat!(" use ", env!("CARGO_CRATE_NAME"), "::{", $names, "};")
+        concat!("use ", env!("CARGO_CRATE_NAME"), "::{", $names, "};")
+    };
+    (@prelude) => {
+        concat!("use ", env!("CARGO_CRATE_NAME"), "::prelude::*;")
+    };
+    (@async) => {
+        ""
+    };
+    (@async $is_async:ident) => {
+        "async "
+    };
+    (@await) => {
+        ""
+    };
+    (@await $is_async:ident) => {
+        ".await"
     };
 }

@@ -26,7 +26,27 @@ macro_rules! __reconciler {
                 Box::new(move |parent, cx| Box::pin($crate::__reconciler!(@future function(parent, cx) $(, $Fut)?)))
             }
 
+            /// # The reconciler
             impl<T: Object + Serialize> Controller<T> {
+                /// Sets the reconciler. It receives each parent that is not being deleted, applies its children, and returns how
+                /// it has [ended](End). The library then prunes, and writes the status.
+                ///
+                /// Call it after the declarations, as in the example on [`Controller`].
+                ///
+                /// It also changes three defaults: [`read_own_writes`](Self::read_own_writes) is 5 s,
+                /// [`reconcile_deadline`](Self::reconcile_deadline) is 5 minutes, and without [`workers`](Self::workers), 8
+                /// reconciles run at once, not counting up to 504 that have taken more than half a second.
+                #[doc(alias = "Complete")]
+                pub fn reconcile<$($Fut: Future<Output = Result<End, ReconcileError>> + Send + 'static)?>(
+                    self,
+                    reconciler: impl Fn(Obj<T>, Context<T>) -> $crate::__reconciler!(@returns $($Fut)?) + Send + Sync + 'static,
+                ) -> Reconciler<T> {
+                    let resource = self.handle.resource().clone();
+                    let functions = Functions::new(&self.builder, resource, erase(reconciler));
+                    let policy = Policy { ready_type: Some("Ready".into()), ..Policy::default() };
+                    Reconciler { controller: self, policy, functions }
+                }
+
                 /// Reconciles only the parents for which `is_member` is true. The others get no finalizer, status or Event.
                 ///
                 /// When a parent stops being a member, its [cleanup](Reconciler::finalizer) runs, its children are pruned
@@ -44,26 +64,29 @@ macro_rules! __reconciler {
                     self.builder = self.builder.only(is_member);
                     self
                 }
-
-                /// Sets the reconciler. It receives each parent that is not being deleted, applies its children, and returns how
-                /// it has [ended](End). The library then prunes, and writes the status.
-                ///
-                /// It also changes three defaults: [`read_own_writes`](Self::read_own_writes) is 5 s,
-                /// [`reconcile_deadline`](Self::reconcile_deadline) is 5 minutes, and without [`workers`](Self::workers), 8
-                /// reconciles run at once, not counting up to 504 that have taken more than half a second.
-                pub fn reconcile<$($Fut: Future<Output = Result<End, ReconcileError>> + Send + 'static)?>(
-                    self,
-                    reconciler: impl Fn(Obj<T>, Context<T>) -> $crate::__reconciler!(@returns $($Fut)?) + Send + Sync + 'static,
-                ) -> Reconciler<T> {
-                    let resource = self.handle.resource().clone();
-                    let functions = Functions::new(&self.builder, resource, erase(reconciler));
-                    let policy = Policy { ready_type: Some("Ready".into()), ..Policy::default() };
-                    Reconciler { controller: self, policy, functions }
-                }
             }
 
             /// A controller with its reconciler, from [`Controller::reconcile`]. Return it to
             /// [`Operator::controller`](crate::Operator::controller).
+            ///
+            /// ```
+            #[doc = $crate::doc_use!(@prelude)]
+            /// # type Bucket = DynamicObject;
+            ///
+            /// fn declare(buckets: Controller<Bucket>) -> Reconciler<Bucket> {
+            ///     buckets.reconcile(reconcile).finalizer("example.com/bucket", clean_up)
+            /// }
+            ///
+            #[doc = concat!($crate::doc_use!(@async $($Fut)?), "fn reconcile(bucket: Obj<Bucket>, _: Context<Bucket>) -> Result<End, ReconcileError> {")]
+            ///     println!("creating {} unless it exists", bucket.uid());
+            ///     Ok(End::complete())
+            /// }
+            ///
+            #[doc = concat!($crate::doc_use!(@async $($Fut)?), "fn clean_up(bucket: Obj<Bucket>, _: Context<Bucket>) -> Result<End, ReconcileError> {")]
+            ///     println!("deleting {} if it exists", bucket.uid());
+            ///     Ok(End::complete()) // removes the finalizer
+            /// }
+            /// ```
             ///
             /// Each reconcile ends with the condition `Ready` and `status.observedGeneration`, also after an error, a panic or a
             /// timeout. If a call about a child or an input has failed, so does the reconcile, whatever it returns.
@@ -131,9 +154,12 @@ macro_rules! __reconciler {
                 /// being deleted runs only `cleanup`, and its `Ready` says what that waits for. The cleanup can run again after it
                 /// has succeeded, so it must be idempotent.
                 ///
+                /// See the example on [`Reconciler`].
+                ///
                 /// # Panics
                 ///
                 /// If the controller has a finalizer already.
+                #[doc(alias = "AddFinalizer", alias = "cleanup")]
                 #[track_caller]
                 pub fn finalizer<$($Fut: Future<Output = Result<End, ReconcileError>> + Send + 'static)?>(
                     mut self,
@@ -221,6 +247,8 @@ macro_rules! __reconciler {
 
                 /// Starts the controller on the factory of its informer, for a program without an [`Operator`](crate::Operator).
                 /// The controller needs a [`field_manager`](Controller::field_manager).
+                ///
+                /// See the example on [`Controller`].
                 pub fn start(self) -> RunningController {
                     let Reconciler { mut controller, policy, functions } = self;
                     controller.builder = __private::with_policy(controller.builder, policy);

@@ -187,6 +187,8 @@ macro_rules! __manager_tasks {
         }
 
         /// What a [task](Manager::add_task) receives: the signal to stop, and a client. It is cheap to clone.
+        ///
+        /// See the example on [`Manager::add_task`].
         #[derive(Clone)]
         pub struct TaskContext {
             task: Arc<Task>,

@@ -8,6 +8,15 @@ use informer_core::__private::errors::may_be_applied;
 /// If an API call fails with [`OutcomeUnknown`](Self::OutcomeUnknown), it may have been applied, and with
 /// [`ResponseUndecodable`](Self::ResponseUndecodable) it was. Any other kind means that its last attempt was not
 /// applied.
+///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::{Error, ErrorKind};
+///
+/// fn may_have_been_applied(error: &Error) -> bool {
+///     matches!(error.kind(), ErrorKind::OutcomeUnknown | ErrorKind::ResponseUndecodable)
+/// }
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ErrorKind {

@@ -28,6 +28,23 @@ use std::fmt;
 /// Why a call failed. Faults that an informer retries by itself are reported as [`Failure`]s instead. `Debug` prints
 /// the same text as `Display`, so `main` can return this error.
 ///
+/// To handle a failed API call, use predicates such as [`is_not_found`](Self::is_not_found), or match on [`kind`](Self::kind).
+///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::Error;
+///
+/// fn describe(error: &Error) -> &'static str {
+///     if error.is_conflict() {
+///         "a 409 response: read the object again, and repeat the write"
+///     } else if error.is_outcome_unknown() {
+///         "the write may or may not have been applied"
+///     } else {
+///         "another failure"
+///     }
+/// }
+/// ```
+///
 /// # Values in messages
 ///
 /// Errors end up in logs, Events, conditions and the status page, so values are removed from them.
@@ -73,8 +90,10 @@ pub enum Error {
     Stopped,
     /// The stop took longer than allowed; this many threads, tasks or calls of user code still run.
     StillRunning(usize),
-    /// An informer of this type and scope exists with other options. This is a mistake in the program and not a 409
-    /// response, so [`is_conflict`](Self::is_conflict) is false and a retry cannot help.
+    /// Not a 409 response: an informer of this type and scope already exists with other options.
+    ///
+    /// This is a mistake in the program, so a retry cannot help. To test for a 409, call [`is_conflict`](Self::is_conflict),
+    /// which is false for this variant.
     Conflict(Conflict),
     /// An index does not exist, already exists, or could not be built.
     Index(IndexError),
@@ -164,6 +183,7 @@ impl fmt::Display for Lagging {
 impl Error {
     /// True if the server reports that the named object does not exist. False for any other 404, such as a resource
     /// that is not installed: see [`ApiError::is_not_found`].
+    #[doc(alias = "IsNotFound", alias = "404")]
     pub fn is_not_found(&self) -> bool {
         matches!(self, Error::Api(refused) if refused.is_not_found())
     }
@@ -177,6 +197,7 @@ impl Error {
 
     /// True for a 409 response: for example, the object has changed since it was read, or already exists. False
     /// for [`Error::Conflict`], which is about the options of an informer.
+    #[doc(alias = "IsConflict", alias = "409")]
     pub fn is_conflict(&self) -> bool {
         matches!(self, Error::Api(refused) if refused.is_conflict())
     }

@@ -12,6 +12,14 @@ use std::fmt;
 pub(super) const DEFAULT_PAGE_SIZE: u32 = 500;
 
 /// Selects the objects for a list or a collection delete. The default selects all objects.
+///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::ListOptions;
+///
+/// let running = ListOptions::default().labels("app=shop".parse()?).fields("status.phase=Running".parse()?);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug, Default)]
 #[doc(alias = "ListParams")]
 pub struct ListOptions {
@@ -22,6 +30,8 @@ pub struct ListOptions {
 
 impl ListOptions {
     /// Selects by label. If called twice, both selectors apply.
+    ///
+    /// See the example on [`ListOptions`].
     #[must_use]
     pub fn labels(mut self, selector: LabelSelector) -> Self {
         self.labels = self.labels.and(selector);
@@ -29,6 +39,8 @@ impl ListOptions {
     }
 
     /// Selects by field. If called twice, both selectors apply.
+    ///
+    /// See the example on [`ListOptions`].
     #[must_use]
     pub fn fields(mut self, selector: FieldSelector) -> Self {
         self.fields = self.fields.and(selector);

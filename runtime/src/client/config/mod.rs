@@ -49,6 +49,21 @@ use std::time::Duration;
 
 /// How to connect and authenticate to one cluster.
 ///
+/// Pass it to `Client::connect`. `Client::connect_default` is short for doing that with [`load_default`](Self::load_default).
+///
+/// ```no_run
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::Config;
+///
+/// // The cluster that kubectl would use, or that this Pod runs in.
+/// let current = Config::load_default()?;
+/// // Another context of the same kubeconfig.
+/// let staging = Config::load_context("staging")?.with_user_agent("site-operator/1.0");
+/// // Without a kubeconfig.
+/// let manual = Config::from_url("https://api.example.com:6443")?.with_ca_file("ca.crt").with_token("TOKEN");
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
 /// # Kubeconfig files
 ///
 /// A file is YAML or JSON, in UTF-8 or in UTF-16 with a byte order mark. As in kubectl, only the first YAML document is read, the
@@ -99,6 +114,19 @@ use std::time::Duration;
 /// version 1 server certificate with `insecure-skip-tls-verify`, a broken PEM block in the CA file, and an EC key without its
 /// public half.
 ///
+/// # Proxies
+///
+/// Without [`with_proxy`](Self::with_proxy) or a `proxy-url`, `HTTPS_PROXY` and `HTTP_PROXY` apply, except to loopback
+/// addresses and the entries of `NO_PROXY`:
+///
+/// | `NO_PROXY` entry | Matches |
+/// |---|---|
+/// | `*` | Every server |
+/// | `example.com` | That name and its subdomains |
+/// | `.example.com`, `*.example.com` | Only the subdomains |
+/// | `10.0.0.1`, `10.0.0.0/8` | A server given by such an IP address |
+/// | `example.com:6443` | Only that port |
+///
 /// # Connections
 ///
 /// The transport sends a request up to three times: if the server cannot have processed it, or if it is a read and a reused
@@ -108,7 +136,7 @@ use std::time::Duration;
 /// |---|---|
 /// | TCP keepalive | After 30 s of silence, then every 30 s |
 /// | HTTP/2 ping | After 30 s of silence, with 15 s to respond (`with_pings`). An unused connection is closed instead. |
-/// | HTTP/2 streams per connection | 64, or the server's limit if lower; more requests open another connection |
+/// | HTTP/2 streams per connection | 100, or the server's limit if lower; more requests open another connection |
 /// | Unread data per HTTP/2 stream | 1 MiB |
 /// | Idle HTTP/1.1 connections | 8, reused for up to 30 s |
 /// | Addresses tried per host | 8, in turn |

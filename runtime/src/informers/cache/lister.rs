@@ -18,6 +18,29 @@ use std::marker::PhantomData;
 
 /// Reads an informer's cache. Cheap to clone. It never waits for the network or for handlers, and serves the last known
 /// state while the server is unreachable.
+///
+/// Get one from [`informer.lister()`](crate::informer::InformerHandle::lister).
+///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::{DynamicObject, Error, Key, Lister, Lookup};
+///
+/// fn report(pods: &Lister<DynamicObject>) -> Result<(), Error> {
+///     for pod in pods.list().iter() {
+///         println!("{} is at version {}", pod.key(), pod.version());
+///     }
+///     let front_ends = pods.namespace("web").matching(&"tier=front".parse()?);
+///     println!("{} of {} Pods are front ends", front_ends.len(), pods.len());
+///
+///     // Unlike `get`, `lookup` tells a deleted object from one that does not decode.
+///     match pods.lookup(&Key::new("web", "shop")) {
+///         Lookup::Present(pod) => println!("its uid is {}", pod.uid()),
+///         Lookup::Gone => println!("it does not exist"),
+///         Lookup::Undecodable(pod) => println!("it exists, but {}", pod.error()),
+///     }
+///     Ok(())
+/// }
+/// ```
 #[doc(alias = "GenericLister", alias = "Store")]
 pub struct Lister<T> {
     pub(crate) store: Arc<SharedStore<T>>,
@@ -68,6 +91,8 @@ impl<T> Lister<T> {
     /// Returns whether the object with this key is present, gone or undecodable.
     ///
     /// Use this instead of [`get`](Self::get) before acting on the absence of an object.
+    ///
+    /// See the example on [`Lister`].
     pub fn lookup(&self, key: &Key<impl AsRef<str>>) -> Lookup<T> {
         let found = if self.covers(key) { self.store.lookup(key) } else { Lookup::Gone };
         note_lookup(self.store.name(), || self.store.key(key.borrowed().to_key()), !matches!(found, Lookup::Gone));
@@ -108,6 +133,8 @@ impl<T> Lister<T> {
     /// Restricts the lister to one namespace; `""` means all, as in client-go. Like
     /// [`InformerSpec::namespace`](crate::informer::InformerSpec::namespace), it has no effect on a cluster-scoped
     /// resource, so that an existing node never appears to be deleted.
+    ///
+    /// See the example on [`Lister`].
     pub fn namespace(&self, namespace: &str) -> Self {
         let namespace = self.store.namespace(namespace).to_string();
         Lister { store: Arc::clone(&self.store), namespace: Some(namespace) }
@@ -118,6 +145,8 @@ impl<T> Lister<T> {
     }
 
     /// An unordered snapshot of all objects in the lister's scope.
+    ///
+    /// See the example on [`Lister`].
     #[doc(alias = "state")]
     pub fn list(&self) -> Objects<T> {
         self.store.read(|store| self.select_all(store)).into_objects()
@@ -199,6 +228,8 @@ impl<T: Object> Lister<T> {
     /// With a [label index](crate::informer::InformerHandle::label_index) on a required label (`k=v`, `k in (a,b)`,
     /// `k`, `k>5`, `k<5`), this takes time proportional to the result. A comparison that matches more than 4,096
     /// distinct numbers scans every object.
+    ///
+    /// See the example on [`Lister`].
     pub fn matching(&self, selector: &LabelSelector) -> Objects<T> {
         self.store.read(|store| self.selected(store, selector)).into_objects()
     }
@@ -234,6 +265,21 @@ impl<T> fmt::Debug for Lister<T> {
 }
 
 /// Reads one index whose values have type `V`. Every index can be read as `String`.
+///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::{DynamicObject, InformerHandle, Meta, Object};
+///
+/// fn count_by_app(pods: &InformerHandle<DynamicObject>) {
+///     let by_app = pods.index("app", |pod| pod.metadata().label("app").map(str::to_string));
+///     for app in by_app.values() {
+///         println!("{app} has {} Pods", by_app.count(&app));
+///     }
+///     for pod in by_app.get("shop").iter() {
+///         println!("{} belongs to the shop", pod.key());
+///     }
+/// }
+/// ```
 #[doc(alias = "ByIndex")]
 pub struct Index<T, V = String> {
     pub(crate) store: Arc<SharedStore<T>>,
@@ -259,6 +305,8 @@ impl<T, V: IndexValue> Index<T, V> {
 
     /// The objects indexed under `value`. If the index does not exist, the result is empty and a warning is logged once.
     /// [`try_get`](Self::try_get) returns an error instead.
+    ///
+    /// See the example on [`Index`].
     pub fn get(&self, value: &V::Query) -> Objects<T> {
         self.try_get(value).inspect_err(|error| self.report_unreadable(error)).unwrap_or_default()
     }
@@ -284,6 +332,8 @@ impl<T, V: IndexValue> Index<T, V> {
     }
 
     /// How many objects have `value`.
+    ///
+    /// See the example on [`Index`].
     pub fn count(&self, value: &V::Query) -> usize {
         let text = V::to_text(value);
         let count = |store: &Store<T>| {

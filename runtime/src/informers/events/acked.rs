@@ -446,6 +446,8 @@ impl<T> fmt::Debug for Item<T> {
 ///
 /// It ends, discarding pending items and retries, when the informer stops or the
 /// [registration](ItemSource::registration) is removed.
+///
+/// See the example on `Informer::items`.
 #[must_use = "changes wait until they are taken, and dropping this removes it"]
 pub struct Items<T>(pub(crate) ItemSource<T>);
 

@@ -14,6 +14,8 @@ use std::time::{Duration, Instant};
 ///
 /// It ends, discarding pending events, when the informer stops or the [registration](Self::registration) is removed.
 /// The registration becomes synced when you request the first event after the initial state.
+///
+/// See the example on `Informer::events`.
 #[must_use = "notifications pile up until they are taken, and dropping this removes it"]
 pub struct Events<T, E = Notification<T>> {
     feed: Feed<T>,

@@ -7,7 +7,14 @@ use crate::observe::{Gate, Observer, ResponseHook};
 use crate::sync::{Arc, Weak};
 use std::any::Any;
 
-/// Options of a factory.
+/// The observer and the defaults of a factory's informers. Pass them to `Factory::with_options`.
+///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::{FactoryOptions, caching::InformerDefaults};
+///
+/// let options = FactoryOptions::default().with_defaults(InformerDefaults::new().namespace("web"));
+/// ```
 #[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct FactoryOptions {

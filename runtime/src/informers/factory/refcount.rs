@@ -54,8 +54,10 @@ impl Drop for Lease {
     }
 }
 
-/// An informer that stops when its last lease is dropped, unless it was also requested without a lease. Use it for a
-/// scope that is needed for a limited time. Handlers and listers do not keep it running.
+/// A reference-counted handle to an informer, from `Factory::lease`. It is not a Kubernetes Lease.
+///
+/// The informer stops when its last handle is dropped, unless it was also requested without one. Use it for a scope that is
+/// needed for a limited time. Handlers and listers do not keep it running.
 #[derive(Clone)]
 pub struct Leased<I> {
     informer: I,

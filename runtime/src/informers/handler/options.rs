@@ -9,7 +9,18 @@ use std::fmt;
 /// The [`HandlerOptions::on_synced`] callback, as an adapter holds it.
 pub type OnSynced = Quiet<Arc<dyn Fn() + Send + Sync>>;
 
-/// The settings of one handler.
+/// The settings of one handler. Pass them to `Informer::handle_with`.
+///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::handlers::{HandlerOptions, Overflow};
+/// use std::time::Duration;
+///
+/// // This handler receives every change, and all cached objects again once an hour.
+/// let hour = Duration::from_secs(3_600);
+/// let options = HandlerOptions::named("audit").with_overflow(Overflow::Unbounded).with_resync(hour);
+/// assert_eq!(options.resync, Some(hour));
+/// ```
 #[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct HandlerOptions {
@@ -49,6 +60,8 @@ impl fmt::Debug for HandlerOptions {
 
 impl HandlerOptions {
     /// Creates the default options with a name.
+    ///
+    /// See the example on [`HandlerOptions`].
     pub fn named(name: &str) -> Self {
         HandlerOptions { name: name.to_string(), ..HandlerOptions::default() }
     }
@@ -82,6 +95,8 @@ impl HandlerOptions {
     }
 
     /// Sets this handler's resync period. Zero turns resync off.
+    ///
+    /// See the example on [`HandlerOptions`].
     #[doc(alias = "AddEventHandlerWithResyncPeriod")]
     #[must_use]
     pub fn with_resync(mut self, period: Duration) -> Self {

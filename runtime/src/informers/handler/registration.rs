@@ -15,6 +15,20 @@ use std::time::Instant;
 type Remove = dyn Fn(HandlerId) + Send + Sync;
 
 /// Inspects or removes a handler. Dropping it leaves the handler running.
+///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::{Error, handlers::Registration};
+/// use std::time::Duration;
+///
+/// /// Call it before `factory.stop`, which discards the backlog. In async code, use `drain_async`.
+/// fn finish(audit: &Registration) -> Result<(), Error> {
+///     if !audit.drain(Duration::from_secs(5))? {
+///         eprintln!("the handler {} has not finished", audit.name());
+///     }
+///     Ok(())
+/// }
+/// ```
 #[doc(alias = "ResourceEventHandlerRegistration")]
 #[derive(Clone)]
 pub struct Registration {
@@ -78,6 +92,8 @@ impl Registration {
     ///
     /// Returns false after `timeout`, or if the handler was closed first. After a timeout it completes its backlog
     /// all the same, and is removed then. To save the cache for the next run, call `Informer::drain_and_save` instead.
+    ///
+    /// See the example on [`Registration`].
     ///
     /// # Errors
     ///

@@ -20,7 +20,22 @@ use std::time::Instant;
 
 /// A handle to an informer: the handlers, indexes and cache of one resource and scope. Cheap to clone.
 ///
-/// Each adapter wraps it and adds the methods that need a thread or a task.
+/// An adapter's `Informer` dereferences to it, and adds the methods that need a thread or a task.
+///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::{DynamicObject, InformerHandle};
+///
+/// fn report(pods: &InformerHandle<DynamicObject>) {
+///     if !pods.has_synced() {
+///         println!("no list yet; the last failure was {:?}", pods.last_failure());
+///     } else if let Some(since) = pods.degraded_since() {
+///         println!("the cache may have been stale for {:?}", since.elapsed());
+///     } else {
+///         println!("{} Pods", pods.lister().len());
+///     }
+/// }
+/// ```
 pub struct InformerHandle<T>(pub(crate) Arc<Inner<T>>);
 
 impl<T> Clone for InformerHandle<T> {
@@ -36,6 +51,8 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     }
 
     /// Returns a handle that reads the cache.
+    ///
+    /// See the example on [`Lister`].
     #[doc(alias = "GetStore", alias = "GetIndexer")]
     pub fn lister(&self) -> Lister<T> {
         Lister::new(Arc::clone(&self.0.store))
@@ -50,6 +67,8 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     ///
     /// The function returns a string, a number, `bool`, a [`Key`](informer_core::Key) or your own [`IndexValue`], or an
     /// `Option` or `Vec` of them. The index is queried with that type.
+    ///
+    /// See the example on [`Index`].
     ///
     /// # Panics
     ///
@@ -123,6 +142,8 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
 
     /// True once the first complete list is in the cache. It stays true. A multi-namespace informer can be synced while
     /// a namespace is not; see [`Namespaces::status`](super::Namespaces::status).
+    ///
+    /// See the example on [`InformerHandle`].
     #[doc(alias = "HasSynced")]
     pub fn has_synced(&self) -> bool {
         self.0.status.synced.load(Ordering::Acquire)
@@ -157,6 +178,8 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
 
     /// Since when the cache may be stale: the first [failure](Self::last_failure) since a watch was last open, or the stop
     /// of the informer. Dropping its factory is a stop too. The cache stays readable.
+    ///
+    /// See the example on [`InformerHandle`].
     pub fn degraded_since(&self) -> Option<Instant> {
         self.clock().at(self.0.status.health.degraded_since()?)
     }

@@ -31,6 +31,8 @@ use std::sync::mpsc::Receiver;
 /// | The error is `SourceError::expired()`, or a numeric version goes backwards | lists again, possibly after a backoff, and reports the differences |
 ///
 /// `InformerSpec::tuning` changes these numbers. The receiver of a cancelled watch is dropped within about 100 ms.
+///
+/// The repository's `examples/custom_source.rs` is a whole source.
 #[doc(alias = "ListWatch")]
 pub trait ListerWatcher: Send + Sync + 'static {
     /// The type of the objects.
@@ -56,6 +58,8 @@ pub trait ListerWatcher: Send + Sync + 'static {
 /// The async form of [`ListerWatcher`], with the same contract. Implement the methods with `async fn`.
 ///
 /// The methods run in a task and must not block. Their futures and streams are dropped when they are no longer needed.
+///
+/// The manual's page "Custom sources" has an example.
 #[cfg(feature = "async")]
 pub trait AsyncListerWatcher: Send + Sync + 'static {
     /// The type of the objects.

@@ -266,6 +266,23 @@ impl<T: Object> Context<T> {
     /// `edit` receives the stored fields, with defaults for those that are missing. Only what it changes is
     /// written, so a field stays until it is set to `None`. To write at once, call `set_status(&parent, (), [])` afterwards.
     ///
+    /// ```
+    /// # use informer_runtime::exports as informer_tokio;
+    /// use informer_tokio::{Condition, Context, Error, Obj, Object};
+    ///
+    /// #[derive(Default, serde::Deserialize, serde::Serialize)]
+    /// struct Fields {
+    ///     endpoint: Option<String>,
+    /// }
+    ///
+    /// /// The parent's type has the field `status: Option<ParentStatus<Fields>>`.
+    /// fn report<Database: Object + serde::Serialize>(db: &Obj<Database>, cx: &Context<Database>) -> Result<(), Error> {
+    ///     let endpoint = format!("{}.{}.svc", db.key().name(), db.key().namespace());
+    ///     cx.report(db, |status: &mut Fields| status.endpoint = Some(endpoint))?;
+    ///     cx.report_condition(Condition::new("Encrypted", true, "CertificateFound", ""))
+    /// }
+    /// ```
+    ///
     /// # Errors
     ///
     /// If `F` is not a struct, a stored value does not fit it, the parent's type lacks a reported field, or the
@@ -293,6 +310,8 @@ impl<T: Object> Context<T> {
 
     /// Sets a condition of the parent, or removes an [absent](Condition::absent) one. The library writes it when the reconcile
     /// ends, however it ends. A reported `Ready` counts only if it is not true.
+    ///
+    /// See the example on [`report`](Self::report).
     ///
     /// # Errors
     ///

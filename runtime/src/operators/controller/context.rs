@@ -14,9 +14,10 @@ use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::time::Instant;
 
-/// What a reconciler receives with its key: the primary cache, the attempt number and the cancellation state.
+/// What a reconciler receives with its parent or key. It reads caches, reports the status, and knows the attempt number.
 ///
-/// Methods that call the API server, such as `cx.client` and `cx.apply_child`, are in each adapter's `ContextExt` trait.
+/// Methods that call the API server, such as `cx.client` and `cx.apply_child`, are in each adapter's `ContextExt` trait,
+/// which has an example of a whole reconciler.
 ///
 /// If a reconciler only reads its cache, a unit test can [create one](Self::new) and call it directly. `apply_child` and `fetch`
 /// need a running controller, so test those with `informer-testkit`.
@@ -31,7 +32,7 @@ use std::time::Instant;
 ///     size: u32,
 /// }
 ///
-/// /// What a controller is started with: `controller.start(reconcile)`.
+/// /// A reconciler of the older form, for `Controller::start`.
 /// fn reconcile(key: Key, cx: Context<Widget>) -> Result<Outcome, ReconcileError> {
 ///     let Some(widget) = cx.get(&key) else { return Ok(Outcome::done()) };
 ///     match widget.size {

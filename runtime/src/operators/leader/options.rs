@@ -7,6 +7,15 @@ use std::time::Duration;
 
 /// The Lease that the replicas of an operator compete for.
 ///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::{LeaderElection, ManagerOptions};
+///
+/// // Keeps the Lease of an existing operator. An `Operator` takes these options through `.options(..)`.
+/// let election = LeaderElection::new("b1f2.example.com").namespace("ops");
+/// let options = ManagerOptions::new().leader_election(election);
+/// ```
+///
 /// The operator needs the verbs `get`, `create`, `update`, `list` and `watch` on `leases.coordination.k8s.io`. Invalid
 /// settings are reported by `Manager::new`.
 ///

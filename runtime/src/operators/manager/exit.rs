@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use std::{fmt, io};
 
-/// What caused a graceful shutdown.
+/// What caused a graceful shutdown. `Manager::run` returns it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StopReason {
@@ -30,6 +30,8 @@ impl fmt::Display for StopReason {
 /// Why a manager failed. The process should exit with a non-zero status, so that Kubernetes restarts it.
 ///
 /// `Debug` prints the same text as `Display`, so `main` can return this error.
+///
+/// `Manager::run` returns it, as in the example on `Manager`.
 #[non_exhaustive]
 pub enum ManagerError {
     /// The options are invalid, for this reason.

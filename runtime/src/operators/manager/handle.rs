@@ -15,6 +15,16 @@ use std::fmt;
 use std::net::SocketAddr;
 
 /// Stops a manager and reads its state. It is cheap to clone, and no method waits except for your own health checks.
+///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::ManagerHandle;
+///
+/// /// The status code of a readiness probe on your own server. `handle` comes from `Manager::handle`.
+/// fn readiness(handle: &ManagerHandle) -> u16 {
+///     if handle.is_ready() { 200 } else { 503 }
+/// }
+/// ```
 #[derive(Clone)]
 pub struct ManagerHandle(pub(super) Arc<ManagerShared>);
 

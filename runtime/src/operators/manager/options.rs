@@ -10,6 +10,19 @@ use std::time::Duration;
 use {prometheus_client::registry::Registry, std::net::SocketAddr};
 
 /// The settings of a manager. By default there is no leader election and no HTTP server.
+///
+/// An `Operator` turns on the usual ones, and `Operator::options` changes them.
+///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::ManagerOptions;
+/// use std::time::Duration;
+///
+/// /// Pass it to `Operator::options`.
+/// fn for_large_cluster(options: ManagerOptions) -> ManagerOptions {
+///     options.sync_timeout(Duration::from_secs(600)).shutdown_timeout(Duration::from_secs(60))
+/// }
+/// ```
 #[derive(Debug)]
 #[must_use]
 pub struct ManagerOptions {

@@ -30,6 +30,8 @@ pub type TaskFactory = std::sync::Arc<dyn Fn() -> TaskBody + Send + Sync>;
 
 /// When a manager starts a task. Tasks stop in the reverse order.
 ///
+/// Pass it to `Manager::add_task`, which has an example.
+///
 /// Each phase stops when the one before it has ended, whatever ends `run`. If the future of `run` is dropped, leader tasks are
 /// cancelled, the informers stop at once, and the other phases stop in the background while the runtime lives.
 ///

@@ -14,6 +14,21 @@ use std::fmt;
 /// A child that is up to date: the server's response, or the cached object if no request was needed.
 ///
 /// A cached object has only the fields that its informer's type keeps.
+///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::{AppliedChild, End, ReconcileError};
+///
+/// /// `migration` is the result of `cx.apply_child` for a Job that must finish before the next child is applied.
+/// fn after(migration: AppliedChild) -> Result<End, ReconcileError> {
+///     let readiness = migration.readiness()?;
+///     if !readiness.is_ready() {
+///         return Ok(End::waiting("Migrating", readiness.message()));
+///     }
+///     // Apply the next child here.
+///     Ok(End::complete())
+/// }
+/// ```
 pub struct AppliedChild {
     pub(super) child: Arc<ChildState>,
     pub(super) run: Weak<RunState>,

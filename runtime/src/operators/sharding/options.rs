@@ -7,6 +7,14 @@ use std::time::Duration;
 /// How `Manager::sharded` splits a controller over the replicas of an operator.
 ///
 /// The operator needs the verbs `get`, `list`, `create`, `update` and `delete` on `leases.coordination.k8s.io`.
+///
+/// ```
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::{ShardBy, Sharding};
+///
+/// // Pass it to `Operator::sharded`. The objects of one namespace stay in one of the 12 shards.
+/// let sharding = Sharding::new("app-controller", 12).by(ShardBy::Namespace);
+/// ```
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Sharding {

@@ -31,7 +31,9 @@ use std::time::{Duration, Instant};
 /// [`get`](Self::get) and [`drain`](Self::drain) block the thread. Async code calls `get_async` and `drain_async`.
 ///
 /// ```
-/// # use informer_runtime::workqueue::WorkQueue;
+/// # use informer_runtime::exports as informer_tokio;
+/// use informer_tokio::queues::WorkQueue;
+///
 /// let queue = WorkQueue::new();
 /// queue.add("a");
 /// queue.add("a");
@@ -74,6 +76,8 @@ type Wait = (u64, Option<Instant>);
 
 impl<K: Clone + Eq + Hash> WorkQueue<K> {
     /// An empty queue with the default [`RateLimiter`].
+    ///
+    /// See the example on [`WorkQueue`].
     pub fn new() -> Self {
         Self::with_rate_limiter(RateLimiter::default())
     }
@@ -91,6 +95,8 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     }
 
     /// Queues a key, unless it is already waiting. All adds are ignored after [`shut_down`](Self::shut_down).
+    ///
+    /// See the example on [`WorkQueue`].
     pub fn add(&self, key: K) {
         self.add_with_priority(key, Priority::Normal);
     }
@@ -107,6 +113,8 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     }
 
     /// Counts a failure of the key, and queues it after the rate limiter's delay.
+    ///
+    /// See the example on [`WorkQueue`].
     pub fn add_rate_limited(&self, key: K) {
         let backoff = self.0.limiter.backoff(&key, self.num_requeues(&key));
         self.count_retry();
@@ -114,6 +122,8 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     }
 
     /// Resets the failure count of a key. Call it after a success and when giving up, or the queue keeps the key in memory.
+    ///
+    /// See the example on [`WorkQueue`].
     pub fn forget(&self, key: &K) {
         self.0.state.lock().queue.forget(key);
     }
@@ -124,6 +134,8 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     }
 
     /// Blocks the thread until a key is ready; tasks use `get_async`. Returns `None` once the queue is shut down and empty.
+    ///
+    /// See the example on [`WorkQueue`].
     pub fn get(&self) -> Option<WorkItem<K>> {
         loop {
             match self.poll_get() {

@@ -12,6 +12,19 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     ///
     /// The first wait for a delayed key starts a timer thread, which ends with the queue.
     ///
+    /// ```
+    /// # use informer_runtime::exports as informer_tokio;
+    /// use informer_tokio::{Key, queues::WorkQueue};
+    ///
+    /// async fn work(queue: WorkQueue<Key>) {
+    ///     // No other worker gets this key until `key` is dropped.
+    ///     while let Some(key) = queue.get_async().await {
+    ///         println!("{} has changed", *key);
+    ///         queue.forget(&key);
+    ///     }
+    /// }
+    /// ```
+    ///
     /// # Panics
     ///
     /// If the operating system cannot start that thread.

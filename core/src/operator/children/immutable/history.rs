@@ -1,7 +1,7 @@
 //! [`History`]: whether our own value of an immutable field has changed since it was last applied.
 //!
 //! The marker's hash covers the whole object, so a second annotation has hashes of each immutable field. It is a stored format;
-//! see `docs/stored-formats.md`.
+//! see `INTERNALS.md`.
 
 use super::leaves::Leaves;
 use super::{Basis, ImmutableField, Pointer, table};

@@ -6,6 +6,25 @@ macro_rules! __api_type {
     ($($async:ident $await:ident $Fut:ident)?) => {
         /// Reads and writes the objects of one resource on the server, bypassing all caches.
         ///
+        /// Get one from [`Client::api`].
+        ///
+        /// ```
+        #[doc = $crate::doc_use!(@prelude)]
+        /// use serde_json::json;
+        /// # type ConfigMap = DynamicObject;
+        ///
+        #[doc = concat!($crate::doc_use!(@async $($await)?), "fn example(client: &Client) -> Result<(), Error> {")]
+        ///     let maps: Api<ConfigMap> = client.api();
+        ///     let key = Key::new("web", "settings");
+        #[doc = concat!("    if maps.get_opt(&key)", $crate::doc_use!(@await $($await)?), "?.is_some() {")]
+        ///         let patch = json!({"data": {"colour": "blue"}});
+        #[doc = concat!("        maps.merge_patch(&key, &patch)", $crate::doc_use!(@await $($await)?), "?;")]
+        ///     }
+        ///     let expired = ListOptions::default().labels("example.com/expired".parse()?);
+        #[doc = concat!(r#"    maps.delete_collection("web", &expired, DeleteOptions::default())"#, $crate::doc_use!(@await $($await)?))]
+        /// }
+        /// ```
+        ///
         /// A key is a `&Key`, or `&object.key()` for a cached object. Create, update and apply add `apiVersion` and `kind`
         /// if the body lacks them. Writes return the object as the server stored it. A type that is declared with
         /// `projection!` is refused as the body of an update, an apply or a patch.
@@ -70,6 +89,8 @@ macro_rules! __api_type {
             }
 
             /// Reads an object, or returns `None` if it does not exist.
+            ///
+            /// See the example on [`Api`].
             ///
             /// # Errors
             ///
@@ -189,6 +210,8 @@ macro_rules! __api_type {
             /// A list is replaced as a whole. When patching a shared list such as `finalizers`, include the
             /// `metadata.resourceVersion` that the new list is based on.
             ///
+            /// See the example on [`Api`].
+            ///
             /// # Errors
             ///
             /// [`Error::is_conflict`] if the patch has a version and the object has changed since.
@@ -263,6 +286,8 @@ macro_rules! __api_type {
             /// Deletes all objects in `namespace` that `select` matches, whatever its page size.
             ///
             /// It needs the RBAC verb `deletecollection`. It is not atomic: after an error, some objects may be deleted.
+            ///
+            /// See the example on [`Api`].
             ///
             /// # Errors
             ///
@@ -368,6 +393,8 @@ macro_rules! __api_type {
             }
 
             /// Manages the finalizer `name`, such as `example.com/cleanup`. Call it at the start of a reconcile.
+            ///
+            /// This is for the older `Controller::start`. A [`Reconciler`](crate::Reconciler) has [`finalizer`](crate::Reconciler::finalizer).
             ///
             /// - If the object is not being deleted, adds the finalizer unless it is present, and returns the object
             ///   with the finalizer. Continue the reconcile with that object.

@@ -7,12 +7,29 @@ macro_rules! __client_methods {
         impl Client {
             /// Creates a client for the cluster that kubectl would use, or that this Pod runs in.
             ///
+            /// See the example on [`Factory`](crate::Factory).
+            ///
             /// # Errors
             ///
             /// As [`Config::load_default`] and [`connect`](Self::connect).
             #[doc(alias = "try_default")]
             pub fn connect_default() -> Result<Self, Error> {
                 Client::connect(Config::load_default()?)
+            }
+
+            /// The API for the objects of type `T`.
+            ///
+            /// See the example on [`Api`].
+            pub fn api<T: Object>(&self) -> Api<T> {
+                const { assert!(!T::DYNAMIC, "this type has no fixed resource: use Client::api_of(resource)") };
+                self.api_of(T::resource())
+            }
+
+            /// The API for `resource`, for a type such as `DynamicObject` that has no fixed resource.
+            pub fn api_of<T: Object>(&self, resource: Resource) -> Api<T> {
+                $crate::api::adapter::__private::remember_projection(T::PROJECTION);
+                let verbs = Verbs::new(resource, &self.settings.field_manager);
+                Api { client: self.clone(), verbs, object: PhantomData }
             }
 
             /// A client without a server: see [`Config::offline`].
@@ -83,19 +100,6 @@ macro_rules! __client_methods {
                 client
             }
 
-            /// The API for the objects of type `T`.
-            pub fn api<T: Object>(&self) -> Api<T> {
-                const { assert!(!T::DYNAMIC, "this type has no fixed resource: use Client::api_of(resource)") };
-                self.api_of(T::resource())
-            }
-
-            /// The API for `resource`, for a type such as `DynamicObject` that has no fixed resource.
-            pub fn api_of<T: Object>(&self, resource: Resource) -> Api<T> {
-                $crate::api::adapter::__private::remember_projection(T::PROJECTION);
-                let verbs = Verbs::new(resource, &self.settings.field_manager);
-                Api { client: self.clone(), verbs, object: PhantomData }
-            }
-
             /// Creates an event recorder that reports as `controller`, a name such as `example.com/operator`.
             ///
             /// Create it once and clone it: repeated events are only combined within one recorder.
@@ -158,7 +162,12 @@ macro_rules! __client_methods {
                 }
                 Ok(requests.finish())
             }
+        }
 
+        /// # Older forms
+        ///
+        /// These are deprecated. [`Api`] has all verbs.
+        impl Client {
             /// Shorthand for [`Api::get`].
             #[deprecated(note = "use `client.api::<T>().get`")]
             pub $($async)? fn get<T: Object>(&self, key: &Key<impl AsRef<str>>) -> Result<T, Error> {

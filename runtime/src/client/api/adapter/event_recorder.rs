@@ -6,6 +6,8 @@ macro_rules! __event_recorder_type {
     ($($async:ident $await:ident $Fut:ident)?) => {
         /// Writes Kubernetes Events (`events.k8s.io/v1`) in the background. Recording never blocks and never fails.
         ///
+        /// In a reconciler, get it from `cx.events()`, as in the example on [`ContextExt`](crate::ContextExt).
+        ///
         /// Create one with [`Client::event_recorder`] and clone it. It needs the verbs `create` and `patch` on
         /// `events.events.k8s.io`. Events about cluster-scoped objects go to the namespace `default`.
         ///

@@ -117,7 +117,7 @@ pub fn measure(programs: &Programs, options: &Options) -> Result<Report, String>
 fn measure_fleet(programs: &Programs, name: &'static str, apps: usize) -> Result<Side, String> {
     eprintln!("{apps} Apps");
     let cluster = Cluster::empty()?;
-    let workload = serde_json::json!(Workload { apps, unread_secrets: 0, controller_manager: None });
+    let workload = serde_json::json!(Workload { apps, unread_secrets: 0, controller_manager: None, pods_start: false });
     let args = [workload.to_string(), "fleet".into(), programs.operator.display().to_string(), "--replica".into()];
     let program = Program { name, file: programs.trial.clone() };
     let Trial { creation, restart, plan, rollout } = once_with(&program, &args, &[(CLUSTER, cluster.dir.as_os_str())])?;

@@ -65,7 +65,7 @@ const LIMITS: [Limit; 6] = [
 /// What `operator-trial` prints. The floor is not measured at rest or after a restart.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Trial {
-    /// From the start of the process until every App is deployed.
+    /// From the start of the process until every App is deployed, and ready if its Pods start.
     pub converged_s: f64,
     /// The median time from an edit of one App until it is deployed.
     pub edit_ms: f64,
@@ -105,6 +105,8 @@ pub struct Workload {
     pub unread_secrets: usize,
     /// A kube-controller-manager, to run its Deployment and ReplicaSet controllers.
     pub controller_manager: Option<PathBuf>,
+    /// The trial marks each Pod ready, as a kubelet would. It needs the controller manager.
+    pub pods_start: bool,
 }
 
 /// The command's options.
@@ -123,18 +125,23 @@ impl Options {
     ///
     /// If an option is unknown or its value is invalid.
     pub fn parse(args: &[&str]) -> Result<Self, String> {
-        let workload = Workload { apps: 2_000, unread_secrets: 0, controller_manager: None };
+        let workload = Workload { apps: 2_000, unread_secrets: 0, controller_manager: None, pods_start: false };
         let mut options = Options { workload, rounds: 3, sides: SIDES.map(|side| side.1).into(), ours: None };
         for [name, value] in pairs(args)? {
             match name {
                 "--apps" => options.workload.apps = positive(name, value)?,
                 "--secrets" => options.workload.unread_secrets = positive(name, value)?,
                 "--live" => options.workload.controller_manager = Some(existing_file(name, value)?),
+                "--pods" if matches!(value, "ready" | "pending") => options.workload.pods_start = value == "ready",
+                "--pods" => return Err(format!("--pods is `ready` or `pending`, not {value:?}")),
                 "--rounds" => options.rounds = positive(name, value)?,
                 "--only" => options.sides = select(value)?,
                 "--ours" => options.ours = Some(existing_file(name, value)?),
                 _ => return Err(format!("unknown option {name}")),
             }
+        }
+        if options.workload.pods_start && options.workload.controller_manager.is_none() {
+            return Err("--pods ready needs --live, because the controller manager creates the Pods".into());
         }
         Ok(options)
     }
@@ -182,7 +189,8 @@ pub fn build(options: &Options) -> Result<Vec<(Program, Vec<String>)>, Unbuilt> 
 ///
 /// If the server or a side fails.
 pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<Report, String> {
-    let Options { workload: Workload { apps, unread_secrets, ref controller_manager }, rounds, .. } = *options;
+    let Options { workload: Workload { apps, unread_secrets, ref controller_manager, pods_start }, rounds, .. } =
+        *options;
     let mut sides: Vec<_> =
         trials.iter().map(|(program, _)| Side { name: program.name, values: vec![Vec::new(); ROWS.len()] }).collect();
     for round in 1..=rounds {
@@ -223,6 +231,9 @@ pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<R
     if controller_manager.is_some() {
         title += ", with kube-controller-manager";
     }
+    if pods_start {
+        title += ", Pods become ready";
+    }
     Ok(Report { title, rows: ROWS.into(), sides, bounds: bounds(options) })
 }
 
@@ -259,5 +270,6 @@ mod tests {
         {
             assert!(Options::parse(args).is_err(), "{args:?}");
         }
+        assert!(Options::parse(&["--pods", "ready"]).is_err());
     }
 }

@@ -3,7 +3,7 @@
 use crate::apps::Apps;
 use crate::metrics::{self, since, totals, wait_until_idle};
 use crate::process::{ControllerManager, Operator};
-use crate::{POLL_INTERVAL, workload};
+use crate::{POLL_INTERVAL, stand_ins, workload};
 use informer_controller_sides::Result;
 use informer_peers::operator::{Trial, Usage, Workload};
 use informer_tokio::Client;
@@ -27,11 +27,14 @@ pub(crate) async fn run(client: &Client, workload: &Workload, command: &[String]
     workload::create(client, count).await?;
     workload::create_unread_secrets(client, workload.unread_secrets).await?;
     let apps = Apps::watch(client).await?;
+    let _kubelet = workload.pods_start.then(|| stand_ins::mark_pods_ready(client));
+    // The floor writes the status once.
+    let goal = if workload.pods_start && is_operator { "Ready" } else { "Deployed" };
 
     let before = metrics::requests(client).await?;
     let started = Instant::now();
     let mut operator = Operator::start(command, timeout)?;
-    operator.wait_until("every App was deployed", || apps.with("Deployed") == count).await?;
+    operator.wait_until(&format!("every App was {goal}"), || apps.with(goal) == count).await?;
     let converged_s = started.elapsed().as_secs_f64();
     let mut idle = wait_until_idle(client, &mut operator).await?;
     if controller_manager.is_some() {
@@ -39,9 +42,12 @@ pub(crate) async fn run(client: &Client, workload: &Workload, command: &[String]
         idle = wait_until_idle(client, &mut operator).await?;
     }
     workload::verify(client, count).await?;
-    // There is no kubelet.
-    let stage = if controller_manager.is_some() { "0 of 2 Pods are available" } else { "latest spec" };
-    workload::verify_readiness(client, stage).await?;
+    if !workload.pods_start {
+        let stage = if controller_manager.is_some() { "0 of 2 Pods are available" } else { "latest spec" };
+        workload::verify_readiness(client, stage).await?;
+    } else if apps.with(goal) != count {
+        return Err(format!("an App is no longer {goal}").into());
+    }
 
     let mut rest = None;
     if is_operator {

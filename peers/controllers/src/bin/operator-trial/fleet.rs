@@ -4,15 +4,13 @@ use crate::POLL_INTERVAL;
 use crate::apps::Apps;
 use crate::metrics::wait_until_idle;
 use crate::process::Operator;
-use crate::workload::{self, DEPLOYMENTS};
-use informer_controller_sides::{NAMESPACE, Result};
+use crate::stand_ins::mark_deployments_ready;
+use crate::workload;
+use informer_controller_sides::Result;
 use informer_peers::fleet::{Cost, Trial};
 use informer_peers::operator::Workload;
 use informer_tokio::prelude::*;
-use informer_tokio::requests::PatchType;
-use serde_json::{Value, json};
 use std::time::Instant;
-use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 /// The flags of a release that changes every Deployment.
@@ -85,34 +83,4 @@ async fn plan(command: &[String], timeout: Duration) -> Result<Cost> {
         }
     }
     Err("the plan timed out".into())
-}
-
-/// Stands in for kube-controller-manager and the kubelets: every Deployment is ready at once, until the result is dropped.
-fn mark_deployments_ready(client: &Client) -> JoinSet<()> {
-    let factory = Factory::new(client.clone());
-    let deployments = factory.informer_with(InformerSpec::<DynamicObject>::of(DEPLOYMENTS).namespace(NAMESPACE));
-    let (changed, mut unready) = tokio::sync::mpsc::unbounded_channel();
-    let registration = deployments.handle(move |event| {
-        let generation = event.object().metadata().generation;
-        if event.old().is_none_or(|old| old.metadata().generation != generation) {
-            _ = changed.send((event.key().to_key(), generation));
-        }
-    });
-    factory.start();
-    let api = client.api_of::<DynamicObject>(DEPLOYMENTS);
-    let mut task = JoinSet::new();
-    task.spawn(async move {
-        let _running = (factory, deployments, registration);
-        while let Some((key, generation)) = unready.recv().await {
-            let pods = workload::REPLICAS;
-            let patch = json!({"status": {
-                "observedGeneration": generation,
-                "replicas": pods, "updatedReplicas": pods, "readyReplicas": pods, "availableReplicas": pods,
-            }});
-            if let Err(error) = api.patch_subresource::<Value>(&key, "status", PatchType::Merge, &patch).await {
-                eprintln!("cannot mark {key} as ready: {error}");
-            }
-        }
-    });
-    task
 }

@@ -7,6 +7,7 @@ mod comparison;
 mod fleet;
 mod metrics;
 mod process;
+mod stand_ins;
 mod workload;
 
 use informer_controller_sides::{Result, connect};

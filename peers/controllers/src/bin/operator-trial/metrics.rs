@@ -12,7 +12,7 @@ const IDLE: Duration = Duration::from_secs(3);
 const IDLE_CPU_S: f64 = 0.05;
 /// More than this means that the controller manager is still changing the children.
 const IDLE_SERVER_CPU_S: f64 = 0.6;
-/// No Pod starts here, so the example never stops listing them. These allow for one list and its reconciles.
+/// If no Pod starts, the example never stops listing them. These allow for one list and its reconciles.
 const POD_LIST_CPU_S: f64 = 0.005;
 const POD_LIST_SERVER_CPU_S: f64 = 0.02;
 

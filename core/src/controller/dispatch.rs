@@ -44,7 +44,7 @@ use super::outcome::Verdict;
 use super::overdue::{CANCELLATION_GRACE, DEADLINE_ADVICE, Overdue, RunTracker};
 use crate::escape::Escaped;
 use crate::object::Key;
-use crate::queue::{KeyState, Limiter, Place, Priority, QueueConfig, Ticket, WorkQueue};
+use crate::queue::{FOLLOW_UP, KeyState, Limiter, Place, Priority, QueueConfig, Ticket, WorkQueue};
 use crate::time::{Clock, Deadline, Duration, Time};
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -272,6 +272,8 @@ pub struct Controller {
     debounce: Duration,
     /// The keys that are waiting out the debounce, with the source of their first event.
     debounced: BTreeMap<Key, u16>,
+    /// The timers of [`follow_up_after`]. They are apart from the queue's, which keeps only a key's earliest one.
+    follow_ups: WorkQueue<Key>,
 }
 
 impl Controller {
@@ -287,6 +289,7 @@ impl Controller {
             counts: Counts::default(),
             debounce: config.debounce,
             debounced: BTreeMap::new(),
+            follow_ups: WorkQueue::new(QueueConfig::new(0)),
         }
     }
 
@@ -351,8 +354,15 @@ impl Controller {
     /// Queues the keys that wait for a retry or requeue, as if their delays had passed. For the test kit.
     #[doc(hidden)]
     pub fn skip_delays(&mut self, now: Time) {
-        self.queue.skip_delays(self.clock.advance(now));
-        self.check_step();
+        skip_delays_until(self, now, Time::from_nanos(u64::MAX));
+    }
+
+    /// Moves the follow-ups that are due to the queue.
+    fn queue_follow_ups(&mut self, now: Time) {
+        while let Some((key, ticket)) = self.follow_ups.get(now) {
+            self.follow_ups.done(now, ticket);
+            self.queue.add_from(now, key, Priority::Normal, FOLLOW_UP);
+        }
     }
 
     /// Returns the next run to start. Call it until it returns `None`, after every other call and at every deadline.
@@ -371,15 +381,18 @@ impl Controller {
         if !self.may_start() {
             return None;
         }
+        self.queue_follow_ups(now);
         let (key, ticket, source, queued_at) = loop {
             let (key, ticket) = self.queue.get(now)?;
             let (source, queued_at) = self.queue.origin(&ticket);
             let source = self.debounced.remove(&key).unwrap_or(source);
-            if may_run(&key, source) {
+            // The caller merges later events into a key that it holds, so that key has to come back as a reconcile.
+            if may_run(&key, if source == FOLLOW_UP { 0 } else { source }) {
                 break (key, ticket, source, queued_at);
             }
             self.queue.done(now, ticket);
         };
+        self.follow_ups.cancel_delay_of(&key);
         let attempt = self.queue.retries(&key).saturating_add(1);
         self.counts.reconciles += 1;
         let (number, deadline) = self.tracker.start(now, &key, attempt);
@@ -460,6 +473,12 @@ impl Controller {
         };
         // With a zero delay the key is ready already, and has no due time.
         let due = is_scheduled.then(|| self.queue.state(&key).and_then(|state| state.due).unwrap_or(now));
+        // A follow-up that succeeds would reset the backoff, so its time goes to a reconcile.
+        let has_failed = !matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
+        if let Some(due) = self.follow_ups.state(&key).and_then(|state| state.due).filter(|_| has_failed) {
+            self.follow_ups.cancel_delay_of(&key);
+            self.queue.add_after(now, key.clone(), due.since(now));
+        }
         self.queue.done(now, ticket);
         self.tracker.end(number);
         self.check_step();
@@ -502,7 +521,8 @@ impl Controller {
     /// run becomes overdue. Delayed keys are ignored while no run could start, because [`finished`](Self::finished) or
     /// [`open`](Self::open) must come first.
     pub fn next_deadline(&self) -> Option<Deadline> {
-        Deadline::sooner(self.queue.next_deadline().filter(|_| self.may_start()), self.overdue_deadline())
+        let delayed = Deadline::sooner(self.queue.next_deadline(), self.follow_ups.next_deadline());
+        Deadline::sooner(delayed.filter(|_| self.may_start()), self.overdue_deadline())
     }
 
     /// Returns when the next run becomes [`overdue`](Self::overdue). [`next_deadline`](Self::next_deadline) includes
@@ -516,6 +536,7 @@ impl Controller {
     pub fn stop(&mut self) {
         self.phase = DispatchPhase::Stopping;
         self.queue.shut_down();
+        self.follow_ups.shut_down();
         self.check_step();
     }
 
@@ -528,6 +549,7 @@ impl Controller {
             DispatchPhase::Running => {
                 self.phase = DispatchPhase::Draining;
                 self.queue.shut_down_with_drain();
+                self.follow_ups.shut_down();
             }
             DispatchPhase::Draining | DispatchPhase::Stopping => {}
         }
@@ -618,6 +640,27 @@ pub fn enqueue_after(controller: &mut Controller, now: Time, key: Key, delay: Du
     controller.check_step();
 }
 
+/// The [`Run::source`] of a follow-up.
+pub const FOLLOW_UP_SOURCE: u16 = FOLLOW_UP;
+
+/// Schedules a run of `key` that does not call the reconciler. Any run that starts earlier cancels it, and any other cause
+/// that joins it in the queue makes it a reconcile.
+pub fn follow_up_after(controller: &mut Controller, now: Time, key: Key, delay: Duration) {
+    let now = controller.clock.advance(now);
+    controller.follow_ups.add_after(now, key, delay);
+    controller.queue_follow_ups(now);
+}
+
+/// How many keys wait for a follow-up.
+pub fn pending_follow_ups(controller: &Controller) -> usize {
+    controller.follow_ups.delayed()
+}
+
+/// When the first delayed key or follow-up is due, even if no worker is free.
+pub fn next_timer(controller: &Controller) -> Option<Time> {
+    Deadline::sooner(controller.queue.next_deadline(), controller.follow_ups.next_deadline()).map(|it| it.at)
+}
+
 /// Cancels the retry or requeue that an earlier run of the key has scheduled, as kube-runtime does when a run starts.
 pub fn cancel_delay(controller: &mut Controller, run: &Run) {
     controller.queue.cancel_delay(&run.ticket);
@@ -629,13 +672,17 @@ pub fn forget_key(controller: &mut Controller, key: &Key) {
     if !controller.debounced.contains_key(key) {
         controller.queue.cancel_delay_of(key);
     }
+    controller.follow_ups.cancel_delay_of(key);
     controller.queue.forget(key);
     controller.check_step();
 }
 
 /// Ends the delays that would end by `until`. For the test kit.
 pub fn skip_delays_until(controller: &mut Controller, now: Time, until: Time) {
-    controller.queue.skip_delays_until(controller.clock.advance(now), until);
+    let now = controller.clock.advance(now);
+    controller.queue.skip_delays_until(now, until);
+    controller.follow_ups.skip_delays_until(now, until);
+    controller.queue_follow_ups(now);
     controller.check_step();
 }
 
@@ -661,6 +708,66 @@ mod tests {
 
     fn failed() -> Verdict {
         Verdict::Retry(String::from("boom"))
+    }
+
+    /// A controller whose key `a` has ended a run with `verdict`, and has asked for a follow-up after 10 s.
+    fn with_follow_up(verdict: Verdict) -> Controller {
+        let mut controller = open(ControllerConfig::new(1));
+        controller.enqueue(Time::ZERO, key("a"));
+        let run = controller.next(Time::ZERO).unwrap();
+        follow_up_after(&mut controller, Time::ZERO, key("a"), Duration::from_secs(10));
+        controller.finished(Time::ZERO, run, verdict);
+        controller
+    }
+
+    /// The second of each remaining run from `now` on, and whether it is a follow-up.
+    fn remaining_runs(controller: &mut Controller, mut now: Time) -> Vec<(u64, bool)> {
+        let mut runs = Vec::new();
+        while !controller.is_idle() || next_timer(controller).is_some() {
+            let run = wait(controller, &mut now);
+            runs.push((now.since(Time::ZERO).as_secs(), run.source() == FOLLOW_UP));
+            controller.finished(now, run, Verdict::Done);
+        }
+        runs
+    }
+
+    #[test]
+    fn follow_up_keeps_a_later_requeue_and_is_cancelled_by_an_earlier_one() {
+        for (requeue, expected) in [(60, &[(10, true), (60, false)][..]), (10, &[(10, false)]), (5, &[(5, false)])] {
+            let mut controller = with_follow_up(Verdict::RequeueAfter(Duration::from_secs(requeue)));
+            assert_eq!(remaining_runs(&mut controller, Time::ZERO), expected);
+        }
+    }
+
+    #[test]
+    fn follow_up_of_a_failed_run_is_a_reconcile() {
+        let mut controller = with_follow_up(Verdict::GiveUp(String::new()));
+        assert_eq!(remaining_runs(&mut controller, Time::ZERO), [(10, false)]);
+    }
+
+    #[test]
+    fn follow_up_becomes_a_reconcile_if_an_event_joins_it() {
+        let due = Time::from_millis(10_000);
+        for priority in [Priority::Normal, Priority::Low] {
+            for is_event_first in [false, true] {
+                let mut controller = with_follow_up(Verdict::Done);
+                if !is_event_first {
+                    controller.skip_delays(due);
+                }
+                controller.enqueue_from(due, key("a"), priority, 3);
+                assert_eq!(remaining_runs(&mut controller, due), [(10, false)]);
+            }
+        }
+    }
+
+    #[test]
+    fn follow_up_that_is_held_comes_back_as_a_reconcile() {
+        let mut held = Vec::new();
+        let run = with_follow_up(Verdict::Done).next_if(Time::from_millis(10_000), |_, source| {
+            held.push(source);
+            false
+        });
+        assert!(run.is_none() && held == [0]);
     }
 
     /// Starts the next run at the next deadline, or now if a key is ready.

@@ -3,7 +3,7 @@
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde_json::{Map, Value};
-use xxhash_rust::xxh64::Xxh64;
+use xxhash_rust::xxh64::xxh64;
 
 /// Converts through text, because `to_value` would widen the `f32` 0.1 to 0.10000000149011612.
 pub(super) fn to_json(value: &dyn erased_serde::Serialize) -> Result<Value, String> {
@@ -44,35 +44,42 @@ pub(super) fn normalize_numbers(value: &mut Value) {
 
 /// A hash that does not depend on the order of members. It is stored in children, so it must not change.
 pub(crate) fn hash(value: &Value) -> u64 {
-    fn write(tag: u8, length: usize, bytes: &[u8], hasher: &mut Xxh64) {
-        [&[tag], &(length as u64).to_le_bytes()[..], bytes].iter().for_each(|part| hasher.update(part));
+    fn write(tag: u8, length: usize, contents: &str, bytes: &mut Vec<u8>) {
+        bytes.push(tag);
+        bytes.extend((length as u64).to_le_bytes());
+        bytes.extend(contents.as_bytes());
     }
-    /// Hashes a value, independently of the order of its members.
-    fn hash_value(value: &Value, hasher: &mut Xxh64) {
+    fn write_member((name, field): (&String, &Value), bytes: &mut Vec<u8>) {
+        write(b'"', name.len(), name, bytes);
+        write_value(field, bytes);
+    }
+    fn write_value(value: &Value, bytes: &mut Vec<u8>) {
         match value {
             Value::Object(fields) => {
+                write(b'{', fields.len(), "", bytes);
+                // They are sorted unless serde_json has the feature `preserve_order`.
+                if fields.keys().is_sorted() {
+                    return fields.iter().for_each(|member| write_member(member, bytes));
+                }
                 let mut fields: Vec<_> = fields.iter().collect();
                 fields.sort_unstable_by_key(|(name, _)| *name);
-                write(b'{', fields.len(), &[], hasher);
-                for (name, field) in fields {
-                    write(b'"', name.len(), name.as_bytes(), hasher);
-                    hash_value(field, hasher);
-                }
+                fields.into_iter().for_each(|member| write_member(member, bytes));
             }
             Value::Array(items) => {
-                write(b'[', items.len(), &[], hasher);
-                items.iter().for_each(|item| hash_value(item, hasher));
+                write(b'[', items.len(), "", bytes);
+                items.iter().for_each(|item| write_value(item, bytes));
             }
-            Value::String(text) => write(b'"', text.len(), text.as_bytes(), hasher),
+            Value::String(text) => write(b'"', text.len(), text, bytes),
             Value::Null | Value::Bool(_) | Value::Number(_) => {
                 let text = value.to_string();
-                write(b'=', text.len(), text.as_bytes(), hasher);
+                write(b'=', text.len(), &text, bytes);
             }
         }
     }
-    let mut hasher = Xxh64::new(0);
-    hash_value(value, &mut hasher);
-    hasher.digest()
+    // One call of the hash function costs less than three for each member.
+    let mut bytes = Vec::with_capacity(1024);
+    write_value(value, &mut bytes);
+    xxh64(&bytes, 0)
 }
 
 /// The JSON merge patch (RFC 7386) that turns the object `old` into `new`.

@@ -74,6 +74,9 @@ use ready::Ready;
 use slab::Slab;
 use timers::{NO_TIMER, NO_TOKEN, Timers};
 
+/// The source of a run in which only the library has work to do. Any other add of the key replaces it.
+pub(crate) const FOLLOW_UP: u16 = u16::MAX - 1;
+
 /// Debug builds check every entry after each call only while the queue's capacity is at most this, because the check
 /// takes time proportional to the capacity.
 #[cfg(debug_assertions)]
@@ -298,13 +301,7 @@ impl<K> WorkQueue<K> {
         self.end_delays(now, now);
     }
 
-    /// Ends every delay now, in the order of their due times.
-    pub(crate) fn skip_delays(&mut self, now: Time) {
-        let now = self.clock.advance(now);
-        self.end_delays(now, Time::from_nanos(u64::MAX));
-    }
-
-    /// Ends the delays that would end by `until`.
+    /// Ends the delays that would end by `until`, in the order of their due times.
     pub(crate) fn skip_delays_until(&mut self, now: Time, until: Time) {
         let now = self.clock.advance(now);
         self.end_delays(now, until);
@@ -338,10 +335,15 @@ impl<K> WorkQueue<K> {
                 entry.priority = Priority::Normal;
                 self.again += 1;
             }
+            Place::Ready if source == FOLLOW_UP => return,
             Place::Ready if (entry.priority, priority) == (Priority::Low, Priority::Normal) => {
                 entry.priority = priority;
                 entry.source = source;
                 return self.ready.promote(entry.ticket);
+            }
+            Place::Ready | Place::ProcessingAgain if entry.source == FOLLOW_UP => {
+                entry.source = source;
+                return;
             }
             Place::Ready | Place::ProcessingAgain => return,
         }

@@ -10,17 +10,18 @@ use super::claims::GuardClaims;
 use super::failure::Failure;
 use super::io::{ChildEffect, Limitation, Notice, Response};
 use super::machine::{Machine, Outcome, Procedure};
-use super::memory::LateCall;
 use super::repairs::ReplaceStuckPod;
 use super::rollout::AskRollout;
 use super::rollout_reports::warn_of_unstaged_change;
 use super::volumes::note_generation;
 use crate::controller::ending::WAITING_INTERVAL;
+use crate::operator::Readiness;
 use crate::operator::children::{Alteration, Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest};
 use crate::operator::children::{ApplyResponse, ApplyStep, CacheEntry, Child, ChildObject, Desired, Parent};
 use crate::operator::children::{PERMISSION, PatchFormat, Purpose, Refusal, Setting};
 use crate::operator::plan::ObjectName;
 use crate::operator::rollout::{ChildWrite, RolloutEvent, child_id};
+use crate::operator::view::metadata;
 use crate::selector::{FieldSelector, LabelSelector};
 use crate::time::Duration;
 use alloc::boxed::Box;
@@ -90,7 +91,7 @@ impl<'a> ApplyChild<'a> {
             identify(machine, child).map_err(|why| Failure::Refused(format!("invalid child: {why}")))?;
         let kind = caches.kind(id.kind);
         admit(machine, &id, &desired)?;
-        let mode = match machine.run.is_plan {
+        let mode = match machine.run.is_plan() {
             _ if !is_parent_alive || machine.is_leaving() => ApplyMode::ReadOnly,
             true => ApplyMode::Plan,
             false => ApplyMode::Write,
@@ -99,7 +100,7 @@ impl<'a> ApplyChild<'a> {
             watch(machine, &id);
         }
         let resource = kind.resource();
-        let created = machine.rules.protects_data.then(|| machine.memory.created.past(parent, resource, &id.key));
+        let created = machine.rules.protects_data.then(|| machine.memory.created().past(parent, resource, &id.key));
         let parent_resource = &caches.rules().parents;
         let setting = Setting { parent, parent_resource, resource, mode, lists: kind.lists(), created };
         let record = machine.memory.child(&id);
@@ -107,6 +108,9 @@ impl<'a> ApplyChild<'a> {
         let deleted = record.deleted.take();
         let is_left_out = mem::take(&mut record.is_left_out);
         let cached = kind.get(&id.key);
+        if let Some(cached) = &cached {
+            record.seen.observe(&**cached, setting.lists, &mut record.memory);
+        }
         let entry = match (cached.as_deref().map(Cached::identity), &deleted) {
             _ if kind.is_undecodable(&id.key) => CacheEntry::Undecodable,
             (Some((uid, version)), _) => CacheEntry::Present { uid, version },
@@ -239,17 +243,17 @@ impl<'a> ApplyChild<'a> {
             warn_of_unstaged_change(machine, &self.id);
         }
         match event {
-            ApplyEvent::Writing(_) => machine.run.turn.is_untouched = false,
+            ApplyEvent::Writing(_) => machine.run.turn_mut().touched(),
             ApplyEvent::Adopted(reason) => machine.child_changed(ChildEffect::Adopted, kind, key, reason),
             ApplyEvent::Repaired(reason) => machine.child_changed(ChildEffect::Repaired, kind, key, reason),
             ApplyEvent::Recreated(reason) => machine.child_changed(ChildEffect::Recreated, kind, key, reason),
             ApplyEvent::Rewritten(rival) => {
                 machine.notify(Notice::ChildRewritten { kind: self.id.kind, key: key.clone(), rival });
             }
-            ApplyEvent::HasExisted { name, text } => machine.memory.created.insert(machine.parent, name, text),
+            ApplyEvent::HasExisted { name, text } => machine.memory.created_mut().insert(machine.parent, name, text),
             ApplyEvent::Warning(warning) => machine.notify(Notice::Mistake(warning)),
-            ApplyEvent::RunAfter(delay) => machine.notify(Notice::RunAfter(delay)),
-            ApplyEvent::NameNotWatched => machine.notify(Notice::RunAfter(NAME_POLL_INTERVAL)),
+            ApplyEvent::RunAfter(delay) => machine.run_after(delay),
+            ApplyEvent::NameNotWatched => machine.run_after(NAME_POLL_INTERVAL),
             ApplyEvent::Planned(write) => machine.notify(Notice::Planned(name(), write)),
             ApplyEvent::Unchecked => {
                 let failure = self.last_failure.as_ref().or(self.apply_failure.as_ref());
@@ -279,17 +283,27 @@ impl<'a> ApplyChild<'a> {
             ChildObject::Parsed(object) => ChildContent::Parsed(object),
             ChildObject::Response(body) => ChildContent::Response(body),
         };
-        let is_planned = was_changed && machine.run.is_plan;
+        let is_planned = was_changed && machine.run.is_plan();
         let child = machine.caches.child_state(self.id.clone(), content);
         let child = ChildState { was_changed, is_contested, is_planned, ..child };
-        let readiness = if machine.rules.concludes { self.kind.final_readiness(&child) } else { None };
+        let readiness = if machine.rules.concludes { self.final_readiness(machine, &child) } else { None };
         let child = Arc::new(ChildState { readiness, ..child });
         if was_changed && !is_planned {
             self.kind.changed(&child);
         }
-        machine.run.children.applied.push(Arc::clone(&child));
+        machine.run.children_mut().add_applied(Arc::clone(&child));
         let replacement = ReplaceStuckPod::start(machine, &child)?;
         Ok(State::ReplacingPod(child, replacement.into()))
+    }
+
+    /// Judges a ready version only once.
+    fn final_readiness(&self, machine: &mut Machine<'_>, child: &ChildState) -> Option<Readiness> {
+        let seen = &mut machine.memory.child(&self.id).seen;
+        let is_ready = child.cached().and_then(|cached| seen.is_ready(cached, self.kind.lists()));
+        let Some(is_ready) = is_ready else { return self.kind.final_readiness(child) };
+        let readiness = if *is_ready { Readiness::ready() } else { self.kind.final_readiness(child)? };
+        *is_ready = readiness.is_ready();
+        Some(readiness)
     }
 
     /// Lets a cluster-scoped parent go on after a namespace that is being deleted. The call returns the desired object,
@@ -300,8 +314,8 @@ impl<'a> ApplyChild<'a> {
         if !may_skip || failure.refusal() != Refusal::NamespaceTerminating {
             return Err(failure);
         }
-        machine.run.children.terminating.insert(self.id.key.namespace().into());
-        machine.notify(Notice::RunAfter(WAITING_INTERVAL));
+        machine.run.children_mut().add_terminating(self.id.key.namespace());
+        machine.run_after(WAITING_INTERVAL);
         let content = ChildContent::Parsed(desired.initial().clone());
         Ok(State::ReadingSchema(machine.caches.child_state(self.id.clone(), content).into()))
     }
@@ -312,9 +326,8 @@ impl<'a> ApplyChild<'a> {
         let has_owner = match &applied.object {
             ChildObject::Cached => true,
             ChildObject::Parsed(object) => {
-                let metadata = &object["metadata"];
-                let is_cached = metadata["resourceVersion"] == cached.identity().1.as_str();
-                is_cached && metadata["ownerReferences"].is_array() && !applied.is_contested
+                let is_cached = metadata(object).resource_version() == Some(cached.identity().1.as_str());
+                is_cached && metadata(object).owners().next().is_some() && !applied.is_contested
             }
             ChildObject::Response(_) => false,
         };
@@ -326,7 +339,7 @@ impl<'a> ApplyChild<'a> {
         // The object may be outside the informer's selector, and a relist does not show that a filtered one has gone.
         if is_name_in_use && self.kind.get(&self.id.key).is_none() {
             machine.memory.child(&self.id).is_left_out = self.kind.is_filtered();
-            machine.notify(Notice::RunAfter(NAME_POLL_INTERVAL));
+            machine.run_after(NAME_POLL_INTERVAL);
         }
         let last = self.last_failure.take();
         let refused = self.apply_failure.take();
@@ -356,7 +369,7 @@ impl<'a> ApplyChild<'a> {
                      `kubectl annotate --overwrite {} {note}={PERMISSION}`",
                     machine.kubectl_name()
                 ));
-                machine.run.children.lost.insert(note, message.clone());
+                machine.run.children_mut().add_lost(note, message.clone());
                 Failure::Refused(message)
             }
             ApplyFailure::ParentChanged => machine.parent_changed(),
@@ -382,8 +395,11 @@ impl Procedure for ApplyChild<'_> {
                     let result = ready!(gate.rollout.advance(machine));
                     let step = mem::replace(&mut gate.step, ApplyStep::Fail(ApplyFailure::Request));
                     let events = mem::take(&mut gate.events);
-                    machine.run.notices.extend(gate.creation.take().filter(|_| result.is_ok()));
+                    let creation = gate.creation.take();
                     result.inspect_err(|_| self.keep_deleted(machine))?;
+                    if let Some(notice) = creation {
+                        machine.notify(notice);
+                    }
                     self.take_step(machine, step, events)?
                 }
                 &mut State::Sending(sent) => {
@@ -396,7 +412,7 @@ impl Procedure for ApplyChild<'_> {
                 }
                 State::ReadingSchema(child) => {
                     ready!(machine.response())?;
-                    machine.run.children.finish_call(&self.id);
+                    machine.run.children_mut().finish_call(Some(&self.id));
                     return Poll::Ready(Ok(Arc::clone(child)));
                 }
             };
@@ -424,19 +440,19 @@ fn identify(machine: &Machine<'_>, child: Child) -> Result<(ChildRef, Desired), 
 /// Adds the child to those that the reconcile wants, and fails if it must not be written.
 fn admit(machine: &mut Machine<'_>, id: &ChildRef, desired: &Desired) -> Result<(), Failure> {
     open_call(machine, id)?;
-    let is_first = !machine.run.children.stated.contains_key(id);
-    machine.run.children.state(id, desired).map_err(|why| Failure::Refused(cannot(machine, id, why)))?;
+    let is_first = !machine.run.children().is_stated(id);
+    machine.run.children_mut().state(id, desired).map_err(|why| Failure::Refused(cannot(machine, id, why)))?;
     if is_first && machine.rules.protects_data {
-        check_churn(machine, id, desired.fingerprint, machine.run.inputs ^ machine.parent.edition())?;
+        check_churn(machine, id, desired.fingerprint, machine.run.input_hash() ^ machine.parent.edition())?;
     }
     check_installed(machine, id)
 }
 
 pub(super) fn open_call(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
-    if machine.rules.concludes && (machine.run.end.is_some() || machine.run.has_ended) {
+    if machine.rules.concludes && (machine.run.has_returned() || machine.run.has_ended()) {
         return Err(refuse_late_call(machine, id));
     }
-    machine.run.children.unfinished.push(id.clone());
+    machine.run.children_mut().open_call(id);
     Ok(())
 }
 
@@ -455,18 +471,16 @@ pub(super) fn check_installed(machine: &mut Machine<'_>, id: &ChildRef) -> Resul
         _ if machine.caches.are_parents_absent() => &machine.rules.parents,
         _ => return Ok(()),
     };
-    machine.run.children.finish_call(id);
+    machine.run.children_mut().finish_call(Some(id));
     Err(Failure::NotInstalled(absent.to_string()))
 }
 
 /// A reconciler that has returned before this call was not complete, so its parent runs again, and fails. After an error or a
 /// timeout, a task that it would have awaited may rightly be left.
 fn refuse_late_call(machine: &mut Machine<'_>, id: &ChildRef) -> Failure {
-    if machine.run.end.is_some() && machine.memory.late_call.is_none() && !machine.parent.is_terminating {
-        let parent_uid = machine.parent.reference.uid.clone();
-        let call = LateCall { child: id.clone(), parent_uid, generation: machine.parent.generation };
-        machine.memory.late_call = Some(Box::new(call));
-        machine.notify(Notice::RunAfter(Duration::ZERO));
+    if machine.run.has_returned() && !machine.parent.is_terminating && machine.memory.add_late_call(machine.parent, id)
+    {
+        machine.run_after(Duration::ZERO);
     }
     late_call(machine, id)
 }
@@ -477,7 +491,7 @@ pub(super) fn late_call(machine: &Machine<'_>, id: &ChildRef) -> Failure {
 }
 
 pub(super) fn watch(machine: &Machine<'_>, id: &ChildRef) {
-    if !machine.run.has_ended {
+    if !machine.run.has_ended() {
         machine.caches.kind(id.kind).watch(&machine.parent.key, &id.key);
     }
 }
@@ -492,7 +506,7 @@ fn would_cache(kind: &dyn ChildCache, desired: &Desired) -> bool {
     let labels = label_selector(kind);
     let fields = kind.field_selector().and_then(|selector| selector.parse::<FieldSelector>().ok());
     kind.covers(desired.key.namespace())
-        && labels.is_none_or(|selector| selector.matches_labels(|name| body["metadata"]["labels"][name].as_str()))
+        && labels.is_none_or(|selector| selector.matches_labels(|name| metadata(body).label(name)))
         && fields.iter().flat_map(FieldSelector::requirements).all(|requirement| {
             // The server may default a field that the body lacks.
             let value = requirement.field().split('.').fold(body, |value, name| &value[name]).as_str();

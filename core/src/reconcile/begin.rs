@@ -11,15 +11,16 @@ use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
 use super::io::{Request, dynamic};
 use super::machine::{Machine, Outcome, Procedure};
-use super::memory::UnsavedReport;
 use super::report::WriteReport;
 use super::rollout::creation_note;
 use super::state::Task;
+use super::status::UnsavedReport;
 use crate::controller::End;
-use crate::object::{DynamicObject, Meta, Obj, Object, Uid};
+use crate::object::{DynamicObject, Meta, Obj, Object};
 use crate::operator::Readiness;
 use crate::operator::rollout::{CREATION_NOTE, ROLLOUT_FIELDS};
 use crate::operator::status::StatusReport;
+use crate::operator::view::metadata;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -67,8 +68,7 @@ impl<'a> Begin<'a> {
     /// Begins the reconcile of `cached`.
     pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached, is_member: bool) -> Result<Self, Failure> {
         if !is_member {
-            machine.run.is_excluded = true;
-            machine.run.task = Task::Release;
+            machine.run.leave(Task::Release);
             if let Some(fleet) = machine.caches.fleet() {
                 fleet.with_slots(&mut |slots, _| slots.forget(&machine.parent.key));
             }
@@ -87,11 +87,10 @@ impl<'a> Begin<'a> {
 
     /// Without its last report, the reconciler would repeat what that records, such as creating a resource outside the cluster.
     fn save_earlier_report(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
-        let unsaved = machine.memory.unsaved.take();
-        if let Some(mut unsaved) = unsaved.filter(|unsaved| unsaved.parent_uid == machine.parent.reference.uid) {
+        if let Some(mut unsaved) = machine.memory.status_mut().take_unsaved(machine.parent) {
             unsaved.report.rebase(&self.cached.to_json()?["status"]);
             if unsaved.report.has_unsaved_fields() {
-                machine.run.report = unsaved.report.clone();
+                *machine.run.reported() = unsaved.report.clone();
                 return Ok(State::SavingReport(WriteReport::new(self.cached, unsaved.report.clone(), None), unsaved));
             }
         }
@@ -101,29 +100,24 @@ impl<'a> Begin<'a> {
     /// Reads the parent if the cache lacks a field that was once dropped. A watch that began before the CRD was updated goes on
     /// pruning by the old schema for some seconds, and the cache keeps that copy until the parent changes again.
     fn read_past_old_schema(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
-        let hidden = &mut machine.memory.once_dropped;
-        if !hidden.is_empty() {
-            *hidden = hidden.unset_in(&self.cached.to_json()?["status"]);
+        if machine.memory.status_mut().lacks_dropped(self.cached)? {
+            return Ok(machine.send(Request::ReadParent, State::Rereading));
         }
-        Ok(if hidden.is_empty() {
-            self.choose_task(machine)
-        } else {
-            machine.send(Request::ReadParent, State::Rereading)
-        })
+        Ok(self.choose_task(machine))
     }
 
     fn choose_task(&mut self, machine: &mut Machine<'_>) -> State<'a> {
         if !machine.is_leaving() {
-            machine.memory.cleanup_since = None;
+            machine.memory.cancel_cleanup();
             // After a restart, a child without a status would otherwise not be ready until it is applied.
             return machine.read_schemas(|_, kind| !kind.is_absent(), State::ReadingSchemas);
         }
-        machine.memory.created.observe(machine.parent);
+        machine.memory.created_mut().observe(machine.parent);
         let cached = self.cached.finalizers();
         // A transform may have dropped the list. The cache may also still show a finalizer that was removed.
         let may_be_hidden = cached.is_empty() && machine.parent.is_terminating;
         let has_cleanup = machine.rules.policy.finalizers().any(|own| may_be_hidden || cached.contains(&own.as_str()));
-        if (has_cleanup || owes_cleanup(machine)) && !machine.run.is_plan {
+        if (has_cleanup || owes_cleanup(machine)) && !machine.run.is_plan() {
             return machine.send(Request::ReadParent, State::FindingFinalizers);
         }
         self.report_finalizers(machine, &cached)
@@ -134,12 +128,12 @@ impl<'a> Begin<'a> {
         let present = Cached::finalizers(&live);
         if machine.rules.policy.finalizers().any(|own| present.contains(&own.as_str())) {
             // From now on, removing the finalizer by hand means to skip the cleanup.
-            machine.memory.owes_cleanup = None;
+            machine.memory.rely_on_finalizer();
         } else if !owes_cleanup(machine) {
             return self.report_finalizers(machine, &present);
         }
-        machine.memory.cleanup_since.get_or_insert(machine.clocks.now);
-        machine.run.task = Task::Cleanup(live.clone());
+        machine.memory.cleaning_up(machine.clocks.now);
+        machine.run.leave(Task::Cleanup(live.clone()));
         self.newer = Some(live);
         State::Done
     }
@@ -149,7 +143,7 @@ impl<'a> Begin<'a> {
         if !machine.parent.is_terminating {
             return State::Done;
         }
-        machine.run.task = Task::Nothing;
+        machine.run.leave(Task::Nothing);
         if others.is_empty() {
             return State::Done;
         }
@@ -187,10 +181,9 @@ impl<'a> Begin<'a> {
     }
 
     fn finish(&mut self, machine: &mut Machine<'_>) -> Result<Option<Begun>, Failure> {
-        let function = match machine.run.task {
+        let function = match machine.run.task() {
             Task::Reconcile => {
-                let finalizer = machine.rules.policy.finalizer.as_ref();
-                machine.memory.owes_cleanup = finalizer.map(|_| Uid::new(&machine.parent.reference.uid));
+                machine.memory.reconciling(machine.parent, machine.rules.policy.finalizer.is_some());
                 Function::Reconciler
             }
             Task::Cleanup(_) if machine.rules.policy.finalizer.is_some() => Function::Cleanup,
@@ -200,9 +193,9 @@ impl<'a> Begin<'a> {
             }
         };
         // The function sees the fields that the server keeps dropping or refusing, so that it does not repeat what they record.
-        if let Some(newer) = self.newer.as_mut().filter(|_| machine.run.report.has_unsaved_fields()) {
+        if let Some(newer) = self.newer.as_mut().filter(|_| machine.run.reported().has_unsaved_fields()) {
             let mut parent = newer.to_json()?;
-            machine.run.report.restore_unsaved(&mut parent["status"]);
+            machine.run.reported().restore_unsaved(&mut parent["status"]);
             *newer = to_object(machine, &parent)?;
         }
         Ok(Some(Begun { function, newer: self.newer.take() }))
@@ -220,14 +213,14 @@ impl Procedure for Begin<'_> {
                     Err(failure) if !(unsaved.was_refused && failure.is(ErrorClass::Rejected)) => Err(failure)?,
                     // After an edit, the reconciler may report other values.
                     Err(_) if unsaved.generation != parent.generation && !parent.is_terminating => {
-                        machine.run.report = StatusReport::default();
+                        *machine.run.reported() = StatusReport::default();
                         self.read_past_old_schema(machine)?
                     }
                     Ok(_) | Err(_) => machine.send(Request::ReadParent, State::Rereading),
                 },
                 State::Rereading => {
                     let stored = ready!(machine.stored_parent())?;
-                    let stored = stored.filter(|stored| stored["metadata"]["generation"].as_i64() == parent.generation);
+                    let stored = stored.filter(|stored| metadata(stored).generation() == parent.generation);
                     self.newer = Some(to_object(machine, &stored.ok_or_else(|| machine.parent_changed())?)?);
                     self.choose_task(machine)
                 }
@@ -242,7 +235,7 @@ impl Procedure for Begin<'_> {
                     response => {
                         let newer = self.newer.insert(dynamic(&response?, &machine.rules.parents)?);
                         if has_note {
-                            machine.run.turn.parent = Some(newer.masked(ROLLOUT_FIELDS)?);
+                            machine.run.turn_mut().parent_written(newer.masked(ROLLOUT_FIELDS)?);
                         }
                         self.retire_finalizers(machine)?
                     }
@@ -250,7 +243,7 @@ impl Procedure for Begin<'_> {
                 State::RetiringFinalizers => ready!(machine.response()).map(|_| restore_notes(machine))?,
                 State::ReadingNotes => {
                     let stored = ready!(machine.stored_parent())?.ok_or_else(|| machine.parent_changed())?;
-                    let patch = machine.memory.created.restoration(parent, &stored);
+                    let patch = machine.memory.created().restoration(parent, &stored);
                     patch.map_or(State::Done, |patch| machine.send(Request::PatchParent(patch), State::RestoringNotes))
                 }
                 State::RestoringNotes => ready!(machine.response()).map(|_| State::Done)?,
@@ -270,14 +263,13 @@ impl Procedure for Begin<'_> {
 }
 
 fn owes_cleanup(machine: &Machine<'_>) -> bool {
-    machine.run.is_excluded
-        && machine.memory.owes_cleanup.as_ref().is_some_and(|uid| *uid == *machine.parent.reference.uid)
+    machine.run.is_excluded() && machine.memory.owes_cleanup(machine.parent)
 }
 
 /// Writes again the notes of created children that an edit has removed, since the reconciler may end before it applies those.
 fn restore_notes<'a>(machine: &mut Machine<'_>) -> State<'a> {
-    let lacks_a_note = machine.memory.created.observe(machine.parent);
-    if lacks_a_note && !machine.run.is_plan {
+    let lacks_a_note = machine.memory.created_mut().observe(machine.parent);
+    if lacks_a_note && !machine.run.is_plan() {
         machine.send(Request::ReadParent, State::ReadingNotes)
     } else {
         State::Done

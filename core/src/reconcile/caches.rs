@@ -36,7 +36,7 @@ pub trait Caches: Sync {
     }
     /// True once the `Ready` of a parent was reported as another operator's.
     fn has_foreign_parents(&self) -> bool;
-    /// The rate limit of diagnoses. `None` turns them off.
+    /// The rate limit of diagnoses. `None` turns them and follow-ups off.
     fn pace(&self) -> Option<&dyn SharedPace>;
     /// Grows whenever a kind of children is installed or removed.
     fn install_changes(&self) -> u64;
@@ -196,6 +196,10 @@ impl ChildState {
         })
     }
 
+    pub(super) fn cached(&self) -> Option<&dyn Cached> {
+        if let ChildContent::Cached(cached) = &self.content { Some(&**cached) } else { None }
+    }
+
     /// Null if only its metadata is known.
     pub(super) fn object(&self) -> Result<Cow<'_, Value>, Failure> {
         Ok(self.masked(FieldMask::ALL)?.unwrap_or_default())
@@ -223,6 +227,11 @@ pub trait Cached: Send + Sync {
     /// The fields of `mask`, which must include a part of the metadata, and the uid and version.
     fn masked(&self, mask: FieldMask) -> Result<Value, Failure>;
 
+    /// Its text, if the cache holds that.
+    fn text(&self) -> Option<&str> {
+        None
+    }
+
     fn to_json(&self) -> Result<Value, Failure> {
         self.masked(FieldMask::ALL)
     }
@@ -242,8 +251,11 @@ impl<K: Object + Serialize> Cached for Obj<K> {
     }
 
     fn masked(&self, mask: FieldMask) -> Result<Value, Failure> {
-        let dynamic = (&**self as &dyn Any).downcast_ref::<DynamicObject>();
-        cached_to_json(self, self.key(), &**self, dynamic, mask)
+        cached_to_json(self, self.key(), &**self, mask)
+    }
+
+    fn text(&self) -> Option<&str> {
+        (&**self as &dyn Any).downcast_ref().map(DynamicObject::json)
     }
 }
 
@@ -251,11 +263,10 @@ fn cached_to_json(
     cached: &dyn Cached,
     key: KeyRef<'_>,
     object: &dyn erased_serde::Serialize,
-    dynamic: Option<&DynamicObject>,
     mask: FieldMask,
 ) -> Result<Value, Failure> {
-    let json = match dynamic {
-        Some(object) => mask.parse(object.json().as_bytes()),
+    let json = match cached.text() {
+        Some(text) => mask.parse(text.as_bytes()),
         None => mask.to_value(object),
     };
     let mut json: Value = json

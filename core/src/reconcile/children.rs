@@ -1,9 +1,11 @@
 //! [`Children`]: the children that one reconcile wants. Pruning closes the set.
 
-use super::caches::{ChildRef, ChildState};
+use super::caches::{Caches, ChildContent, ChildRef, ChildState};
 use crate::object::Resource;
+use crate::operator::Readiness;
 use crate::operator::children::Desired;
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -12,45 +14,51 @@ use serde_json::Value;
 #[derive(Default)]
 pub(super) struct Children {
     /// The arguments of `apply_child`.
-    pub(super) stated: BTreeMap<ChildRef, Stated>,
+    stated: BTreeMap<ChildRef, Stated>,
     /// A hash of the fields of each shared object. Those are neither `stated` nor `applied`.
-    pub(super) shared: BTreeMap<ChildRef, u64>,
+    shared: BTreeMap<ChildRef, u64>,
     /// The arguments of `skip_child`.
-    pub(super) skipped: BTreeSet<ChildRef>,
+    skipped: BTreeSet<ChildRef>,
     /// The skipped children that exist on the server, and not in the cache.
-    pub(super) uncached: BTreeMap<ChildRef, Value>,
-    /// The results of `apply_child`.
-    pub(super) applied: Vec<Arc<ChildState>>,
-    /// The children that have had data and are missing: the name of each one's note, and the error with the way back.
-    pub(super) lost: BTreeMap<String, String>,
+    uncached: BTreeMap<ChildRef, Value>,
+    applied: Vec<Arc<ChildState>>,
+    lost: BTreeMap<String, String>,
     /// Calls that are in progress, have failed, or were dropped.
-    pub(super) unfinished_calls: usize,
+    unfinished_calls: usize,
     /// The child of each of those calls that has come as far as naming one.
-    pub(super) unfinished: Vec<ChildRef>,
-    /// The namespaces that have refused a child of a cluster-scoped parent because they are being deleted.
-    pub(super) terminating: BTreeSet<String>,
-    pub(super) pruning: Pruning,
+    unfinished: Vec<ChildRef>,
+    terminating: BTreeSet<String>,
+    pruning: Pruning,
     /// Describes the first child that pruning had to leave.
-    pub(super) leftover: Option<String>,
-    /// After a failed apply, pruning has left something that `Reconciler::prune_other_namespaces` would remove.
-    pub(super) has_unreached: bool,
+    leftover: Option<String>,
+    has_unreached: bool,
 }
 
-pub(super) struct Stated {
+struct Stated {
     fingerprint: u64,
     /// The stored child may rightly differ from a new one.
-    pub(super) keeps_values: bool,
+    keeps_values: bool,
 }
 
 #[derive(Clone, Copy, Default, PartialEq)]
-pub(super) enum Pruning {
+enum Pruning {
     #[default]
     NotBegun,
     Begun,
     Finished,
 }
 
+/// The calls of the reconciler.
 impl Children {
+    pub(super) fn announce_call(&mut self) {
+        self.unfinished_calls += 1;
+    }
+
+    /// An announced call turns out to be about this child.
+    pub(super) fn open_call(&mut self, id: &ChildRef) {
+        self.unfinished.push(id.clone());
+    }
+
     pub(super) fn state(&mut self, id: &ChildRef, desired: &Desired) -> Result<(), &'static str> {
         self.check_open()?;
         let stated = Stated { fingerprint: desired.fingerprint, keeps_values: desired.keeps_values() };
@@ -62,24 +70,71 @@ impl Children {
         check_same(*self.shared.entry(id.clone()).or_insert(contents), contents)
     }
 
-    pub(super) fn finish_call(&mut self, id: &ChildRef) {
-        self.unfinished_calls -= 1;
-        if let Some(index) = self.unfinished.iter().rposition(|other| other == id) {
-            self.unfinished.swap_remove(index);
-        }
-    }
-
-    /// True if a wanted child could not be applied.
-    pub(super) fn is_incomplete(&self) -> bool {
-        !self.unfinished.is_empty() || !self.terminating.is_empty()
-    }
-
     pub(super) fn skip(&mut self, id: ChildRef) -> Result<(), &'static str> {
         self.check_open()?;
         self.skipped.insert(id);
         Ok(())
     }
 
+    pub(super) fn add_applied(&mut self, child: Arc<ChildState>) {
+        self.applied.push(child);
+    }
+
+    /// A child that has had data is missing. `rescue` is the error with the way back.
+    pub(super) fn add_lost(&mut self, note: String, rescue: String) {
+        self.lost.insert(note, rescue);
+    }
+
+    /// A namespace that is being deleted has refused a child of a cluster-scoped parent.
+    pub(super) fn add_terminating(&mut self, namespace: &str) {
+        self.terminating.insert(namespace.into());
+    }
+
+    /// An announced call has succeeded. `id` is its child, if it has one.
+    pub(super) fn finish_call(&mut self, id: Option<&ChildRef>) {
+        self.unfinished_calls -= 1;
+        if let Some(index) = self.unfinished.iter().rposition(|other| Some(other) == id) {
+            self.unfinished.swap_remove(index);
+        }
+    }
+
+    fn check_open(&self) -> Result<(), &'static str> {
+        if self.pruning == Pruning::NotBegun { Ok(()) } else { Err("call prune_children after the last child") }
+    }
+}
+
+/// The steps of pruning.
+impl Children {
+    /// `delete_children` also deletes what the cleanup has applied.
+    pub(super) fn forget_stated(&mut self) {
+        self.stated.clear();
+    }
+
+    pub(super) fn begin_pruning(&mut self) {
+        self.pruning = Pruning::Begun;
+    }
+
+    /// The server has a skipped child that the cache lacks.
+    pub(super) fn add_uncached(&mut self, id: ChildRef, object: Value) {
+        self.uncached.insert(id, object);
+    }
+
+    /// Pruning has to leave a child until a person acts.
+    pub(super) fn add_leftover(&mut self, message: String) {
+        self.leftover.get_or_insert(message);
+    }
+
+    /// After a failed apply, pruning leaves something that `Reconciler::prune_other_namespaces` would remove.
+    pub(super) fn leave_unreached(&mut self) {
+        self.has_unreached = true;
+    }
+
+    pub(super) fn finish_pruning(&mut self) {
+        self.pruning = Pruning::Finished;
+    }
+}
+
+impl Children {
     pub(super) fn wanted(&self) -> impl Iterator<Item = &ChildRef> {
         self.stated.keys().chain(&self.skipped)
     }
@@ -92,8 +147,79 @@ impl Children {
         self.skipped.iter().filter(|id| !self.stated.contains_key(*id))
     }
 
-    fn check_open(&self) -> Result<(), &'static str> {
-        if self.pruning == Pruning::NotBegun { Ok(()) } else { Err("call prune_children after the last child") }
+    pub(super) fn is_stated(&self, id: &ChildRef) -> bool {
+        self.stated.contains_key(id)
+    }
+
+    pub(super) fn is_shared(&self, id: &ChildRef) -> bool {
+        self.shared.contains_key(id)
+    }
+
+    /// True if this wanted child is meant to keep earlier values.
+    pub(super) fn keeps_values(&self, id: &ChildRef) -> bool {
+        self.skipped.contains(id) || self.stated[id].keeps_values
+    }
+
+    pub(super) fn skipped(&self) -> &BTreeSet<ChildRef> {
+        &self.skipped
+    }
+
+    /// A skipped child as it is cached, or as it was read.
+    pub(super) fn skipped_state(&self, caches: &dyn Caches, id: &ChildRef) -> Option<ChildState> {
+        let read = || Some(caches.child_state(id.clone(), ChildContent::Parsed(self.uncached.get(id)?.clone())));
+        caches.cached_child(id).or_else(read)
+    }
+
+    /// The results of `apply_child`.
+    pub(super) fn applied(&self) -> &[Arc<ChildState>] {
+        &self.applied
+    }
+
+    /// The rescue of each [lost](Self::add_lost) child, by the name of its note.
+    pub(super) fn lost(&self) -> &BTreeMap<String, String> {
+        &self.lost
+    }
+
+    pub(super) fn terminating(&self) -> &BTreeSet<String> {
+        &self.terminating
+    }
+
+    pub(super) fn unfinished_calls(&self) -> usize {
+        self.unfinished_calls
+    }
+
+    pub(super) fn unfinished(&self) -> &[ChildRef] {
+        &self.unfinished
+    }
+
+    /// True if a wanted child could not be applied, or an unwanted one could not be pruned.
+    pub(super) fn is_incomplete(&self) -> bool {
+        !self.unfinished.is_empty() || self.has_leftover() || !self.terminating.is_empty()
+    }
+
+    /// True if no child was applied, and pruning has not shown that none is wanted.
+    pub(super) fn is_undecided(&self) -> bool {
+        self.applied.is_empty() && self.pruning == Pruning::NotBegun
+    }
+
+    pub(super) fn has_pruned(&self) -> bool {
+        self.pruning == Pruning::Finished
+    }
+
+    pub(super) fn has_leftover(&self) -> bool {
+        self.leftover.is_some()
+    }
+
+    pub(super) fn has_unreached(&self) -> bool {
+        self.has_unreached
+    }
+
+    /// Why the parent is not ready even if each applied child is.
+    pub(super) fn stall(&self) -> Option<Readiness> {
+        let terminating =
+            |name| Readiness::in_progress("NamespaceTerminating", format!("the namespace {name} is being deleted"));
+        let leftover = || self.leftover.as_ref().map(|message| Readiness::failed("LeftoverChild", message));
+        self.terminating.first().map(terminating).or_else(leftover)
     }
 }
 

@@ -2,10 +2,9 @@
 
 use super::caches::ChildRef;
 use super::failure::Failure;
-use super::io::{Notice, Request};
+use super::io::Request;
 use super::machine::{Machine, Outcome, Procedure};
 use super::retention::PruneCandidate;
-use super::state::Admission;
 use super::volumes::{RECHECK_INTERVAL, protecting_cache};
 use crate::object::Resource;
 use crate::operator::children::is_built_in_group;
@@ -30,7 +29,7 @@ pub(super) struct GuardClaims {
 impl GuardClaims {
     /// Guards the Pods of `child`, if that is a StatefulSet whose data is protected. It sends nothing until it is advanced.
     pub(super) fn new(machine: &Machine<'_>, id: &ChildRef, child: &Value) -> Self {
-        let is_guarded = protecting_cache(machine, id).is_some() && !machine.run.is_plan;
+        let is_guarded = protecting_cache(machine, id).is_some() && !machine.run.is_plan();
         let unread = if is_guarded { claims_of(&id.key, child).into() } else { VecDeque::new() };
         GuardClaims { unread, ..GuardClaims::default() }
     }
@@ -58,18 +57,17 @@ impl Procedure for GuardClaims {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
         loop {
             if let Some(name) = &self.reading {
-                let Some(list) = ready!(machine.object_if_permitted())? else { break };
-                self.read.extend(Claim::read(&list["items"][0]).map(|claim| (name.clone(), claim)));
+                let Some(claims) = ready!(machine.items_if_permitted())? else { break };
+                self.read.extend(claims.first().and_then(Claim::read).map(|claim| (name.clone(), claim)));
             }
             self.reading = self.unread.pop_front();
             let Some(ClaimUse { key, .. }) = &self.reading else { break };
-            machine.send(list(CLAIMS, key.namespace(), format!("metadata.name={}", key.name())), ());
+            machine
+                .send(Request::by_fields(CLAIMS, key.namespace(), format!("metadata.name={}", key.name()), false), ());
         }
         let Some(message) = rescue(&core::mem::take(self).read) else { return Poll::Ready(Ok(())) };
-        machine.run.deleted_claim = Some(message.clone());
-        machine.run.turn.admission = Admission::Refused { obstacle: None, missing: Vec::new() };
-        machine.run.turn.has_refused_a_call = true;
-        machine.notify(Notice::RunAfter(RECHECK_INTERVAL));
+        machine.run.turn_mut().refuse_for_claim(message.clone());
+        machine.run_after(RECHECK_INTERVAL);
         Poll::Ready(Err(Failure::TryAgain(message)))
     }
 }
@@ -115,16 +113,13 @@ impl Procedure for FindVolumes {
         ready!(self.guard.advance(machine))?;
         loop {
             if let Some(resource) = &self.reading {
-                let list = ready!(machine.object_if_permitted())?.unwrap_or_default();
+                let list = ready!(machine.list_if_permitted())?.unwrap_or_default();
                 self.owners.extend(self.suspects.iter().filter(|uid| owns_volumes(uid, resource, &list)).cloned());
             }
             let Some((resource, namespace)) = self.unread.pop() else { break };
-            self.reading = machine.send(list(resource.clone(), &namespace, String::new()), Some(resource));
+            self.reading =
+                machine.send(Request::by_fields(resource.clone(), &namespace, String::new(), false), Some(resource));
         }
         Poll::Ready(Ok(core::mem::take(&mut self.owners)))
     }
-}
-
-fn list(resource: Resource, namespace: &str, fields: String) -> Request {
-    Request::List { resource, namespace: namespace.into(), labels: String::new(), fields, may_be_stale: false }
 }

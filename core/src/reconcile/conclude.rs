@@ -12,7 +12,7 @@
 use super::apply::late_call;
 use super::caches::Cached;
 use super::diagnose::Diagnose;
-use super::failure::{ErrorClass, Failure};
+use super::failure::Failure;
 use super::io::{Notice, Request};
 use super::isolation::{UNREACHED, is_failure_confined};
 use super::machine::{Machine, Outcome, Procedure};
@@ -23,13 +23,13 @@ use super::rollout::AskRollout;
 use super::state::Task;
 use super::volumes::Volumes;
 use crate::controller::Verdict;
-use crate::controller::ending::{AfterCleanup, Conclusion, ReconcileFacts};
+use crate::controller::ending::{AfterCleanup, Conclusion};
 use crate::controller::outcome::message_mut;
 use crate::object::{DynamicObject, Obj};
 use crate::operator::Readiness;
 use crate::operator::rollout::RolloutEnding;
+use crate::operator::view::metadata;
 use crate::time::Duration;
-use crate::wire::rfc3339_seconds;
 use alloc::format;
 use alloc::string::ToString;
 use core::task::{Poll, ready};
@@ -43,7 +43,7 @@ pub struct Conclude<'a> {
 
 enum State<'a> {
     Pruning(Option<Prune>),
-    Restoring(Option<RestoreChildren>),
+    Restoring(RestoreChildren),
     Ending(Option<AskRollout>),
     /// These two hold the parent whose finalizers are removed next.
     Releasing(Prune, Obj<DynamicObject>),
@@ -61,14 +61,14 @@ impl<'a> Conclude<'a> {
     pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached, verdict: Verdict) -> Self {
         let is_confined = verdict == Verdict::Done && is_failure_confined(machine);
         let mut this = Conclude { cached, conclusion: decide(machine, verdict.clone()), state: State::Done(verdict) };
-        let state = match (&machine.run.task, &this.conclusion) {
+        let state = match (machine.run.task(), &this.conclusion) {
             (Task::Nothing, _) => return this,
             (Task::Cleanup(parent), _) => this.release(parent.clone(), machine),
             (Task::Release, Conclusion::Complete(_)) => Prune::release(machine).map(Some).map(State::Pruning),
             (Task::Release, _) => Ok(State::Ending(None)),
             (_, Conclusion::Complete(_)) => prune(machine),
             (_, Conclusion::Failed(_)) if is_confined => prune(machine),
-            (_, Conclusion::AwaitingRollout(_)) if machine.run.deleted_claim.is_some() => {
+            (_, Conclusion::AwaitingRollout(_)) if machine.run.turn().deleted_claim().is_some() => {
                 AskRollout::end(machine, RolloutEnding::Paused).map(State::Ending)
             }
             (_, Conclusion::AwaitingRollout(_)) => RestoreChildren::start(machine).map(State::Restoring),
@@ -81,10 +81,10 @@ impl<'a> Conclude<'a> {
         this
     }
 
-    fn after_cleanup(&self, parent: &Obj<DynamicObject>, machine: &Machine<'_>) -> Result<AfterCleanup, Failure> {
-        let deleted_at = parent.to_json()?["metadata"]["deletionTimestamp"].as_str().and_then(rfc3339_seconds);
+    fn after_cleanup(&self, parent: &Obj<DynamicObject>, machine: &mut Machine<'_>) -> Result<AfterCleanup, Failure> {
+        let deleted_at = metadata(&parent.to_json()?).deleted().seconds();
         let deleted_for = deleted_at.map(|at| machine.clocks.unix.saturating_sub(Duration::from_secs(at)));
-        let tried_for = machine.memory.cleanup_since.map(|since| machine.clocks.now.since(since)).unwrap_or_default();
+        let tried_for = machine.memory.cleaning_up(machine.clocks.now);
         let deadline = machine.rules.policy.cleanup_deadline;
         Ok(self.conclusion.after_cleanup(deadline, deleted_for.unwrap_or(tried_for), tried_for))
     }
@@ -106,7 +106,7 @@ impl<'a> Conclude<'a> {
                 machine.send(warning, State::Warning(parent))
             }
             AfterCleanup::Wait(left) => {
-                machine.run.notices.extend(left.map(Notice::RunAfter));
+                machine.run_after(left);
                 State::Ending(None)
             }
         })
@@ -120,22 +120,22 @@ impl<'a> Conclude<'a> {
             self.conclusion.needs_children().then(|| machine.readiness().ok()).flatten()
         });
         if let (Conclusion::Failed(Verdict::Retry(error)), true) =
-            (&mut self.conclusion, machine.run.children.has_unreached)
+            (&mut self.conclusion, machine.run.children().has_unreached())
         {
             *error = format!("{error}; {UNREACHED}");
         }
-        let failing_since = machine.memory.failing_since.take();
+        machine.memory.concluded(machine.clocks.now, self.conclusion.is_failure());
         match &self.conclusion {
-            Conclusion::Complete(_) | Conclusion::AwaitingRollout(_) => {}
             Conclusion::Paused(_) => machine.notify(Notice::PlanPaused),
             Conclusion::Waiting(why, _) => {
                 machine.notify(Notice::PlanIncomplete(format!("the reconciler waits ({}): {why}", why.reason())));
             }
-            Conclusion::Retrying(_) | Conclusion::Failed(_) => {
-                machine.memory.failing_since = failing_since.or(Some(machine.clocks.now));
-            }
+            Conclusion::Complete(_)
+            | Conclusion::AwaitingRollout(_)
+            | Conclusion::Retrying(_)
+            | Conclusion::Failed(_) => {}
         }
-        if machine.run.is_excluded {
+        if machine.run.is_excluded() {
             return State::Diagnosing(None, None);
         }
         if Volumes::needs_stored_record(machine, self.cached) {
@@ -176,7 +176,7 @@ impl Procedure for Conclude<'_> {
                 }
                 State::Warning(parent) => {
                     ready!(machine.response())?;
-                    machine.memory.owes_cleanup = None;
+                    machine.memory.rely_on_finalizer();
                     let names = machine.rules.policy.finalizers().cloned().collect();
                     let removal = Request::RemoveFinalizers { parent: parent.clone(), names };
                     self.state = machine.send(removal, State::RemovingFinalizers);
@@ -188,8 +188,8 @@ impl Procedure for Conclude<'_> {
                     result => result.map(drop),
                 },
                 State::ReadingRecord(children) => {
-                    let mut parent = ready!(machine.stored_parent())?.unwrap_or_default();
-                    machine.memory.hidden_conditions = Some(parent["status"]["conditions"].take().into());
+                    let parent = ready!(machine.stored_parent())?.unwrap_or_default();
+                    machine.memory.status_mut().track_conditions(&parent);
                     let children = children.take();
                     self.state = self.diagnose(machine, children);
                     continue;
@@ -209,38 +209,16 @@ impl Procedure for Conclude<'_> {
 }
 
 fn prune<'a>(machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
-    check_late_call(machine).and_then(|()| Prune::unwanted_children(machine)).map(State::Pruning)
-}
-
-/// Fails until the reconciler applies the child of a late call in time, or the spec is edited. It would come late again.
-fn check_late_call(machine: &mut Machine<'_>) -> Result<(), Failure> {
-    let parent = machine.parent;
-    machine.memory.late_call.take_if(|call| {
-        let is_edited = call.generation != parent.generation || call.parent_uid != parent.reference.uid;
-        is_edited || machine.run.children.is_wanted(&call.child)
-    });
-    machine.memory.late_call.as_ref().map_or(Ok(()), |call| Err(late_call(machine, &call.child)))
+    if let Some(child) = machine.memory.late_child(machine.parent, |child| machine.run.children().is_wanted(child)) {
+        return Err(late_call(machine, &child));
+    }
+    Prune::unwanted_children(machine).map(State::Pruning)
 }
 
 fn decide(machine: &Machine<'_>, verdict: Verdict) -> Conclusion {
-    use ErrorClass::{Conflict, OutcomeUnknown, TryAgain, Unavailable};
-
-    let run = &*machine.run;
-    let call = run.failed_call.as_ref();
-    let is_transient = match call {
-        Some(call) => matches!(call.class, Conflict | OutcomeUnknown | Unavailable | TryAgain),
-        None => machine.traffic.is_last_request_transient,
-    };
-    let mut conclusion = Conclusion::of(ReconcileFacts {
-        returned: run.end.clone().filter(|_| verdict == Verdict::Done).ok_or(verdict),
-        failed_call: call.map(|call| call.message.clone()),
-        is_transient,
-        failing_for: machine.memory.failing_since.map(|since| machine.clocks.now.since(since)).unwrap_or_default(),
-        is_namespace_terminating: call.is_some_and(|call| call.is_namespace_terminating),
-        awaits_deletion: call.is_some_and(|call| call.awaits_deletion),
-        awaits_rollout: run.awaits_rollout(),
-        was_refused_a_slot: run.was_refused_a_slot(),
-    });
+    let failing_for = machine.memory.failing_for(machine.clocks.now);
+    let mut conclusion =
+        Conclusion::of(machine.run.facts(verdict, machine.traffic.is_last_request_transient, failing_for));
     revise_message(machine, &mut conclusion);
     conclusion
 }
@@ -252,7 +230,7 @@ fn revise_message(machine: &Machine<'_>, conclusion: &mut Conclusion) {
         Conclusion::Retrying(verdict) | Conclusion::Failed(verdict) => {
             let Some(message) = message_mut(verdict) else { return };
             secrets.redact(message);
-            let Some(loss) = machine.run.children.lost.values().next() else { return };
+            let Some(loss) = machine.run.children().lost().values().next() else { return };
             // A value may equal a name in the command.
             let mut quoted = loss.clone();
             secrets.redact(&mut quoted);

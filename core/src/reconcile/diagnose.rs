@@ -1,23 +1,25 @@
 //! [`Diagnose`]: finds out why the Pods of an unready workload do not start. It changes only the words of `Ready`.
 //!
 //! ```text
-//! for each unready workload, until one has a cause:  Idle ─ due ─► Listing ─► Warning, if the cause is new ─► Idle
+//! for each unready workload, until one has a cause:  Idle ─┬─ due ──────────► Listing ─┬─► Idle
+//!                                                          └─ a new cause ──► Warning ─┘
 //! ```
 
 use super::caches::{Cached, ChildRef, ChildState};
-use super::io::{Notice, Request};
+use super::follow_up::{Timer, timer_after};
+use super::io::Request;
 use super::machine::{Machine, Outcome, Procedure};
+use super::memory::ParentMemory;
 use super::rollout_reports::BLOCKED;
 use super::volumes::Volumes;
 use crate::controller::ending::Conclusion;
 use crate::object::Condition;
 use crate::operator::Readiness;
 use crate::operator::children::pod_selector;
-use crate::operator::json::{items, text};
 use crate::operator::pods::{EVENTS, Inquiry, PODS, Workload, has_pods};
 use crate::operator::readiness::{IN_PROGRESS, NOT_OBSERVED, POD_PROBLEM};
-use crate::operator::ready_notes::condition;
 use crate::operator::status::ProgressDelay;
+use crate::operator::view::{condition, metadata};
 use crate::time::Duration;
 use alloc::collections::VecDeque;
 use alloc::format;
@@ -30,6 +32,7 @@ use core::task::{Poll, ready};
 pub(super) struct Diagnose {
     /// The requests are about the first one.
     unready: VecDeque<Arc<ChildState>>,
+    timer: Timer,
     state: State,
 }
 
@@ -47,8 +50,11 @@ impl Diagnose {
         conclusion: &Conclusion,
         children: Option<&Readiness>,
     ) -> Option<Self> {
+        for inquiry in machine.memory.children_mut().iter_mut().filter_map(|record| record.inquiry.as_mut()) {
+            inquiry.unschedule();
+        }
         let shows_progress = conclusion.needs_children() || matches!(conclusion, Conclusion::Waiting(..));
-        if !shows_progress || machine.run.is_plan || machine.parent.is_terminating {
+        if !shows_progress || machine.run.is_plan() || machine.parent.is_terminating {
             return None;
         }
         let unready =
@@ -57,20 +63,24 @@ impl Diagnose {
         if !unready.is_empty() && Volumes::of(machine).deleted_claim(machine).is_some() {
             return None;
         }
-        for record in &mut machine.memory.children {
+        for record in machine.memory.children_mut() {
             if let Some(inquiry) = record.inquiry.as_mut().filter(|_| unready.iter().all(|it| it.id != record.id)) {
                 inquiry.ready();
             }
         }
-        let now = machine.clocks.now;
         for child in &unready {
-            let is_first = machine.memory.child(&child.id).inquiry.is_none();
-            inquiry(machine, &child.id).unready(now, &child.masked(Inquiry::FIELDS).ok()??["metadata"]);
-            if is_first && !child.was_changed {
-                inquiry(machine, &child.id).message = stored_cause(machine, parent, &child.id).unwrap_or_default();
+            // After a successful run, the stored `Ready` has no cause but those that this process knows.
+            let may_inherit = !machine.memory.has_succeeded() && machine.memory.child(&child.id).inquiry.is_none();
+            let inherited = (may_inherit && !child.was_changed).then(|| inherited_cause(machine, parent, &child.id));
+            let inquiry = inquiry(machine.memory, &child.id);
+            if !is_known(inquiry, child) {
+                inquiry.unready(machine.clocks.now, metadata(&*child.masked(Inquiry::FIELDS).ok()??));
+            }
+            if let Some(Some(cause)) = inherited {
+                inquiry.message = cause;
             }
         }
-        Some(Diagnose { unready, state: State::Idle })
+        Some(Diagnose { unready, timer: timer_after(machine, conclusion), state: State::Idle })
     }
 }
 
@@ -80,7 +90,9 @@ impl Procedure for Diagnose {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Option<String>> {
         while let Some(child) = self.unready.front() {
             self.state = match self.state {
-                State::Idle => match (due_request(machine, child), cause(machine, &child.id)) {
+                State::Idle if inquiry(machine.memory, &child.id).take_news() => cause(machine, &child.id)
+                    .map_or(State::Idle, |cause| machine.warn(POD_PROBLEM, cause, State::Warning)),
+                State::Idle => match (due_request(machine, child, self.timer), cause(machine, &child.id)) {
                     (Some(list), _) => machine.send(list, State::Listing),
                     (None, Some(cause)) => return Poll::Ready(Ok(Some(cause))),
                     (None, None) => {
@@ -88,12 +100,7 @@ impl Procedure for Diagnose {
                         State::Idle
                     }
                 },
-                State::Listing => {
-                    let earlier = cause(machine, &child.id);
-                    ready!(read_list(machine, child))?;
-                    let new = cause(machine, &child.id).filter(|cause| Some(cause) != earlier.as_ref());
-                    new.map_or(State::Idle, |cause| machine.warn(POD_PROBLEM, cause, State::Warning))
-                }
+                State::Listing => ready!(read_list(machine, child)).map(|()| State::Idle)?,
                 State::Warning => ready!(machine.response()).map(|_| State::Idle)?,
             };
         }
@@ -111,13 +118,14 @@ pub(super) fn name_cause(ready: &mut Condition, conclusion: &Conclusion, cause: 
     }
 }
 
-/// What an earlier process has reported. It is repeated until the first list, so that a failover writes nothing.
-fn stored_cause(machine: &Machine<'_>, parent: &dyn Cached, id: &ChildRef) -> Option<String> {
+/// Undoes [`name_cause`] on the `Ready` of an earlier process, which is the only record of its cause. That is repeated until a
+/// list shows another, so that a failover writes nothing.
+fn inherited_cause(machine: &Machine<'_>, parent: &dyn Cached, id: &ChildRef) -> Option<String> {
     let parent = parent.masked(ProgressDelay::FIELDS).ok()?;
     let ready = condition(&parent, machine.rules.ready_type());
-    let message = text(&ready["message"]).split(&format!("; {BLOCKED}: ")).next()?;
+    let message = ready.message().split(&format!("; {BLOCKED}: ")).next()?;
     let cause =
-        if ready["reason"] == POD_PROBLEM { message } else { message.split_once(&format!("; {POD_PROBLEM}: "))?.1 };
+        if ready.reason() == POD_PROBLEM { message } else { message.split_once(&format!("; {POD_PROBLEM}: "))?.1 };
     cause.strip_prefix(&subject(machine, id)).map(String::from)
 }
 
@@ -125,10 +133,10 @@ fn stored_cause(machine: &Machine<'_>, parent: &dyn Cached, id: &ChildRef) -> Op
 fn unready_workloads(machine: &Machine<'_>) -> VecDeque<Arc<ChildState>> {
     let Machine { caches, parent, .. } = *machine;
     let run = &*machine.run;
-    let mut others =
-        Vec::from_iter(run.children.only_skipped().filter_map(|id| run.children.skipped_state(caches, id)));
-    // A reconciler that waits may not have reached its workloads.
-    if !run.has_pruned() {
+    let others = if run.has_pruned() {
+        run.children().only_skipped().filter_map(|id| run.children().skipped_state(caches, id)).collect()
+    } else {
+        // A reconciler that waits may not have reached its workloads.
         let stored = run.not_applied(caches, |kind| {
             if has_pods(kind.resource()) {
                 kind.children(&parent.reference.uid, &parent.manager)
@@ -136,51 +144,54 @@ fn unready_workloads(machine: &Machine<'_>) -> VecDeque<Arc<ChildState>> {
                 Ok(Vec::new())
             }
         });
-        others = stored.unwrap_or_default();
-    }
+        stored.unwrap_or_default()
+    };
     let is_unready = |readiness: Readiness| !readiness.is_ready() && readiness.reason() != NOT_OBSERVED;
-    let all = run.children.applied.iter().cloned().chain(others.into_iter().map(Arc::new));
+    let all = run.children().applied().iter().cloned().chain(others.into_iter().map(Arc::new));
     all.filter(|child| has_pods(caches.resource(&child.id)) && caches.readiness(child).is_ok_and(is_unready)).collect()
 }
 
-/// The list to send now. If that has to wait, it schedules the parent's next run.
-fn due_request(machine: &mut Machine<'_>, child: &ChildState) -> Option<Request> {
-    let Machine { caches, clocks, .. } = *machine;
-    let inquiry = inquiry(machine, &child.id);
-    if let Some(delay) = inquiry.delay(clocks.now, caches.pace()?) {
-        machine.notify(Notice::RunAfter(delay));
+/// True if `child` is cached, in the version that `inquiry` has recorded as unready.
+pub(super) fn is_known(inquiry: &Inquiry, child: &ChildState) -> bool {
+    child.cached().is_some_and(|cached| inquiry.is_about(Some(cached.identity().1.as_str())))
+}
+
+/// The list to send now. If that has to wait, it sets the `timer`.
+pub(super) fn due_request(machine: &mut Machine<'_>, child: &ChildState, timer: Timer) -> Option<Request> {
+    let inquiry = inquiry(machine.memory, &child.id);
+    if let Some(delay) = inquiry.delay(machine.clocks.now, machine.caches.pace()?) {
+        machine.notify(timer(delay));
         return None;
     }
     let key = &child.id.key;
-    let (resource, labels, fields) = match inquiry.events_of() {
-        Some(uid) => (EVENTS, String::new(), format!("involvedObject.uid={uid}")),
-        None if caches.resource(&child.id).kind == "Pod" => {
-            (PODS, String::new(), format!("metadata.name={}", key.name()))
+    Some(match inquiry.events_of() {
+        Some(uid) => Request::by_fields(EVENTS, key.namespace(), format!("involvedObject.uid={uid}"), true),
+        None if machine.caches.resource(&child.id).kind == "Pod" => {
+            Request::by_fields(PODS, key.namespace(), format!("metadata.name={}", key.name()), true)
         }
-        None => (PODS, pod_selector(&*child.object().ok()?)?, String::new()),
-    };
-    Some(Request::List { resource, namespace: key.namespace().into(), labels, fields, may_be_stale: true })
+        None => Request::pods_of(key, pod_selector(&*child.object().ok()?)?, true),
+    })
 }
 
 /// A list that has failed leaves the cause as it is.
-fn read_list(machine: &mut Machine<'_>, child: &ChildState) -> Outcome<()> {
+pub(super) fn read_list(machine: &mut Machine<'_>, child: &ChildState) -> Outcome<()> {
     let Machine { caches, clocks, .. } = *machine;
-    let response = ready!(machine.object_if_permitted());
+    let response = ready!(machine.items_if_permitted());
     let object = child.object()?;
     let workload = Workload { kind: &caches.resource(&child.id).kind, object: &object };
-    let inquiry = inquiry(machine, &child.id);
+    let inquiry = inquiry(machine.memory, &child.id);
     match response {
-        Ok(list) => inquiry.listed(clocks, workload, list.as_ref().map(|list| items(&list["items"]))),
+        Ok(items) => inquiry.listed(clocks, workload, items.as_deref()),
         Err(_) => inquiry.back_off(clocks.now),
     }
     if inquiry.has_stuck_pod && caches.fleet().is_some_and(|fleet| fleet.rules().replaces_stuck_pods()) {
-        machine.notify(Notice::RunAfter(Duration::ZERO));
+        machine.run_after(Duration::ZERO);
     }
     Poll::Ready(Ok(()))
 }
 
 fn cause(machine: &mut Machine<'_>, id: &ChildRef) -> Option<String> {
-    let mut message = Some(inquiry(machine, id).message.clone()).filter(|message| !message.is_empty())?;
+    let mut message = Some(inquiry(machine.memory, id).message.clone()).filter(|message| !message.is_empty())?;
     machine.traffic.secrets.redact(&mut message);
     Some(subject(machine, id) + &message)
 }
@@ -189,6 +200,6 @@ fn subject(machine: &Machine<'_>, id: &ChildRef) -> String {
     format!("{} {}: ", machine.caches.resource(id).kind, id.key.name())
 }
 
-fn inquiry<'a>(machine: &'a mut Machine<'_>, id: &ChildRef) -> &'a mut Inquiry {
-    machine.memory.child(id).inquiry.get_or_insert_default()
+pub(super) fn inquiry<'a>(memory: &'a mut ParentMemory, id: &ChildRef) -> &'a mut Inquiry {
+    memory.child(id).inquiry.get_or_insert_default()
 }

@@ -4,12 +4,10 @@
 
 use super::io::{Limitation, Notice};
 use super::machine::Machine;
-use super::memory::ReadyOwner;
-use crate::operator::json::{hash, managed_fields, members, text};
-use crate::operator::ready_notes::condition;
+use crate::operator::json::{hash, members};
 use crate::operator::status::status_manager;
-use crate::time::Duration;
-use crate::wire::rfc3339_seconds;
+use crate::operator::view::{ConditionView, FieldsEntry, condition, metadata};
+use crate::time::{Duration, Time};
 use alloc::format;
 use serde_json::{Value, json};
 
@@ -22,43 +20,64 @@ const LIBRARY_REASONS: [&str; 3] = ["InProgress", "PodProblem", "ReconcileFailed
 /// How long the writer of an unclear `Ready` has to follow an edit.
 const OWNER_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Whose `Ready` a parent has, if its kind may be another operator's.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) enum ReadyOwner {
+    #[default]
+    Unknown,
+    /// With its [`statement`].
+    Ours(u64),
+    /// Another manager has written it, with the generation `observed`. It may be a copy of ours.
+    Unclear {
+        observed: Option<i64>,
+        outdated_since: Option<Time>,
+    },
+    Foreign,
+}
+
 /// Identifies what a condition says.
-pub(super) fn statement(condition: &Value) -> u64 {
-    hash(&json!([condition["status"], condition["reason"], text(&condition["message"])]))
+pub(super) fn statement(condition: ConditionView<'_>) -> u64 {
+    hash(&json!([condition.status(), condition.reason(), condition.message()]))
+}
+
+/// The members of `Ready` that `entry` owns.
+fn ready_fields(entry: FieldsEntry<'_>) -> &Value {
+    &entry.status_fields()["f:conditions"][READY_ITEM]
+}
+
+/// True if the field set has one of these members.
+fn has_any(set: &Value, members: &[&str]) -> bool {
+    members.iter().any(|member| !set[member].is_null())
 }
 
 /// The other field manager that owns the `Ready` of `parent`. `ours` are the [`statement`]s of the controller `manager`: its last
 /// one, and the next.
 fn ready_owner<'a>(parent: &'a Value, manager: &str, ours: [u64; 2]) -> Option<&'a str> {
-    let stored = Some(condition(parent, "Ready")).filter(|stored| !stored.is_null())?;
-    let is_ours = |entry: &Value| entry["manager"] == manager || entry["manager"] == status_manager(manager);
-    let status = |entry: &'a Value| &entry["fieldsV1"]["f:status"];
-    let ready = |entry| &status(entry)["f:conditions"][READY_ITEM];
-    let entries = managed_fields(parent);
-    let mut others = entries.iter().filter(|entry| !is_ours(entry));
-    let owner = if entries.iter().any(|entry| !ready(entry).is_null()) {
-        others.find(|entry| ["f:status", "f:reason"].iter().any(|member| !ready(entry)[member].is_null()))
-    } else if entries.iter().any(|entry| is_ours(entry) && !status(entry)["f:observedGeneration"].is_null()) {
+    let stored = Some(condition(parent, "Ready")).filter(|stored| stored.exists())?;
+    let status_manager = status_manager(manager);
+    let is_ours = |entry: FieldsEntry<'_>| entry.is_of(manager) || entry.is_of(&status_manager);
+    let entries = || metadata(parent).managed_fields();
+    let mut others = entries().filter(|entry| !is_ours(*entry));
+    let owner = if entries().any(|entry| !ready_fields(entry).is_null()) {
+        others.find(|entry| has_any(ready_fields(*entry), &["f:status", "f:reason"]))
+    } else if entries().any(|entry| is_ours(entry) && has_any(entry.status_fields(), &["f:observedGeneration"])) {
         // An atomic list belongs to its last writer, which may only have added a condition beside ours.
-        others.find(|entry| !status(entry)["f:conditions"].is_null()).filter(|_| !ours.contains(&statement(stored)))
+        others
+            .find(|entry| has_any(entry.status_fields(), &["f:conditions"]))
+            .filter(|_| !ours.contains(&statement(stored)))
     } else {
         // The generation is written with `Ready`, so owning the list alone shows no more than a reported condition.
-        others.find(|entry| members(status(entry)).next().is_some())
+        others.find(|entry| members(entry.status_fields()).next().is_some())
     };
-    owner.map(|entry| text(&entry["manager"]))
-}
-
-/// The Unix time at which the `Ready` of `parent` got its status.
-fn ready_since(parent: &Value) -> Option<u64> {
-    rfc3339_seconds(text(&condition(parent, "Ready")["lastTransitionTime"]))
+    owner.map(|entry| entry.manager().unwrap_or_default())
 }
 
 /// When the controller `manager` last wrote the status of `parent`, if it has written `Ready` there and `owner` came later.
 fn last_own_write(parent: &Value, manager: &str, owner: &str) -> Option<u64> {
     let time_of = |name: &str, member: &str| {
-        let entries = managed_fields(parent).iter().filter(|entry| entry["manager"] == name);
-        let owning = entries.filter(|entry| !entry["fieldsV1"]["f:status"][member].is_null());
-        owning.filter_map(|entry| rfc3339_seconds(text(&entry["time"]))).max()
+        let entries = metadata(parent).managed_fields();
+        let owning = entries.filter(|entry| entry.is_of(name) && has_any(entry.status_fields(), &[member]));
+        owning.filter_map(|entry| entry.time().seconds()).max()
     };
     time_of(&status_manager(manager), "f:observedGeneration")
         .filter(|ours| Some(*ours) <= time_of(owner, "f:conditions"))
@@ -78,21 +97,20 @@ impl Origin {
     /// Judges the `Ready` of `parent`, which has this [`ready_owner`]. At `own_since`, it was still ours.
     fn of(parent: &Value, owner: &str, ours: [u64; 2], own_since: Option<u64>) -> Self {
         let stored = condition(parent, "Ready");
-        let success = statement(&json!({"status": "True", "reason": "Ready"}));
+        let success = statement(ConditionView(&json!({"status": "True", "reason": "Ready"})));
         let says_the_same = statement(stored) == success || ours.contains(&statement(stored));
-        let created = rfc3339_seconds(text(&parent["metadata"]["creationTimestamp"]));
-        let is_copy = ready_since(parent).is_some_and(|since| Some(since) < created.max(own_since));
-        let is_outdated = stored["observedGeneration"] != parent["metadata"]["generation"];
-        let is_unready = stored["status"] != "True";
+        let created = metadata(parent).created().seconds();
+        let is_copy = stored.last_transition().seconds().is_some_and(|since| Some(since) < created.max(own_since));
+        let is_unready = !stored.is_true();
         match is_copy {
             // The library writes it in each condition.
-            _ if stored["observedGeneration"].is_null() => Origin::Foreign,
-            true if says_the_same || LIBRARY_REASONS.contains(&text(&stored["reason"])) => Origin::Restored,
+            _ if stored.observed_generation().is_none() => Origin::Foreign,
+            true if says_the_same || LIBRARY_REASONS.contains(&stored.reason()) => Origin::Restored,
             // `End::waiting` can give ours any reason.
             true if is_unready => Origin::Unclear,
             // The name shows another operator that uses this library.
             false if owner.ends_with(&status_manager("")) => Origin::Foreign,
-            false if says_the_same || (is_unready && is_outdated) => Origin::Unclear,
+            false if says_the_same || (is_unready && !stored.observes(parent)) => Origin::Unclear,
             true | false => Origin::Foreign,
         }
     }
@@ -107,18 +125,19 @@ pub fn has_foreign_ready(parent: &Value, manager: &str) -> bool {
 
 /// True if the controller `manager` owns a part of the status of `parent`.
 pub fn has_own_status(parent: &Value, manager: &str) -> bool {
-    managed_fields(parent).iter().any(|entry| entry["manager"] == status_manager(manager))
+    metadata(parent).managed_fields().any(|entry| entry.is_of(&status_manager(manager)))
 }
 
 /// Decides whether a write leaves the `Ready` of `live` as it is. `next` is the [`statement`] that it would write.
 pub(super) fn leaves_ready(machine: &mut Machine<'_>, live: &Value, next: u64) -> bool {
     let manager = &*machine.parent.manager;
-    let last = if let ReadyOwner::Ours(last) = machine.memory.ready { last } else { next };
+    let memory = machine.memory.status();
+    let last = if let ReadyOwner::Ours(last) = memory.ready_owner() { last } else { next };
     // Unlike an operator, a backup tool does not write it back again and again.
-    let is_defended = machine.memory.ready == ReadyOwner::Foreign
-        || machine.memory.status_fight.flagged(machine.clocks.now).is_some();
+    let is_defended =
+        memory.ready_owner() == ReadyOwner::Foreign || memory.fight().flagged(machine.clocks.now).is_some();
     // The operator of the other parents may not have seen this one yet.
-    let is_reserved = machine.caches.has_foreign_parents() && condition(live, "Ready").is_null();
+    let is_reserved = machine.caches.has_foreign_parents() && !condition(live, "Ready").exists();
     let (owner, origin) = match ready_owner(live, manager, [last, next]) {
         Some(owner) if is_defended => (owner, Origin::Foreign),
         Some(owner) => (owner, Origin::of(live, owner, [last, next], last_own_write(live, manager, owner))),
@@ -132,7 +151,7 @@ pub(super) fn leaves_ready(machine: &mut Machine<'_>, live: &Value, next: u64) -
             (Limitation::UnclearReady, format!("was written by {owner:?}, so it stays while it is current"))
         }
         Origin::Foreign => {
-            machine.memory.ready = ReadyOwner::Foreign;
+            machine.memory.status_mut().owner_found(ReadyOwner::Foreign);
             (Limitation::ForeignReady, format!("belongs to {owner:?}, so it stays, new objects get none"))
         }
     };
@@ -147,16 +166,15 @@ pub(super) fn leaves_ready(machine: &mut Machine<'_>, live: &Value, next: u64) -
 
 /// True if the controller `manager` has given the `Ready` of `parent` its generation or its reason.
 fn is_maintained(parent: &Value, manager: &str) -> bool {
-    let ours = managed_fields(parent).iter().filter(|entry| entry["manager"] == status_manager(manager));
-    let mut owned = ours.map(|entry| &entry["fieldsV1"]["f:status"]["f:conditions"][READY_ITEM]);
-    owned.any(|set| !set["f:observedGeneration"].is_null() || !set["f:reason"].is_null())
+    let mut ours = metadata(parent).managed_fields().filter(|entry| entry.is_of(&status_manager(manager)));
+    ours.any(|entry| has_any(ready_fields(entry), &["f:observedGeneration", "f:reason"]))
 }
 
 /// An operator follows the edits of a parent, and a backup tool does not.
 fn clarify(machine: &mut Machine<'_>, live: &Value) -> Origin {
     let now = machine.clocks.now;
-    let observed = condition(live, "Ready")["observedGeneration"].as_i64();
-    let earlier = match machine.memory.ready {
+    let observed = condition(live, "Ready").observed_generation();
+    let earlier = match machine.memory.status().ready_owner() {
         _ if machine.caches.has_foreign_parents() => return Origin::Foreign,
         // The tool still owns the members that our writes have not changed.
         _ if is_maintained(live, &machine.parent.manager) => return Origin::Restored,
@@ -164,11 +182,11 @@ fn clarify(machine: &mut Machine<'_>, live: &Value) -> Origin {
         ReadyOwner::Unclear { outdated_since, .. } => outdated_since,
         ReadyOwner::Unknown | ReadyOwner::Ours(_) | ReadyOwner::Foreign => None,
     };
-    let outdated_since = (observed != live["metadata"]["generation"].as_i64()).then(|| earlier.unwrap_or(now));
-    machine.memory.ready = ReadyOwner::Unclear { observed, outdated_since };
+    let outdated_since = (observed != metadata(live).generation()).then(|| earlier.unwrap_or(now));
+    machine.memory.status_mut().owner_found(ReadyOwner::Unclear { observed, outdated_since });
     match outdated_since.map(|since| OWNER_TIMEOUT.saturating_sub(now.since(since))) {
         Some(Duration::ZERO) => return Origin::Restored,
-        Some(left) => machine.notify(Notice::RunAfter(left)),
+        Some(left) => machine.run_after(left),
         None => {}
     }
     Origin::Unclear
@@ -211,8 +229,8 @@ mod tests {
         let ready = json!({"type": "Ready", "status": "True"});
         for (ours, theirs, last_stated, expected) in [
             (item("Ready"), item("Backup"), 0, None),
-            (generation(), item("Ready"), statement(&ready), Some("other")),
-            (generation(), list(), statement(&ready), None),
+            (generation(), item("Ready"), statement(ConditionView(&ready)), Some("other")),
+            (generation(), list(), statement(ConditionView(&ready)), None),
             (generation(), list(), 0, Some("other")),
             (list(), json!({"f:phase": {}}), 0, Some("other")),
             (list(), Value::Null, 0, None),

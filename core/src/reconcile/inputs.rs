@@ -6,7 +6,6 @@
 use super::caches::Cached;
 use super::failure::Failure;
 use super::machine::Machine;
-use super::state::{Admission, Reconcile};
 use crate::object::{Key, Meta, Obj, Object, Resource};
 use crate::operator::children::is_built_in_group;
 use crate::operator::ready_notes::ReadyNotes;
@@ -31,23 +30,13 @@ pub fn input_version<K: Object>(resource: &Resource, object: Option<Obj<K>>) -> 
     })
 }
 
-impl Reconcile {
-    /// The reconciler of a controller with a rollout reads this [version](input_version) of an object.
-    pub fn read_input(&mut self, resource: &Resource, key: &Key, version: String) {
-        // A spec can name anything, but no such object has a long name or a space.
-        if key.as_str().len() < 320 && !key.as_str().contains(' ') {
-            self.turn.inputs.entry(format!("{resource}/{key}")).or_insert(version);
-        }
-    }
-}
-
 /// The inputs that differ from the record in `parent`. The parent runs again when any of them changes.
 pub(super) fn changed_inputs(machine: &Machine<'_>, parent: &Value) -> Vec<ChangedInput> {
     let recorded = ReadyNotes::read(parent, machine.rules.ready_type()).inputs;
     let changes = recorded.into_iter().filter_map(|(id, recorded)| {
         let (resource, key) = id.split_once('/')?;
         let (namespace, name) = key.split_once('/').unwrap_or(("", key));
-        let read = machine.run.turn.inputs.get(&id);
+        let read = machine.run.turn().inputs().get(&id);
         let watch = || machine.caches.watch_input(&machine.parent.key, resource, &Key::new(namespace, name));
         let version = read.cloned().or_else(watch).filter(|version| *version != recorded)?;
         Some(ChangedInput { was_read: read.is_some(), is_missing: version == MISSING, id })
@@ -58,14 +47,15 @@ pub(super) fn changed_inputs(machine: &Machine<'_>, parent: &Value) -> Vec<Chang
 /// The record to write at the end of the reconcile.
 pub(super) fn input_record(machine: &Machine<'_>, parent: &dyn Cached) -> Result<BTreeMap<String, String>, Failure> {
     let run = &*machine.run;
-    let mut record = run.turn.inputs.clone();
+    let mut record = run.turn().inputs().clone();
     if machine.caches.fleet().is_some() && !run.has_pruned() {
         record.extend(ReadyNotes::read(&parent.masked(ProgressDelay::FIELDS)?, machine.rules.ready_type()).inputs);
-        if matches!(run.turn.admission, Admission::Admitted | Admission::Refused { obstacle: None, .. }) {
-            record.extend(run.turn.inputs.clone());
+        if run.turn().is_admitted() || (run.turn().is_waiting() && run.turn().obstacle().is_none()) {
+            record.extend(run.turn().inputs().clone());
         }
     }
     // A change of a child is the operator's doing.
-    record.retain(|id, _| run.children.wanted().all(|it| *id != format!("{}/{}", machine.caches.resource(it), it.key)));
+    record
+        .retain(|id, _| run.children().wanted().all(|it| *id != format!("{}/{}", machine.caches.resource(it), it.key)));
     Ok(record)
 }

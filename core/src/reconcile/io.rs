@@ -6,6 +6,7 @@ use crate::object::{DecodeError, DynamicObject, Key, Obj, Object, Resource};
 use crate::operator::children::{ApplyRequest, Deletion, PatchFormat, PlannedWrite};
 use crate::operator::field_mask::FieldMask;
 use crate::operator::plan::ObjectName;
+use crate::operator::pods::PODS;
 use crate::operator::rollout::RolloutState;
 use crate::time::Duration;
 use alloc::format;
@@ -44,6 +45,19 @@ pub enum Request {
     Warn { reason: String, action: &'static str, message: String },
 }
 
+impl Request {
+    /// Lists the Pods of a workload, as the server has them now unless they `may_be_stale`.
+    pub(super) fn pods_of(workload: &Key, labels: String, may_be_stale: bool) -> Self {
+        let namespace = workload.namespace().into();
+        Request::List { resource: PODS, namespace, labels, fields: String::new(), may_be_stale }
+    }
+
+    /// Lists the objects that match a field selector.
+    pub(super) fn by_fields(resource: Resource, namespace: &str, fields: String, may_be_stale: bool) -> Self {
+        Request::List { resource, namespace: namespace.into(), labels: String::new(), fields, may_be_stale }
+    }
+}
+
 /// The response body.
 pub type Response = Result<Vec<u8>, Failure>;
 
@@ -52,6 +66,8 @@ pub type Response = Result<Vec<u8>, Failure>;
 pub enum Notice {
     /// Run the parent after this delay at the latest, whatever the verdict is.
     RunAfter(Duration),
+    /// Start a [`FollowUp`](super::FollowUp) after this delay, unless the parent runs before that. A reconcile may replace it.
+    FollowUpAfter(Duration),
     /// Something was done to a child that an administrator may want to know of.
     ChildChanged { effect: ChildEffect, kind: String, key: Key, reason: String },
     /// A child is written again and again.
@@ -117,6 +133,10 @@ pub enum Limitation {
 pub fn decode_masked(body: &[u8], mask: FieldMask) -> Result<Value, Failure> {
     let object = mask.parse(body).map_err(DecodeError::from);
     object.map_err(|error| Failure::Refused(format!("the response is not an object: {error}")))
+}
+
+pub(super) fn into_items(mut list: Value) -> Vec<Value> {
+    list.get_mut("items").and_then(Value::as_array_mut).map(core::mem::take).unwrap_or_default()
 }
 
 /// Decodes a response as an object of `resource`.

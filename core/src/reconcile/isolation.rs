@@ -10,7 +10,6 @@
 use super::caches::ChildRef;
 use super::machine::Machine;
 use super::retention::PruneCandidate;
-use crate::controller::End;
 use crate::operator::children::{Retention, is_workload};
 use alloc::collections::{BTreeSet, VecDeque};
 
@@ -21,23 +20,21 @@ pub(super) const UNREACHED: &str = "other namespaces were not pruned; if the rec
 /// True if the reconciler has read all inputs and returned complete, and nothing has failed but applies of shared fields,
 /// or those of a cluster-scoped parent in known namespaces.
 pub(super) fn is_failure_confined(machine: &Machine<'_>) -> bool {
-    let run = &*machine.run;
+    let children = machine.run.children();
     let is_located = |id: &ChildRef| machine.parent.key.namespace().is_empty() && !id.key.namespace().is_empty();
-    let confined =
-        run.children.unfinished.iter().filter(|id| is_located(id) || run.children.shared.contains_key(*id)).count();
-    let is_complete = run.end.as_ref().is_some_and(End::is_complete) && !run.lacks_input && !run.awaits_rollout();
-    is_complete && run.failed_call.is_some() && confined > 0 && confined == run.children.unfinished_calls
+    let confined = children.unfinished().iter().filter(|id| is_located(id) || children.is_shared(id)).count();
+    machine.run.has_ignored_failure() && confined > 0 && confined == children.unfinished_calls()
 }
 
 /// Takes out the candidates that may still be wanted, because not all children could be applied.
 pub(super) fn spare_after_failure(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneCandidate>) {
     spare_replaced(machine, candidates);
-    let children = &machine.run.children;
-    if children.unfinished.is_empty() {
+    let children = machine.run.children();
+    if children.unfinished().is_empty() {
         return;
     }
-    let is_shared = |id: &ChildRef| children.shared.contains_key(id);
-    let failed = children.unfinished.iter().filter(|id| !is_shared(id));
+    let is_shared = |id: &ChildRef| children.is_shared(id);
+    let failed = children.unfinished().iter().filter(|id| !is_shared(id));
     let mut skipped: BTreeSet<&str> = failed.map(|id| id.key.namespace()).collect();
     if !skipped.is_empty() {
         // The fields of a cluster-scoped object may be stated for any namespace.
@@ -46,19 +43,21 @@ pub(super) fn spare_after_failure(machine: &mut Machine<'_>, candidates: &mut Ve
     candidates.retain(|candidate| !skipped.contains(namespace_of(machine, &candidate.id)));
     if !machine.rules.policy.prunes_other_namespaces {
         // Two parents that swap shared objects each wait for the other's withdrawal.
-        let may_withdraw = children.unfinished.iter().any(is_shared);
+        let may_withdraw = children.unfinished().iter().any(is_shared);
         let count = candidates.len();
         candidates.retain(|candidate| candidate.is_shared && may_withdraw);
-        machine.run.children.has_unreached = candidates.len() < count;
+        if candidates.len() < count {
+            machine.run.children_mut().leave_unreached();
+        }
     }
 }
 
 /// Takes out the children that a failed apply may have been meant to replace: those in its namespace or the parent's scope, and
 /// everything beside an unwanted workload or data, which may be moving between namespaces.
 fn spare_replaced(machine: &Machine<'_>, candidates: &mut VecDeque<PruneCandidate>) {
-    let children = &machine.run.children;
-    let mut spared = children.terminating.clone();
-    spared.extend(children.unfinished.iter().map(|id| namespace_of(machine, id).into()));
+    let children = machine.run.children();
+    let mut spared = children.terminating().clone();
+    spared.extend(children.unfinished().iter().map(|id| namespace_of(machine, id).into()));
     if spared.is_empty() {
         return;
     }
@@ -77,7 +76,7 @@ fn spare_replaced(machine: &Machine<'_>, candidates: &mut VecDeque<PruneCandidat
 }
 
 /// A Namespace counts as a part of itself.
-fn namespace_of<'a>(machine: &Machine<'_>, id: &'a ChildRef) -> &'a str {
+pub(super) fn namespace_of<'a>(machine: &Machine<'_>, id: &'a ChildRef) -> &'a str {
     let resource = machine.caches.resource(id);
     if resource.group.is_empty() && resource.plural == "namespaces" { id.key.name() } else { id.key.namespace() }
 }

@@ -23,12 +23,12 @@ pub(super) fn warn_of_left_claims(machine: &mut Machine<'_>, notes: &BTreeSet<St
              claim does not have that data"
         );
         // A plan shows a warning only under a change.
-        let changed = machine.run.children.applied.iter().filter(|child| child.is_planned);
+        let changed = machine.run.children().applied().iter().filter(|child| child.is_planned);
         let place = changed.min_by_key(|child| !is_same_resource(caches.resource(&child.id), &CLAIMS));
         if let Some(object) = place.map(|child| ObjectName::new(caches.resource(&child.id), child.id.key.clone())) {
             machine.notify(Notice::PlanWarning(object, message.clone()));
         }
-        machine.run.warnings.push(Readiness::failed("LeftoverChild", message));
+        machine.run.warn_later(Readiness::failed("LeftoverChild", message));
     }
 }
 
@@ -36,7 +36,7 @@ pub(super) fn warn_of_left_claims(machine: &mut Machine<'_>, notes: &BTreeSet<St
 fn kept_claim(machine: &Machine<'_>, note: &str) -> Option<Key> {
     let Machine { caches, parent, .. } = *machine;
     let name = parent.notes.created_claim(note)?;
-    let mut keys = machine.run.children.wanted().map(|id| Key::new(id.key.namespace(), name));
+    let mut keys = machine.run.children().wanted().map(|id| Key::new(id.key.namespace(), name));
     let key = keys.find(|key| Note::name(parent, &CLAIMS, key) == note)?;
     let mut claims = caches.kinds().filter(|(_, cache)| is_same_resource(cache.resource(), &CLAIMS));
     let claim = claims.find_map(|(_, cache)| cache.get(&key))?.to_json().ok()?;

@@ -2,7 +2,7 @@
 
 use super::caches::{Caches, ChildCache, ChildRef};
 use super::failure::{ErrorClass, Failure};
-use super::io::{ChildEffect, Notice, Request, Response, decode_masked};
+use super::io::{ChildEffect, Notice, Request, Response, decode_masked, into_items};
 use super::memory::ParentMemory;
 use super::rules::Rules;
 use super::state::Reconcile;
@@ -11,7 +11,9 @@ use crate::object::{Key, Version};
 use crate::operator::children::{ApplyRequest, ConfirmedParent, Parent};
 use crate::operator::field_mask::FieldMask;
 use crate::operator::readiness::Clocks;
+use crate::operator::view::metadata;
 use crate::redact::secrets::FetchedSecrets;
+use crate::time::Duration;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -139,7 +141,7 @@ impl<'a> Machine<'a> {
 
     /// Requests a warning Event, unless the parent has had the same one recently.
     pub(super) fn warn<S>(&mut self, reason: &str, message: String, state: S) -> S {
-        let is_due = !self.run.is_plan && self.memory.warnings.admit(self.clocks.now, reason, &message);
+        let is_due = !self.run.is_plan() && self.memory.admit_warning(self.clocks.now, reason, &message);
         if is_due {
             self.send(Request::Warn { reason: reason.into(), action: "Reconcile", message }, state)
         } else {
@@ -157,17 +159,22 @@ impl<'a> Machine<'a> {
         Poll::Ready(decode_masked(&ready!(self.response())?, FieldMask::ALL))
     }
 
-    /// The object or list in the response, or `None` if an optional permission is missing. The manager warns about that.
-    pub(super) fn object_if_permitted(&mut self) -> Outcome<Option<Value>> {
+    /// The list in the response, or `None` if an optional permission is missing. The manager warns about that.
+    pub(super) fn list_if_permitted(&mut self) -> Outcome<Option<Value>> {
         Poll::Ready(match ready!(self.object()) {
             Err(failure) if failure.response().is_some_and(|(status, _)| status.code == 403) => Ok(None),
             result => result.map(Some),
         })
     }
 
+    /// The items of that list.
+    pub(super) fn items_if_permitted(&mut self) -> Outcome<Option<Vec<Value>>> {
+        self.list_if_permitted().map_ok(|list| list.map(into_items))
+    }
+
     /// The object in the response, or `None` if there is none with this uid.
     pub(super) fn object_with_uid(&mut self, uid: &str) -> Outcome<Option<Value>> {
-        self.object_if_found().map_ok(|found| found.filter(|object| object["metadata"]["uid"] == uid))
+        self.object_if_found().map_ok(|found| found.filter(|object| metadata(object).has_uid(uid)))
     }
 
     pub(super) fn object_if_found(&mut self) -> Outcome<Option<Value>> {
@@ -190,7 +197,7 @@ impl<'a> Machine<'a> {
 
     /// True if the parent is being deleted, or is not a member.
     pub(super) fn is_leaving(&self) -> bool {
-        self.parent.is_terminating || self.run.is_excluded
+        self.parent.is_terminating || self.run.is_excluded()
     }
 
     pub(super) fn parent_changed(&self) -> Failure {
@@ -210,14 +217,21 @@ impl<'a> Machine<'a> {
         }
     }
 
+    /// Runs the parent after `delay` at the latest, if there is one.
+    pub(super) fn run_after(&mut self, delay: impl Into<Option<Duration>>) {
+        if let Some(delay) = delay.into() {
+            self.notify(Notice::RunAfter(delay));
+        }
+    }
+
     pub(super) fn notify(&mut self, notice: Notice) {
-        self.run.notices.push(notice);
+        self.run.notify(notice);
     }
 
     /// Reports a change. A plan changes nothing, so it reports nothing.
     pub(super) fn child_changed(&mut self, effect: ChildEffect, kind: &str, key: &Key, reason: String) {
-        if !self.run.is_plan {
-            self.run.turn.is_untouched = false;
+        if !self.run.is_plan() {
+            self.run.turn_mut().touched();
             self.notify(Notice::ChildChanged { effect, kind: kind.into(), key: key.clone(), reason });
         }
     }

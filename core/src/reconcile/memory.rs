@@ -1,18 +1,19 @@
 //! [`ParentMemory`]: what a controller remembers about one parent between reconciles. It is lost in a restart.
 
 use super::caches::{Cached, ChildRef};
+use super::seen::Seen;
+use super::status::StatusMemory;
 use super::warnings::Warnings;
 use crate::controller::Verdict;
 use crate::controller::outcome::describe_failure;
-use crate::object::{KeyRef, Uid, Version};
-use crate::operator::children::{ChildMemory, Churn, CreatedChildren};
+use crate::object::{KeyRef, Uid};
+use crate::operator::children::{ChildMemory, Churn, CreatedChildren, Parent};
 use crate::operator::pods::Inquiry;
-use crate::operator::status::{DroppedFields, ProgressDelay, StatedFields, StatusDigest, StatusFight, StatusReport};
+use crate::operator::status::{ProgressDelay, StatusFight};
 use crate::time::{Duration, Time};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
-use serde_json::Value;
 
 /// Bounds the deleted children that are kept for a parent whose reconciler does not prune.
 const MAX_DELETED: usize = 32;
@@ -21,54 +22,29 @@ const MAX_DELETED: usize = 32;
 #[derive(Default)]
 pub struct ParentMemory {
     /// Sorted by kind and key.
-    pub(super) children: Vec<ChildRecord>,
-    pub(super) created: CreatedChildren,
-    pub(super) status: Option<StatusRecord>,
-    /// The conditions on the server, if they hold records and the cached type does not show them.
-    pub(super) hidden_conditions: Option<Box<Value>>,
-    pub(super) status_fight: StatusFight,
-    pub(super) progress_delay: ProgressDelay,
-    pub(super) unsaved: Option<Box<UnsavedReport>>,
-    /// Status fields that the server has dropped at some time, until the cache shows them.
-    pub(super) once_dropped: DroppedFields,
-    pub(super) warnings: Warnings,
-    pub(super) ready: ReadyOwner,
-    pub(super) late_call: Option<Box<LateCall>>,
+    children: Vec<ChildRecord>,
+    created: CreatedChildren,
+    status: StatusMemory,
+    progress: ProgressDelay,
+    warnings: Warnings,
+    late_call: Option<Box<LateCall>>,
     retry: Retry,
-    /// A reconcile has asked the rollout about the parent.
-    pub(super) is_in_rollout: bool,
-    /// A reconcile in this process has failed.
-    pub(super) has_failed: bool,
-    /// One has ended without a failure.
-    pub(super) has_succeeded: bool,
+    is_in_rollout: bool,
+    has_failed: bool,
+    has_succeeded: bool,
     /// The end of the first of the latest failed runs in a row.
-    pub(super) failing_since: Option<Time>,
+    failing_since: Option<Time>,
     /// The uid of a member that has had the finalizer. `kubectl replace` can remove that together with the membership.
-    pub(super) owes_cleanup: Option<Uid>,
+    owes_cleanup: Option<Uid>,
     /// When this process first ran the cleanup.
-    pub(super) cleanup_since: Option<Time>,
-}
-
-/// Whose `Ready` a parent has, if its kind may be another operator's.
-#[derive(Clone, Copy, Default, PartialEq)]
-pub(super) enum ReadyOwner {
-    #[default]
-    Unknown,
-    /// With a hash of what it says.
-    Ours(u64),
-    /// Another manager has written it, with the generation `observed`. It may be a copy of ours.
-    Unclear {
-        observed: Option<i64>,
-        outdated_since: Option<Time>,
-    },
-    Foreign,
+    cleanup_since: Option<Time>,
 }
 
 /// A call of `apply_child` that came after its reconciler had returned.
-pub(super) struct LateCall {
-    pub(super) child: ChildRef,
-    pub(super) parent_uid: String,
-    pub(super) generation: Option<i64>,
+struct LateCall {
+    child: ChildRef,
+    parent_uid: String,
+    generation: Option<i64>,
 }
 
 /// The next retry of a failing parent.
@@ -79,37 +55,13 @@ struct Retry {
     due: Time,
 }
 
-/// Status fields that a run has reported, but could not write.
-pub(super) struct UnsavedReport {
-    pub(super) parent_uid: String,
-    /// The parent's generation in that run.
-    pub(super) generation: Option<i64>,
-    pub(super) report: StatusReport,
-    /// The server has refused these fields, and accepted a status without them.
-    pub(super) was_refused: bool,
-}
-
-/// The parent when its status last matched an update, or before a write that may have failed.
-pub(super) struct StatusRecord {
-    pub(super) uid: Uid,
-    pub(super) version: Version,
-    /// How often the parents had been listed.
-    pub(super) lists: u64,
-    /// Of the update that it matched.
-    pub(super) fingerprint: Option<u64>,
-    /// Of the server's last response, unless a write of ours may have followed.
-    pub(super) digest: Option<StatusDigest>,
-    pub(super) fields: Option<StatedFields>,
-    /// This process has migrated the object's `managedFields`, or was not allowed to.
-    pub(super) has_migrated: bool,
-}
-
 /// What is remembered about one child.
 pub struct ChildRecord {
     /// Which child it is.
     pub id: ChildRef,
     /// What its applies have found out.
     pub memory: ChildMemory,
+    pub(super) seen: Seen,
     pub(super) churn: Churn,
     /// It was last applied as a StatefulSet whose volumes may be lost.
     pub(super) is_disposable: bool,
@@ -142,7 +94,7 @@ impl ParentMemory {
 
     /// How often the status had to be repaired.
     pub fn status_fight(&self) -> &StatusFight {
-        &self.status_fight
+        self.status.fight()
     }
 
     /// False for a parent that the predicates have never let through.
@@ -194,11 +146,110 @@ impl ParentMemory {
     /// Lets every delayed write go ahead. For the test kit.
     pub fn skip_delays(&mut self) {
         self.retry.due = Time::ZERO;
-        self.status_fight.skip_delay();
-        self.progress_delay.skip();
+        self.status.skip_delay();
+        self.progress.skip();
         for writes in self.children.iter_mut().filter_map(|child| child.memory.writes.as_mut()) {
             writes.skip_delay();
         }
+    }
+}
+
+/// What the procedures see and do.
+impl ParentMemory {
+    pub(super) fn status(&self) -> &StatusMemory {
+        &self.status
+    }
+
+    pub(super) fn status_mut(&mut self) -> &mut StatusMemory {
+        &mut self.status
+    }
+
+    pub(super) fn progress(&mut self) -> &mut ProgressDelay {
+        &mut self.progress
+    }
+
+    pub(super) fn created(&self) -> &CreatedChildren {
+        &self.created
+    }
+
+    pub(super) fn created_mut(&mut self) -> &mut CreatedChildren {
+        &mut self.created
+    }
+
+    /// Returns true if this warning should be recorded now.
+    pub(super) fn admit_warning(&mut self, now: Time, reason: &str, message: &str) -> bool {
+        self.warnings.admit(now, reason, message)
+    }
+
+    /// A reconcile asks the rollout about the parent.
+    pub(super) fn join_rollout(&mut self) {
+        self.is_in_rollout = true;
+    }
+
+    /// True if a reconcile in this process has failed.
+    pub(super) fn has_failed(&self) -> bool {
+        self.has_failed
+    }
+
+    /// True if one has ended without a failure.
+    pub(super) fn has_succeeded(&self) -> bool {
+        self.has_succeeded
+    }
+
+    /// A reconcile is about to publish its result.
+    pub(super) fn concluded(&mut self, now: Time, has_failed: bool) {
+        self.failing_since = has_failed.then(|| self.failing_since.unwrap_or(now));
+    }
+
+    /// How long ago the first of the latest failures in a row was.
+    pub(super) fn failing_for(&self, now: Time) -> Duration {
+        now.since(self.failing_since.unwrap_or(now))
+    }
+
+    /// The reconciler is about to run for a member.
+    pub(super) fn reconciling(&mut self, parent: &Parent, has_finalizer: bool) {
+        self.owes_cleanup = has_finalizer.then(|| Uid::new(&parent.reference.uid));
+    }
+
+    /// True if this parent was reconciled under the finalizer, and has had no cleanup since.
+    pub(super) fn owes_cleanup(&self, parent: &Parent) -> bool {
+        self.owes_cleanup.as_ref().is_some_and(|uid| *uid == *parent.reference.uid)
+    }
+
+    /// From now on, only the finalizer says whether a cleanup is due.
+    pub(super) fn rely_on_finalizer(&mut self) {
+        self.owes_cleanup = None;
+    }
+
+    /// Returns how long ago this process first ran the cleanup, which may be now.
+    pub(super) fn cleaning_up(&mut self, now: Time) -> Duration {
+        now.since(*self.cleanup_since.get_or_insert(now))
+    }
+
+    /// The parent is not leaving, or no longer.
+    pub(super) fn cancel_cleanup(&mut self) {
+        self.cleanup_since = None;
+    }
+
+    /// Records a call of `apply_child` after the reconciler has returned. Returns false if one is recorded already.
+    pub(super) fn add_late_call(&mut self, parent: &Parent, child: &ChildRef) -> bool {
+        let is_first = self.late_call.is_none();
+        let call =
+            LateCall { child: child.clone(), parent_uid: parent.reference.uid.clone(), generation: parent.generation };
+        self.late_call.get_or_insert(call.into());
+        is_first
+    }
+
+    /// The child of the late call, until it is wanted in time or the spec is edited. It would come late again.
+    pub(super) fn late_child(&mut self, parent: &Parent, is_wanted: impl Fn(&ChildRef) -> bool) -> Option<ChildRef> {
+        self.late_call.take_if(|call| {
+            call.generation != parent.generation || call.parent_uid != parent.reference.uid || is_wanted(&call.child)
+        });
+        self.late_call.as_ref().map(|call| call.child.clone())
+    }
+
+    pub(super) fn children_mut(&mut self) -> &mut [ChildRecord] {
+        &mut self.children
     }
 
     /// True if a child of any kind has this key.
@@ -220,10 +271,10 @@ impl ParentMemory {
 
 impl ChildRecord {
     fn new(id: ChildRef) -> Self {
-        let memory = ChildMemory::default();
         ChildRecord {
             id,
-            memory,
+            memory: ChildMemory::default(),
+            seen: Seen::default(),
             churn: Churn::default(),
             is_disposable: false,
             is_shared: false,

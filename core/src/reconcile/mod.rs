@@ -5,6 +5,8 @@
 //!        └─► cleanup ────► Prune (delete_children) ───────────┘      └─► remove the finalizer
 //! ```
 //!
+//! The library's own timers start a [`FollowUp`] instead, which calls none of the user's functions.
+//!
 //! The state has three lifetimes. [`ParentMemory`] lasts from one reconcile to the next, [`Reconcile`] lasts for one, and each
 //! [`Procedure`] in the diagram lasts for one call. A [`Machine`] joins them for one step, which ends with a [`Request`] or a
 //! result. Steps never overlap, but those of concurrent calls can alternate in any order.
@@ -19,6 +21,7 @@ mod claims;
 mod conclude;
 mod diagnose;
 mod failure;
+mod follow_up;
 mod foreign;
 mod inputs;
 mod io;
@@ -39,12 +42,14 @@ mod retention;
 mod rollout;
 mod rollout_reports;
 mod rules;
+mod seen;
 mod share;
 mod shared_apply;
 mod skipped;
 mod state;
 mod status;
 mod status_change;
+mod turn;
 mod volumes;
 mod warnings;
 
@@ -56,6 +61,7 @@ pub use caches::ClaimCache;
 pub use caches::{Cached, Caches, ChildCache, ChildContent, ChildRef, ChildState, FleetCache, KeyAndObject, Unwanted};
 pub use conclude::Conclude;
 pub use failure::{DriverError, ErrorClass, Failure};
+pub use follow_up::FollowUp;
 pub use foreign::{has_foreign_ready, has_own_status};
 pub use inputs::input_version;
 pub use io::{ChildEffect, Limitation, Notice, Request, Response, decode_masked, dynamic};

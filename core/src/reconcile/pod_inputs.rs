@@ -5,14 +5,15 @@
 
 use super::caches::{ChildRef, ChildState};
 use super::failure::Failure;
-use super::io::{Notice, Request};
+use super::io::Request;
 use super::machine::{Machine, Outcome};
 use super::retention::{PruneCandidate, may_use, workloads};
 use crate::controller::ending::WAITING_INTERVAL;
 use crate::operator::Readiness;
 use crate::operator::children::{Retention, is_built_in_group, mentions, requires};
-use crate::operator::json::{hash, items, text};
-use crate::operator::pods::{PODS, Workload};
+use crate::operator::json::hash;
+use crate::operator::pods::Workload;
+use crate::operator::view::{PodView, metadata};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::String;
@@ -49,8 +50,8 @@ impl KeepPodInputs {
             }
             let object = child.object()?;
             let workload = Workload { kind: &resource.kind, object: &object };
-            this.versions ^= hash(&object["metadata"]["resourceVersion"]);
-            if !machine.run.is_plan || workload.may_use_earlier_template() {
+            this.versions ^= hash(&metadata(&object).resource_version().into());
+            if !machine.run.is_plan() || workload.may_use_earlier_template() {
                 this.unlisted.extend(workload.selector().map(|labels| (Arc::clone(&child), labels)));
             }
         }
@@ -66,14 +67,12 @@ impl KeepPodInputs {
     ) -> Outcome<()> {
         loop {
             if let Some(child) = &self.listing {
-                let list = ready!(machine.object_if_permitted())?;
-                self.listed(machine, child, list.as_ref(), candidates)?;
+                let list = ready!(machine.items_if_permitted())?;
+                self.listed(machine, child, list.as_deref(), candidates)?;
             }
             let next = self.unlisted.pop().filter(|_| candidates.iter().any(|candidate| is_input(machine, candidate)));
             let Some((child, labels)) = next else { return Poll::Ready(Ok(())) };
-            let namespace = child.id.key.namespace().into();
-            let list = Request::List { resource: PODS, namespace, labels, fields: String::new(), may_be_stale: false };
-            self.listing = machine.send(list, Some(child));
+            self.listing = machine.send(Request::pods_of(&child.id.key, labels, false), Some(child));
         }
     }
 
@@ -82,20 +81,20 @@ impl KeepPodInputs {
         &self,
         machine: &mut Machine<'_>,
         child: &ChildState,
-        list: Option<&Value>,
+        list: Option<&[Value]>,
         candidates: &mut VecDeque<PruneCandidate>,
     ) -> Result<(), Failure> {
         let caches = machine.caches;
         let object = child.object()?;
         let workload = Workload { kind: &caches.resource(&child.id).kind, object: &object };
-        let pods = list.map(|list| items(&list["items"])).unwrap_or_default();
+        let pods = list.unwrap_or_default();
         let is_held_back = workload.may_use_earlier_template();
         for candidate in mem::take(candidates) {
             let resource = caches.resource(&candidate.id);
             let name = candidate.id.key.name();
             let needs = |pod| match is_held_back {
                 true => mentions(pod, resource, name),
-                false => may_restart(pod) && requires(pod, resource, name),
+                false => may_restart(PodView(pod)) && requires(pod, resource, name),
             };
             if !is_input_of(machine, &child.id, &candidate) {
                 candidates.push_back(candidate);
@@ -110,8 +109,8 @@ impl KeepPodInputs {
                     workload.kind,
                     child.id.key.name(),
                 );
-                machine.run.warnings.push(Readiness::failed("LeftoverChild", message));
-                machine.notify(Notice::RunAfter(WAITING_INTERVAL));
+                machine.run.warn_later(Readiness::failed("LeftoverChild", message));
+                machine.run_after(WAITING_INTERVAL);
             } else {
                 candidates.push_back(candidate);
             }
@@ -128,6 +127,6 @@ fn is_input(machine: &Machine<'_>, candidate: &PruneCandidate) -> bool {
     candidate.is_deletion() && Retention::of(machine.caches.resource(&candidate.id)) == Retention::WhileInUse
 }
 
-fn may_restart(pod: &Value) -> bool {
-    pod["metadata"]["deletionTimestamp"].is_null() && !matches!(text(&pod["status"]["phase"]), "Succeeded" | "Failed")
+fn may_restart(pod: PodView<'_>) -> bool {
+    !pod.is_terminating() && !pod.has_ended()
 }

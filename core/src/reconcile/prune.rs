@@ -8,7 +8,7 @@
 //! ```
 
 use super::caches::{ChildRef, Unwanted};
-use super::children::{Children, Pruning, is_same_resource};
+use super::children::{Children, is_same_resource};
 use super::claims::FindVolumes;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request};
@@ -79,23 +79,23 @@ impl Prune {
         if !machine.is_leaving() {
             return Err(Failure::Refused(format!("{} is not being deleted; use prune_children", machine.parent.key)));
         }
-        machine.run.children.stated.clear();
+        machine.run.children_mut().forget_stated();
         let candidates = candidates(machine)?;
         Ok(Prune { awaits_deletions: true, ..Prune::start(machine, candidates)? })
     }
 
     /// Takes back what a leaving parent has applied, except for what the garbage collector is going to delete.
     pub(super) fn release(machine: &mut Machine<'_>) -> Result<Self, Failure> {
-        machine.run.children = Children::default();
+        *machine.run.children_mut() = Children::default();
         let candidates = if machine.parent.is_terminating { withdrawals(machine)? } else { candidates(machine)? };
         Prune::start(machine, candidates)
     }
 
     fn start(machine: &mut Machine<'_>, mut candidates: VecDeque<PruneCandidate>) -> Result<Self, Failure> {
-        if machine.run.children.unfinished_calls > 0 && !is_failure_confined(machine) {
+        if machine.run.children().unfinished_calls() > 0 && !is_failure_confined(machine) {
             return Err(Failure::Refused(not_pruned(machine, "a call of apply_child has failed, or was not awaited")));
         }
-        machine.run.children.pruning = Pruning::Begun;
+        machine.run.children_mut().begin_pruning();
         spare_after_failure(machine, &mut candidates);
         let parent = machine.parent.confirm_deletion();
         let state = State::ReadingSkipped(ReadSkipped::start(machine));
@@ -157,7 +157,7 @@ impl Prune {
     /// The proof that the reconciler has worked on current inputs. If there is none yet, it requests the parent.
     fn confirmation(&self, machine: &mut Machine<'_>) -> Result<Option<ConfirmedParent>, Failure> {
         // The reconciler may have left out children of a kind that was not installed when it checked.
-        if machine.caches.install_changes() != machine.run.install_changes {
+        if machine.run.has_other_kinds(machine.caches) {
             let why = "a kind of children was installed or removed during the reconcile";
             return Err(Failure::TryAgain(not_pruned(machine, why)));
         }
@@ -167,17 +167,19 @@ impl Prune {
     /// Forgets the children that are not wanted, in memory and in the parent's notes.
     fn remove_notes(&self, machine: &mut Machine<'_>) -> Result<State, Failure> {
         let notes = unwanted_notes(machine);
-        if machine.run.children.unfinished.is_empty() {
+        if machine.run.children().unfinished().is_empty() {
             warn_of_left_claims(machine, &notes);
         }
         // A reconciler that has forgotten one child may have forgotten the Jobs of these notes too.
-        if machine.run.children.leftover.is_some() || machine.run.children.is_incomplete() {
+        if machine.run.children().is_incomplete() {
             return Ok(State::RemovingNotes);
         }
         if !notes.is_empty() && self.confirmation(machine)?.is_none() {
             return Ok(State::ConfirmingParent);
         }
-        for child in machine.memory.children.iter_mut().filter(|child| !machine.run.children.is_wanted(&child.id)) {
+        for child in
+            machine.memory.children_mut().iter_mut().filter(|child| !machine.run.children().is_wanted(&child.id))
+        {
             child.deleted = None;
             if !notes.is_empty() {
                 child.memory.forget_success();
@@ -186,7 +188,7 @@ impl Prune {
         if notes.is_empty() {
             return Ok(State::RemovingNotes);
         }
-        machine.memory.created.retain(|name| !notes.contains(name));
+        machine.memory.created_mut().retain(|name| !notes.contains(name));
         let patch = Note::removal(machine.parent, notes.iter().map(String::as_str));
         Ok(machine.send(Request::PatchParent(patch), State::RemovingNotes))
     }
@@ -248,8 +250,8 @@ impl Procedure for Prune {
                 }
                 State::RemovingNotes => {
                     ready!(machine.response())?;
-                    machine.run.children.pruning = Pruning::Finished;
-                    State::Ending(if machine.run.is_excluded { None } else { AskRollout::end_complete(machine)? })
+                    machine.run.children_mut().finish_pruning();
+                    State::Ending(if machine.run.is_excluded() { None } else { AskRollout::end_complete(machine)? })
                 }
                 State::Ending(rollout) => return rollout.advance(machine).map_ok(drop),
             };
@@ -283,7 +285,7 @@ fn candidates(machine: &mut Machine<'_>) -> Result<VecDeque<PruneCandidate>, Fai
 fn withdrawals(machine: &Machine<'_>) -> Result<VecDeque<PruneCandidate>, Failure> {
     let manager = machine.parent.shared_manager(false);
     let mut ids: BTreeSet<_> =
-        machine.memory.children.iter().filter(|it| it.is_shared).map(|it| it.id.clone()).collect();
+        machine.memory.children().iter().filter(|it| it.is_shared).map(|it| it.id.clone()).collect();
     for (kind, cache) in machine.caches.kinds() {
         ids.extend(cache.shared(&manager)?.into_iter().map(|key| ChildRef { kind, key }));
     }
@@ -295,7 +297,7 @@ fn withdrawals(machine: &Machine<'_>) -> Result<VecDeque<PruneCandidate>, Failur
 fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {
     let resource = machine.caches.kind(kind).resource();
     let mut same = machine.caches.kinds().filter(|(_, other)| is_same_resource(other.resource(), resource));
-    same.any(|(kind, _)| machine.run.children.is_wanted(&ChildRef { kind, key: key.clone() }))
+    same.any(|(kind, _)| machine.run.children().is_wanted(&ChildRef { kind, key: key.clone() }))
 }
 
 /// Reads the next undecided candidate from `first` on. After the last one, it asks the rollout.
@@ -308,7 +310,7 @@ fn examine(machine: &mut Machine<'_>, candidates: &VecDeque<PruneCandidate>, fir
         machine.memory.child(&candidate.id).spared = Some(spared.into());
     }
     // Also for a child that is going to be retained, so that a release which has forgotten it stops at the first parents.
-    if candidates.iter().any(PruneCandidate::is_deletion) && !machine.run.is_excluded {
+    if candidates.iter().any(PruneCandidate::is_deletion) && !machine.run.is_excluded() {
         return AskRollout::require_slot(machine, RolloutEvent::Prune).map(State::Gating);
     }
     Ok(State::Gating(None))
@@ -345,11 +347,11 @@ fn deleted(machine: &mut Machine<'_>, id: &ChildRef, reason: &str) -> Outcome<Le
 fn unwanted_notes(machine: &Machine<'_>) -> BTreeSet<String> {
     let Machine { caches, parent, .. } = *machine;
     // The cache does not show a note that this run has restored.
-    let mut restored = machine.memory.created.names().peekable();
+    let mut restored = machine.memory.created().names().peekable();
     if parent.notes.is_empty() && restored.peek().is_none() {
         return BTreeSet::new();
     }
-    let wanted = machine.run.children.wanted().map(|id| Note::name(parent, caches.resource(id), &id.key)).collect();
+    let wanted = machine.run.children().wanted().map(|id| Note::name(parent, caches.resource(id), &id.key)).collect();
     let names = parent.notes.prunable().chain(restored).chain(parent.notes.surplus(&wanted));
     names.filter(|name| !wanted.contains(*name)).map(String::from).collect()
 }

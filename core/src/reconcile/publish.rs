@@ -9,9 +9,9 @@
 use super::caches::Cached;
 use super::diagnose::name_cause;
 use super::failure::{ErrorClass, Failure};
-use super::io::Notice;
+use super::follow_up::timer_after;
+use super::foreign::ReadyOwner;
 use super::machine::{Machine, Outcome, Procedure};
-use super::memory::ReadyOwner;
 use super::report::WriteReport;
 use super::rollout_reports::name_blockers;
 use super::state::Task;
@@ -67,9 +67,8 @@ impl<'a> Publish<'a> {
             children.as_ref().filter(|children| children.is_failed()).map(Readiness::to_string)
         };
         let mut ready = conclusion.ready(children);
-        let has_failed = matches!(conclusion, Conclusion::Failed(_) | Conclusion::Retrying(_));
-        let mut data = Volumes::report(machine, cached, has_failed);
-        data.warnings.append(&mut machine.run.warnings);
+        let mut data = Volumes::report(machine, cached, conclusion.is_failure());
+        data.warnings.extend(machine.run.take_warnings());
         if let Some(ready) = &mut ready {
             if let Some(cause) = pod_problem {
                 name_cause(ready, conclusion, cause);
@@ -79,18 +78,15 @@ impl<'a> Publish<'a> {
                 ready.message = finding.message;
             }
             data.warnings.extend(name_blockers(machine, ready));
-            let delay = mem::take(&mut machine.memory.progress_delay);
-            if conclusion.needs_children() && machine.rules.writes_ready() && ProgressDelay::applies_to(ready) {
-                withhold_progress(machine, cached, delay, ready);
-            }
+            withhold_progress(machine, cached, conclusion, ready);
         }
         let ready = ready.map(|ready| second_installation(machine).unwrap_or(ready));
-        if shows_ready(machine) && !machine.run.is_plan {
+        if shows_ready(machine) && !machine.run.is_plan() {
             for condition in data.conditions {
-                machine.run.report.add_condition(condition);
+                machine.run.reported().add_condition(condition);
             }
         }
-        let mut write = WriteReport::new(cached, machine.run.report.clone(), data.obstacle.or(ready));
+        let mut write = WriteReport::new(cached, machine.run.reported().clone(), data.obstacle.or(ready));
         write.is_waiting = matches!(conclusion, Conclusion::Waiting(..));
         let state = State::Writing(write);
         let verdict = conclusion.verdict();
@@ -124,20 +120,20 @@ impl<'a> Publish<'a> {
 
     fn save_field(&mut self, machine: &mut Machine<'_>, mut names: IntoIter<String>) -> State<'a> {
         if let Some(name) = names.next() {
-            return State::SavingField(WriteReport::new(self.cached, machine.run.report.only(&name), None), names);
+            return State::SavingField(WriteReport::new(self.cached, machine.run.reported().only(&name), None), names);
         }
-        machine.run.is_report_refused = true;
+        machine.run.report_refused();
         // A retry would report the same. Without `Ready`, nothing has shown that the server accepts any status.
-        if self.was_done && shows_ready(machine) && machine.run.report.has_unsaved_fields() {
+        if self.was_done && shows_ready(machine) && machine.run.reported().has_unsaved_fields() {
             self.verdict = Verdict::GiveUp(failure_cause(&self.verdict));
         }
         self.report_fault(machine)
     }
 
     /// Fails a run that would count as done, if the server has dropped a field. A retry would be dropped too.
-    fn finish(&self, machine: &Machine<'_>) -> Verdict {
-        let dropped = machine.run.report.dropped();
-        let is_done = self.verdict == Verdict::Done && matches!(machine.run.task, Task::Reconcile);
+    fn finish(&self, machine: &mut Machine<'_>) -> Verdict {
+        let dropped = machine.run.reported().dropped();
+        let is_done = self.verdict == Verdict::Done && matches!(machine.run.task(), Task::Reconcile);
         if is_done && !dropped.is_empty() { Verdict::GiveUp(dropped.to_string()) } else { self.verdict.clone() }
     }
 }
@@ -153,7 +149,10 @@ impl Procedure for Publish<'_> {
                     Err(failure) => self.not_written(machine, &failure),
                 },
                 State::WritingRefusal(write) => match ready!(write.advance(machine)) {
-                    Ok(_) => self.save_field(machine, machine.run.report.unsaved_names().into_iter()),
+                    Ok(_) => {
+                        let names = machine.run.reported().unsaved_names();
+                        self.save_field(machine, names.into_iter())
+                    }
                     // Otherwise nothing would show that the stored `Ready` is outdated.
                     Err(_) => machine.warn("StatusNotWritten", failure_cause(&self.verdict), State::Warning),
                 },
@@ -174,22 +173,25 @@ impl Procedure for Publish<'_> {
 
 /// The `Ready` of a parent whose child another installation keeps changing. It schedules the run that clears it.
 fn second_installation(machine: &mut Machine<'_>) -> Option<Condition> {
-    let mut writes = machine.memory.children.iter().filter_map(|child| child.memory.writes.as_ref());
+    let mut writes = machine.memory.children().iter().filter_map(|child| child.memory.writes.as_ref());
     let (names, left) = writes.find_map(|it| it.installations(machine.clocks.now, machine.rules.lease.as_ref()))?;
-    machine.notify(Notice::RunAfter(left));
+    machine.run_after(left);
     Some(Readiness::in_progress("Contested", format!("{names}, undo each other's changes; remove one")).into())
 }
 
 fn shows_ready(machine: &Machine<'_>) -> bool {
-    let is_left = matches!(machine.memory.ready, ReadyOwner::Foreign | ReadyOwner::Unclear { .. });
-    machine.rules.writes_ready() && !is_left && !machine.run.is_excluded
+    let is_left = matches!(machine.memory.status().ready_owner(), ReadyOwner::Foreign | ReadyOwner::Unclear { .. });
+    machine.rules.writes_ready() && !is_left && !machine.run.is_excluded()
 }
 
 /// Keeps the stored message in `ready` if only a child's progress has changed, and schedules the run that writes it.
-fn withhold_progress(machine: &mut Machine<'_>, cached: &dyn Cached, mut delay: ProgressDelay, ready: &mut Condition) {
-    let parent = cached.masked(ProgressDelay::FIELDS).unwrap_or_default();
-    if let Some(left) = delay.withhold(machine.clocks.now, &parent, machine.rules.ready_type(), ready) {
-        machine.memory.progress_delay = delay;
-        machine.notify(Notice::RunAfter(left));
+fn withhold_progress(machine: &mut Machine<'_>, cached: &dyn Cached, conclusion: &Conclusion, ready: &mut Condition) {
+    let progress = machine.memory.progress();
+    if !conclusion.needs_children() || !machine.rules.writes_ready() {
+        return progress.clear();
+    }
+    let parent = || cached.masked(ProgressDelay::FIELDS).unwrap_or_default();
+    if let Some(left) = progress.withhold(machine.clocks.now, parent, machine.rules.ready_type(), ready) {
+        machine.notify(timer_after(machine, conclusion)(left));
     }
 }

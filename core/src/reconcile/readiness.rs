@@ -1,16 +1,14 @@
 //! The readiness of all children of a reconcile.
 
 use super::caches::{Caches, ChildCache, ChildContent, ChildRef, ChildState, KeyAndObject};
-use super::children::Pruning;
 use super::failure::Failure;
 use super::machine::Machine;
-use super::state::{Admission, Reconcile};
+use super::state::Reconcile;
 use crate::object::Key;
 use crate::operator::Readiness;
 use crate::operator::children::is_workload;
 use crate::operator::readiness::{CombinedReadiness, NOT_APPLIED};
 use alloc::collections::BTreeSet;
-use alloc::format;
 use alloc::vec::Vec;
 
 impl Machine<'_> {
@@ -24,18 +22,18 @@ impl Reconcile {
     pub fn readiness(&self, caches: &dyn Caches, key: &Key, uid: &str, manager: &str) -> Result<Readiness, Failure> {
         let mut all = CombinedReadiness::default();
         let mut add = |id: &ChildRef, readiness: Readiness| all.add(caches.resource(id), &id.key, &readiness);
-        for child in &self.children.applied {
+        for child in self.children().applied() {
             add(&child.id, caches.readiness(child)?);
         }
-        for id in self.children.only_skipped() {
-            match self.children.skipped_state(caches, id) {
+        for id in self.children().only_skipped() {
+            match self.children().skipped_state(caches, id) {
                 Some(child) => add(id, caches.readiness(&child)?),
                 None => add(id, Readiness::in_progress("Missing", "it does not exist")),
             }
         }
         if self.awaits_rollout() {
             let mut others = self.not_applied(caches, |kind| kind.children(uid, manager))?;
-            let applied = self.children.applied.iter().map(|child| &**child);
+            let applied = self.children().applied().iter().map(|child| &**child);
             if !others.iter().chain(applied).any(|child| is_workload(caches.resource(&child.id))) {
                 others.extend(self.not_applied(caches, |kind| kind.orphans(key, manager))?);
             }
@@ -44,28 +42,23 @@ impl Reconcile {
             }
         }
         let all = all.finish();
-        let skipped = self.children.terminating.first().map(|name| {
-            Readiness::in_progress("NamespaceTerminating", format!("the namespace {name} is being deleted"))
-        });
-        let leftover = self.children.leftover.as_ref().map(|message| Readiness::failed("LeftoverChild", message));
         // Nobody must be advised to delete a leftover child while its replacement does not work.
-        let stalled = skipped.or(leftover).or_else(|| self.turn.stall.clone()).filter(|_| all.is_ready());
+        let stalled = self.children().stall().or_else(|| self.turn().stall().cloned()).filter(|_| all.is_ready());
         Ok(self.unfinished().or(stalled).filter(|_| self.awaits_rollout() || !all.is_failed()).unwrap_or(all))
     }
 
     /// Why the children do not show what the parent asks for.
     fn unfinished(&self) -> Option<Readiness> {
-        let children = &self.children;
-        match &self.turn.admission {
-            Admission::Refused { obstacle: Some(obstacle), .. } => Some(obstacle.clone()),
-            _ if children.unfinished_calls > 0 && (!self.turn.has_refused_a_call || self.failed_call.is_some()) => {
+        let has_failed = !self.was_refused_a_slot() || self.has_failed_call();
+        match self.turn().obstacle() {
+            Some(obstacle) => Some(obstacle.clone()),
+            None if self.children().unfinished_calls() > 0 && has_failed => {
                 Some(Readiness::in_progress(NOT_APPLIED, "a child could not be applied"))
             }
-            Admission::Refused { .. } => None,
-            Admission::Undecided | Admission::Admitted => {
-                let is_empty = children.applied.is_empty() && children.pruning == Pruning::NotBegun;
-                is_empty.then(|| Readiness::in_progress(NOT_APPLIED, "no child was applied"))
+            None if self.children().is_undecided() && !self.awaits_rollout() => {
+                Some(Readiness::in_progress(NOT_APPLIED, "no child was applied"))
             }
+            None => None,
         }
     }
 
@@ -75,7 +68,7 @@ impl Reconcile {
         caches: &dyn Caches,
         select: impl Fn(&dyn ChildCache) -> Result<Vec<KeyAndObject>, Failure>,
     ) -> Result<Vec<ChildState>, Failure> {
-        let applied = self.children.applied.iter().map(|child| (&caches.resource(&child.id).kind, &child.id.key));
+        let applied = self.children().applied().iter().map(|child| (&caches.resource(&child.id).kind, &child.id.key));
         let applied: BTreeSet<_> = applied.collect();
         let mut children = Vec::new();
         for (kind, cache) in caches.kinds() {

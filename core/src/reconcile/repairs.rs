@@ -3,16 +3,16 @@
 use super::caches::{ChildRef, ChildState};
 use super::claims::GuardClaims;
 use super::failure::{ErrorClass, Failure};
-use super::io::{ChildEffect, Request};
+use super::io::{ChildEffect, Request, into_items};
 use super::machine::{Machine, Outcome, Procedure};
-use super::state::Admission;
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, Deletion, PatchFormat, Proof, Purpose, restoration};
-use crate::operator::json::{items, text};
-use crate::operator::pods::PODS;
 use crate::operator::rollout::{StuckPod, child_id, stuck_pod_selector};
+use crate::operator::view::metadata;
+use crate::operator::volumes::is_stateful_set;
 use alloc::collections::VecDeque;
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::task::{Poll, ready};
 use serde_json::Value;
 
@@ -29,11 +29,10 @@ enum RestoreState {
 }
 
 impl RestoreChildren {
-    pub(super) fn start(machine: &Machine<'_>) -> Result<Option<Self>, Failure> {
-        let Admission::Refused { missing, .. } = &machine.run.turn.admission else { return Ok(None) };
+    pub(super) fn start(machine: &Machine<'_>) -> Result<Self, Failure> {
+        let missing = machine.run.turn().missing();
         let mut bodies = VecDeque::new();
-        for child in machine.memory.children.iter().filter(|child| !machine.run.children.stated.contains_key(&child.id))
-        {
+        for child in machine.memory.children().iter().filter(|child| !machine.run.children().is_stated(&child.id)) {
             let Some(deleted) = &child.deleted else { continue };
             let resource = machine.caches.resource(&child.id);
             if missing.contains(&child_id(&machine.parent.key, resource, &child.id.key)) {
@@ -41,7 +40,7 @@ impl RestoreChildren {
                 bodies.extend(body.map(|body| (child.id.clone(), body)));
             }
         }
-        Ok(Some(RestoreChildren { bodies, state: RestoreState::Idle }))
+        Ok(RestoreChildren { bodies, state: RestoreState::Idle })
     }
 }
 
@@ -84,7 +83,7 @@ pub(super) struct ReplaceStuckPod {
 
 enum PodState {
     Listing,
-    ReadingSet { pods: Value },
+    ReadingSet { pods: Vec<Value> },
     Guarding { claims: GuardClaims, pod: Value, proof: StuckPod },
     ConfirmingParent { pod: Value, proof: StuckPod },
     Deleting { key: Key, reason: String },
@@ -95,17 +94,15 @@ impl ReplaceStuckPod {
     pub(super) fn start(machine: &mut Machine<'_>, child: &ChildState) -> Result<Option<Self>, Failure> {
         let resource = machine.caches.resource(&child.id);
         let is_allowed = machine.caches.fleet().is_some_and(|fleet| fleet.rules().replaces_stuck_pods());
-        let is_stateful_set = resource.group == "apps" && resource.kind == "StatefulSet";
-        if !is_allowed || !is_stateful_set || machine.run.is_plan || machine.parent.is_terminating {
+        if !is_allowed || !is_stateful_set(resource) || machine.run.is_plan() || machine.parent.is_terminating {
             return Ok(None);
         }
         let set = child.object()?;
         // Otherwise each timer of the diagnosis would cause a list outside its rate limit.
         let inquiry = machine.memory.child(&child.id).inquiry.as_ref();
-        let is_watched = inquiry.is_some_and(|it| it.watches_for_stuck_pod(machine.clocks.now, &set["metadata"]));
+        let is_watched = inquiry.is_some_and(|it| it.watches_for_stuck_pod(machine.clocks.now, metadata(&set)));
         let Some(labels) = stuck_pod_selector(&set).filter(|_| !is_watched) else { return Ok(None) };
-        let namespace = child.id.key.namespace().into();
-        let list = Request::List { resource: PODS, namespace, labels, fields: String::new(), may_be_stale: false };
+        let list = Request::pods_of(&child.id.key, labels, false);
         Ok(Some(ReplaceStuckPod { set: child.id.clone(), state: machine.send(list, PodState::Listing) }))
     }
 }
@@ -117,15 +114,12 @@ impl Procedure for ReplaceStuckPod {
         loop {
             self.state = match &mut self.state {
                 PodState::Listing => {
-                    let pods = ready!(machine.object())?;
+                    let pods = into_items(ready!(machine.object())?);
                     machine.send_for_child(&self.set, ApplyRequest::GetChild, PodState::ReadingSet { pods })
                 }
                 PodState::ReadingSet { pods } => {
-                    let set = match ready!(machine.object()) {
-                        Err(failure) if failure.is(ErrorClass::NotFound) => break,
-                        result => result?,
-                    };
-                    let Some((pod, proof)) = StuckPod::find(&set, items(&pods["items"])) else { break };
+                    let Some(set) = ready!(machine.object_if_found())? else { break };
+                    let Some((pod, proof)) = StuckPod::find(&set, pods) else { break };
                     PodState::Guarding { claims: GuardClaims::new(machine, &self.set, &set), pod: pod.clone(), proof }
                 }
                 PodState::Guarding { claims, pod, proof } => {
@@ -134,7 +128,7 @@ impl Procedure for ReplaceStuckPod {
                 }
                 PodState::ConfirmingParent { pod, proof } => {
                     let deletion = Deletion::new(pod, Proof::Stuck(*proof), ready!(machine.confirmed_parent())?);
-                    let key = Key::new(self.set.key.namespace(), text(&pod["metadata"]["name"]));
+                    let key = Key::new(self.set.key.namespace(), metadata(pod).name());
                     let reason = deletion.reason.clone();
                     machine.send(Request::DeletePod(key.clone(), deletion), PodState::Deleting { key, reason })
                 }

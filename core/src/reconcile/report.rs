@@ -5,8 +5,6 @@ use super::failure::Failure;
 use super::inputs::input_record;
 use super::io::Notice;
 use super::machine::{Machine, Outcome, Procedure};
-use super::memory::UnsavedReport;
-use super::state::{Admission, Task};
 use super::status::WriteStatus;
 use crate::controller::Verdict;
 use crate::controller::ending::Conclusion;
@@ -52,21 +50,21 @@ impl<'a> WriteReport<'a> {
     }
 
     /// Reports that the reconcile is past its deadline. It cannot be cancelled, so it ends later.
-    pub fn overdue(machine: &Machine<'_>, cached: &'a dyn Cached, deadline: Duration) -> Self {
+    pub fn overdue(machine: &mut Machine<'_>, cached: &'a dyn Cached, deadline: Duration) -> Self {
         let ready = Conclusion::Failed(Verdict::CutShort(deadline)).ready(None);
-        *WriteReport::new(cached, machine.run.report.clone(), ready)
+        *WriteReport::new(cached, machine.run.reported().clone(), ready)
     }
 
     fn start(&self, machine: &mut Machine<'_>) -> Result<Option<WriteStatus>, Failure> {
         let conditions = self.conditions(machine)?;
         let has_ready = !conditions.is_empty();
-        if !has_ready && self.report.is_empty() && machine.run.turn.condition.is_none() {
+        if !has_ready && self.report.is_empty() && machine.run.turn().deferred().is_none() {
             return Ok(None);
         }
         let ready_type = machine.rules.policy.ready_type.as_deref().unwrap_or_default();
         let mut update = self.report.update(machine.parent, ready_type, conditions);
         update.writes_generation = has_ready && machine.rules.writes_generation;
-        if let Some(condition) = &machine.run.turn.condition {
+        if let Some(condition) = machine.run.turn().deferred() {
             update.renew(condition.clone());
         }
         WriteStatus::start(machine, update, self.cached)
@@ -74,7 +72,7 @@ impl<'a> WriteReport<'a> {
 
     /// `Ready` and its notes, if they are written.
     fn conditions(&self, machine: &Machine<'_>) -> Result<Vec<Condition>, Failure> {
-        let is_written = machine.rules.writes_ready() && !machine.run.is_excluded;
+        let is_written = machine.rules.writes_ready() && !machine.run.is_excluded();
         let Some(ready) = self.ready.clone().filter(|_| is_written) else { return Ok(Vec::new()) };
         let ready_type = machine.rules.ready_type();
         let ready = self.report.dropped().override_ready(ready);
@@ -92,15 +90,15 @@ impl<'a> WriteReport<'a> {
 
     /// A child stays lost until it is applied, or a complete reconcile does not want it.
     fn lost_children(&self, machine: &Machine<'_>) -> Result<BTreeSet<String>, Failure> {
-        let children = &machine.run.children;
-        let is_complete = machine.run.has_pruned() && children.leftover.is_none() && children.skipped.is_empty();
+        let children = machine.run.children();
+        let is_complete = machine.run.has_pruned() && !children.has_leftover() && children.skipped().is_empty();
         if is_complete {
             return Ok(BTreeSet::new());
         }
         let mut lost = ReadyNotes::read(&self.cached.masked(ProgressDelay::FIELDS)?, machine.rules.ready_type()).lost;
         let note = |id: &ChildRef| Note::name(machine.parent, machine.caches.resource(id), &id.key);
-        lost.retain(|lost| children.applied.iter().all(|child| note(&child.id) != *lost));
-        lost.extend(children.lost.keys().cloned());
+        lost.retain(|lost| children.applied().iter().all(|child| note(&child.id) != *lost));
+        lost.extend(children.lost().keys().cloned());
         Ok(lost)
     }
 }
@@ -116,14 +114,13 @@ impl Procedure for WriteReport<'_> {
             }
             let written = ready!(self.write.advance(machine))?;
             self.has_changed |= written.has_changed;
-            if !written.dropped.is_empty() {
-                machine.memory.once_dropped = written.dropped.clone();
-            }
-            machine.run.report.saved(&self.report, written.dropped);
-            if self.is_second_write || self.ready.is_none() || machine.run.report.dropped() == self.report.dropped() {
+            machine.memory.status_mut().add_dropped(&written.dropped);
+            machine.run.reported().saved(&self.report, written.dropped);
+            if self.is_second_write || self.ready.is_none() || machine.run.reported().dropped() == self.report.dropped()
+            {
                 break;
             }
-            self.report = machine.run.report.clone();
+            self.report = machine.run.reported().clone();
             self.write = None;
             self.is_second_write = true;
         }
@@ -152,8 +149,7 @@ impl<'a> SetStatus<'a> {
     ) -> Result<Self, Failure> {
         if !machine.rules.concludes {
             // Without `Ready`, the generation would say that a held edit was acted on.
-            let admission = &machine.run.turn.admission;
-            let is_held = matches!(admission, Admission::Refused { obstacle: Some(why), .. } if why.reason() == HELD);
+            let is_held = machine.run.turn().obstacle().is_some_and(|why| why.reason() == HELD);
             update.writes_generation = machine.rules.writes_generation && !is_held;
             let state = State::ReadingSchemas(update, cached);
             return Ok(SetStatus(machine.read_schemas(|_, kind| kind.is_schema_wanted(), state)));
@@ -190,17 +186,11 @@ impl Procedure for SetStatus<'_> {
 impl Machine<'_> {
     /// Keeps the fields that were reported but not written, for the next run. Call it however this one has ended.
     pub fn keep_unsaved_report(mut self) {
-        let report = mem::take(&mut self.run.report);
-        if !report.has_unsaved_fields() || matches!(self.run.task, Task::Nothing) {
-            return;
-        }
+        let Some(unsaved) = self.run.take_unsaved(self.parent) else { return };
         let mut fields = Value::Null;
-        report.restore_unsaved(&mut fields);
+        unsaved.report.restore_unsaved(&mut fields);
         // The log is the only record of them if this process ends.
         self.notify(Notice::Unsaved(fields));
-        let parent_uid = self.parent.reference.uid.clone();
-        let was_refused = self.run.is_report_refused;
-        let unsaved = UnsavedReport { parent_uid, generation: self.parent.generation, report, was_refused };
-        self.memory.unsaved = Some(Box::new(unsaved));
+        self.memory.status_mut().keep_unsaved(unsaved);
     }
 }

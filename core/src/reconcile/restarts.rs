@@ -6,10 +6,9 @@ use super::io::Request;
 use super::machine::{Machine, Outcome, Procedure};
 use crate::object::Key;
 use crate::operator::children::pod_selector;
-use crate::operator::json::{items, text};
-use crate::operator::pods::{PODS, has_pods, last_restart};
+use crate::operator::pods::{has_pods, last_restart};
 use crate::operator::rollout::{Restarts, keeps_running};
-use alloc::string::String;
+use crate::operator::view::metadata;
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
 
@@ -28,17 +27,11 @@ impl ReadRestarts {
         for parent in parents {
             let fields = fleet.fields(parent)?.unwrap_or_default();
             for (_, kind) in machine.caches.kinds().filter(|(_, kind)| keeps_running(kind.resource())) {
-                for (key, workload) in kind.children(text(&fields["metadata"]["uid"]), &machine.parent.manager)? {
+                for (key, workload) in
+                    kind.children(metadata(&fields).uid().unwrap_or_default(), &machine.parent.manager)?
+                {
                     if let Some(labels) = pod_selector(&workload.to_json()?).filter(|_| has_pods(kind.resource())) {
-                        let namespace = key.namespace().into();
-                        let list = Request::List {
-                            resource: PODS,
-                            namespace,
-                            labels,
-                            fields: String::new(),
-                            may_be_stale: true,
-                        };
-                        this.lists.push((parent.clone(), list));
+                        this.lists.push((parent.clone(), Request::pods_of(&key, labels, true)));
                     } else if *parent == machine.parent.key && kind.resource().kind != "CronJob" {
                         this.own = Restarts::Hidden;
                     }
@@ -55,11 +48,11 @@ impl Procedure for ReadRestarts {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Restarts> {
         loop {
             if let (Some(parent), Some(fleet)) = (&self.awaited, machine.caches.fleet()) {
-                let Some(pods) = ready!(machine.object_if_permitted())? else {
+                let Some(pods) = ready!(machine.items_if_permitted())? else {
                     return Poll::Ready(Ok(Restarts::Hidden));
                 };
                 // A node's clock may be ahead.
-                let time = last_restart(items(&pods["items"])).min(Some(machine.clocks.unix.as_secs()));
+                let time = last_restart(&pods).min(Some(machine.clocks.unix.as_secs()));
                 if *parent == machine.parent.key {
                     self.own = self.own.max(Restarts::Last(time));
                 } else if fleet.state(parent).is_some_and(|state| time > Some(state.since)) {

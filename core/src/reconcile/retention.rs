@@ -3,6 +3,7 @@
 use super::caches::{ChildRef, ChildState};
 use super::failure::Failure;
 use super::io::Notice;
+use super::isolation::namespace_of;
 use super::machine::Machine;
 use crate::operator::children::{Leftover, Retention, Stored, is_workload, requires};
 use alloc::collections::VecDeque;
@@ -54,7 +55,7 @@ pub(super) fn retain(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneC
     // Data that stays may need the configuration, such as its password.
     // A plan deletes nothing, so it would wait for ever for a workload that it prunes.
     let users = candidates.iter().filter(|candidate| {
-        let has_pods = is_workload(caches.resource(&candidate.id)) && !machine.run.is_plan;
+        let has_pods = is_workload(caches.resource(&candidate.id)) && !machine.run.is_plan();
         let is_going = matches!(candidate.decision, Leftover::Delete(_) | Leftover::AwaitDeletion);
         is_going && (holds_data(candidate) || has_pods)
     });
@@ -77,29 +78,27 @@ pub(super) fn retain(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneC
         };
         let name = candidate.id.key.name();
         let message = format!("{} {name} is no longer applied, and was kept because {why}", resource.kind);
-        if !machine.run.is_excluded {
+        if !machine.run.is_excluded() {
             machine.notify(Notice::PlanIncomplete(message.clone()));
-        } else if machine.memory.warnings.admit(machine.clocks.now, "LeftoverChild", &message) {
+        } else if machine.memory.admit_warning(machine.clocks.now, "LeftoverChild", &message) {
             machine.notify(Notice::Mistake(format!("{} is not a member: {message}", machine.parent.key)));
         }
-        machine.run.children.leftover.get_or_insert(message);
+        machine.run.children_mut().add_leftover(message);
     }
     Ok(())
 }
 
 /// True if `input` is within the reach of `user`. That of a cluster-scoped child other than a Namespace is unknown.
 pub(super) fn may_use(machine: &Machine<'_>, user: &ChildRef, input: &ChildRef) -> bool {
-    let resource = machine.caches.resource(user);
-    let is_namespace = resource.group.is_empty() && resource.plural == "namespaces";
-    let reach = if is_namespace { user.key.name() } else { user.key.namespace() };
+    let reach = namespace_of(machine, user);
     reach.is_empty() || reach == input.key.namespace()
 }
 
 /// The applied and skipped children that run Pods.
 pub(super) fn workloads(machine: &Machine<'_>) -> Vec<Arc<ChildState>> {
-    let children = &machine.run.children;
-    let skipped = children.skipped.iter().filter_map(|id| children.skipped_state(machine.caches, id)).map(Arc::new);
-    let all = children.applied.iter().cloned().chain(skipped);
+    let children = machine.run.children();
+    let skipped = children.skipped().iter().filter_map(|id| children.skipped_state(machine.caches, id)).map(Arc::new);
+    let all = children.applied().iter().cloned().chain(skipped);
     all.filter(|child| is_workload(machine.caches.resource(&child.id))).collect()
 }
 

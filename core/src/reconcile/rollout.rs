@@ -13,11 +13,11 @@ use super::inputs::changed_inputs;
 use super::io::{Notice, Request, decode_masked};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::restarts::ReadRestarts;
-use super::state::Admission;
 use super::volumes::Volumes;
 use crate::operator::children::{PatchFormat, count_owned_fields};
 use crate::operator::rollout::{Candidate, Decision, RolloutEnding, RolloutEvent, RolloutPhase, RolloutState};
 use crate::operator::rollout::{Census, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, Restarts, StoredChild, child_id};
+use crate::operator::view::metadata;
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -46,8 +46,8 @@ impl Procedure for MayRollOut {
             self.0 = AskRollout::start(machine, RolloutEvent::MayRollOut)?;
         }
         let is_refused = ready!(self.0.advance(machine))?;
-        machine.run.children.unfinished_calls -= 1;
-        machine.run.turn.has_asked = true;
+        machine.run.children_mut().finish_call(None);
+        machine.run.turn_mut().asked();
         Poll::Ready(Ok(!is_refused))
     }
 }
@@ -94,8 +94,8 @@ impl AskRollout {
         }
         let ending = RolloutEnding::Complete {
             readiness: Volumes::of(machine).replaced_password(machine).map_or_else(|| machine.readiness(), Ok)?,
-            has_skipped: machine.run.children.only_skipped().next().is_some(),
-            is_untouched: machine.run.turn.is_untouched && machine.run.children.leftover.is_none(),
+            has_skipped: machine.run.children().only_skipped().next().is_some(),
+            is_untouched: machine.run.turn().is_untouched() && !machine.run.children().has_leftover(),
         };
         AskRollout::end(machine, ending)
     }
@@ -108,13 +108,13 @@ impl AskRollout {
     fn start(machine: &mut Machine<'_>, event: RolloutEvent) -> Result<Option<Self>, Failure> {
         let fleet = fleet(machine)?;
         let rules = fleet.rules();
-        let is_admitted = machine.run.turn.admission == Admission::Admitted && !matches!(event, RolloutEvent::End(_));
+        let is_admitted = machine.run.turn().is_admitted() && !matches!(event, RolloutEvent::End(_));
         if is_admitted || machine.parent.is_terminating {
             return Ok(None);
         }
         let mut cached = cached_parent(machine, fleet)?;
         // A plan shows the whole rollout, so it takes no slot.
-        if machine.run.is_plan {
+        if machine.run.is_plan() {
             let parent = candidate(machine, fleet, &cached);
             if parent.is_held() && rules.counted_phase(&parent) == RolloutPhase::Held {
                 machine.notify(Notice::PlanHeld);
@@ -123,15 +123,14 @@ impl AskRollout {
         }
         let decision = Box::new(decide(machine, fleet, &cached, &event, Restarts::NotRead, ReadFrom::Cache)?);
         // If an earlier reconcile has left the parent without a state, its type or CRD may drop it, which a write reports.
-        let is_known = || rules.state(&cached).is_some() || machine.run.turn.parent.is_some();
+        let is_known = || rules.state(&cached).is_some() || machine.run.turn().parent().is_some();
         let state = match &decision.write {
             None => without_write(machine, fleet, &decision)?,
             // The decisions until the next write of the status are made as if the state were stored.
             Some(state) if decision.may_write_later && machine.rules.writes_ready() && is_known() => {
                 let mut patch = state.patch(&cached, rules.condition_type(), machine.clocks.unix.as_secs());
                 cached["status"] = patch["status"].take();
-                machine.run.turn.parent = Some(cached.take());
-                machine.run.turn.condition = Some(state.condition(rules.condition_type()));
+                machine.run.turn_mut().defer(cached.take(), state.condition(rules.condition_type()));
                 State::Decided
             }
             Some(_) => machine.send(Request::ReadParent, State::Reading),
@@ -141,10 +140,9 @@ impl AskRollout {
 
     fn parent_read(&mut self, machine: &mut Machine<'_>, live: Option<Value>) -> Result<State, Failure> {
         let fleet = fleet(machine)?;
-        let is_current = |metadata: &Value| {
-            metadata["generation"].as_i64() == machine.parent.generation && metadata["deletionTimestamp"].is_null()
-        };
-        let Some(mut live) = live.filter(|live| is_current(&live["metadata"])) else {
+        let is_current =
+            |live: &Value| metadata(live).generation() == machine.parent.generation && !metadata(live).is_terminating();
+        let Some(mut live) = live.filter(is_current) else {
             if machine.rules.gates_every_change && !matches!(self.event, RolloutEvent::End(_)) {
                 return Err(Failure::TryAgain(cannot(machine, "it has changed on the server")));
             }
@@ -153,7 +151,7 @@ impl AskRollout {
             return Ok(State::Decided);
         };
         let stored = fleet.rules().state(&live);
-        let is_cached = live["metadata"]["resourceVersion"] == self.cached["metadata"]["resourceVersion"];
+        let is_cached = metadata(&live).resource_version() == metadata(&self.cached).resource_version();
         if is_cached && stored != fleet.rules().state(&self.cached) {
             return Err(not_kept(machine, "the parent's type and its informer's transform"));
         }
@@ -181,7 +179,7 @@ impl AskRollout {
         let stored = fleet(machine)?.rules().state(&parent);
         let state = self.decision.write.take().filter(|state| state.is_kept_in(stored.as_ref()));
         let state = state.ok_or_else(|| not_kept(machine, "the schema of the parent's CRD"))?;
-        machine.run.turn.parent = Some(parent);
+        machine.run.turn_mut().parent_written(parent);
         if let Some(earlier) = earlier.filter(|earlier| earlier.target != state.target) {
             machine.notify(Notice::LeftRevision(earlier.target.clone()));
         }
@@ -209,23 +207,17 @@ impl AskRollout {
 
     fn finish(&mut self, machine: &mut Machine<'_>) -> Result<bool, Failure> {
         let decision = mem::take(&mut *self.decision);
-        let run = &mut *machine.run;
-        let is_question = matches!(self.event, RolloutEvent::MayRollOut);
-        run.notices.extend(decision.recheck.map(Notice::RunAfter));
+        machine.run_after(decision.recheck);
         if matches!(self.event, RolloutEvent::End(_)) {
-            run.turn.stall = decision.obstacle;
+            machine.run.turn_mut().ended(decision);
             return Ok(false);
         }
-        if decision.is_admitted {
-            run.turn.admission = Admission::Admitted;
-            run.turn.is_untouched = decision.takes_slot && is_question;
-        } else if !decision.is_allowed && !run.awaits_rollout() {
-            run.turn.admission = Admission::Refused { obstacle: decision.obstacle, missing: decision.missing };
+        let is_question = matches!(self.event, RolloutEvent::MayRollOut);
+        let is_allowed = decision.is_allowed;
+        machine.run.turn_mut().decided(decision, is_question);
+        if is_allowed || is_question {
+            return Ok(!is_allowed);
         }
-        if decision.is_allowed || is_question {
-            return Ok(!decision.is_allowed);
-        }
-        run.turn.has_refused_a_call = true;
         Err(Failure::TryAgain(format!("{} waits for its turn in the rollout", machine.parent.key)))
     }
 }
@@ -266,7 +258,7 @@ fn without_write(machine: &Machine<'_>, fleet: &dyn FleetCache, decision: &Decis
 /// The creation note to store with the finalizer, if the parent is new. Without it, its state is written before its first child.
 pub(super) fn creation_note(machine: &mut Machine<'_>) -> Option<String> {
     // The first call about a child reports an error.
-    let fleet = fleet(machine).ok().filter(|_| machine.rules.writes_ready() && !machine.run.is_plan)?;
+    let fleet = fleet(machine).ok().filter(|_| machine.rules.writes_ready() && !machine.run.is_plan())?;
     let mut candidate = candidate(machine, fleet, &cached_parent(machine, fleet).ok()?);
     describe(machine, &mut candidate).ok()?;
     fleet.rules().creation_note(&machine.parent.reference.uid, &candidate)
@@ -274,9 +266,9 @@ pub(super) fn creation_note(machine: &mut Machine<'_>) -> Option<String> {
 
 /// A reconciler that calls `may_roll_out` itself decides what comes before it, and what it does if that is false.
 fn is_gated(machine: &Machine<'_>) -> bool {
-    let turn = &machine.run.turn;
-    let was_told_to_wait = machine.run.awaits_rollout() && !turn.has_refused_a_call;
-    machine.caches.fleet().is_some() && (machine.rules.gates_every_change || (turn.has_asked && !was_told_to_wait))
+    let turn = machine.run.turn();
+    let was_told_to_wait = turn.is_waiting() && !turn.has_refused_a_call();
+    machine.caches.fleet().is_some() && (machine.rules.gates_every_change || (turn.has_asked() && !was_told_to_wait))
 }
 
 /// Returns the controller's rollout, and makes the parent a part of it.
@@ -284,13 +276,13 @@ fn fleet<'a>(machine: &mut Machine<'a>) -> Result<&'a dyn FleetCache, Failure> {
     let refused = |why: &str| Failure::Refused(cannot(machine, why));
     let fleet = machine.caches.fleet().ok_or_else(|| refused("call Controller::rollout"))?;
     fleet.rules().check().map_err(|why| refused(&why))?;
-    machine.memory.is_in_rollout = true;
+    machine.memory.join_rollout();
     Ok(fleet)
 }
 
 /// The parent as this reconcile has last written it, or else as it is cached.
 fn cached_parent(machine: &Machine<'_>, fleet: &dyn FleetCache) -> Result<Value, Failure> {
-    if let Some(written) = &machine.run.turn.parent {
+    if let Some(written) = machine.run.turn().parent() {
         return Ok(written.clone());
     }
     let mut object =
@@ -315,7 +307,7 @@ fn decide(
     let parent = machine.parent;
     let mut candidate = candidate(machine, fleet, object);
     candidate.has_deleted_claim = Volumes::of(machine).deleted_claim(machine).is_some();
-    candidate.has_lost_child = !machine.run.children.lost.is_empty();
+    candidate.has_lost_child = !machine.run.children().lost().is_empty();
     candidate.changed_inputs = changed_inputs(machine, object);
     candidate.restarts = restarts;
     if source == ReadFrom::Server || !fleet.rules().is_current(&candidate) {
@@ -337,8 +329,8 @@ fn describe(machine: &Machine<'_>, candidate: &mut Candidate) -> Result<(), Fail
     let Machine { caches, parent, .. } = *machine;
     candidate.kubectl_name = machine.kubectl_name();
     candidate.is_recreating = parent.notes.has_recreation();
-    candidate.has_failed_here = machine.memory.has_failed;
-    for child in &machine.run.children.applied {
+    candidate.has_failed_here = machine.memory.has_failed();
+    for child in machine.run.children().applied() {
         let resource = caches.resource(&child.id);
         let object = child.masked(ROLLOUT_CHILD_FIELDS)?.unwrap_or_default();
         let mut stored = StoredChild::new(child_id(&parent.key, resource, &child.id.key), resource, &object);

@@ -8,11 +8,11 @@ use super::apply::{NAME_POLL_INTERVAL, cannot, check_churn, check_installed, ope
 use super::caches::{ChildContent, ChildRef, ChildState};
 use super::children::is_same_resource;
 use super::failure::{ErrorClass, Failure};
-use super::io::Notice;
 use super::machine::{Machine, Outcome, Procedure};
 use super::shared_apply::SharedApply;
 use crate::operator::children::{ApplyRequest, Child, PatchFormat, Purpose, SharedFields, SharedStep};
-use crate::operator::json::{hash, managed_fields};
+use crate::operator::json::hash;
+use crate::operator::view::metadata;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::sync::Arc;
@@ -55,9 +55,9 @@ impl ShareFields {
         }
         open_call(machine, &id)?;
         let contents = hash(&fields.body);
-        machine.run.children.share(&id, contents).map_err(|why| Failure::Refused(cannot(machine, &id, why)))?;
+        machine.run.children_mut().share(&id, contents).map_err(|why| Failure::Refused(cannot(machine, &id, why)))?;
         // A write to the parent is an edit of it, which must not explain the next write.
-        check_churn(machine, &id, contents, machine.run.inputs ^ if is_parent { 0 } else { parent.edition() })?;
+        check_churn(machine, &id, contents, machine.run.input_hash() ^ if is_parent { 0 } else { parent.edition() })?;
         check_installed(machine, &id)?;
         watch(machine, &id);
         let live = cache.get(&id.key).map_or(Ok(Value::Null), |cached| cached.to_json())?;
@@ -70,7 +70,8 @@ impl ShareFields {
     }
 
     fn read(&mut self, machine: &mut Machine<'_>, live: Value) -> Result<State, Failure> {
-        let is_stripped = self.is_at(&live) && managed_fields(&self.live).len() < managed_fields(&live).len();
+        let is_stripped =
+            self.is_at(&live) && metadata(&self.live).managed_fields().len() < metadata(&live).managed_fields().len();
         self.live = live;
         let refused = |why| Err(Failure::Refused(cannot(machine, &self.id, why)));
         match self.fields.next_step(machine.parent, &self.live) {
@@ -94,7 +95,7 @@ impl ShareFields {
 
     fn failed(&self, machine: &mut Machine<'_>, failure: Failure) -> Failure {
         // An object without shared fields may not be cached, so no event shows that it was created or corrected.
-        machine.notify(Notice::RunAfter(NAME_POLL_INTERVAL));
+        machine.run_after(NAME_POLL_INTERVAL);
         // The apply has no version, so its conflict is about a field, and a retry does not end it.
         if !matches!(&self.state, State::Applying(apply) if apply.is_applying()) || !failure.is(ErrorClass::Conflict) {
             return failure;
@@ -104,7 +105,7 @@ impl ShareFields {
     }
 
     fn is_at(&self, object: &Value) -> bool {
-        self.live["metadata"]["resourceVersion"] == object["metadata"]["resourceVersion"]
+        metadata(&self.live).resource_version() == metadata(object).resource_version()
     }
 }
 
@@ -114,9 +115,9 @@ impl Procedure for ShareFields {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Self::Output> {
         loop {
             if let State::Done { was_changed } = self.state {
-                machine.run.children.finish_call(&self.id);
+                machine.run.children_mut().finish_call(Some(&self.id));
                 let child = machine.caches.child_state(self.id.clone(), ChildContent::Parsed(self.live.take()));
-                let is_planned = was_changed && machine.run.is_plan;
+                let is_planned = was_changed && machine.run.is_plan();
                 return Poll::Ready(Ok(Arc::new(ChildState { was_changed, is_planned, ..child })));
             }
             let response =

@@ -117,8 +117,7 @@ impl SharedApply {
 
     /// True if the server's validation refuses the removal of our fields, and a retry would not help.
     fn may_abandon(&self, machine: &Machine<'_>, refusal: &Refusal) -> bool {
-        let has_retried =
-            machine.memory.failing_since.is_some_and(|since| machine.clocks.now.since(since) >= RULE_TIMEOUT);
+        let has_retried = machine.memory.failing_for(machine.clocks.now) >= RULE_TIMEOUT;
         let is_final =
             is_built_in_group(&machine.caches.resource(&self.id).group) || (machine.is_leaving() && has_retried);
         let is_about_removal =
@@ -163,7 +162,7 @@ impl Procedure for SharedApply {
             self.state = match &self.state {
                 State::Applying | State::Repairing => match ready!(machine.object()) {
                     // Dry runs do not see each other, so the apply would be refused again.
-                    Ok(live) if self.is_applying() || (machine.run.is_plan && self.has_emptied) => {
+                    Ok(live) if self.is_applying() || (machine.run.is_plan() && self.has_emptied) => {
                         return Poll::Ready(Ok(live));
                     }
                     Ok(live) => {
@@ -190,7 +189,7 @@ impl Procedure for SharedApply {
                 }
                 State::Warning => {
                     ready!(machine.response())?;
-                    if self.abandoned == Abandoned::All || machine.run.is_plan {
+                    if self.abandoned == Abandoned::All || machine.run.is_plan() {
                         return Poll::Ready(Ok(self.live.take()));
                     }
                     self.apply(machine)

@@ -1,52 +1,50 @@
 //! [`Reconcile`]: the state of one reconcile, and the calls that need no request.
 
 use super::caches::{Caches, ChildRef};
-use super::children::{Children, Pruning, is_same_resource};
+use super::children::{Children, is_same_resource};
 use super::failure::{DriverError, ErrorClass, Failure};
 use super::io::Notice;
 use super::memory::ParentMemory;
+use super::status::UnsavedReport;
+use super::turn::Turn;
+use crate::controller::ending::ReconcileFacts;
 use crate::controller::outcome::describe_failure;
 use crate::controller::{End, Verdict};
-use crate::object::{Condition, DynamicObject, Key, KeyRef, Obj, Resource};
+use crate::object::{DynamicObject, Key, KeyRef, Obj, Resource};
 use crate::operator::Readiness;
-use crate::operator::children::Refusal;
+use crate::operator::children::{Parent, Refusal};
 use crate::operator::status::StatusReport;
-use alloc::collections::BTreeMap;
+use crate::time::Duration;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use serde_json::Value;
+use core::mem;
 use xxhash_rust::xxh64::xxh64;
 
 /// What one reconcile has done so far.
 #[derive(Default)]
 pub struct Reconcile {
-    pub(super) task: Task,
-    /// `Controller::only` rejects the parent, so it gets no `Ready` and has no part in the rollout.
-    pub(super) is_excluded: bool,
-    pub(super) children: Children,
-    pub(super) turn: Turn,
-    /// The status fields and conditions from `cx.report`.
-    pub(super) report: StatusReport,
+    task: Task,
+    is_excluded: bool,
+    children: Children,
+    turn: Turn,
+    report: StatusReport,
     /// The server has refused the reported fields.
-    pub(super) is_report_refused: bool,
+    is_report_refused: bool,
     /// The first call about children or inputs that has failed.
-    pub(super) failed_call: Option<FailedCall>,
+    failed_call: Option<FailedCall>,
     /// A tracked read has failed.
-    pub(super) lacks_input: bool,
-    /// A hash of the versions that the tracked reads have returned so far.
-    pub(super) inputs: u64,
-    /// A fresh read has found a claim that is being deleted. This is the message with its rescue.
-    pub(super) deleted_claim: Option<String>,
+    lacks_input: bool,
+    input_hash: u64,
     /// Each one becomes an Event at the end of the reconcile.
-    pub(super) warnings: Vec<Readiness>,
+    warnings: Vec<Readiness>,
     /// What the user's function has returned.
-    pub(super) end: Option<End>,
-    pub(super) has_ended: bool,
-    pub(super) is_plan: bool,
+    end: Option<End>,
+    has_ended: bool,
+    is_plan: bool,
     /// [`Caches::install_changes`] at the start.
-    pub(super) install_changes: u64,
-    pub(super) notices: Vec<Notice>,
+    install_changes: u64,
+    notices: Vec<Notice>,
 }
 
 /// What a reconcile is for.
@@ -63,44 +61,18 @@ pub(super) enum Task {
 }
 
 /// The error of a call, which the reconciler may wrap or ignore.
-pub(super) struct FailedCall {
-    pub(super) message: String,
-    pub(super) class: ErrorClass,
-    pub(super) is_namespace_terminating: bool,
-    /// It is a call of `delete_children`, and a child is still being deleted.
-    pub(super) awaits_deletion: bool,
+struct FailedCall {
+    message: String,
+    class: ErrorClass,
+    wait: Option<Wait>,
 }
 
-/// A reconcile's part in the rollout.
-#[derive(Default)]
-pub(super) struct Turn {
-    pub(super) admission: Admission,
-    /// `may_roll_out` has returned.
-    pub(super) has_asked: bool,
-    /// A call has failed because the parent has to wait.
-    pub(super) has_refused_a_call: bool,
-    /// `may_roll_out` has taken a slot, and no child was written since.
-    pub(super) is_untouched: bool,
-    /// What the rollout reads of the parent, after its last write in this reconcile.
-    pub(super) parent: Option<Value>,
-    /// The state in `parent`, if that is still to be written with the status.
-    pub(super) condition: Option<Condition>,
-    /// Why the parent keeps its slot although its children are ready.
-    pub(super) stall: Option<Readiness>,
-    /// The version of each input that the reconciler has read.
-    pub(super) inputs: BTreeMap<String, String>,
-}
-
-/// What the rollout has said to a reconcile.
-#[derive(Default, PartialEq)]
-pub(super) enum Admission {
-    /// Each call is decided on its own.
-    #[default]
-    Undecided,
-    /// Every call may go ahead.
-    Admitted,
-    /// With the details of the first refusal.
-    Refused { obstacle: Option<Readiness>, missing: Vec<String> },
+/// A cause of a failed call that is waited for, and not retried.
+#[derive(Clone, Copy, PartialEq)]
+enum Wait {
+    NamespaceTerminating,
+    /// The call is `delete_children`, and a child is still being deleted.
+    Deletion,
 }
 
 /// How a reconcile of an older form ends under a rollout.
@@ -121,7 +93,7 @@ impl Reconcile {
 
     /// Counts a call that has to succeed before anything is pruned, even if it never takes a step.
     pub fn announce_call(&mut self) {
-        self.children.unfinished_calls += 1;
+        self.children.announce_call();
     }
 
     /// Implements `cx.skip_child`.
@@ -158,19 +130,22 @@ impl Reconcile {
     /// Records an object that a tracked read has returned. A child does not count, since its own writes change it.
     pub fn input_read(&mut self, memory: &ParentMemory, key: KeyRef<'_>, version: &str) {
         if !memory.has_child(key) {
-            self.inputs = self.inputs.wrapping_add(xxh64(version.as_bytes(), 0));
+            self.input_hash = self.input_hash.wrapping_add(xxh64(version.as_bytes(), 0));
         }
     }
 
     /// Makes the reconcile fail because an input could not be read, even if the reconciler goes on.
     pub fn read_failed(&mut self, error: &dyn DriverError) {
         self.lacks_input |= error.class() != ErrorClass::NotInstalled;
-        self.record(FailedCall {
-            message: error.to_string(),
-            class: error.class(),
-            is_namespace_terminating: false,
-            awaits_deletion: false,
-        });
+        self.record(FailedCall { message: error.to_string(), class: error.class(), wait: None });
+    }
+
+    /// The reconciler of a controller with a rollout reads this [version](super::input_version) of an object.
+    pub fn read_input(&mut self, resource: &Resource, key: &Key, version: String) {
+        // A spec can name anything, but no such object has a long name or a space.
+        if key.as_str().len() < 320 && !key.as_str().contains(' ') {
+            self.turn.input_read(format!("{resource}/{key}"), version);
+        }
     }
 
     /// The reconciler or the cleanup has returned `end`.
@@ -180,9 +155,9 @@ impl Reconcile {
 
     /// Decides about the `verdict` of a reconciler that calls `may_roll_out` itself.
     pub fn manual_end(&self, verdict: &Verdict) -> ManualEnd {
-        if self.turn.has_refused_a_call && matches!(verdict, Verdict::Retry(_)) {
+        if self.turn.has_refused_a_call() && matches!(verdict, Verdict::Retry(_)) {
             ManualEnd::Waiting
-        } else if !self.turn.has_asked && describe_failure(verdict).is_none() {
+        } else if !self.turn.has_asked() && describe_failure(verdict).is_none() {
             ManualEnd::Paused
         } else {
             ManualEnd::AsReturned
@@ -196,53 +171,171 @@ impl Reconcile {
 
     /// Takes the notices since the last call.
     pub fn take_notices(&mut self) -> Vec<Notice> {
-        core::mem::take(&mut self.notices)
+        mem::take(&mut self.notices)
     }
 
     /// True if the rollout has not admitted the parent.
     pub fn awaits_rollout(&self) -> bool {
-        matches!(self.turn.admission, Admission::Refused { .. })
+        self.turn.is_waiting()
     }
 
     /// True if a call has failed for that reason.
     pub fn was_refused_a_slot(&self) -> bool {
-        self.turn.has_refused_a_call
+        self.turn.has_refused_a_call()
     }
 
     /// True if pruning has succeeded.
     pub fn has_pruned(&self) -> bool {
-        self.children.pruning == Pruning::Finished
+        self.children.has_pruned()
     }
 
     /// Each applied or skipped child, and whether it is meant to keep earlier values.
     pub fn wanted_children(&self) -> impl Iterator<Item = (&ChildRef, bool)> {
-        let Children { stated, skipped, .. } = &self.children;
-        self.children.wanted().map(|id| (id, skipped.contains(id) || stated[id].keeps_values))
+        self.children.wanted().map(|id| (id, self.children.keeps_values(id)))
+    }
+}
+
+/// What the procedures see and do.
+impl Reconcile {
+    pub(super) fn children(&self) -> &Children {
+        &self.children
+    }
+
+    pub(super) fn children_mut(&mut self) -> &mut Children {
+        &mut self.children
+    }
+
+    pub(super) fn turn(&self) -> &Turn {
+        &self.turn
+    }
+
+    pub(super) fn turn_mut(&mut self) -> &mut Turn {
+        &mut self.turn
+    }
+
+    /// The status fields and conditions from `cx.report`.
+    pub(super) fn reported(&mut self) -> &mut StatusReport {
+        &mut self.report
+    }
+
+    pub(super) fn is_plan(&self) -> bool {
+        self.is_plan
+    }
+
+    pub(super) fn task(&self) -> &Task {
+        &self.task
+    }
+
+    /// The parent is leaving, so the reconciler does not run.
+    pub(super) fn leave(&mut self, task: Task) {
+        self.is_excluded |= matches!(task, Task::Release);
+        self.task = task;
+    }
+
+    /// True if `Controller::only` rejects the parent, so that it gets no `Ready` and has no part in the rollout.
+    pub(super) fn is_excluded(&self) -> bool {
+        self.is_excluded
+    }
+
+    /// True if the user's function has returned an [`End`].
+    pub(super) fn has_returned(&self) -> bool {
+        self.end.is_some()
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        self.has_ended
+    }
+
+    /// A hash of the versions that the tracked reads have returned so far.
+    pub(super) fn input_hash(&self) -> u64 {
+        self.input_hash
+    }
+
+    /// True if a kind of children was installed or removed since the start.
+    pub(super) fn has_other_kinds(&self, caches: &dyn Caches) -> bool {
+        caches.install_changes() != self.install_changes
+    }
+
+    pub(super) fn notify(&mut self, notice: Notice) {
+        self.notices.push(notice);
+    }
+
+    /// Adds a finding that becomes an Event at the end of the reconcile.
+    pub(super) fn warn_later(&mut self, finding: Readiness) {
+        self.warnings.push(finding);
+    }
+
+    pub(super) fn take_warnings(&mut self) -> Vec<Readiness> {
+        mem::take(&mut self.warnings)
+    }
+
+    /// The server has refused the reported fields.
+    pub(super) fn report_refused(&mut self) {
+        self.is_report_refused = true;
+    }
+
+    /// Takes the report if it has fields that a later run has to write.
+    pub(super) fn take_unsaved(&mut self, parent: &Parent) -> Option<UnsavedReport> {
+        let report = mem::take(&mut self.report);
+        (report.has_unsaved_fields() && !matches!(self.task, Task::Nothing)).then(|| UnsavedReport {
+            parent_uid: parent.reference.uid.clone(),
+            generation: parent.generation,
+            report,
+            was_refused: self.is_report_refused,
+        })
+    }
+
+    pub(super) fn has_failed_call(&self) -> bool {
+        self.failed_call.is_some()
+    }
+
+    /// True if the reconciler has read all inputs and returned complete, although a call has failed.
+    pub(super) fn has_ignored_failure(&self) -> bool {
+        let is_complete =
+            self.end.as_ref().is_some_and(End::is_complete) && !self.lacks_input && !self.awaits_rollout();
+        is_complete && self.has_failed_call()
+    }
+
+    /// What decides how the reconcile ends. `verdict` is that of the user's function.
+    pub(super) fn facts(
+        &self,
+        verdict: Verdict,
+        is_last_request_transient: bool,
+        failing_for: Duration,
+    ) -> ReconcileFacts {
+        use ErrorClass::{Conflict, OutcomeUnknown, TryAgain, Unavailable};
+
+        let call = self.failed_call.as_ref();
+        let wait = call.and_then(|call| call.wait);
+        let is_transient = |call: &FailedCall| matches!(call.class, Conflict | OutcomeUnknown | Unavailable | TryAgain);
+        ReconcileFacts {
+            returned: self.end.clone().filter(|_| verdict == Verdict::Done).ok_or(verdict),
+            failed_call: call.map(|call| call.message.clone()),
+            is_transient: call.map_or(is_last_request_transient, is_transient),
+            failing_for,
+            is_namespace_terminating: wait == Some(Wait::NamespaceTerminating),
+            awaits_deletion: wait == Some(Wait::Deletion),
+            awaits_rollout: self.awaits_rollout(),
+            was_refused_a_slot: self.was_refused_a_slot(),
+        }
     }
 
     /// Records the failure of a call, and returns it.
     pub(super) fn fail(&mut self, failure: Failure) -> Failure {
-        let message = failure.to_string();
-        let is_namespace_terminating = failure.refusal() == Refusal::NamespaceTerminating;
-        self.record(FailedCall { message, class: failure.class(), is_namespace_terminating, awaits_deletion: false });
+        let wait = (failure.refusal() == Refusal::NamespaceTerminating).then_some(Wait::NamespaceTerminating);
+        self.record(FailedCall { message: failure.to_string(), class: failure.class(), wait });
         failure
     }
 
     /// Records that `delete_children` has to wait for a child, and returns its error.
     pub(super) fn await_deletion(&mut self, message: String) -> Failure {
-        let failure = Failure::TryAgain(message.clone());
-        self.record(FailedCall {
-            message,
-            class: failure.class(),
-            is_namespace_terminating: false,
-            awaits_deletion: true,
-        });
-        failure
+        self.record(FailedCall { message: message.clone(), class: ErrorClass::TryAgain, wait: Some(Wait::Deletion) });
+        Failure::TryAgain(message)
     }
 
     /// A reconciler can go on without an optional kind, and waiting for a slot is no failure.
     fn record(&mut self, call: FailedCall) {
-        let is_waiting = self.turn.has_refused_a_call && call.class == ErrorClass::TryAgain;
+        let is_waiting = self.turn.has_refused_a_call() && call.class == ErrorClass::TryAgain;
         if call.class != ErrorClass::NotInstalled && !is_waiting {
             self.failed_call.get_or_insert(call);
         }

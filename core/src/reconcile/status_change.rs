@@ -1,8 +1,8 @@
 //! Describes what a write has changed in a status, and whether that may only be the current time.
 
 use crate::controller::echoes::StatusChange;
-use crate::operator::json::{items, members, text};
-use crate::operator::ready_notes::condition;
+use crate::operator::json::members;
+use crate::operator::view::{condition, conditions};
 use crate::wire::rfc3339_seconds;
 use alloc::format;
 use alloc::vec::Vec;
@@ -17,11 +17,11 @@ const UNITS_PER_SECOND: [f64; 4] = [1.0, 1e3, 1e6, 1e9];
 /// Describes one part of the status that differs between two states of a parent. `now` is in Unix seconds.
 pub(super) fn status_change(before: &Value, after: &Value, now: u64) -> StatusChange {
     let mut changes = Vec::new();
-    for new in items(&after["status"]["conditions"]) {
-        let type_ = text(&new["type"]);
-        if condition(before, type_) != new {
+    for new in conditions(after).iter() {
+        let type_ = new.type_();
+        if condition(before, type_).0 != new.0 {
             // A message can have a time or a duration in any format.
-            let may_be_clock = text(&new["message"]).bytes().filter(u8::is_ascii_digit).count() >= "235959".len();
+            let may_be_clock = new.message().bytes().filter(u8::is_ascii_digit).count() >= "235959".len();
             changes
                 .push(StatusChange { field: format!("the message or state of the condition {type_}"), may_be_clock });
         }

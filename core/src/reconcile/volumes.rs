@@ -1,14 +1,12 @@
 //! [`Volumes`]: what the caches show about the data of a parent, and the conditions that report it. It takes no request.
 
-use super::caches::{Cached, ChildRef, ClaimCache};
-use super::io::Notice;
+use super::caches::{Cached, ChildRef, ChildState, ClaimCache};
 use super::machine::Machine;
 use crate::object::{Condition, Key, Resource};
 use crate::operator::Readiness;
 use crate::operator::children::requires;
 use crate::operator::field_mask::FieldMask;
-use crate::operator::json::text;
-use crate::operator::ready_notes::condition;
+use crate::operator::view::{condition, conditions, metadata};
 use crate::operator::volumes::{ACCEPTED, Claim, ClaimUse, GENERATED, Generated, NewSecret, VolumeRecord};
 use crate::operator::volumes::{RECORD_FIELDS, SECRET_FIELDS, SET_FIELDS, claims_of, rescue};
 use crate::time::Duration;
@@ -56,7 +54,7 @@ impl Volumes {
         for (kind, cache) in caches.kinds().filter(|(kind, _)| caches.claims(*kind).is_some()) {
             let owned = cache.children(&parent.reference.uid, &parent.manager).unwrap_or_default();
             ids.extend(owned.into_iter().map(|(key, _)| ChildRef { kind, key }));
-            ids.extend(machine.run.children.wanted().filter(|id| id.kind == kind).cloned());
+            ids.extend(machine.run.children().wanted().filter(|id| id.kind == kind).cloned());
         }
         let mut volumes = Volumes { sets: Vec::new(), is_loading: false };
         for id in ids {
@@ -73,7 +71,7 @@ impl Volumes {
 
     /// The finding about a claim that is being deleted, from a fresh read or else from the cache.
     pub(super) fn deleted_claim(&self, machine: &Machine<'_>) -> Option<Readiness> {
-        let message = machine.run.deleted_claim.clone().or_else(|| rescue(self.claims()))?;
+        let message = machine.run.turn().deleted_claim().cloned().or_else(|| rescue(self.claims()))?;
         Some(Readiness::failed("ClaimDeleted", message))
     }
 
@@ -102,8 +100,8 @@ impl Volumes {
         let report_type = format!("{}DataIntact", ready_type.strip_suffix("Ready").unwrap_or(ready_type));
         let record_type = format!("{report_type}Notes");
 
-        let mut record = volumes.record(machine, text(&condition(&parent, &record_type)["message"]));
-        let replaced = record.compare(volumes.claims(), text(&parent["metadata"]["annotations"][ACCEPTED]));
+        let mut record = volumes.record(machine, condition(&parent, &record_type).message());
+        let replaced = record.compare(volumes.claims(), metadata(&parent).annotation(ACCEPTED).unwrap_or_default());
         let replaced = replaced.map(|it| Readiness::failed("VolumeReplaced", it.describe(&machine.kubectl_name())));
         let deleted = volumes.deleted_claim(machine);
         let secret = volumes.new_secret(machine);
@@ -120,14 +118,14 @@ impl Volumes {
             finding = finding.or_else(|| stored_condition(&parent, &report_type));
         }
         if obstacle.is_some() || finding.is_some() {
-            machine.notify(Notice::RunAfter(RECHECK_INTERVAL));
+            machine.run_after(RECHECK_INTERVAL);
         }
         let record = record.message().map(|message| Condition::new(&record_type, true, "Recorded", message));
         let conditions =
             [(report_type, finding.clone()), (record_type, record)].into_iter().filter_map(|(type_, wanted)| {
                 match wanted {
                     Some(wanted) => Some(Condition { type_, ..wanted }),
-                    None => condition(&parent, &type_).is_object().then(|| Condition::absent(&type_)),
+                    None => condition(&parent, &type_).exists().then(|| Condition::absent(&type_)),
                 }
             });
         DataReport { obstacle, conditions: conditions.filter(|_| is_record_known).collect(), finding, warnings }
@@ -141,7 +139,7 @@ impl Volumes {
         }
         // Otherwise a StatefulSet that is missing may be about to be created again.
         if machine.run.has_pruned() {
-            let skipped = machine.run.children.skipped.iter().map(|id| &id.key);
+            let skipped = machine.run.children().skipped().iter().map(|id| &id.key);
             record.retain(self.sets.iter().map(|set| &set.key).chain(skipped));
         }
         record
@@ -155,7 +153,7 @@ impl Volumes {
             let secrets = set.generated_secrets(machine);
             for secret in &secrets {
                 if let Some(why) = NewSecret::judge(secret, claim, &secrets, |name| self.requires(name)) {
-                    let finding = why.describe(&set.key, text(&secret["metadata"]["name"]), &oldest.key);
+                    let finding = why.describe(&set.key, metadata(secret).name(), &oldest.key);
                     findings.push((why, finding));
                 }
             }
@@ -180,7 +178,7 @@ impl Set {
             let mut kinds = machine.caches.kinds().filter(|(_, cache)| *cache.resource() == SECRETS);
             kinds.find_map(|(kind, _)| latest(machine, &ChildRef { kind, key: key.clone() }, SECRET_FIELDS))
         };
-        machine.memory.created.secrets().filter(|name| self.requires(name)).filter_map(read).collect()
+        machine.memory.created().secrets().filter(|name| self.requires(name)).filter_map(read).collect()
     }
 
     fn requires(&self, secret: &str) -> bool {
@@ -191,18 +189,14 @@ impl Set {
 /// Adds the annotation [`GENERATED`] to the body that creates a create-only Secret.
 pub(super) fn note_generation(machine: &Machine<'_>, parent_created: u64, is_renewal: bool, secret: &mut Value) {
     if watches_claims(machine) {
-        let predecessors = machine.memory.created.secrets().filter(|name| secret["metadata"]["name"] != *name);
+        let predecessors = machine.memory.created().secrets().filter(|name| !metadata(secret).has_name(name));
         let volumes = Volumes::of(machine);
         // A StatefulSet that was applied first no longer shows what it required.
-        let has_changed_set = machine
-            .run
-            .children
-            .applied
-            .iter()
-            .any(|child| child.was_changed && protecting_cache(machine, &child.id).is_some());
-        let is_unwanted = |name: &str| machine.run.children.wanted().all(|id| id.key.name() != name);
+        let is_changed_set = |child: &ChildState| child.was_changed && protecting_cache(machine, &child.id).is_some();
+        let has_changed_set = machine.run.children().applied().iter().any(|child| is_changed_set(child));
+        let is_unwanted = |name: &str| machine.run.children().wanted().all(|id| id.key.name() != name);
         let predecessors = predecessors.filter(|name| volumes.requires(name) || (has_changed_set && is_unwanted(name)));
-        let lost = is_renewal.then(|| text(&secret["metadata"]["name"]));
+        let lost = is_renewal.then(|| metadata(secret).name());
         let predecessors = lost.into_iter().chain(predecessors).map(String::from).collect();
         let generated = Generated { at: machine.clocks.unix.as_secs(), parent_created, predecessors };
         secret["metadata"]["annotations"][GENERATED] = generated.text().into();
@@ -211,15 +205,15 @@ pub(super) fn note_generation(machine: &Machine<'_>, parent_created: u64, is_ren
 
 /// The cache of the claims of a child, if that is a StatefulSet whose data is protected.
 pub(super) fn protecting_cache<'a>(machine: &Machine<'a>, id: &ChildRef) -> Option<&'a dyn ClaimCache> {
-    let is_disposable = || machine.memory.children.iter().any(|child| child.is_disposable && child.id == *id);
+    let is_disposable = || machine.memory.children().iter().any(|child| child.is_disposable && child.id == *id);
     machine.caches.claims(id.kind).filter(|_| !machine.parent.is_terminating && !is_disposable())
 }
 
 /// What the rules read of the parent, or `None` if its conditions are not known.
 fn with_conditions(machine: &Machine<'_>, cached: &dyn Cached) -> Option<Value> {
     let mut parent = cached.masked(RECORD_FIELDS).ok()?;
-    if parent["status"]["conditions"][0].is_null() {
-        parent["status"] = json!({"conditions": machine.memory.hidden_conditions.as_ref()?});
+    if conditions(&parent).iter().next().is_none() {
+        parent["status"] = json!({"conditions": machine.memory.status().hidden_conditions()?});
     }
     Some(parent)
 }
@@ -230,7 +224,7 @@ fn watches_claims(machine: &Machine<'_>) -> bool {
 
 /// A child as this reconcile has applied it, or else as it is cached.
 fn latest(machine: &Machine<'_>, id: &ChildRef, mask: FieldMask) -> Option<Value> {
-    let applied = machine.run.children.applied.iter().rfind(|child| child.id == *id);
+    let applied = machine.run.children().applied().iter().rfind(|child| child.id == *id);
     match applied.and_then(|child| child.masked(mask).ok()?) {
         Some(object) => Some(object.into_owned()),
         None => machine.caches.kind(id.kind).get(&id.key)?.masked(mask).ok(),
@@ -238,5 +232,5 @@ fn latest(machine: &Machine<'_>, id: &ChildRef, mask: FieldMask) -> Option<Value
 }
 
 fn stored_condition(parent: &Value, type_: &str) -> Option<Condition> {
-    serde_json::from_value(condition(parent, type_).clone()).ok()
+    serde_json::from_value(condition(parent, type_).0.clone()).ok()
 }

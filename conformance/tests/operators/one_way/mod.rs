@@ -4,6 +4,7 @@ pub(crate) mod claims;
 mod copies;
 mod endings;
 mod finalizers;
+mod follow_ups;
 mod foreign;
 mod histories;
 mod leftovers;

@@ -99,6 +99,10 @@ impl Conclusion {
         }
     }
 
+    pub(crate) fn is_failure(&self) -> bool {
+        matches!(self, Conclusion::Retrying(_) | Conclusion::Failed(_))
+    }
+
     /// True if the condition `Ready` is that of the children.
     pub(crate) fn needs_children(&self) -> bool {
         matches!(self, Conclusion::Complete(_) | Conclusion::AwaitingRollout(_))

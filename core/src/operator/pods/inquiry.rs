@@ -5,12 +5,15 @@ use super::pace::{Permit, SharedPace};
 use super::symptoms::causes;
 use super::workload::Workload;
 use crate::operator::field_mask::FieldMask;
-use crate::operator::json::hash;
 use crate::operator::readiness::Clocks;
 use crate::operator::rollout::StuckPod;
+use crate::operator::view::MetadataView;
 use crate::time::{Duration, Time};
 use alloc::boxed::Box;
 use alloc::string::String;
+use core::hash::BuildHasher;
+use core::mem;
+use foldhash::quality::FixedState;
 use serde_json::Value;
 
 /// Most workloads are ready by then, and cost no request.
@@ -37,6 +40,10 @@ pub(crate) struct Inquiry {
     open: Option<Box<Cause>>,
     /// The last list had a Pod that `replace_stuck_pods` deletes.
     pub(crate) has_stuck_pod: bool,
+    /// A list has changed `message`, and no reconcile has reported that.
+    has_news: bool,
+    /// The last reconcile has set a timer for the next request.
+    is_scheduled: bool,
 }
 
 impl Inquiry {
@@ -47,9 +54,9 @@ impl Inquiry {
     )]);
 
     /// Records that the workload with this `metadata` is not ready.
-    pub(crate) fn unready(&mut self, now: Time, metadata: &Value) {
-        let spec = hash(&metadata["uid"]) ^ hash(&metadata["generation"]);
-        let version = hash(&metadata["resourceVersion"]);
+    pub(crate) fn unready(&mut self, now: Time, metadata: MetadataView<'_>) {
+        let spec = FixedState::default().hash_one((metadata.uid(), metadata.generation()));
+        let version = FixedState::default().hash_one(metadata.resource_version());
         if spec != self.spec {
             *self = Inquiry { spec, due: now + FIRST_DELAY, ..Inquiry::default() };
         } else if version != self.version && !self.is_queued {
@@ -57,6 +64,30 @@ impl Inquiry {
         }
         self.version = version;
         self.unready_since.get_or_insert(now);
+    }
+
+    /// True if this version of the workload was recorded as [unready](Self::unready).
+    pub(crate) fn is_about(&self, version: Option<&str>) -> bool {
+        self.unready_since.is_some() && self.version == FixedState::default().hash_one(version)
+    }
+
+    /// True if a follow-up has to send the next request.
+    pub(crate) fn is_scheduled(&self) -> bool {
+        self.is_scheduled
+    }
+
+    /// A reconcile ends, which may not come as far as this workload.
+    pub(crate) fn unschedule(&mut self) {
+        self.is_scheduled = false;
+    }
+
+    pub(crate) fn has_news(&self) -> bool {
+        self.has_news
+    }
+
+    /// Returns true once after `message` has changed.
+    pub(crate) fn take_news(&mut self) -> bool {
+        mem::take(&mut self.has_news)
     }
 
     /// Records that it is ready. So is a Pod in a crash loop at times, so a relapse does not get the first delay again.
@@ -67,6 +98,7 @@ impl Inquiry {
 
     /// The delay until the next request, or `None` if that is to be sent now.
     pub(crate) fn delay(&mut self, now: Time, pace: &dyn SharedPace) -> Option<Duration> {
+        self.is_scheduled = true;
         if now < self.due {
             return Some(self.due.since(now));
         }
@@ -91,11 +123,13 @@ impl Inquiry {
 
     /// Takes the items of that list, or `None` if the operator may not list them.
     pub(crate) fn listed(&mut self, clocks: Clocks, workload: Workload<'_>, items: Option<&[Value]>) {
+        let earlier = self.message.clone();
         match (self.open.take(), items) {
             (Some(cause), events) => self.read_events(*cause, events.unwrap_or_default()),
             (None, Some(pods)) => self.read_pods(workload, pods, clocks.unix.as_secs()),
             (None, None) => self.message.clear(),
         }
+        self.has_news |= self.message != earlier;
         if self.open.is_none() {
             self.back_off(clocks.now);
         }
@@ -110,9 +144,9 @@ impl Inquiry {
     }
 
     /// True if the Pods of this version of the workload are being polled, and none was stuck.
-    pub(crate) fn watches_for_stuck_pod(&self, now: Time, metadata: &Value) -> bool {
+    pub(crate) fn watches_for_stuck_pod(&self, now: Time, metadata: MetadataView<'_>) -> bool {
         let is_polling = self.unready_since.is_some_and(|since| now.since(since) >= FIRST_DELAY);
-        is_polling && !self.has_stuck_pod && self.version == hash(&metadata["resourceVersion"])
+        is_polling && !self.has_stuck_pod && self.is_about(metadata.resource_version())
     }
 
     fn read_pods(&mut self, workload: Workload<'_>, pods: &[Value], unix: u64) {

@@ -175,7 +175,7 @@ fn seconds_to_name(parents: usize, failure: u64) -> u64 {
     while let Some((due, parent)) = timers.pop_first().filter(|(due, _)| *due < at(1200)) {
         let now = if (at(840)..at(900)).contains(&due) { at(900) } else { due };
         let inquiry = &mut inquiries[parent];
-        inquiry.unready(now, &set["metadata"]);
+        inquiry.unready(now, crate::operator::view::metadata(&set));
         let delay = inquiry.delay(now, &(now, &pace));
         if delay.is_none() {
             let earlier = inquiry.message.clone();

@@ -4,17 +4,22 @@
 
 use crate::object::Condition;
 use crate::operator::field_mask::FieldMask;
-use crate::operator::json::{items, text};
 use crate::operator::readiness::IN_PROGRESS;
+use crate::operator::view::condition;
 use crate::time::{Duration, Time};
+use alloc::boxed::Box;
+use core::mem;
 use serde_json::Value;
 
 const DELAY: Duration = Duration::from_secs(30);
 
-/// When the message of one parent's `Ready` has to be brought up to date.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct ProgressDelay {
-    due: Option<Time>,
+/// The message that one parent's `Ready` does not show yet.
+#[derive(Default)]
+pub(crate) struct ProgressDelay(Option<Box<Withheld>>);
+
+struct Withheld {
+    message: Box<str>,
+    due: Time,
 }
 
 impl ProgressDelay {
@@ -24,40 +29,55 @@ impl ProgressDelay {
         ("status", FieldMask(&[("conditions", FieldMask::ALL)])),
     ]);
 
-    /// True if `ready` is the only kind of condition that is ever withheld.
-    pub(crate) fn applies_to(ready: &Condition) -> bool {
-        ready.reason == IN_PROGRESS
-    }
-
-    /// Gives `ready` the stored message if only the progress of the same child differs. Returns the delay after which the parent
-    /// then has to run again.
+    /// Gives `ready` the stored message if only the progress of the same child differs. Returns the delay after which the
+    /// [withheld](Self::withheld) one is due.
     pub(crate) fn withhold(
         &mut self,
         now: Time,
-        parent: &Value,
+        parent: impl FnOnce() -> Value,
         ready_type: &str,
         ready: &mut Condition,
     ) -> Option<Duration> {
-        let due = self.due.take().unwrap_or(now + DELAY);
-        let stored = items(&parent["status"]["conditions"]).iter().find(|stored| stored["type"] == ready_type)?;
-        let message = text(&stored["message"]);
-        let is_same_state = Self::applies_to(ready)
-            && stored["status"] == ready.status
-            && stored["reason"] == ready.reason
-            && stored["observedGeneration"] == parent["metadata"]["generation"]
-            && child_in(message) == child_in(&ready.message);
-        if !is_same_state || message == ready.message || now >= due {
+        let due = self.0.take().map_or(now + DELAY, |withheld| withheld.due);
+        if ready.reason != IN_PROGRESS || now >= due {
             return None;
         }
-        self.due = Some(due);
-        ready.message = message.into();
+        let parent = parent();
+        let stored = stored_progress(&parent, ready_type, ready).filter(|stored| *stored != ready.message)?;
+        let message = mem::replace(&mut ready.message, stored.into()).into();
+        self.0 = Some(Box::new(Withheld { message, due }));
         Some(due.since(now))
+    }
+
+    /// When the withheld message is due, if there is one.
+    pub(crate) fn due(&self) -> Option<Time> {
+        self.0.as_ref().map(|withheld| withheld.due)
+    }
+
+    /// The withheld condition, if it still differs from that of `parent` in nothing but its progress.
+    pub(crate) fn withheld(&self, parent: &Value, ready_type: &str) -> Option<Condition> {
+        let ready = Condition::new(ready_type, false, IN_PROGRESS, &*self.0.as_ref()?.message);
+        stored_progress(parent, ready_type, &ready).is_some().then_some(ready)
+    }
+
+    /// Forgets the message, because it was written or no longer applies.
+    pub(crate) fn clear(&mut self) {
+        self.0 = None;
     }
 
     /// Lets the message be written, as if the delay had passed. For the test kit.
     pub(crate) fn skip(&mut self) {
-        self.due = self.due.map(|_| Time::ZERO);
+        if let Some(withheld) = &mut self.0 {
+            withheld.due = Time::ZERO;
+        }
     }
+}
+
+/// The stored message, if the stored condition is current, and in the same state and about the same child as `ready`.
+fn stored_progress<'a>(parent: &'a Value, ready_type: &str, ready: &Condition) -> Option<&'a str> {
+    let stored = condition(parent, ready_type);
+    let is_same_state = stored.status() == ready.status && stored.reason() == ready.reason && stored.observes(parent);
+    (is_same_state && child_in(stored.message()) == child_in(&ready.message)).then(|| stored.message())
 }
 
 /// The readiness of children starts with a child's kind and name, as in `StatefulSet db: `.
@@ -82,7 +102,7 @@ mod tests {
     /// Whether the message is written, and the seconds until the next run.
     fn decide(delay: &mut ProgressDelay, second: u64, parent: &Value, reason: &str, message: &str) -> (bool, u64) {
         let mut ready = Condition::new("Ready", false, reason, message);
-        let left = delay.withhold(Time::ZERO + Duration::from_secs(second), parent, "Ready", &mut ready);
+        let left = delay.withhold(Time::ZERO + Duration::from_secs(second), || parent.clone(), "Ready", &mut ready);
         (ready.message == message, left.unwrap_or_default().as_secs())
     }
 
@@ -92,6 +112,15 @@ mod tests {
         let parent = parent(1, IN_PROGRESS);
         let results = [5, 25, 35, 36].map(|second| decide(&mut delay, second, &parent, IN_PROGRESS, LATER));
         assert_eq!(results, [(false, 30), (false, 10), (true, 0), (false, 30)]);
+    }
+
+    #[test]
+    fn withheld_progress_replaces_only_the_condition_that_it_was_withheld_from() {
+        let mut delay = ProgressDelay::default();
+        decide(&mut delay, 0, &parent(1, IN_PROGRESS), IN_PROGRESS, LATER);
+        let message = |parent: Value| delay.withheld(&parent, "Ready").map(|ready| ready.message);
+        assert_eq!(message(parent(1, IN_PROGRESS)).as_deref(), Some(LATER));
+        assert_eq!([parent(2, IN_PROGRESS), parent(1, "Contested"), json!({})].map(message), [None, None, None]);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use super::context::Context;
 use super::running::ControllerCore;
 use super::scope::ReconcileScope;
+use super::trigger::FOLLOW_UP;
 use crate::api::{RequestScope, with_scope};
 use crate::guard;
 use crate::informer::{AnyCache, InformerHandle};
@@ -117,6 +118,7 @@ impl ControllerCore {
             shared: Arc::clone(&self.scope),
             controller: self.this.clone(),
             term: self.scope.term.load(Ordering::SeqCst),
+            is_follow_up: run.source() == FOLLOW_UP,
             early_read: OnceLock::new(),
             retry_after: Mutex::default(),
             run: Arc::new(RunState::new(run.key().clone(), state.as_deref().map(|state| state as _), plan)),

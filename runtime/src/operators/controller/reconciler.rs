@@ -13,7 +13,7 @@ use crate::reconcile::session::Session;
 use crate::sync::Arc;
 use informer_core::__private::decode::{Misfits, approximate_parent, decode_parent};
 use informer_core::__private::reconcile::{
-    Begin, Begun, Cached, Conclude, Function, WriteReport, dynamic, has_foreign_ready, has_own_status,
+    Begin, Begun, Cached, Conclude, FollowUp, Function, WriteReport, dynamic, has_foreign_ready, has_own_status,
 };
 use informer_core::controller::{End, Outcome, Overdue, ReconcileError, Verdict};
 use informer_core::store::Lookup;
@@ -59,12 +59,16 @@ impl<T: Object + Serialize> Functions<T> {
         let parent = match cx.lookup(key) {
             Lookup::Present(parent) => parent,
             Lookup::Gone => return done(),
+            Lookup::Undecodable(_) if scope.is_follow_up => return done(),
             Lookup::Undecodable(object) => {
                 let test = self.membership_test().filter(|_| !has_finalizer(&scope, &object.metadata().finalizers));
                 return fail_undecodable(scope, client, object.error().into(), test);
             }
         };
         let cached = Arc::new(parent.clone());
+        if scope.is_follow_up {
+            return follow_up(scope, client, cached);
+        }
         let functions = Arc::clone(self);
         let is_member = self.only.as_ref().is_none_or(|only| only(&parent));
         reconcile(scope, client, cached, is_member, Box::new(move |begun| functions.invoke(begun, parent, cx)))
@@ -132,6 +136,19 @@ fn reconcile(
             let end = invoke(begun).await?;
             scope.run.machine.lock().returned(end);
         }
+        Ok(Outcome::done())
+    })
+}
+
+/// Nothing concludes this run, because it is not activated.
+fn follow_up(
+    scope: Arc<ReconcileScope>,
+    client: Arc<dyn SendRequest>,
+    parent: Arc<dyn AnyParent>,
+) -> UserFuture<Outcome> {
+    Box::pin(async move {
+        let session = Session::new(scope.state(), &scope.run, &*parent, client)?;
+        session.drive(|machine| Ok(FollowUp::start(machine, &*parent))).await?;
         Ok(Outcome::done())
     })
 }

@@ -75,7 +75,7 @@ impl ControllerCore {
     /// Tells the rollout that a reconcile has ended. Call it before the key can run again.
     pub(super) fn record_in_rollout(&self, scope: &ReconcileScope) {
         let Some(state) = self.scope.operator.upgrade() else { return };
-        let Some(fleet) = &state.fleet else { return };
+        let Some(fleet) = state.fleet.as_ref().filter(|_| !scope.is_follow_up) else { return };
         let is_waiting = scope.run.machine.lock().awaits_rollout();
         fleet.slots.lock().reconciled(system_wall_clock(), &scope.run.key, is_waiting);
     }

@@ -7,7 +7,7 @@ use super::relists::Relists;
 use super::rollout::Connect;
 use super::shared::ControllerScope;
 use super::startup::{Ended, Gate, GateCheck};
-use super::trigger::{ADDED, EXTERNAL, PRIMARY, TIMER};
+use super::trigger::{ADDED, EXTERNAL, FOLLOW_UP, PRIMARY, TIMER};
 use crate::api::plan_log::PlanLog;
 use crate::clock::Clock;
 use crate::factory::Stoppable;
@@ -27,7 +27,7 @@ use crate::workqueue::RateLimiter;
 use crate::workqueue::stats::Durations;
 use informer_core::__private::controller::{
     Admission, Backoff, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate, StatusChange, cancel_delay,
-    enqueue_after, forget_key,
+    enqueue_after, follow_up_after, forget_key, next_timer, pending_follow_ups,
 };
 use informer_core::Key;
 use informer_core::controller::{Controller, Counts, Finished, Run, Verdict};
@@ -180,8 +180,10 @@ impl ControllerState {
         let run = admission.next(now, machine, conditions, caches);
         let _namespaces = std::mem::take(&mut caches.guards);
         if let Some(run) = &run {
-            self.early_runs.run_started(run.key());
-            self.echoes.run_started(run.key());
+            if run.source() != FOLLOW_UP {
+                self.early_runs.run_started(run.key());
+                self.echoes.run_started(run.key());
+            }
             self.running.push(Running {
                 key: run.key().clone(),
                 since: now,
@@ -235,6 +237,11 @@ impl ControllerState {
         }
     }
 
+    /// How many timers of keys are set.
+    pub(super) fn delayed(&self) -> usize {
+        self.machine.queue().delayed() + pending_follow_ups(&self.machine)
+    }
+
     pub(super) fn awaits_writes(&self) -> bool {
         self.admission.held(HoldReason::OwnWrites).len() > 0
     }
@@ -271,6 +278,7 @@ impl ControllerCore {
             TIMER => "requeue",
             EXTERNAL => "external",
             ADDED => "added source",
+            FOLLOW_UP => "follow-up",
             source => &self.source_names[usize::from(source - PRIMARY)],
         }
     }
@@ -314,9 +322,7 @@ impl ControllerCore {
     }
 
     fn enqueue_with(&self, keys: impl IntoIterator<Item = Key>, enqueue: impl Fn(&mut ControllerState, Time, Key)) {
-        let now = self.clock.now();
-        self.update(|state| {
-            let before = next_timer(&state.machine);
+        self.schedule(|state, now| {
             for key in keys {
                 // With a namespace, a cluster-scoped object would have two keys and could be reconciled twice at once.
                 let key =
@@ -326,6 +332,15 @@ impl ControllerCore {
                     enqueue(state, now, key);
                 }
             }
+        });
+    }
+
+    /// Queues or delays keys, and wakes the waiting workers if they have work or an earlier deadline.
+    fn schedule(&self, change: impl FnOnce(&mut ControllerState, Time)) {
+        let now = self.clock.now();
+        self.update(|state| {
+            let before = next_timer(&state.machine);
+            change(state, now);
             !state.machine.queue().is_empty() || before != next_timer(&state.machine)
         });
     }
@@ -515,14 +530,19 @@ impl ControllerCore {
         let now = self.clock.now();
         backoff.apply(&mut run, &verdict, |key, failures| self.retry_delay(now, key, failures));
         let trigger = run.source();
-        let operator = self.scope.operator.upgrade().inspect(|state| state.finish_requests(run.key(), &verdict));
+        // A follow-up leaves what the last reconcile has read, written and used.
+        let is_reconcile = trigger != FOLLOW_UP;
+        let operator = self.scope.operator.upgrade();
+        if let Some(operator) = operator.as_ref().filter(|_| is_reconcile) {
+            operator.finish_requests(run.key(), &verdict);
+        }
         let mut state = self.state.lock();
         if let Some(position) = state.running.iter().position(|running| running.key == *run.key()) {
             state.running.remove(position);
         }
         let ControllerState { echoes, machine, .. } = &mut *state;
         let timer = next_timer(machine);
-        let restless_field = echoes.run_ended(now, machine, &mut run, &verdict);
+        let restless_field = if is_reconcile { echoes.run_ended(now, machine, &mut run, &verdict) } else { None };
         let has_new_timer = timer != next_timer(machine);
         let mut finished = machine.finished(now, run, verdict);
         state.failing.record(&finished, trigger);
@@ -541,7 +561,7 @@ impl ControllerCore {
             self.watch.notify();
         }
         if let Some(operator) = operator {
-            operator.finished(&finished, trigger);
+            operator.finished(&finished, trigger, is_reconcile);
             if let Some(fleet) = &operator.fleet {
                 self.fill_rollout_slots(fleet);
             }
@@ -624,11 +644,6 @@ impl ControllerCore {
     }
 }
 
-/// When the first delayed key is due.
-fn next_timer(machine: &Controller) -> Option<Time> {
-    machine.queue().next_deadline().map(|deadline| deadline.at)
-}
-
 impl Host for ControllerCore {
     fn name(&self) -> &str {
         &self.name
@@ -647,11 +662,11 @@ impl Host for ControllerCore {
     }
 
     fn enqueue_after(&self, key: Key, delay: Duration) {
-        let now = self.clock.now();
-        self.update(|state| {
-            enqueue_after(&mut state.machine, now, key, delay);
-            true
-        });
+        self.schedule(|state, now| enqueue_after(&mut state.machine, now, key, delay));
+    }
+
+    fn follow_up_after(&self, key: Key, delay: Duration) {
+        self.schedule(|state, now| follow_up_after(&mut state.machine, now, key, delay));
     }
 }
 

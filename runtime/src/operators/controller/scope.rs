@@ -34,6 +34,8 @@ pub(super) struct ReconcileScope {
     pub(super) controller: Weak<ControllerCore>,
     /// The value of [`ControllerScope::term`] when the reconcile began.
     pub(super) term: u64,
+    /// The run is for a timer of the library, and does not call the reconciler.
+    pub(super) is_follow_up: bool,
     /// The name of the first unsynced cache that this reconcile read. Once it is set, writes are refused and the
     /// reconcile is retried.
     pub(super) early_read: OnceLock<String>,

@@ -75,7 +75,7 @@ impl ControllerCore {
             workers: self.workers(),
             active: queue.processing(),
             depth: queue.len(),
-            delayed: queue.delayed(),
+            delayed: state.delayed(),
             adds: queue.adds(),
             unfinished: running().sum(),
             longest_running: running().max().unwrap_or_default(),

@@ -20,7 +20,7 @@ impl ControllerCore {
 
     /// True unless the controller has nothing to do, now or later.
     pub fn has_postponed_keys(&self) -> bool {
-        !self.is_idle() || self.state.lock().machine.queue().delayed() > 0
+        !self.is_idle() || self.state.lock().delayed() > 0
     }
 
     /// Ends the delays of the keys that wait for a retry or requeue. Keys that wait for their writes are released too if

@@ -19,6 +19,8 @@ pub(crate) trait Host: Send + Sync {
     fn observe(&self, observed: &Observed<'_>);
     /// Runs `key` after `delay` at the latest, whatever its current reconcile returns.
     fn enqueue_after(&self, key: Key, delay: Duration);
+    /// Follows up on the current run of `key` after `delay`, unless the key runs before that.
+    fn follow_up_after(&self, key: Key, delay: Duration);
     /// The current run of `key` has changed its parent's status.
     fn status_changed(&self, key: &Key, change: StatusChange);
 

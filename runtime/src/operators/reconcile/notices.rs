@@ -18,6 +18,7 @@ pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run
     let in_plan = |record: &dyn Fn(&PlanEntry)| run.plan.as_ref().map_or((), record);
     match notice {
         Notice::RunAfter(delay) => host.enqueue_after(key.clone(), delay),
+        Notice::FollowUpAfter(delay) => host.follow_up_after(key.clone(), delay),
         Notice::ChildChanged { effect, kind, key: child, reason } => {
             let change = ChildChange { action: action(effect), kind, key: child, reason };
             host.observe(&Observed::ChildChanged { controller, key, change: &change });

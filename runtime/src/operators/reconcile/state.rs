@@ -166,7 +166,7 @@ impl OperatorState {
         self.reads.iter().filter(|source| source.cache.scope().resource.to_string() == resource).count()
     }
 
-    pub(crate) fn finished(&self, finished: &Finished, trigger: u16) {
+    pub(crate) fn finished(&self, finished: &Finished, trigger: u16, is_reconcile: bool) {
         if self.records_runs {
             let has_failed = !matches!(finished.verdict, Verdict::Done | Verdict::RequeueAfter(_));
             let error = has_failed.then(|| finished.to_string().chars().take(MAX_ERROR_CHARS).collect());
@@ -175,7 +175,7 @@ impl OperatorState {
             runs.truncate(MAX_RUNS - 1);
             runs.push_front(RunRecord { at: finished.at, duration: finished.duration, trigger, error });
         }
-        if self.field_manager.is_some() {
+        if self.field_manager.is_some() && is_reconcile {
             let is_cached = |child: &ChildRef| self.kinds[child.kind].cache.has_object(&child.key, None);
             self.memory(&finished.key).lock().finished(&finished.verdict, is_cached);
         }

@@ -1,0 +1,113 @@
+//! [`FollowUp`]: the run for one of the library's own timers, after a complete reconcile. It does not call the reconciler.
+//!
+//! ```text
+//! Listing, for each workload that is due ─► Writing, if the withheld progress is due ─► done
+//!    └─ a cause or the workload has changed    └─ `Ready` has changed, or the write fails ─► a reconcile takes over
+//! ```
+//!
+//! It never reports a cause, because only a reconcile knows the Secrets whose values that must not show.
+
+use super::caches::{Cached, ChildRef, ChildState};
+use super::diagnose::{due_request, inquiry, is_known, read_list};
+use super::io::Notice;
+use super::machine::{Machine, Outcome, Procedure};
+use super::status::WriteStatus;
+use crate::controller::ending::Conclusion;
+use crate::operator::status::{ProgressDelay, StatusReport};
+use crate::time::Duration;
+use alloc::vec::Vec;
+use core::task::{Poll, ready};
+
+/// The run that a [`Notice::FollowUpAfter`] has asked for. It sets the timers again that are not due.
+pub struct FollowUp<'a> {
+    cached: &'a dyn Cached,
+    /// The requests are about the last one.
+    workloads: Vec<ChildRef>,
+    state: State,
+}
+
+enum State {
+    Idle,
+    Listing(ChildState),
+    Writing(Option<WriteStatus>),
+    NeedsReconcile,
+    Done,
+}
+
+/// Makes the notice for one of the library's own timers.
+pub(super) type Timer = fn(Duration) -> Notice;
+
+/// A reconciler that is not complete may be waiting for the same Pods, so each timer runs it.
+pub(super) fn timer_after(machine: &Machine<'_>, conclusion: &Conclusion) -> Timer {
+    let is_complete = matches!(conclusion, Conclusion::Complete(_)) && !machine.run.is_plan();
+    if is_complete && machine.caches.pace().is_some() { Notice::FollowUpAfter } else { Notice::RunAfter }
+}
+
+impl<'a> FollowUp<'a> {
+    /// Follows up on the last reconcile of `cached`.
+    pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached) -> Self {
+        let records = machine.memory.children().iter();
+        let scheduled = records.filter(|record| record.inquiry.as_ref().is_some_and(|it| it.is_scheduled()));
+        let workloads = scheduled.map(|record| record.id.clone()).collect();
+        // A predicate or a pause may have kept a change of the parent from running it.
+        let is_unchanged = machine.memory.status().is_at(machine.parent);
+        FollowUp { cached, workloads, state: if is_unchanged { State::Idle } else { State::NeedsReconcile } }
+    }
+
+    fn next(&mut self, machine: &mut Machine<'_>) -> State {
+        while let Some(id) = self.workloads.last() {
+            let inquiry = inquiry(machine.memory, id);
+            let child = machine.caches.cached_child(id);
+            let Some(child) = child.filter(|child| is_known(inquiry, child) && !inquiry.has_news()) else {
+                return State::NeedsReconcile;
+            };
+            if let Some(list) = due_request(machine, &child, Notice::FollowUpAfter) {
+                return machine.send(list, State::Listing(child));
+            }
+            self.workloads.pop();
+        }
+        match machine.memory.progress().due().map(|due| due.since(machine.clocks.now)) {
+            None => State::Done,
+            Some(Duration::ZERO) => self.write_progress(machine).unwrap_or(State::NeedsReconcile),
+            Some(left) => {
+                machine.notify(Notice::FollowUpAfter(left));
+                State::Done
+            }
+        }
+    }
+
+    fn write_progress(&self, machine: &mut Machine<'_>) -> Option<State> {
+        let ready_type = machine.rules.ready_type();
+        let ready = machine.memory.progress().withheld(&self.cached.masked(ProgressDelay::FIELDS).ok()?, ready_type)?;
+        let mut update = StatusReport::default().update(machine.parent, ready_type, [ready].into());
+        update.writes_generation = machine.rules.writes_generation;
+        WriteStatus::start(machine, update, self.cached).ok().map(State::Writing)
+    }
+}
+
+impl Procedure for FollowUp<'_> {
+    type Output = ();
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
+        loop {
+            self.state = match &mut self.state {
+                State::Idle => self.next(machine),
+                State::Listing(child) => {
+                    ready!(read_list(machine, child)).map_or(State::NeedsReconcile, |()| State::Idle)
+                }
+                State::Writing(write) => match ready!(write.advance(machine)) {
+                    Ok(written) if written.has_changed => {
+                        machine.memory.progress().clear();
+                        State::Done
+                    }
+                    Ok(_) | Err(_) => State::NeedsReconcile,
+                },
+                State::NeedsReconcile => {
+                    machine.run_after(Duration::ZERO);
+                    State::Done
+                }
+                State::Done => return Poll::Ready(Ok(())),
+            };
+        }
+    }
+}

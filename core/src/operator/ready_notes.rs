@@ -79,11 +79,6 @@ impl ReadyNotes {
     }
 }
 
-/// The condition of this type, or null.
-pub(crate) fn condition<'a>(object: &'a Value, type_: &str) -> &'a Value {
-    view::condition(object, type_).0
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

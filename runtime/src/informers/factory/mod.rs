@@ -80,6 +80,8 @@ pub struct FactoryCore {
     pub(crate) needs_fresh_caches: bool,
     /// The factory's manager continues as a standby after losing a Lease.
     pub(crate) rejoins: bool,
+    #[cfg(feature = "async")]
+    pub(crate) detaches_callbacks: bool,
     pub(crate) client: Option<AnyClient>,
     pub(crate) records_runs: bool,
     /// Set if its manager makes a plan.
@@ -132,6 +134,8 @@ impl FactoryCore {
             fresh: Arc::new(AtomicBool::new(!options.needs_fresh_caches)),
             needs_fresh_caches: options.needs_fresh_caches,
             rejoins: options.rejoins,
+            #[cfg(feature = "async")]
+            detaches_callbacks: options.detach_callbacks,
             client: options.client,
             records_runs: options.records_runs,
             plan: Arc::default(),
@@ -427,12 +431,6 @@ impl FactoryCore {
     #[doc(hidden)]
     pub fn set_run_condition(&self, may_run: Arc<dyn Fn() -> bool + Send + Sync>) {
         assert!(self.run_condition.set(may_run).is_ok(), "this factory already has a run condition");
-    }
-
-    /// True for the factory of a manager, or of one of its shards.
-    #[cfg(feature = "async")]
-    pub(crate) fn has_manager(&self) -> bool {
-        self.supervisor.get().is_some() || self.registry.parent().is_some()
     }
 
     pub(crate) fn is_fresh(&self) -> bool {

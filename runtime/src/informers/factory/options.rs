@@ -30,6 +30,11 @@ pub struct FactoryOptions {
     /// processors minus one, at most seven, plus one on an async runtime. The threads start with a batch over
     /// 16 KiB, and end after 2 s without one. Decoders, transforms and index functions run on them.
     pub decode_threads: Option<usize>,
+    /// On tokio, runs `handle` callbacks, predicates and mappers on threads of the library, so that a stuck one does not keep
+    /// the process from exiting. By default they use the runtime's blocking pool, which dropping the runtime waits for.
+    ///
+    /// They stay in the runtime's context, but its thread hooks and its limit of blocking threads no longer apply to them.
+    pub detach_callbacks: bool,
     /// Replaces the system's wall clock, for tests of a suspended machine. A reading that panics is skipped.
     pub wall_clock: Option<WallClock>,
     /// The asynchronous runtime whose tasks drive the informers. For adapters.

@@ -73,7 +73,7 @@ impl RolloutRules {
             false if is_progressing => Blame::Revision,
             false => Blame::Disruption,
         };
-        let holds = (is_progressing || state.phase == RolloutPhase::Repairing) && blame != Blame::Withdrawn;
+        let holds = is_progressing || state.phase == RolloutPhase::Repairing;
         let has_succeeded = state.phase == RolloutPhase::Complete && state.target == self.revision() && trial.counts;
         let roles = [
             (Role::Holder, holds),

@@ -49,7 +49,8 @@ const PERIODS_PER_TIMEOUT: u64 = 16;
 /// 4. Healthy parents.
 /// 5. All others.
 ///
-/// In a rollback, the parents that are unready, or have crashed within the timeout, go back together and need no slots.
+/// In a rollback, the parents that are unready, or have crashed within the timeout, go back together and need no free slots.
+/// They count towards the limit of the others until they are ready, for the timeout at most.
 ///
 /// # When a parent fails in its slot
 ///
@@ -247,6 +248,11 @@ impl RolloutRules {
     /// True if both revisions start with a version, and this one's is lower than that of `other`.
     pub fn is_older_than(&self, other: &str) -> bool {
         crate::operator::releases::is_older(self.revision(), other)
+    }
+
+    /// True if both revisions start with a version, and this one's is higher than that of `other`.
+    pub(super) fn is_newer_than(&self, other: &str) -> bool {
+        crate::operator::releases::is_older(other, self.revision())
     }
 
     /// The command that releases the parent which has this name for kubectl.

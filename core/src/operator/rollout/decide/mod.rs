@@ -72,10 +72,11 @@ impl Case<'_> {
         self.rules.is_automatic && is_complete && notes.was_failing && self.parent.is_generation_observed()
     }
 
-    /// True if this is its previous revision. One that has none, because it is younger, follows the others.
+    /// True if this is its previous revision. One that has none may be younger, and follows the others to an older version.
     fn is_rolled_back(&self) -> bool {
         match self.parent.state.as_ref().and_then(|state| state.notes.before.as_deref()) {
             Some(before) => before == self.rules.revision(),
+            None if self.parent.completed().is_some_and(|completed| self.rules.is_newer_than(completed)) => false,
             None => self.census.count(Role::Returning) > 0,
         }
     }

@@ -17,8 +17,6 @@ mod census;
 mod creation;
 mod decide;
 mod event;
-#[cfg(test)]
-mod model;
 mod notes;
 mod restored;
 mod settings;

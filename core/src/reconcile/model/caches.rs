@@ -1,59 +1,180 @@
-//! [`Snapshot`]: what the leader's informers have when a reconcile begins.
+//! [`Informers`]: the leader's caches, as the machine reads them. Watch events update them between its steps.
 
-use super::server::{Objects, PARENTS, key};
-use crate::object::{DynamicObject, Key, Obj, Object, Resource};
+use super::app::{FINALIZER, Release, is_member, parents};
+use super::server::{Id, Kind};
+use super::world::Setup;
+use crate::object::{DynamicObject, Key, Meta, Obj, Object, Resource, Version};
 use crate::operator::Readiness;
-use crate::operator::children::{ImmutableField, Parent};
-use crate::reconcile::{Cached, Caches, ChildCache, ChildState, Failure, FleetCache, KeyAndObject};
-use crate::reconcile::{Policy, Rules, SharedPace, Unwanted, dynamic};
-use crate::time::Time;
+use crate::operator::children::{ImmutableField, Parent, is_child_of, is_prunable_child_of, shared_managers};
+use crate::operator::readiness::Judge;
+use crate::operator::rollout::is_restored_child_of;
+use crate::operator::rollout::{Census, ParentCache, ROLLOUT_FIELDS, Rollout, RolloutRules, RolloutState, Slots};
+use crate::reconcile::{Cached, Caches, ChildCache, ChildState, Claim, ClaimCache, Failure, FleetCache, KeyAndObject};
+use crate::reconcile::{Pace, Permit, Policy, Rules, SharedPace, Unwanted, dynamic, input_version};
+use crate::time::{Duration, Time};
+use alloc::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 use std::prelude::rust_2024::*;
+use std::sync::{Mutex, MutexGuard};
 
-pub(super) const SERVICES: Resource = Resource::namespaced("", "v1", "services", "Service");
-const SECRETS: Resource = Resource::namespaced("", "v1", "secrets", "Secret");
+/// The index value of the children without an owner.
+const ORPHAN: &str = "orphan";
 
-pub(super) struct Snapshot {
+/// The Unix time at [`Time::ZERO`]. Near the epoch, every small counter would be the current time.
+const EPOCH: Duration = Duration::from_secs(1_800_000_000);
+
+pub(super) fn unix_time(now: Time) -> Duration {
+    EPOCH + now.since(Time::ZERO)
+}
+
+pub(super) struct Informers {
+    setup: Setup,
     rules: Rules,
-    kinds: [Kind; 2],
+    pub(super) rollout: RolloutRules,
+    slots: Mutex<Slots>,
+    caches: [Cache; Kind::ALL.len()],
+    pace: Mutex<Pace>,
+    now: Mutex<Time>,
 }
 
-struct Kind(Resource, Vec<Obj<DynamicObject>>);
-
-pub(super) fn decode(object: &Value, resource: &Resource) -> Obj<DynamicObject> {
-    dynamic(object.to_string().as_bytes(), resource).unwrap()
+pub(super) struct Cache {
+    resource: Resource,
+    contents: Mutex<Contents>,
 }
 
-impl Snapshot {
-    pub(super) fn of(objects: &Objects) -> Self {
-        let finalizer = Some("example.com/cleanup".into());
-        let policy = Policy { ready_type: Some("Ready".into()), owns_condition: true, finalizer, ..Policy::default() };
-        let kinds = [SERVICES, SECRETS].map(|resource| {
-            let objects = objects.values().filter(|object| object["kind"] == *resource.kind);
-            Kind(resource.clone(), objects.map(|object| decode(object, &resource)).collect())
-        });
-        Snapshot { rules: Rules::new(PARENTS, Some(policy), true), kinds }
+#[derive(Default)]
+struct Contents {
+    /// Each object with its index values.
+    objects: BTreeMap<Key, (Obj<DynamicObject>, Vec<String>)>,
+    index: BTreeMap<String, BTreeSet<Key>>,
+    /// The parents to run when an object changes.
+    watchers: BTreeMap<Key, BTreeSet<Key>>,
+}
+
+impl Informers {
+    pub(super) fn new(setup: Setup, release: Release) -> Self {
+        let policy = Policy {
+            ready_type: Some("Ready".into()),
+            owns_condition: true,
+            finalizer: setup.has_finalizer.then(|| FINALIZER.into()),
+            ..Policy::default()
+        };
+        let mut rollout = Rollout::new(release.revision);
+        if let Some(count) = setup.max_parents {
+            rollout = rollout.max_parents(count);
+        }
+        let rules = Rules::new(parents(setup.is_cluster_scoped), setup.is_automatic.then_some(policy), true);
+        let resource = |kind: Kind| if kind == Kind::Parent { rules.parents.clone() } else { kind.resource() };
+        Informers {
+            setup,
+            caches: Kind::ALL.map(|kind| Cache { resource: resource(kind), contents: Mutex::default() }),
+            rules,
+            rollout: RolloutRules::new(rollout, setup.is_automatic),
+            slots: Mutex::default(),
+            pace: Mutex::default(),
+            now: Mutex::new(Time::ZERO),
+        }
+    }
+
+    pub(super) fn cache(&self, kind: Kind) -> &Cache {
+        &self.caches[kind as usize]
+    }
+
+    pub(super) fn now(&self) -> Time {
+        *self.now.lock().unwrap()
+    }
+
+    pub(super) fn set_time(&self, now: Time) {
+        *self.now.lock().unwrap() = now;
+    }
+
+    pub(super) fn slots(&self) -> MutexGuard<'_, Slots> {
+        self.slots.lock().unwrap()
+    }
+
+    pub(super) fn census(&self) -> Census<'_> {
+        Census { rules: &self.rollout, cache: self.cache(Kind::Parent), now: unix_time(self.now()) }
+    }
+
+    /// Stores the state of an object, which is null after its deletion. Returns the earlier one.
+    pub(super) fn store(&self, id: &Id, json: &Value) -> Option<Obj<DynamicObject>> {
+        let cache = self.cache(id.kind);
+        let mut contents = cache.contents();
+        let earlier = contents.objects.remove(&id.key);
+        for value in earlier.iter().flat_map(|(_, values)| values) {
+            contents.index.get_mut(value).unwrap().remove(&id.key);
+        }
+        if !json.is_null() {
+            let object = dynamic(json.to_string().as_bytes(), &cache.resource).unwrap();
+            let values = self.index_values(id.kind, json, &object);
+            for value in &values {
+                contents.index.entry(value.clone()).or_default().insert(id.key.clone());
+            }
+            contents.objects.insert(id.key.clone(), (object, values));
+        }
+        earlier.map(|(object, _)| object)
+    }
+
+    fn index_values(&self, kind: Kind, json: &Value, object: &Obj<DynamicObject>) -> Vec<String> {
+        if kind == Kind::Parent {
+            let is_leaving = object.metadata().is_terminating() || !is_member(json);
+            return if is_leaving { Vec::new() } else { self.rollout.index_values(json) };
+        }
+        let mut values = shared_managers(object);
+        match object.metadata().owners().find(|owner| owner.controller) {
+            Some(owner) => values.push(owner.uid.to_string()),
+            None if is_prunable_child_of(object.metadata(), None) => values.push(ORPHAN.into()),
+            None => {}
+        }
+        values
     }
 }
 
-impl Caches for Snapshot {
+impl Cache {
+    pub(super) fn object(&self, key: &Key) -> Option<Obj<DynamicObject>> {
+        self.contents().objects.get(key).map(|(object, _)| object.clone())
+    }
+
+    pub(super) fn watchers(&self, key: &Key) -> BTreeSet<Key> {
+        self.contents().watchers.get(key).cloned().unwrap_or_default()
+    }
+
+    fn contents(&self) -> MutexGuard<'_, Contents> {
+        self.contents.lock().unwrap()
+    }
+
+    fn indexed(&self, value: &str, is_selected: impl Fn(&Obj<DynamicObject>) -> bool) -> Vec<KeyAndObject> {
+        let objects = self.keys(value).into_iter().filter_map(|key| self.object(&key)).filter(is_selected);
+        objects.map(|object| (object.key().to_key(), Box::new(object) as _)).collect()
+    }
+}
+
+impl Caches for Informers {
     fn rules(&self) -> &Rules {
         &self.rules
     }
     fn kind(&self, index: usize) -> &dyn ChildCache {
-        &self.kinds[index]
+        &self.caches[index]
     }
     fn kind_count(&self) -> usize {
-        self.kinds.len()
+        Kind::Claim as usize
     }
     fn fleet(&self) -> Option<&dyn FleetCache> {
-        None
+        self.setup.has_rollout.then_some(self as _)
+    }
+    fn watch_input(&self, parent: &Key, _: &str, key: &Key) -> Option<String> {
+        let secrets = self.cache(Kind::Secret);
+        secrets.watch(parent, key);
+        input_version(&secrets.resource, secrets.object(key))
+    }
+    fn claims(&self, kind: usize) -> Option<&dyn ClaimCache> {
+        self.rules.watches_claims_of(&self.caches[kind].resource).then_some(self.cache(Kind::Claim) as _)
+    }
+    fn pace(&self) -> Option<&dyn SharedPace> {
+        self.setup.diagnoses.then_some(self as _)
     }
     fn has_foreign_parents(&self) -> bool {
         false
-    }
-    fn pace(&self) -> Option<&dyn SharedPace> {
-        None
     }
     fn install_changes(&self) -> u64 {
         0
@@ -66,35 +187,89 @@ impl Caches for Snapshot {
     }
 }
 
-impl ChildCache for Kind {
-    fn resource(&self) -> &Resource {
-        &self.0
+impl SharedPace for Informers {
+    fn request(&self, since_turn: Option<Duration>) -> Permit {
+        self.pace.lock().unwrap().request(self.now(), since_turn)
     }
-    fn get(&self, key: &Key) -> Option<Box<dyn Cached>> {
-        Some(Box::new(self.1.iter().find(|object| object.key() == key.borrowed())?.clone()))
+}
+
+impl FleetCache for Informers {
+    fn rules(&self) -> &RolloutRules {
+        &self.rollout
     }
-    fn children(&self, _: &str, _: &str) -> Result<Vec<KeyAndObject>, Failure> {
-        Ok(self.1.iter().map(|object| (object.key().to_key(), Box::new(object.clone()) as _)).collect())
+    fn fields(&self, key: &Key) -> Result<Option<Value>, Failure> {
+        self.cache(Kind::Parent).object(key).map(|parent| parent.masked(ROLLOUT_FIELDS)).transpose()
     }
-    fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure> {
-        let controlled = self.1.iter().filter(|object| !parent.leaves(object.metadata())).map(|object| Unwanted {
-            key: key(object.key().name()),
-            uid: object.uid().to_string(),
-            cached: Some(Box::new(object.clone())),
-        });
-        Ok(controlled.filter(|child| !is_wanted(&child.key)).collect())
+    fn can_cache(&self, _: &Value, _: &RolloutState) -> bool {
+        true
     }
-    fn readiness(&self, child: &ChildState) -> Result<Readiness, Failure> {
-        Ok(Readiness::of(&*child.object()?))
+    fn with_slots(&self, access: &mut dyn FnMut(&mut Slots, &dyn ParentCache)) {
+        access(&mut self.slots(), self.cache(Kind::Parent));
     }
-    fn orphans(&self, _: &Key, _: &str) -> Result<Vec<KeyAndObject>, Failure> {
-        Ok(Vec::new())
+}
+
+impl ParentCache for Cache {
+    fn version(&self, key: &Key, uid: &str) -> Option<Version> {
+        self.object(key).filter(|parent| parent.uid() == *uid).map(|parent| parent.version().to_version())
     }
-    fn can_share(&self, _: &Key) -> bool {
+    fn count(&self, value: &str) -> usize {
+        self.contents().index.get(value).map_or(0, BTreeSet::len)
+    }
+    fn keys(&self, value: &str) -> Vec<Key> {
+        self.contents().index.get(value).into_iter().flatten().cloned().collect()
+    }
+}
+
+impl ClaimCache for Cache {
+    fn get(&self, parent: &Key, claim: &Key) -> Option<Claim> {
+        self.watch(parent, claim);
+        Claim::read(&self.object(claim)?.masked(Claim::FIELDS).unwrap())
+    }
+    fn is_loading(&self, _: &str) -> bool {
         false
     }
-    fn shared(&self, _: &str) -> Result<Vec<Key>, Failure> {
-        Ok(Vec::new())
+}
+
+impl ChildCache for Cache {
+    fn resource(&self) -> &Resource {
+        &self.resource
+    }
+    fn get(&self, key: &Key) -> Option<Box<dyn Cached>> {
+        Some(Box::new(self.object(key)?))
+    }
+    fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<KeyAndObject>, Failure> {
+        Ok(self.indexed(parent_uid, |child| is_child_of(child.metadata(), manager)))
+    }
+    fn orphans(&self, parent: &Key, _: &str) -> Result<Vec<KeyAndObject>, Failure> {
+        Ok(self.indexed(ORPHAN, |child| is_restored_child_of(parent.borrowed(), child.key())))
+    }
+    fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Failure> {
+        let controlled = self.indexed(&parent.reference.uid, |child| !parent.leaves(child.metadata()));
+        let unwanted = controlled.into_iter().filter(|(key, _)| !is_wanted(key));
+        Ok(unwanted
+            .map(|(key, child)| Unwanted { key, uid: child.identity().0.to_string(), cached: Some(child) })
+            .collect())
+    }
+    fn shared(&self, manager: &str) -> Result<Vec<Key>, Failure> {
+        Ok(self.keys(manager))
+    }
+    fn watch(&self, parent: &Key, child: &Key) {
+        self.contents().watchers.entry(child.clone()).or_default().insert(parent.clone());
+    }
+    fn readiness(&self, child: &ChildState) -> Result<Readiness, Failure> {
+        let judge = Judge::new(&self.resource, None, None);
+        Ok(match &child.readiness {
+            Some(known) => known.clone(),
+            None if child.is_contested => Readiness::in_progress("Contested", "another client keeps changing it"),
+            None if judge.is_ready_without_status() => Readiness::ready(),
+            None => judge.examine(&child.masked(judge.fields())?.unwrap()).without_controller(),
+        })
+    }
+    fn final_readiness(&self, child: &ChildState) -> Option<Readiness> {
+        self.readiness(child).ok()
+    }
+    fn can_share(&self, _: &Key) -> bool {
+        true
     }
     fn covers(&self, _: &str) -> bool {
         true
@@ -117,7 +292,6 @@ impl ChildCache for Kind {
     fn is_undecodable(&self, _: &Key) -> bool {
         false
     }
-    fn watch(&self, _: &Key, _: &Key) {}
     fn changed(&self, _: &ChildState) {}
     fn is_schema_due(&self, _: Time) -> bool {
         false

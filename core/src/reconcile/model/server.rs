@@ -1,133 +1,253 @@
-//! [`Server`]: one parent and its children, and the watch events of their changes.
+//! [`Server`]: an API server with versions, preconditions and field ownership. Maps are merged, and lists are atomic.
 
 use crate::object::{Key, Resource};
-use crate::operator::children::{ApplyRequest, PatchFormat, Purpose, Refusal};
+use crate::operator::children::Refusal;
 use crate::operator::json::{items, members, merge};
-use crate::reconcile::{DriverError, ErrorClass, Failure, Request};
-use crate::wire::Status;
+use crate::reconcile::{CLAIMS, DriverError, ErrorClass, Failure};
+use crate::wire::{Status, rfc3339};
 use alloc::collections::{BTreeMap, VecDeque};
+use alloc::rc::Rc;
 use core::any::Any;
 use core::fmt;
 use serde_json::{Value, json};
 use std::format;
 use std::prelude::rust_2024::*;
 
-pub(super) const PARENTS: Resource = Resource::namespaced("example.com", "v1", "apps", "App");
-pub(super) const PARENT: &str = "app";
-pub(super) const MANAGER: &str = "operator";
-
-/// Objects by their names, which differ between kinds too.
-pub(super) type Objects = BTreeMap<String, Value>;
-
-pub(super) fn key(name: &str) -> Key {
-    Key::new("ns", name)
+/// The kinds of children come first, in the order of the controller's declarations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Kind {
+    ConfigMap,
+    StatefulSet,
+    Service,
+    Secret,
+    NetworkPolicy,
+    Namespace,
+    Claim,
+    Parent,
 }
 
-#[derive(Default)]
-pub(super) struct Server {
-    pub(super) objects: Objects,
-    /// The states that the leader has not received yet; null for a deletion.
-    pub(super) events: VecDeque<(String, Value)>,
+impl Kind {
+    pub(super) const ALL: [Kind; 8] = [
+        Kind::ConfigMap,
+        Kind::StatefulSet,
+        Kind::Service,
+        Kind::Secret,
+        Kind::NetworkPolicy,
+        Kind::Namespace,
+        Kind::Claim,
+        Kind::Parent,
+    ];
+
+    pub(super) fn resource(self) -> Resource {
+        match self {
+            Kind::ConfigMap => Resource::namespaced("", "v1", "configmaps", "ConfigMap"),
+            Kind::StatefulSet => Resource::namespaced("apps", "v1", "statefulsets", "StatefulSet"),
+            Kind::Service => Resource::namespaced("", "v1", "services", "Service"),
+            Kind::Secret => Resource::namespaced("", "v1", "secrets", "Secret"),
+            Kind::NetworkPolicy => Resource::namespaced("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy"),
+            Kind::Namespace => {
+                Resource { namespaced: false, ..Resource::namespaced("", "v1", "namespaces", "Namespace") }
+            }
+            Kind::Claim => CLAIMS,
+            Kind::Parent => Resource::namespaced("example.com", "v1", "apps", "App"),
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Id {
+    pub(super) kind: Kind,
+    pub(super) key: Key,
+}
+
+impl Id {
+    pub(super) fn new(kind: Kind, namespace: &str, name: &str) -> Self {
+        Id { kind, key: Key::new(namespace, name) }
+    }
+
+    /// The object with nothing but its type and its name.
+    pub(super) fn header(&self) -> Value {
+        let resource = self.kind.resource();
+        let mut object =
+            json!({"apiVersion": resource.api_version(), "kind": resource.kind, "metadata": {"name": self.key.name()}});
+        if !self.key.namespace().is_empty() {
+            object["metadata"]["namespace"] = self.key.namespace().into();
+        }
+        object
+    }
+
+    /// The object with these contents.
+    pub(super) fn with(&self, contents: Value) -> Value {
+        let mut object = self.header();
+        merge(&mut object, &contents);
+        object
+    }
+}
+
+/// A watch event. An object that does not exist is null.
+#[derive(Clone)]
+pub(super) struct Change {
+    pub(super) id: Id,
+    pub(super) old: Rc<Value>,
+    pub(super) new: Rc<Value>,
     pub(super) version: u64,
 }
 
+/// The object after a request, or the HTTP status of its failure.
+pub(super) type Reply = Result<Rc<Value>, u16>;
+
+#[derive(Default)]
+pub(super) struct Server {
+    pub(super) objects: BTreeMap<Id, Rc<Value>>,
+    /// Those that the world has not reacted to.
+    pub(super) changes: VecDeque<Change>,
+    pub(super) version: u64,
+    pub(super) unix_seconds: u64,
+}
+
 impl Server {
-    pub(super) fn get(&self, name: &str) -> &Value {
-        self.objects.get(name).unwrap_or(&Value::Null)
+    pub(super) fn get(&self, id: &Id) -> &Value {
+        self.objects.get(id).map_or(&Value::Null, |object| object)
     }
 
-    /// Sends a merge patch, which may create the object.
-    pub(super) fn patch(&mut self, name: &str, patch: &Value) -> Value {
-        let old = self.get(name).clone();
-        let mut new = old.clone();
-        merge(&mut new, patch);
-        if new == old {
-            return new;
+    pub(super) fn read(&self, id: &Id) -> Reply {
+        self.objects.get(id).cloned().ok_or(404)
+    }
+
+    /// Creates or replaces an object, without a precondition.
+    pub(super) fn store(&mut self, id: &Id, mut new: Value) -> Rc<Value> {
+        let old = self.objects.get(id).cloned().unwrap_or_default();
+        if new == *old {
+            return old;
         }
         self.version += 1;
-        let generation = old["metadata"]["generation"].as_i64().unwrap_or(0) + i64::from(new["spec"] != old["spec"]);
-        let uid = old["metadata"]["uid"].as_str().map_or(format!("uid-{}", self.version), String::from);
-        let version = self.version.to_string();
-        let metadata =
-            json!({"name": name, "namespace": "ns", "uid": uid, "resourceVersion": version, "generation": generation});
-        merge(&mut new["metadata"], &metadata);
-        self.objects.insert(name.into(), new.clone());
-        self.events.push_back((name.into(), new.clone()));
+        let changes_spec = old.is_null() || new["spec"] != old["spec"];
+        let metadata = &mut new["metadata"];
+        if old.is_null() {
+            metadata["uid"] = format!("uid-{}", self.version).into();
+            metadata["creationTimestamp"] = rfc3339(self.unix_seconds).into();
+        }
+        if changes_spec && matches!(id.kind, Kind::StatefulSet | Kind::Parent) {
+            metadata["generation"] = (old["metadata"]["generation"].as_i64().unwrap_or(0) + 1).into();
+        }
+        metadata["resourceVersion"] = self.version.to_string().into();
+        let new = Rc::new(new);
+        self.objects.insert(id.clone(), Rc::clone(&new));
+        self.changes.push_back(Change { id: id.clone(), old, new: Rc::clone(&new), version: self.version });
         new
     }
 
-    pub(super) fn delete(&mut self, name: &str) {
-        if self.objects.remove(name).is_some() {
-            self.events.push_back((name.into(), Value::Null));
+    pub(super) fn delete(&mut self, id: &Id) {
+        if let Some(old) = self.objects.remove(id) {
+            self.version += 1;
+            self.changes.push_back(Change { id: id.clone(), old, new: Rc::default(), version: self.version });
         }
     }
 
-    pub(super) fn respond(&mut self, request: &Request) -> Result<Value, u16> {
-        #[allow(clippy::wildcard_enum_match_arm)] // the others change nothing that the model has
-        match request {
-            Request::GetParent | Request::ReadParent | Request::Child { request: ApplyRequest::GetParent, .. } => {
-                self.read(PARENT)
-            }
-            Request::PatchParent(patch)
-            | Request::PatchStatus(_, patch)
-            | Request::Child { request: ApplyRequest::PatchParent(patch), .. } => self.update(PARENT, patch),
-            Request::AddFinalizer { parent, name, .. } => self.update(
-                PARENT,
-                &json!({"metadata": {"resourceVersion": parent.version().as_str(), "finalizers": [name]}}),
-            ),
-            Request::RemoveFinalizers { .. } => self.update(PARENT, &json!({"metadata": {"finalizers": null}})),
-            Request::Child { key, request: ApplyRequest::GetChild, .. } => self.read(key.name()),
-            Request::Child { key, request: ApplyRequest::Patch { format, purpose: Purpose::Write, body }, .. } => {
-                if *format == PatchFormat::Apply {
-                    self.apply(key.name(), body)
-                } else {
-                    self.update(key.name(), body)
-                }
-            }
-            Request::Child { key, request: ApplyRequest::Delete(deletion), .. } => {
-                self.update(key.name(), &json!({"metadata": {"resourceVersion": deletion.version}}))?;
-                self.delete(key.name());
-                Ok(Value::Null)
-            }
-            Request::Child { .. } => Err(403),
-            _ => Ok(json!({"items": []})),
+    /// Sends a merge patch. With a `manager`, that takes the ownership of the fields which it changes.
+    pub(super) fn patch(&mut self, id: &Id, manager: Option<&str>, patch: &Value) -> Reply {
+        let old = self.read(id)?;
+        check_preconditions(&old, patch)?;
+        let mut new = Value::clone(&old);
+        merge(&mut new, patch);
+        if let Some(manager) = manager.filter(|_| new != *old && patch["metadata"]["managedFields"].is_null()) {
+            let entry = json!({"manager": manager, "operation": "Update", "apiVersion": old["apiVersion"]});
+            record_fields(&old, &mut new, entry, field_set(patch));
         }
+        Ok(self.store(id, new))
     }
 
-    fn read(&self, name: &str) -> Result<Value, u16> {
-        self.objects.get(name).cloned().ok_or(404)
-    }
-
-    fn update(&mut self, name: &str, patch: &Value) -> Result<Value, u16> {
-        let required = &patch["metadata"]["resourceVersion"];
-        let is_current = self.read(name)?["metadata"]["resourceVersion"] == *required;
-        if is_current || required.is_null() { Ok(self.patch(name, patch)) } else { Err(409) }
-    }
-
-    fn apply(&mut self, name: &str, body: &Value) -> Result<Value, u16> {
-        let mut fields = field_set(body);
-        let owner = format!("k:{}", json!({"uid": items(&body["metadata"]["ownerReferences"])[0]["uid"]}));
-        fields["f:metadata"]["f:ownerReferences"] = json!({owner: {}});
-        let entry =
-            json!({"manager": MANAGER, "operation": "Apply", "apiVersion": body["apiVersion"], "fieldsV1": fields});
-        let mut body = body.clone();
-        body["metadata"]["managedFields"] = json!([entry]);
-        match self.update(name, &body) {
-            Err(404) if body["metadata"]["uid"].is_null() => Ok(self.patch(name, &body)),
-            Err(404) => Err(409),
-            result => result,
+    /// Sends a forced apply.
+    pub(super) fn apply(&mut self, id: &Id, manager: &str, body: &Value) -> Reply {
+        let old = self.objects.get(id).cloned().unwrap_or_default();
+        check_preconditions(&old, body)?;
+        let mut new = if old.is_null() { id.header() } else { Value::clone(&old) };
+        let entry = json!({"manager": manager, "operation": "Apply", "apiVersion": body["apiVersion"]});
+        let fields = field_set(body);
+        if let Some(earlier) = items(&old["metadata"]["managedFields"]).iter().find(|it| is_same_manager(it, &entry)) {
+            remove_unstated(&mut new, &earlier["fieldsV1"], &fields);
         }
+        merge(&mut new, body);
+        record_fields(&old, &mut new, entry, fields);
+        Ok(self.store(id, new))
     }
 }
 
-fn field_set(value: &Value) -> Value {
-    let owned = members(value).filter(|(name, _)| {
-        !["apiVersion", "kind", "name", "namespace", "uid", "resourceVersion"].contains(&name.as_str())
+/// An apply that creates the object ignores its version.
+fn check_preconditions(stored: &Value, body: &Value) -> Result<(), u16> {
+    let holds = |name: &str| [&Value::Null, &stored["metadata"][name]].contains(&&body["metadata"][name]);
+    if holds("uid") && (stored.is_null() || holds("resourceVersion")) { Ok(()) } else { Err(409) }
+}
+
+fn is_same_manager(one: &Value, other: &Value) -> bool {
+    one["manager"] == other["manager"] && one["operation"] == other["operation"]
+}
+
+/// Gives `fields` to the manager of `entry`, and takes the changed ones from all others.
+fn record_fields(old: &Value, new: &mut Value, mut entry: Value, fields: Value) {
+    let mut entries = items(&old["metadata"]["managedFields"]).to_vec();
+    for other in &mut entries {
+        disown_changed(&mut other["fieldsV1"], old, new);
+    }
+    entry["fieldsV1"] = fields;
+    match entries.iter_mut().find(|other| is_same_manager(other, &entry)) {
+        Some(earlier) => *earlier = entry,
+        None => entries.push(entry),
+    }
+    entries.retain(|entry| members(&entry["fieldsV1"]).next().is_some());
+    new["metadata"]["managedFields"] = entries.into();
+}
+
+/// The `fieldsV1` of a request's body.
+fn field_set(body: &Value) -> Value {
+    fn all_of(value: &Value) -> Value {
+        Value::Object(members(value).map(|(name, member)| (format!("f:{name}"), all_of(member))).collect())
+    }
+    let mut set = json!({});
+    for name in ["spec", "data"].into_iter().filter(|name| body[name].is_object()) {
+        set[format!("f:{name}")] = all_of(&body[name]);
+    }
+    let metadata = &body["metadata"];
+    for name in ["labels", "annotations"].into_iter().filter(|name| metadata[name].is_object()) {
+        set["f:metadata"][format!("f:{name}")] = all_of(&metadata[name]);
+    }
+    for owner in items(&metadata["ownerReferences"]) {
+        set["f:metadata"]["f:ownerReferences"][format!("k:{}", json!({"uid": owner["uid"]}))] = json!({});
+    }
+    set
+}
+
+fn has_fields(set: &Value) -> bool {
+    members(set).any(|(step, _)| step.starts_with("f:"))
+}
+
+fn disown_changed(set: &mut Value, old: &Value, new: &Value) {
+    set.as_object_mut().unwrap().retain(|step, below| {
+        let name = &step["f:".len()..];
+        if !has_fields(below) {
+            return old[name] == new[name];
+        }
+        disown_changed(below, &old[name], &new[name]);
+        has_fields(below)
     });
-    Value::Object(owned.map(|(name, member)| (format!("f:{name}"), field_set(member))).collect())
 }
 
-struct Refused(Status, Refusal, ErrorClass);
+fn remove_unstated(object: &mut Value, earlier: &Value, stated: &Value) {
+    for (step, below) in members(earlier) {
+        let name = &step["f:".len()..];
+        if has_fields(below) && object[name].is_object() {
+            remove_unstated(&mut object[name], below, &stated[step]);
+        } else if stated[step].is_null() {
+            object.as_object_mut().unwrap().retain(|other, _| other != name);
+        }
+    }
+}
+
+struct Refused {
+    status: Status,
+    refusal: Refusal,
+    class: ErrorClass,
+}
 
 pub(super) fn failure(code: u16) -> Failure {
     let (refusal, class) = match code {
@@ -136,22 +256,22 @@ pub(super) fn failure(code: u16) -> Failure {
         409 => (Refusal::Conflict, ErrorClass::Conflict),
         _ => (Refusal::Failed, ErrorClass::OutcomeUnknown),
     };
-    Failure::Driver(Box::new(Refused(Status::from_response(code, b""), refusal, class)))
+    Failure::Driver(Box::new(Refused { status: Status::from_response(code, b""), refusal, class }))
 }
 
 impl fmt::Display for Refused {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
+        self.status.fmt(f)
     }
 }
 
 impl DriverError for Refused {
     fn class(&self) -> ErrorClass {
-        self.2
+        self.class
     }
 
     fn response(&self) -> Option<(&Status, &Refusal)> {
-        Some((&self.0, &self.1))
+        Some((&self.status, &self.refusal))
     }
 
     fn advise(&mut self, _: String) {}

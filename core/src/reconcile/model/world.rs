@@ -1,248 +1,430 @@
-//! [`World`]: the server, its users, and a leader with the real queue. It checks each write for harm.
+//! [`World`]: the server, its tenants, a leader and a virtual clock.
 
-use super::driver::reconcile;
-use super::server::{Objects, PARENT, Server, failure, key};
-use crate::controller::backoff::Backoff;
-use crate::controller::echoes::{Echoes, ParentUpdate};
-use crate::controller::{Controller, ControllerConfig};
-use crate::object::Version;
-use crate::operator::json::{items, members, text};
-use crate::operator::ready_notes::condition;
-use crate::queue::Limiter;
-use crate::reconcile::{Failure, ParentMemory, Request};
+use super::app::{App, GOOD, Release, Spec, ZONES, index, is_member, namespace, template};
+use super::caches::unix_time;
+use super::driver::Run;
+use super::harm::Harm;
+use super::leader::{Leader, Task};
+use super::pods::{Flaw, Pods, START_SECONDS};
+use super::reconciler::{Habit, Mishap, Reconciler};
+use super::requests::LateRequest;
+use super::safety::Witness;
+use super::server::{Change, Kind, Server};
+use crate::controller::Verdict;
+use crate::controller::dispatch::FOLLOW_UP_SOURCE;
+use crate::operator::json::items;
+use crate::operator::rollout::RolloutState;
+use crate::reconcile::Reconcile;
 use crate::rng::Rng;
 use crate::time::{Duration, Time};
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
+use core::cell::RefCell;
 use serde_json::{Value, json};
 use std::prelude::rust_2024::*;
+use std::{format, vec};
 
-pub(super) const NAMES: [&str; 3] = ["a", "b", "c"];
+pub(super) const REPAIR_SECONDS: u64 = 600;
+pub(super) const HOUR: u64 = 3_600;
 
-/// A Service that the parent controls, but that another client has created.
-const STRANGER: &str = "stranger";
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Setup {
+    pub(super) parents: usize,
+    /// What each parent asks for at first.
+    pub(super) spec: Spec,
+    /// The library concludes each reconcile. Otherwise the controller has the older form.
+    pub(super) is_automatic: bool,
+    pub(super) habit: Habit,
+    pub(super) is_cluster_scoped: bool,
+    pub(super) has_finalizer: bool,
+    pub(super) has_rollout: bool,
+    pub(super) max_parents: Option<usize>,
+    pub(super) lists_pods: bool,
+    pub(super) diagnoses: bool,
+    /// Without this, a predicate hides the changes of a parent's status. The rollout must not depend on those.
+    pub(super) sees_status: bool,
+    pub(super) latency_millis: u64,
+}
+
+impl Default for Setup {
+    fn default() -> Self {
+        Setup {
+            parents: 6,
+            spec: Spec::default(),
+            is_automatic: true,
+            habit: Habit::ReturnsError,
+            is_cluster_scoped: false,
+            has_finalizer: false,
+            has_rollout: true,
+            max_parents: None,
+            lists_pods: true,
+            diagnoses: false,
+            sees_status: false,
+            latency_millis: 0,
+        }
+    }
+}
+
+impl Setup {
+    pub(super) fn app(self, index: usize) -> App {
+        App { index, is_cluster_scoped: self.is_cluster_scoped }
+    }
+}
+
+/// What is true of one parent, whatever the server and the operator show.
+#[derive(Clone, Default)]
+pub(super) struct Tenant {
+    pub(super) spec: Spec,
+    /// The flaw that the Pods have with any release, by [`Spec::edits`].
+    pub(super) flaws: BTreeMap<u64, Flaw>,
+    pub(super) pods: Option<Pods>,
+    /// That of the Pod which a partition holds back.
+    pub(super) held_template: Option<Value>,
+    /// What goes wrong in its next reconciles, and in how many.
+    pub(super) mishaps: Option<(Mishap, u32)>,
+    /// Its status does not show which spec its children have.
+    pub(super) is_restored: bool,
+    pub(super) password: Password,
+}
+
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) enum Password {
+    #[default]
+    Original,
+    /// No new one may be created.
+    Lost,
+    /// A new one was allowed, or was generated when nothing showed that the data has never needed it.
+    Renewed,
+}
+
+impl Tenant {
+    pub(super) fn flaw(&self) -> Option<Flaw> {
+        self.flaws.get(&self.spec.edits).copied()
+    }
+}
 
 pub(super) struct World {
-    pub(super) rng: Rng,
+    rng: Rng,
+    pub(super) setup: Setup,
     pub(super) now: Time,
     pub(super) server: Server,
+    pub(super) tenants: Vec<Tenant>,
     pub(super) leader: Leader,
-    /// Requests fail, the leader crashes, its caches lag, the reconciler misbehaves, and users interfere.
+    pub(super) release: Release,
+    /// By [`Release::template`].
+    pub(super) release_flaws: BTreeMap<u64, Option<Flaw>>,
+    pub(super) late: Vec<LateRequest>,
+    /// The Unix times at which the readiness of a parent's Pods may change.
+    pub(super) pod_timers: BTreeSet<(u64, usize)>,
+    /// Requests are lost, late or refused, and time passes while the operator works.
     pub(super) has_faults: bool,
-    /// A system outside the cluster fails every reconcile.
-    pub(super) is_outside_down: bool,
-    pub(super) witness: Witness,
-    /// A request of a former leader that is still on its way.
-    delayed: Option<(Request, Witness)>,
-    /// No new password may be created.
-    is_password_lost: bool,
+    /// The zone that refuses NetworkPolicies.
+    pub(super) outage: Option<usize>,
+    /// The reconciler skips the workloads.
+    pub(super) is_frozen: bool,
+    /// A reconciler has skipped or forgotten one.
+    pub(super) has_left_out_workload: bool,
+    /// The operator's requests other than Events, and the writes among them.
     pub(super) requests: usize,
-    pub(super) warnings: Vec<String>,
-}
-
-/// What one process has in memory.
-pub(super) struct Leader {
-    pub(super) cache: Objects,
-    pub(super) memory: ParentMemory,
-    pub(super) controller: Controller,
-    pub(super) echoes: Echoes,
-}
-
-/// What has really happened in one reconcile, whatever the machine has recorded.
-#[derive(Clone, Default)]
-pub(super) struct Witness {
-    /// The generation for which the user's function has made all of its calls with success, and returned `End::complete`.
-    pub(super) completed: Option<i64>,
-    /// The Services that the spec on the server has left out at some time during the reconcile.
-    unwanted: BTreeSet<&'static str>,
-}
-
-/// The leader's process has ended.
-pub(super) struct Crash;
-
-impl Leader {
-    fn new(now: Time, server: &mut Server) -> Self {
-        let config = ControllerConfig::new(1).limiter(Limiter::exponential(Duration::ZERO, Duration::ZERO));
-        let mut controller = Controller::new(config);
-        controller.open();
-        controller.enqueue(now, key(PARENT));
-        server.events.clear();
-        Leader { cache: server.objects.clone(), memory: ParentMemory::default(), controller, echoes: Echoes::default() }
-    }
+    pub(super) writes: usize,
+    /// The server's version after the operator's last request.
+    pub(super) acknowledged: u64,
+    pub(super) harm: Harm,
+    log: Vec<String>,
 }
 
 impl World {
-    pub(super) fn new(seed: u64, spec: Value) -> Self {
-        let mut server = Server { version: 10, ..Server::default() };
-        let parent = server.patch(PARENT, &json!({"apiVersion": "example.com/v1", "kind": "App", "spec": spec}));
-        let uid = &parent["metadata"]["uid"];
-        let owner =
-            json!({"apiVersion": "example.com/v1", "kind": "App", "name": PARENT, "uid": uid, "controller": true});
-        server
-            .patch(STRANGER, &json!({"apiVersion": "v1", "kind": "Service", "metadata": {"ownerReferences": [owner]}}));
-        World {
+    /// A fleet that has completed the release [`GOOD`] long ago.
+    pub(super) fn new(seed: u64, setup: Setup) -> Self {
+        let mut world = World::starting(seed, setup);
+        world.run_for(START_SECONDS);
+        world.advance_to(world.now + Duration::from_secs(24 * HOUR));
+        world.run_for(0);
+        world
+    }
+
+    /// A fleet that has just been created.
+    pub(super) fn starting(seed: u64, setup: Setup) -> Self {
+        let server = Server { version: 10, ..Server::default() };
+        let mut world = World {
             rng: Rng::new(seed),
+            setup,
             now: Time::ZERO,
-            leader: Leader::new(Time::ZERO, &mut server),
+            leader: Leader::new(setup, GOOD, &server, Time::ZERO),
             server,
+            tenants: vec![Tenant::default(); setup.parents],
+            release: GOOD,
+            release_flaws: [(GOOD.template, None)].into(),
+            late: Vec::new(),
+            pod_timers: BTreeSet::new(),
             has_faults: false,
-            is_outside_down: false,
-            witness: Witness::default(),
-            delayed: None,
-            is_password_lost: false,
+            outage: None,
+            is_frozen: false,
+            has_left_out_workload: false,
             requests: 0,
-            warnings: Vec::new(),
-        }
-    }
-
-    pub(super) fn parent(&self) -> &Value {
-        self.server.get(PARENT)
-    }
-
-    pub(super) fn is_ready(&self) -> bool {
-        let ready = condition(self.parent(), "Ready");
-        ready["status"] == "True" && ready["observedGeneration"] == self.parent()["metadata"]["generation"]
-    }
-
-    /// True once in `n` times while there are faults.
-    pub(super) fn fault(&mut self, n: u64) -> bool {
-        self.has_faults && self.rng.below(n) == 0
-    }
-
-    pub(super) fn run_for(&mut self, duration: Duration) {
-        let end = self.now + duration;
-        while self.now < end {
-            while !self.fault(3) && self.deliver_event() {}
-            if !self.run_once() {
-                self.now = self.leader.controller.next_deadline().map_or(end, |deadline| deadline.at.min(end));
-            }
-        }
-    }
-
-    pub(super) fn fail_over(&mut self) {
-        self.leader = Leader::new(self.now, &mut self.server);
-    }
-
-    /// Something that a user does.
-    pub(super) fn interfere(&mut self) {
-        let name = NAMES[self.rng.below(3) as usize];
-        match self.rng.below(12) {
-            0..6 => _ = self.server.patch(PARENT, &json!({"spec": {name: self.parent()["spec"][name] != true}})),
-            6 => self.server.delete(name),
-            7 if self.note().is_some_and(|(_, text)| text != "renew") && self.delayed.is_none() => {
-                self.server.delete("password");
-                self.is_password_lost = true;
-            }
-            // `kubectl replace`, after the loss was reported.
-            8 if self.is_password_lost && !condition(self.parent(), "ReadyNotes").is_null() => {
-                self.server.patch(PARENT, &json!({"metadata": {"annotations": null}}));
-            }
-            _ => self.touch(),
-        }
-        self.note_unwanted();
-    }
-
-    /// Causes an event that changes no input.
-    pub(super) fn touch(&mut self) {
-        self.server.patch(STRANGER, &json!({"status": {"touched": self.server.version}}));
-    }
-
-    /// Runs the command in `Ready`, which must be there if the password is lost.
-    pub(super) fn allow_new_password(&mut self) {
-        if core::mem::take(&mut self.is_password_lost) {
-            let message = text(&condition(self.parent(), "Ready")["message"]);
-            let note = message.split(' ').find_map(|word| word.split_once("=renew")).expect(message).0;
-            self.server.patch(PARENT, &json!({"metadata": {"annotations": {note: "renew"}}}));
-        }
-    }
-
-    pub(super) fn send(&mut self, request: Request) -> Result<Result<Value, Failure>, Crash> {
-        self.requests += 1;
-        self.now = self.now + Duration::from_millis(5);
-        if self.fault(8) {
-            self.interfere();
-        }
-        if let Some((request, witness)) = self.delayed.take_if(|_| !self.has_faults || self.rng.below(3) == 0) {
-            _ = self.execute(&request, &witness);
-        }
-        let witness = self.witness.clone();
-        if self.fault(40) {
-            self.delayed = Some((request, witness));
-            return Err(Crash);
-        }
-        let is_fallible = !matches!(request, Request::Warn { .. });
-        if is_fallible && self.fault(12) {
-            return Ok(Err(failure([403, 409, 500][self.rng.below(3) as usize])));
-        }
-        let response = self.execute(&request, &witness);
-        // A watch event can overtake the response.
-        while self.rng.below(2) == 0 && self.deliver_event() {}
-        Ok(if is_fallible && self.fault(20) { Err(500) } else { response }.map_err(failure))
-    }
-
-    fn execute(&mut self, request: &Request, witness: &Witness) -> Result<Value, u16> {
-        let before = self.server.objects.clone();
-        let response = self.server.respond(request);
-        let parent = self.parent();
-        let ready = condition(parent, "Ready");
-        if ready["status"] == "True" && ready != condition(&before[PARENT], "Ready") {
-            assert_eq!(ready["observedGeneration"].as_i64(), witness.completed, "ready without a complete reconcile");
-        }
-        for name in before.keys().filter(|name| self.server.get(name).is_null()) {
-            let is_unwanted = witness.completed.is_some() && witness.unwanted.contains(name.as_str());
-            assert!(
-                is_unwanted || parent["metadata"]["deletionTimestamp"].is_string(),
-                "{name} was deleted without proof"
-            );
-        }
-        let finalizers = |parent: &Value| items(&parent["metadata"]["finalizers"]).len();
-        assert!(finalizers(parent) >= finalizers(&before[PARENT]) || witness.completed.is_some(), "no cleanup");
-        assert!(!self.is_password_lost || self.server.get("password").is_null(), "a lost password was replaced");
-        response
-    }
-
-    fn note(&self) -> Option<(&String, &Value)> {
-        members(&self.parent()["metadata"]["annotations"]).next()
-    }
-
-    fn note_unwanted(&mut self) {
-        self.witness.unwanted.extend(NAMES.iter().filter(|name| self.server.get(PARENT)["spec"][name] != true));
-    }
-
-    fn deliver_event(&mut self) -> bool {
-        let Some((name, new)) = self.server.events.pop_front() else { return false };
-        let Leader { cache, controller, echoes, .. } = &mut self.leader;
-        let old = cache.insert(name.clone(), new.clone()).unwrap_or_default();
-        if name == PARENT {
-            let changes_generation = old["metadata"]["generation"] != new["metadata"]["generation"];
-            let update = ParentUpdate { old: version(&old), new: version(&new), changes_generation, source: 1 };
-            echoes.updated(self.now, controller, key(PARENT), update);
-        } else {
-            controller.enqueue(self.now, key(PARENT));
-        }
-        true
-    }
-
-    /// Returns false if no run is due.
-    fn run_once(&mut self) -> bool {
-        let Some(mut run) = self.leader.controller.next(self.now) else { return false };
-        self.leader.echoes.run_started(run.key());
-        self.witness = Witness::default();
-        self.note_unwanted();
-        self.now = self.now + Duration::from_millis(1);
-        let Ok(verdict) = reconcile(self) else {
-            self.fail_over();
-            return true;
+            writes: 0,
+            acknowledged: 0,
+            harm: Harm::new(setup.parents),
+            log: vec![format!("seed {seed}, {setup:?}")],
         };
-        let Leader { cache, memory, controller, echoes } = &mut self.leader;
-        let backoff = |retries| Some(Limiter::default().backoff(retries));
-        Backoff::default().apply(&mut run, &verdict, |_, failures| memory.retry_delay(self.now, failures, backoff));
-        self.warnings.extend(echoes.run_ended(self.now, controller, &mut run, &verdict));
-        memory.finished(&verdict, |child| cache.get(child.key.name()).is_some_and(Value::is_object));
-        controller.finished(self.now, run, verdict);
+        world.server.unix_seconds = world.seconds();
+        for id in ZONES.map(namespace) {
+            world.server.store(&id, id.header());
+        }
+        for index in 0..setup.parents {
+            world.rotate_input(index);
+            world.create_parent(index, setup.spec, json!({}));
+        }
+        world.react();
+        world
+    }
+
+    pub(super) fn deploy(&mut self, release: Release) {
+        self.note(format_args!("deploy {release:?}"));
+        self.restart(release);
+        self.begin_counting_harm();
+    }
+
+    /// The leader crashes. With a rollout, the next one starts after the requests of the old one have ended, as its Lease
+    /// ensures. Nothing else may depend on that.
+    pub(super) fn restart(&mut self, release: Release) {
+        for Task { run, .. } in core::mem::take(&mut self.leader.tasks) {
+            for exchange in run.outbox.take() {
+                self.late.push(LateRequest { run: Rc::clone(&run), request: exchange.request });
+            }
+        }
+        while self.setup.has_rollout && self.apply_late_request() {}
+        self.release = release;
+        self.release_flaws.insert(release.template, release.flaw);
+        self.has_left_out_workload |= release.flaw == Some(Flaw::ForgetsWorkload);
+        self.leader = Leader::new(self.setup, release, &self.server, self.now);
+    }
+
+    /// Passes the server's changes to the oracles, the cluster's own controllers and the leader's watches.
+    pub(super) fn react(&mut self) {
+        while let Some(change) = self.server.changes.pop_front() {
+            if change.id.kind != Kind::Namespace {
+                self.react_to(index(&change.id.key), &change);
+            }
+            self.leader.events[change.id.kind as usize].push_back(change);
+        }
+    }
+
+    fn react_to(&mut self, index: usize, change: &Change) {
+        self.watch_change(index, change);
+        if change.id.kind == Kind::StatefulSet {
+            self.stateful_set_changed(index, change);
+        }
+        let metadata = &change.new["metadata"];
+        if change.id.kind == Kind::Parent
+            && metadata["deletionTimestamp"].is_string()
+            && metadata["finalizers"].is_null()
+        {
+            self.collect_garbage(index);
+        }
+        let is_generated = change.id == self.setup.app(index).password(1) && change.old.is_null();
+        let has_no_set = self.stateful_set(index)["metadata"]["ownerReferences"].is_null();
+        if is_generated && has_no_set && self.tenants[index].password == Password::Original {
+            self.tenants[index].password = Password::Renewed;
+        }
+        // A late request can create a child of a parent that is gone.
+        let owner = &self.server.get(&change.id)["metadata"]["ownerReferences"][0]["uid"];
+        if owner.is_string() && *owner != self.parent(index)["metadata"]["uid"] {
+            self.server.delete(&change.id);
+        }
+    }
+
+    /// Runs until the operator is idle, `seconds` from the start of the current second.
+    pub(super) fn run_for(&mut self, seconds: u64) {
+        self.run_until(self.time_at(self.seconds() + seconds));
+    }
+
+    pub(super) fn run_until(&mut self, end: Time) {
+        loop {
+            let most = 5_000 * self.setup.parents;
+            assert!((0..most).any(|_| !self.step()), "the operator never becomes idle");
+            if self.now >= end {
+                return self.assert_truth();
+            }
+            let pods = self.pod_timers.first().map(|(seconds, _)| self.time_at(*seconds));
+            let queue = self.leader.controller.next_deadline().map(|deadline| deadline.at);
+            let recheck = self.now + self.leader.informers.rollout.recheck_interval();
+            self.advance_to(pods.into_iter().chain(queue).fold(end.min(recheck), Time::min));
+        }
+    }
+
+    /// Takes one random step. Returns false if the operator is idle.
+    pub(super) fn step(&mut self) -> bool {
+        let leader = &mut self.leader;
+        while let Some(ticket) = leader.controller.next(self.now) {
+            leader.held.push(ticket);
+        }
+        let lagging = Vec::from_iter(Kind::ALL.into_iter().filter(|kind| !leader.events[*kind as usize].is_empty()));
+        if lagging.is_empty() && leader.held.is_empty() && leader.tasks.is_empty() {
+            return self.apply_late_request();
+        }
+        match self.below(100) {
+            0 if self.has_faults => self.advance_to(self.now + Duration::from_secs(1)),
+            1..3 => _ = self.apply_late_request(),
+            3..30 if !lagging.is_empty() => {
+                let kind = self.pick(&lagging);
+                self.leader.deliver_event(kind);
+            }
+            30..45 if !self.leader.held.is_empty() => self.begin_reconcile(),
+            _ if !self.leader.tasks.is_empty() => self.continue_reconcile(),
+            _ => {}
+        }
         true
+    }
+
+    fn apply_late_request(&mut self) -> bool {
+        let Some(LateRequest { run, request }) = self.late.pop() else { return false };
+        _ = self.execute(&run, &request);
+        true
+    }
+
+    pub(super) fn advance_to(&mut self, time: Time) {
+        if time <= self.now {
+            return;
+        }
+        self.now = time;
+        self.server.unix_seconds = self.seconds();
+        self.leader.informers.set_time(time);
+        while let Some(&(_, index)) = self.pod_timers.first().filter(|(due, _)| *due <= self.seconds()) {
+            self.pod_timers.pop_first();
+            self.run_pods(index);
+        }
+        self.react();
+        self.leader.fill_slots();
+    }
+
+    fn begin_reconcile(&mut self) {
+        let worker = self.below(self.leader.held.len() as u64) as usize;
+        if !self.leader.may_begin(self.leader.held[worker].key()) {
+            return;
+        }
+        let ticket = self.leader.held.swap_remove(worker);
+        let key = ticket.key();
+        let Some(cached) = self.leader.informers.cache(Kind::Parent).object(key) else {
+            self.leader.controller.finished(self.now, ticket, Verdict::Done);
+            return;
+        };
+        let index = index(key);
+        self.advance_to(self.now + Duration::from_millis(self.setup.latency_millis));
+        let run = Rc::new(Run {
+            informers: Rc::clone(&self.leader.informers),
+            memory: self.leader.memory(key),
+            cached,
+            reconcile: RefCell::new(Reconcile::new(Some(&*self.leader.informers), false)),
+            traffic: RefCell::default(),
+            parent_response: Default::default(),
+            outbox: RefCell::default(),
+            witness: RefCell::new(Witness::new(self, index)),
+        });
+        if ticket.source() == FOLLOW_UP_SOURCE {
+            let future = Box::pin(Rc::clone(&run).follow_up());
+            return self.leader.poll(Task { ticket, run, future });
+        }
+        self.leader.echoes.run_started(key);
+        let future = Box::pin(Rc::clone(&run).reconcile(self.reconciler(index)));
+        self.leader.poll(Task { ticket, run, future });
+    }
+
+    fn reconciler(&mut self, index: usize) -> Reconciler {
+        let mishaps = self.tenants[index].mishaps.take();
+        self.tenants[index].mishaps =
+            mishaps.filter(|(_, count)| *count > 1).map(|(mishap, count)| (mishap, count - 1));
+        Reconciler {
+            setup: self.setup,
+            app: self.setup.app(index),
+            release: self.release,
+            is_frozen: self.is_frozen,
+            mishap: mishaps.map(|(mishap, _)| mishap),
+            password: self.rng.next(),
+        }
+    }
+
+    /// Executes one request of a task, or passes it the responses. So a watch event can overtake a response.
+    fn continue_reconcile(&mut self) {
+        let worker = self.below(self.leader.tasks.len() as u64) as usize;
+        let run = Rc::clone(&self.leader.tasks[worker].run);
+        let in_flight = run.outbox.borrow().len();
+        if in_flight > 0 {
+            let chosen = self.below(in_flight as u64) as usize;
+            let exchange = run.outbox.borrow_mut().swap_remove(chosen);
+            self.exchange(&run, exchange);
+        } else {
+            let task = self.leader.tasks.swap_remove(worker);
+            self.leader.poll(task);
+        }
     }
 }
 
-pub(super) fn version(object: &Value) -> Version {
-    Version::new(text(&object["metadata"]["resourceVersion"]))
+/// What the server has.
+impl World {
+    pub(super) fn parent(&self, index: usize) -> &Value {
+        self.server.get(&self.setup.app(index).parent())
+    }
+
+    pub(super) fn stateful_set(&self, index: usize) -> &Value {
+        self.server.get(&self.setup.app(index).child(Kind::StatefulSet))
+    }
+
+    pub(super) fn input(&self, index: usize) -> &Value {
+        self.server.get(&self.setup.app(index).input())
+    }
+
+    pub(super) fn state(&self, index: usize) -> Option<RolloutState> {
+        self.leader.informers.rollout.state(self.parent(index))
+    }
+
+    pub(super) fn is_ready(&self, index: usize) -> bool {
+        let parent = self.parent(index);
+        ready(parent)["status"] == "True" && is_member(parent)
+    }
+
+    pub(super) fn has_release(&self, index: usize) -> bool {
+        template(self.stateful_set(index)) == Some(self.release.template)
+    }
+}
+
+pub(super) fn ready(parent: &Value) -> &Value {
+    items(&parent["status"]["conditions"]).iter().find(|it| it["type"] == "Ready").unwrap_or(&Value::Null)
+}
+
+/// The clock, chance and the log.
+impl World {
+    /// The Unix time.
+    pub(super) fn seconds(&self) -> u64 {
+        unix_time(self.now).as_secs()
+    }
+
+    fn time_at(&self, unix_seconds: u64) -> Time {
+        Time::ZERO + (Duration::from_secs(unix_seconds) - unix_time(Time::ZERO))
+    }
+
+    pub(super) fn below(&mut self, bound: u64) -> u64 {
+        self.rng.below(bound)
+    }
+
+    pub(super) fn one_in(&mut self, count: u64) -> bool {
+        self.below(count) == 0
+    }
+
+    pub(super) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len() as u64) as usize]
+    }
+
+    pub(super) fn note(&mut self, what: core::fmt::Arguments<'_>) {
+        self.log.push(format!("{} {what}", self.now.since(Time::ZERO).as_secs()));
+    }
+}
+
+impl Drop for World {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            let last = &self.log[self.log.len().saturating_sub(400).max(1)..];
+            std::eprintln!("{}\n{}", last.join("\n"), self.log[0]);
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! Single decisions. `model` has the histories of whole fleets.
+//! Single decisions. `reconcile::model` has the histories of whole fleets.
 
 mod admission;
 mod blame;

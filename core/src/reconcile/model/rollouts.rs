@@ -1,12 +1,14 @@
-//! Particular histories, with exact numbers.
+//! Particular histories of rollouts, with exact numbers.
 
-use super::GOOD;
-use super::cluster::{Flaw, Release, SERVICE};
-use super::history::Incident;
-use super::world::{Setup, World};
+use super::app::{GOOD, Release};
+use super::incidents::Incident;
+use super::pods::{Flaw, START_SECONDS};
+use super::reconciler::Mishap;
+use super::server::Kind;
+use super::world::{HOUR, Setup, World};
 use crate::operator::rollout::RolloutPhase;
+use alloc::vec::Vec;
 
-pub(super) const HOUR: u64 = 3_600;
 pub(super) const NEXT: Release = Release { revision: "v3", template: 3, ..GOOD };
 
 pub(super) fn broken(flaw: Flaw) -> Release {
@@ -15,7 +17,7 @@ pub(super) fn broken(flaw: Flaw) -> Release {
 
 /// Six parents with `max_parents(2)`.
 fn fleet(is_automatic: bool) -> World {
-    World::new(1, Setup { parents: 6, is_automatic, max_parents: Some(2), lists_pods: true })
+    World::new(1, Setup { is_automatic, max_parents: Some(2), ..Setup::default() })
 }
 
 fn both_forms() -> [World; 2] {
@@ -28,26 +30,41 @@ impl World {
         self.harm.victims.len()
     }
 
+    pub(super) fn ready_parents(&self) -> Vec<usize> {
+        (0..self.setup.parents).filter(|index| self.is_ready(*index)).collect()
+    }
+
     pub(super) fn count(&self, phase: RolloutPhase) -> usize {
         (0..self.setup.parents).filter(|index| self.state(*index).is_some_and(|state| state.phase == phase)).count()
     }
 }
 
-#[test]
-#[ignore = "heavy"]
-fn heavy_default_limit_upgrades_2000_parents_of_three_minutes_in_about_an_hour() {
-    let mut world = World::new(1, Setup { parents: 2_000, is_automatic: true, max_parents: None, lists_pods: true });
-    let start = world.now;
+fn minutes_to_upgrade(parents: usize) -> u64 {
+    let mut world = World::new(1, Setup { parents, ..Setup::default() });
+    let start = world.seconds();
     world.deploy(NEXT);
     world.assert_finishes();
-    // Eight rounds that double from 1 to 128, and nine of up to 200.
-    assert_eq!((world.now - start) / 60, 17 * 3);
+    (world.seconds() - start) / 60
 }
 
 #[test]
 #[ignore = "heavy"]
-fn heavy_eviction_every_minute_costs_2000_parents_a_few_minutes() {
-    let mut world = World::new(1, Setup { parents: 2_000, is_automatic: true, max_parents: None, lists_pods: true });
+fn heavy_default_limit_doubles_up_to_a_tenth_of_the_parents() {
+    // Five rounds that double from 1 to 16, and nine of up to 20.
+    assert_eq!(minutes_to_upgrade(200), 14 * 3);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn slow_default_limit_upgrades_2000_parents_of_three_minutes_in_about_an_hour() {
+    // Eight rounds that double from 1 to 128, and nine of up to 200.
+    assert_eq!(minutes_to_upgrade(2_000), 17 * 3);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn slow_eviction_every_minute_costs_2000_parents_a_few_minutes() {
+    let mut world = World::new(1, Setup { parents: 2_000, ..Setup::default() });
     world.deploy(NEXT);
     for minute in 1..=55 {
         world.run_for(60);
@@ -57,9 +74,10 @@ fn heavy_eviction_every_minute_costs_2000_parents_a_few_minutes() {
 }
 
 #[test]
-fn late_crash_stops_the_default_limit_at_three_parents() {
+#[ignore = "heavy"]
+fn heavy_late_crash_stops_the_default_limit_at_three_parents() {
     for flaw in [Flaw::CrashesLate, Flaw::CrashLoop(55)] {
-        let mut world = World::new(1, Setup { parents: 50, is_automatic: true, max_parents: None, lists_pods: true });
+        let mut world = World::new(1, Setup { parents: 50, ..Setup::default() });
         world.deploy(broken(flaw));
         assert_eq!(world.victims_after_an_hour(), 3);
     }
@@ -97,7 +115,7 @@ fn skipped_workload_is_not_upgraded() {
 fn errors_of_the_new_process_make_no_parent_a_repair() {
     for mut world in both_forms() {
         world.deploy(broken(Flaw::NeverReady));
-        world.happen_to_all(Incident::Errors);
+        world.happen_to_all(Incident::Twice(Mishap::Fails));
         assert_eq!(world.victims_after_an_hour(), 2);
         assert_eq!(world.count(RolloutPhase::Progressing), 2);
     }
@@ -109,7 +127,7 @@ fn edit_of_every_parent_needs_slots_unless_the_reconciler_calls_may_roll_out() {
         world.happen_to_all(Incident::Edit);
         world.deploy(broken(Flaw::NeverReady));
         assert_eq!(world.victims_after_an_hour(), victims);
-        assert!(!world.server.iter().any(|parent| parent.is_ready()));
+        assert!(world.ready_parents().is_empty());
     }
 }
 
@@ -149,7 +167,7 @@ fn release_that_fixes_a_broken_fleet_gets_through() {
         world.deploy(broken(Flaw::NeverReady));
         world.happen_to_all(Incident::Replace);
         world.run_for(HOUR);
-        assert!(!world.server.iter().any(|parent| parent.is_ready()));
+        assert!(world.ready_parents().is_empty());
         world.deploy(NEXT);
         world.assert_finishes();
     }
@@ -195,7 +213,7 @@ fn restore_without_workloads_starts_every_parent_at_once() {
             world.happen_to_all(Incident::Restore { has_status, has_workload: false });
             world.restart(GOOD);
             world.run_for(179);
-            assert!(!world.server.iter().any(|parent| parent.is_ready()));
+            assert!(world.ready_parents().is_empty());
             world.run_for(1);
             assert!((0..6).all(|index| world.is_finished(index)));
         }
@@ -224,9 +242,11 @@ fn waiting_parent_that_loses_a_later_child_is_not_ready() {
     for mut world in both_forms() {
         world.deploy(broken(Flaw::NeverReady));
         world.run_for(1);
-        world.happen_to_all(Incident::DeleteChild(SERVICE));
+        world.happen_to_all(Incident::DeleteChild(Kind::Service));
+        // A process that has seen the Services would create them again.
+        world.happen(Incident::Failover, 0);
         assert_eq!(world.victims_after_an_hour(), 2);
-        assert!(!world.server.iter().any(|parent| parent.is_ready()));
+        assert!(world.ready_parents().is_empty());
     }
 }
 
@@ -256,4 +276,35 @@ fn canary_is_the_only_victim() {
         world.run_for(HOUR);
         assert_eq!(world.harm.victims, [4].into());
     }
+}
+
+#[test]
+fn old_replica_that_leads_for_a_moment_restarts_no_further_parent() {
+    let mut world = fleet(true);
+    world.deploy(NEXT);
+    world.run_for(START_SECONDS + 60);
+    for release in [GOOD, NEXT] {
+        world.deploy(release);
+        world.run_for(5);
+        assert_eq!(world.ready_parents(), [0, 1, 4, 5]);
+    }
+    world.assert_finishes();
+}
+
+#[test]
+fn release_that_leads_again_is_no_rollback_for_the_parents_that_never_had_it() {
+    let mut world = fleet(true);
+    // The new leader reaches these last, so they still look as if they were going back.
+    for index in [4, 5] {
+        world.happen(Incident::MarkCanary, index);
+    }
+    world.deploy(NEXT);
+    world.run_for(START_SECONDS + 60);
+    world.deploy(GOOD);
+    world.run_for(5);
+    world.happen(Incident::Drain, 2);
+    world.deploy(NEXT);
+    world.run_for(5);
+    assert!(!world.has_release(2));
+    world.assert_finishes();
 }

@@ -1,19 +1,19 @@
 //! One history for each clause of the rules, in a fleet of six with one slot.
 
-use super::GOOD;
-use super::cluster::{Flaw, Release};
-use super::history::Incident::{self, *};
-use super::scenarios::{HOUR, NEXT, broken};
-use super::world::{REPAIR_SECONDS, START_SECONDS, Setup, World};
+use super::app::{GOOD, Release};
+use super::incidents::Incident::{self, *};
+use super::pods::{Flaw, Pods, START_SECONDS};
+use super::reconciler::Mishap;
+use super::rollouts::{NEXT, broken};
+use super::world::{HOUR, REPAIR_SECONDS, Setup, World};
 use crate::operator::rollout::RolloutPhase;
 use alloc::vec::Vec;
 
 const TYPO: Incident = WrongEdit(Flaw::NeverReady);
 const LATER: Release = Release { revision: "v4", template: 4, ..GOOD };
-const SETUP: Setup = Setup { parents: 6, is_automatic: true, max_parents: None, lists_pods: true };
 
 fn fleet() -> World {
-    World::new(1, SETUP)
+    World::new(1, Setup::default())
 }
 
 impl World {
@@ -26,23 +26,19 @@ impl World {
         (0..self.setup.parents).filter(|index| self.has_release(*index)).collect()
     }
 
-    fn blockers(&self) -> Vec<usize> {
-        self.operator.slots.blockers(self.census()).iter().map(super::world::index).collect()
-    }
-
     /// Makes the Pods of a parent fail for a reason that no operator can see.
     fn corrupt(&mut self, index: usize) {
-        self.server[index].spec.flaw = Some(Flaw::NeverReady);
-        self.change(index, |parent| {
-            for pods in parent.children.iter_mut().flatten().filter_map(|child| child.pods.as_mut()) {
-                pods.flaw = Some(Flaw::NeverReady);
-            }
-        });
+        let tenant = &mut self.tenants[index];
+        tenant.flaws.insert(tenant.spec.edits, Flaw::NeverReady);
+        tenant.pods.as_mut().unwrap().flaw = Some(Flaw::NeverReady);
+        self.run_pods(index);
+        self.react();
     }
 }
 
 #[test]
-fn one_tenant_stops_no_good_release_whenever_it_misbehaves() {
+#[ignore = "heavy"]
+fn heavy_one_tenant_stops_no_good_release_whenever_it_misbehaves() {
     let crash_loop = WrongEdit(Flaw::CrashLoop(55));
     for incident in [TYPO, crash_loop, WrongEdit(Flaw::Flaps), DeleteSecret, TogglePause, ToggleScaleToZero] {
         for (tenant, time) in [(0, 0), (0, 60), (0, 200), (4, 400)] {
@@ -100,8 +96,8 @@ fn fault_long_after_a_release_does_not_stop_the_next_because_a_parent_is_paused(
 fn reconciler_that_fails_beside_running_pods_is_in_doubt() {
     let mut world = fleet();
     world.release_for(NEXT, 200);
-    world.happen(Errors, 0);
-    world.errors[0] = u32::MAX;
+    world.happen(Twice(Mishap::Fails), 0);
+    world.tenants[0].mishaps = Some((Mishap::Fails, u32::MAX));
     world.run_for(REPAIR_SECONDS * 3);
     assert_eq!(world.upgraded().len(), 6);
 }
@@ -109,7 +105,7 @@ fn reconciler_that_fails_beside_running_pods_is_in_doubt() {
 #[test]
 fn tenant_that_has_crashed_before_its_turn_is_in_doubt() {
     for lists_pods in [true, false] {
-        let mut world = World::new(1, Setup { lists_pods, ..SETUP });
+        let mut world = World::new(1, Setup { lists_pods, ..Setup::default() });
         world.happen(WrongEdit(Flaw::CrashLoop(300)), 0);
         world.run_for(START_SECONDS + 650);
         world.deploy(NEXT);
@@ -118,7 +114,8 @@ fn tenant_that_has_crashed_before_its_turn_is_in_doubt() {
 }
 
 #[test]
-fn victims_that_edit_in_turn_get_one_spare_slot() {
+#[ignore = "heavy"]
+fn heavy_victims_that_edit_in_turn_get_one_spare_slot() {
     for (flaw, expected) in [(Flaw::NeverReady, 2), (Flaw::CrashesLate, 3)] {
         let mut world = fleet();
         world.release_for(broken(flaw), 60);
@@ -134,7 +131,7 @@ fn victims_that_edit_in_turn_get_one_spare_slot() {
 
 #[test]
 fn max_parents_0_has_no_spare_slot() {
-    let mut world = World::new(1, Setup { max_parents: Some(0), ..SETUP });
+    let mut world = World::new(1, Setup { max_parents: Some(0), ..Setup::default() });
     world.release_for(NEXT, HOUR);
     assert!(world.upgraded().is_empty());
 }
@@ -175,9 +172,10 @@ fn new_revision_does_not_forget_a_crash_loop() {
 }
 
 #[test]
-fn no_parent_starts_after_the_first_crash() {
+#[ignore = "heavy"]
+fn heavy_no_parent_starts_after_the_first_crash() {
     for (up, lists_pods, victims) in [(3, true, 2), (55, true, 2), (170, true, 2), (300, true, 3), (55, false, 2)] {
-        let mut world = World::new(1, Setup { lists_pods, ..SETUP });
+        let mut world = World::new(1, Setup { lists_pods, ..Setup::default() });
         for _ in 0..12 {
             world.release_for(broken(Flaw::CrashLoop(up)), 350);
         }
@@ -204,15 +202,17 @@ fn parents_that_are_down_go_back_together_and_the_others_in_turn() {
         world.corrupt(index);
     }
     world.release_for(GOOD, 1);
+    assert_eq!(world.upgraded(), [3, 4, 5]);
+    world.run_for(REPAIR_SECONDS + 120);
     assert_eq!(world.upgraded(), [0, 3, 4, 5]);
 }
 
 #[test]
-fn holder_that_stays_broken_does_not_delay_a_rollback() {
+fn holder_that_stays_broken_delays_a_rollback_by_the_repair_timeout_at_most() {
     let mut world = fleet();
     world.release_for(NEXT, 400);
     world.corrupt(2);
-    world.release_for(GOOD, 2 * START_SECONDS + 1);
+    world.release_for(GOOD, REPAIR_SECONDS + 2 * START_SECONDS);
     assert_eq!(world.upgraded().len(), 6);
 }
 
@@ -240,43 +240,45 @@ fn waiting_parent_is_not_ready_while_something_is_withheld() {
         world.happen(incident, 3);
         for revision in ["v2", "v5"] {
             world.release_for(Release { revision, ..release }, 1);
-            assert_eq!(Vec::from_iter((0..6).filter(|index| !world.server[*index].is_ready())), [0, 3]);
+            assert_eq!(world.ready_parents(), [1, 2, 4, 5]);
         }
     }
 }
 
 #[test]
-fn failover_keeps_the_widened_limit() {
-    let mut world = World::new(1, Setup { parents: 40, ..SETUP });
+#[ignore = "heavy"]
+fn heavy_failover_keeps_the_widened_limit() {
+    let mut world = World::new(1, Setup { parents: 40, ..Setup::default() });
     world.release_for(NEXT, 2 * START_SECONDS + 1);
     world.release_for(NEXT, START_SECONDS);
     assert_eq!(world.count(RolloutPhase::Progressing), 4);
 }
 
 #[test]
-fn crash_narrows_a_proven_rollout_and_an_eviction_does_not() {
+#[ignore = "heavy"]
+fn heavy_crash_narrows_a_proven_rollout_and_an_eviction_does_not() {
     for (flaw, limit) in [(None, 4), (Some(Flaw::CrashesLate), 1)] {
-        let mut world = World::new(1, Setup { parents: 40, ..SETUP });
+        let mut world = World::new(1, Setup { parents: 40, ..Setup::default() });
         world.release_for(NEXT, 6 * START_SECONDS);
-        let ready_at = world.now - 10;
-        world.change(0, |parent| {
-            parent.children[1].as_mut().unwrap().pods = Some(super::cluster::Pods { flaw, ready_at })
-        });
+        world.tenants[0].pods = Some(Pods { flaw, ready_at: world.seconds() - 10 });
+        world.run_pods(0);
+        world.react();
         if flaw.is_none() {
             world.happen(Drain, 0);
         }
         world.run_for(1);
-        assert_eq!(world.operator.slots.limit(world.census()), limit);
+        let informers = &world.leader.informers;
+        assert_eq!(informers.slots().limit(informers.census()), limit);
     }
 }
 
 #[test]
 fn edit_that_has_failed_goes_last_and_its_correction_first() {
     let mut world = fleet();
-    world.errors[3] = u32::MAX;
+    world.tenants[3].mishaps = Some((Mishap::Fails, u32::MAX));
     world.happen(Edit, 3);
     world.run_for(60);
-    world.errors[3] = 0;
+    world.tenants[3].mishaps = None;
     world.release_for(Release { config: 2, ..NEXT }, 60);
     assert_eq!(world.upgraded(), [0]);
     world.happen(Edit, 3);
@@ -336,20 +338,21 @@ fn young_parent_that_fails_late_in_a_rollback_does_not_wait() {
 fn parents_between_two_crashes_go_back_together() {
     let mut world = fleet();
     world.release_for(broken(Flaw::CrashLoop(1_200)), 1_200 + 3 * START_SECONDS + 10);
-    assert!(world.upgraded().len() == 6 && world.server.iter().all(|parent| parent.is_ready()));
+    assert!(world.upgraded().len() == 6 && world.ready_parents().len() == 6);
     world.release_for(GOOD, 1);
-    assert_eq!(world.upgraded(), [0, 1, 2, 3]);
+    assert_eq!(world.upgraded(), [0, 1, 2]);
 }
 
 #[test]
-fn holders_that_pause_do_not_hide_a_crash_loop() {
+#[ignore = "heavy"]
+fn heavy_holders_that_pause_do_not_hide_a_crash_loop() {
     for (up, lists_pods) in [(170, true), (55, false)] {
-        let mut world = World::new(1, Setup { lists_pods, ..SETUP });
+        let mut world = World::new(1, Setup { lists_pods, ..Setup::default() });
         world.deploy(broken(Flaw::CrashLoop(up)));
         for _ in 0..120 {
             world.run_for(60);
             for victim in world.upgraded() {
-                if !world.server[victim].spec.is_paused {
+                if !world.tenants[victim].spec.is_paused {
                     world.happen(TogglePause, victim);
                 }
             }

@@ -1,0 +1,144 @@
+//! Random histories.
+
+use super::app::{GOOD, Release, Spec, Token};
+use super::incidents::Incident;
+use super::pods::Flaw;
+use super::reconciler::Habit;
+use super::world::{Setup, World};
+use crate::rng::Rng;
+use core::ops::Range;
+use std::prelude::rust_2024::*;
+
+fn seeds(count: u32) -> Range<u64> {
+    let Ok(range) = std::env::var("MODEL_SEEDS") else { return 0..crate::tests::case_count(count).into() };
+    let (start, end) = range.split_once("..").expect("MODEL_SEEDS is START..END");
+    start.parse().unwrap()..end.parse().unwrap()
+}
+
+fn run_histories(count: u32, history: fn(u64)) {
+    let fails = |seed: &u64| std::panic::catch_unwind(|| history(*seed)).is_err();
+    assert_eq!(Vec::from_iter(seeds(count).filter(fails)), [0_u64; 0], "these seeds fail");
+}
+
+fn fleet(seed: u64) -> Setup {
+    Setup {
+        // The default limit widens only with 20 parents or more.
+        parents: if seed % 20 == 9 { 20 } else { 6 },
+        max_parents: [Some(2), None, Some(1), Some(2), None][seed as usize % 5],
+        lists_pods: seed % 7 != 6,
+        ..Setup::default()
+    }
+}
+
+/// Adds passwords, claims, a token, zones with shared labels, a status and a finalizer, and a reconciler that may be careless.
+fn with_features(setup: Setup, seed: u64) -> Setup {
+    let mut rng = Rng::new(seed);
+    let habits = [Habit::ReturnsError, Habit::Breaks, Habit::Continues, Habit::IgnoresErrors, Habit::Joins];
+    let sees_status = rng.below(3) == 0;
+    let spec = Spec {
+        zones: [true, true, false],
+        passwords: 1,
+        token: [Token::Unused, Token::Mounted][rng.below(2) as usize],
+        // Without the permission, a held Pod rightly keeps every Secret.
+        has_partition: rng.below(2) == 0 && setup.lists_pods,
+        phases: if sees_status { 3 } else { 0 },
+        ..Spec::default()
+    };
+    Setup {
+        spec,
+        habit: habits[rng.below(habits.len() as u64) as usize],
+        is_cluster_scoped: rng.below(3) != 0,
+        has_finalizer: true,
+        diagnoses: rng.below(4) == 0,
+        sees_status,
+        ..setup
+    }
+}
+
+/// Deploys a broken release, and then a rollback or a correction, with incidents all the time.
+fn upgrade(mut world: World) {
+    let is_automatic = world.setup.is_automatic;
+    let crash_loop = Flaw::CrashLoop(world.pick(&[3, 20, 55, 300]));
+    let flaws = [Flaw::NeverReady, Flaw::NeverReady, Flaw::CrashesLate, crash_loop, Flaw::ForgetsWorkload];
+    // Only the automatic form retains a forgotten StatefulSet.
+    let flaw = world.pick(&flaws[..if is_automatic { 5 } else { 4 }]);
+    let config = world.pick(&[1, 2]);
+
+    world.suffer(3);
+    if world.one_in(2) {
+        let next = Release { revision: "v1.1", template: 11, ..GOOD };
+        world.deploy(next);
+        world.suffer(4);
+        // A replica of the old release leads for a moment.
+        if world.one_in(2) {
+            world.deploy(GOOD);
+            world.run_for(5);
+            world.deploy(next);
+            world.suffer(2);
+        }
+    }
+    let previous = world.release;
+    let finished = Vec::from_iter((0..world.setup.parents).filter(|index| world.is_finished(*index)));
+    world.deploy(Release { revision: "v2", template: 2, config, flaw: Some(flaw) });
+    world.suffer(10);
+    if world.one_in(2) {
+        world.end_incidents();
+        world.run_for(1_500);
+    }
+    let next = world.pick(&[previous, Release { revision: "v3", template: 3, config, flaw: None }]);
+    let victims = world.victims_among(&finished);
+    world.deploy(next);
+    if is_automatic && next.revision == previous.revision && world.one_in(2) {
+        world.assert_rollback(&victims);
+    }
+    world.suffer(6);
+    if is_automatic {
+        world.assert_progress();
+    }
+    // Not always, because its reconciles would make up for a parent that was not woken.
+    if world.one_in(2) {
+        world.assert_nothing_is_written_at_rest();
+    }
+    world.end_incidents();
+    world.assert_finishes();
+    world.assert_nothing_is_written_at_rest();
+    if world.setup.has_finalizer {
+        world.assert_parents_go();
+    }
+}
+
+#[test]
+fn harm_is_bounded_and_rollouts_finish_without_may_roll_out() {
+    run_histories(8, |seed| upgrade(World::new(seed, fleet(seed))));
+}
+
+#[test]
+fn harm_is_bounded_and_rollouts_finish_with_may_roll_out() {
+    run_histories(8, |seed| upgrade(World::new(seed, Setup { is_automatic: false, ..fleet(seed) })));
+}
+
+#[test]
+fn harm_is_bounded_and_rollouts_finish_with_all_features() {
+    run_histories(8, |seed| upgrade(World::new(seed, with_features(Setup { parents: 4, ..fleet(seed) }, seed))));
+}
+
+#[test]
+fn faults_do_no_harm_and_parents_recover_and_rest() {
+    run_histories(16, |seed| {
+        let setup = Setup { parents: 2, has_rollout: false, ..Setup::default() };
+        let mut world = World::starting(seed, with_features(setup, seed));
+        for _ in 0..3 {
+            world.suffer(16);
+            world.end_incidents();
+            world.assert_finishes();
+            world.run_for(900);
+            assert_eq!(world.requests_in(900), 0);
+        }
+        world.happen(Incident::Failover, 0);
+        let writes = world.writes;
+        world.run_for(900);
+        assert_eq!(world.writes, writes, "a failover writes nothing");
+        assert_eq!(world.leader.restless_fields, [""; 0]);
+        world.assert_parents_go();
+    });
+}

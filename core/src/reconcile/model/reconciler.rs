@@ -1,0 +1,216 @@
+//! [`Reconciler`]: the user's code, careful or careless.
+//!
+//! It applies its passwords, its token and a ConfigMap, reads the tenant's Secret, and applies a StatefulSet and a Service. Then
+//! it applies a NetworkPolicy and a shared label for each zone.
+
+use super::app::{App, MANAGER, Release, Spec, Token, namespace, wanted_zones};
+use super::caches::unix_time;
+use super::driver::Session;
+use super::pods::Flaw;
+use super::server::Kind;
+use super::world::Setup;
+use crate::controller::{End, Verdict};
+use crate::object::{Condition, Key};
+use crate::operator::Readiness;
+use crate::operator::children::Child;
+use crate::operator::readiness::RECONCILE_FAILED;
+use crate::operator::status::StatusUpdate;
+use crate::reconcile::{Cached, Caches, Failure, Prune, SetStatus};
+use crate::time::Duration;
+use core::future::poll_fn;
+use core::pin::pin;
+use core::task::Poll;
+use serde_json::{Value, json};
+use std::format;
+use std::prelude::rust_2024::*;
+
+/// What a reconciler does when an apply fails.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Habit {
+    ReturnsError,
+    /// It leaves its loop over the zones, and returns complete.
+    Breaks,
+    /// It goes on with the next zone.
+    Continues,
+    /// It goes on with the next call, even if it was refused a slot.
+    IgnoresErrors,
+    /// It ignores errors, and applies the two objects of a zone at once.
+    Joins,
+}
+
+/// Something that goes wrong in one reconcile.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Mishap {
+    Fails,
+    Panics,
+    Waits,
+    Pauses,
+    SkipsService,
+    /// It drops the future that applies the Service, after the first poll.
+    DropsCall,
+}
+
+/// The reconciler of one run.
+pub(super) struct Reconciler {
+    pub(super) setup: Setup,
+    pub(super) app: App,
+    pub(super) release: Release,
+    /// It skips the workloads.
+    pub(super) is_frozen: bool,
+    pub(super) mishap: Option<Mishap>,
+    pub(super) password: u64,
+}
+
+const SECOND: Duration = Duration::from_secs(1);
+
+impl Reconciler {
+    pub(super) async fn reconcile(&self, cx: &Session<'_>) -> Result<End, Verdict> {
+        let spec = Spec::of(&cx.json);
+        match self.mishap {
+            _ if spec.is_paused => return Ok(End::paused()),
+            Some(Mishap::Fails) => return Err(Verdict::Retry("it does not work".into())),
+            Some(Mishap::Panics) => return Err(Verdict::Panicked("a bug".into())),
+            Some(Mishap::Waits) => return Ok(End::waiting("Busy", "").requeue_after(SECOND)),
+            Some(Mishap::Pauses) => return Ok(End::paused().requeue_after(SECOND)),
+            Some(Mishap::SkipsService | Mishap::DropsCall) | None => {}
+        }
+        if spec.phases > 0 {
+            let phase = cx.json["status"]["phase"].as_u64().unwrap_or(0) + 1;
+            report(cx, "phase", phase.min(spec.phases).into());
+        }
+        if spec.has_clock {
+            report(cx, "checked", format!("{}", unix_time(cx.run.informers.now()).as_millis()).into());
+        }
+        self.apply_children(cx, spec).await.map_err(|failure| Verdict::Retry(failure.to_string()))?;
+        let requeue = self.mishap.map(|_| SECOND).or(spec.requeue_seconds.map(Duration::from_secs));
+        Ok(requeue.map_or(End::complete(), |delay| End::complete().requeue_after(delay)))
+    }
+
+    /// It ignores the error of its call.
+    pub(super) async fn cleanup(&self, cx: &Session<'_>) -> Result<End, Verdict> {
+        if cx.drive(Prune::all_children).await.is_ok() {
+            cx.run.witness.borrow_mut().completed = cx.parent.generation;
+        }
+        Ok(End::complete())
+    }
+
+    /// Calls `may_roll_out`, `prune_children` and `set_status` itself.
+    pub(super) async fn reconcile_in_older_form(&self, cx: &Session<'_>) -> Verdict {
+        let spec = Spec::of(&cx.json);
+        let readiness = async {
+            if spec.is_paused {
+                return Ok(Condition::new("Ready", None, "Paused", ""));
+            }
+            if self.mishap.is_some() {
+                return Err(Failure::Refused("it does not work".into()));
+            }
+            if cx.may_roll_out().await? {
+                self.apply_children(cx, spec).await?;
+                cx.drive(Prune::unwanted_children).await?;
+            }
+            let reconcile = cx.run.reconcile.borrow();
+            reconcile
+                .readiness(&*cx.run.informers, &cx.parent.key, &cx.parent.reference.uid, MANAGER)
+                .map(Condition::from)
+        };
+        let readiness = readiness.await;
+        let conditions = Vec::from([match &readiness {
+            Ok(ready) => ready.clone(),
+            Err(failure) => Readiness::failed(RECONCILE_FAILED, failure.to_string()).into(),
+        }]);
+        let update = StatusUpdate::new(&json!({}), conditions.clone(), cx.parent.generation, MANAGER).unwrap();
+        let written = cx.drive(|machine| SetStatus::start(machine, &cx.run.cached, update, conditions)).await;
+        readiness.and(written).map_or_else(|failure| Verdict::Retry(failure.to_string()), |_| Verdict::Done)
+    }
+
+    async fn apply_children(&self, cx: &Session<'_>, spec: Spec) -> Result<(), Failure> {
+        let app = self.app;
+        for number in 0..spec.passwords {
+            let secret = app.password(number).with(json!({"stringData": {"password": self.password.to_string()}}));
+            self.apply(cx, Child::new(secret).create_only().outlive_parent()).await?;
+        }
+        if spec.token != Token::Revoked {
+            self.apply(cx, Child::new(app.token().with(json!({"stringData": {"token": "t"}})))).await?;
+        }
+        self.apply(cx, Child::new(app.config_map(self.release))).await?;
+
+        let input = read_secret(cx, &app.input().key)?;
+        if self.is_frozen {
+            self.skip(cx, Kind::StatefulSet)?;
+        } else if self.release.flaw != Some(Flaw::ForgetsWorkload) {
+            self.apply(cx, Child::new(app.stateful_set(self.release, spec, &input))).await?;
+        }
+
+        let service = Child::new(app.child(Kind::Service).with(json!({"spec": {"selector": {"app": app.name()}}})));
+        if self.mishap == Some(Mishap::SkipsService) {
+            self.skip(cx, Kind::Service)?;
+        } else if self.mishap == Some(Mishap::DropsCall) {
+            let mut call = pin!(cx.apply(service));
+            let result = poll_fn(|context| Poll::Ready(call.as_mut().poll(context))).await;
+            cx.run.witness.borrow_mut().has_failed_call |= !matches!(result, Poll::Ready(Ok(())));
+        } else {
+            self.apply(cx, service).await?;
+        }
+
+        for zone in wanted_zones(spec) {
+            match (self.apply_zone(cx, zone).await, self.setup.habit) {
+                (Err(_), Habit::Breaks) => break,
+                (Err(_), Habit::Continues) => continue,
+                (result, _) => result?,
+            }
+        }
+        let mut witness = cx.run.witness.borrow_mut();
+        witness.completed = cx.parent.generation.filter(|_| !witness.has_failed_call);
+        Ok(())
+    }
+
+    async fn apply_zone(&self, cx: &Session<'_>, zone: &str) -> Result<(), Failure> {
+        let policy = self.app.policy(zone).with(json!({"spec": {"policyTypes": ["Ingress"]}}));
+        let label = namespace(zone).with(json!({"metadata": {"labels": {self.app.name(): "restricted"}}}));
+        let mut policy = pin!(self.apply(cx, Child::new(policy)));
+        let mut label = pin!(self.apply(cx, Child::new(label).shared()));
+        if self.setup.habit == Habit::Joins {
+            // The first poll sends the label's request, whose response waits until it is polled again.
+            if poll_fn(|context| Poll::Ready(label.as_mut().poll(context).is_ready())).await {
+                return policy.await;
+            }
+        }
+        policy.as_mut().await?;
+        label.await
+    }
+
+    async fn apply(&self, cx: &Session<'_>, child: Child) -> Result<(), Failure> {
+        let is_shared = crate::operator::children::is_shared(&child);
+        let result = cx.apply(child).await;
+        let mut witness = cx.run.witness.borrow_mut();
+        witness.has_failed_call |= result.is_err();
+        witness.has_failed_shared_apply |= result.is_err() && is_shared;
+        if matches!(self.setup.habit, Habit::IgnoresErrors | Habit::Joins) { Ok(()) } else { result }
+    }
+
+    fn skip(&self, cx: &Session<'_>, kind: Kind) -> Result<(), Failure> {
+        let key = self.app.child(kind).key;
+        cx.run.reconcile.borrow_mut().skip_child(Some(&*cx.run.informers), &kind.resource(), &key)
+    }
+}
+
+fn read_secret(cx: &Session<'_>, key: &Key) -> Result<Value, Failure> {
+    let informers = &*cx.run.informers;
+    let version = informers.watch_input(&cx.parent.key, "secrets", key).unwrap();
+    let mut reconcile = cx.run.reconcile.borrow_mut();
+    reconcile.input_read(&cx.run.memory.borrow(), key.borrowed(), &version);
+    if informers.fleet().is_some() {
+        reconcile.read_input(&Kind::Secret.resource(), key, version);
+    }
+    informers.cache(Kind::Secret).object(key).ok_or_else(|| Failure::Refused("its Secret is missing".into()))?.to_json()
+}
+
+fn report(cx: &Session<'_>, name: &str, value: Value) {
+    let result = cx.run.reconcile.borrow_mut().report(Some(&*cx.run.informers), |report| {
+        let before = report.fields(&cx.json["status"], json!({}));
+        let mut after = before.clone();
+        after[name] = value;
+        report.edit(&before, &after)
+    });
+    result.unwrap();
+}

@@ -1,0 +1,178 @@
+//! Carries the machine's requests to the server, and loses, delays or refuses some.
+
+use super::app::{MANAGER, ZONES, index};
+use super::driver::{Exchange, Run};
+use super::leader::version;
+use super::server::{Id, Kind, Reply, failure};
+use super::world::World;
+use crate::controller::echoes::ParentWrite;
+use crate::object::Key;
+use crate::operator::children::{ApplyRequest, PatchFormat, Purpose};
+use crate::operator::json::items;
+use crate::operator::rollout::CREATION_NOTE;
+use crate::reconcile::{Cached, Request};
+use crate::time::Duration;
+use alloc::rc::Rc;
+use serde_json::{Value, json};
+use std::prelude::rust_2024::*;
+
+/// A request that has timed out, or whose sender has crashed. It may still be applied.
+pub(super) struct LateRequest {
+    pub(super) run: Rc<Run>,
+    pub(super) request: Request,
+}
+
+impl World {
+    /// Gives one request its response.
+    pub(super) fn exchange(&mut self, run: &Rc<Run>, Exchange { request, response }: Exchange) {
+        let written = if matches!(request, Request::ReadParent) { run.parent_response.take() } else { None };
+        let reply = written.map_or_else(|| self.send(run, request), Ok);
+        run.traffic.borrow_mut().is_last_request_transient = matches!(reply, Err(409 | 500));
+        response.set(Some(reply.map(|object| object.to_string().into_bytes()).map_err(failure)));
+    }
+
+    fn send(&mut self, run: &Rc<Run>, request: Request) -> Reply {
+        self.requests += usize::from(!matches!(request, Request::Warn { .. }));
+        self.advance_to(self.now + Duration::from_millis(self.setup.latency_millis));
+        let can_fail = self.has_faults && !matches!(request, Request::Warn { .. });
+        let is_write = target(run, &request).is_some();
+        match if can_fail { self.below(48) } else { u64::MAX } {
+            0 => Err(500),
+            1 if is_write => Err(403),
+            2 if is_write => Err(409),
+            3 if is_write => {
+                self.late.push(LateRequest { run: Rc::clone(run), request });
+                Err(500)
+            }
+            4 => self.execute(run, &request).and(Err(500)),
+            _ => self.execute(run, &request).inspect(|object| self.acknowledge(run, &request, object)),
+        }
+    }
+
+    /// Does what the runtime's client does after a successful write.
+    fn acknowledge(&mut self, run: &Run, request: &Request, object: &Rc<Value>) {
+        let Some(id) = target(run, request) else { return };
+        let parent = run.cached.key().to_key();
+        self.leader.awaited.entry(parent.clone()).or_default()[id.kind as usize] = self.acknowledged;
+        if id.kind == Kind::Parent {
+            run.traffic.borrow_mut().parent_version = Some(version(object));
+            run.parent_response.set(Some(Rc::clone(object)));
+            let body = if let Request::PatchStatus(_, body) = request { body.to_string() } else { String::new() };
+            self.leader.echoes.written(&parent, ParentWrite::new(body.as_bytes(), version(object)));
+        }
+    }
+
+    pub(super) fn execute(&mut self, run: &Run, request: &Request) -> Reply {
+        self.writes += usize::from(target(run, request).is_some());
+        let reply = self.respond(run, request);
+        self.acknowledged = self.server.version;
+        for change in self.server.changes.clone() {
+            self.check_safety(run, &change);
+        }
+        self.react();
+        reply
+    }
+
+    fn respond(&mut self, run: &Run, request: &Request) -> Reply {
+        let parent = parent_of(run);
+        match request {
+            Request::GetParent | Request::ReadParent => self.server.read(&parent),
+            Request::PatchParent(patch) | Request::PatchStatus(_, patch) => self.server.patch(&parent, None, patch),
+            Request::AddFinalizer { parent: seen, name, note } => {
+                let mut metadata = json!({"resourceVersion": seen.version().as_str(), "finalizers": [name]});
+                if let Some(note) = note {
+                    metadata["annotations"][CREATION_NOTE] = note.as_str().into();
+                }
+                self.server.patch(&parent, None, &json!({"metadata": metadata}))
+            }
+            Request::RemoveFinalizers { parent: seen, .. } => {
+                let metadata = json!({"uid": seen.identity().0.to_string(), "finalizers": null});
+                self.server.patch(&parent, None, &json!({"metadata": metadata}))
+            }
+            Request::Child { kind, key, request } => self.respond_about_child(&parent, &child(*kind, key), request),
+            Request::Share { kind, key, manager, body } => self.server.apply(&child(*kind, key), manager, body),
+            Request::List { resource, namespace, labels, fields, .. } => {
+                let objects = match &*resource.plural {
+                    "pods" if !self.setup.lists_pods => return Err(403),
+                    "pods" => self.list_pods(index(&Key::new("", labels.trim_start_matches("app=")))),
+                    "persistentvolumeclaims" => {
+                        let claim = Id::new(Kind::Claim, namespace, fields.trim_start_matches("metadata.name="));
+                        Vec::from_iter(self.server.read(&claim).ok().map(Rc::unwrap_or_clone))
+                    }
+                    _ => Vec::new(),
+                };
+                Ok(Rc::new(json!({"items": objects})))
+            }
+            Request::ReadSchemas(_) | Request::Warn { .. } => Ok(Rc::default()),
+            Request::ProbeParent(_) | Request::DeletePod(..) => unreachable!("the operator has no use for it"),
+        }
+    }
+
+    fn respond_about_child(&mut self, parent: &Id, id: &Id, request: &ApplyRequest) -> Reply {
+        let is_refused =
+            id.kind == Kind::NetworkPolicy && self.outage.is_some_and(|zone| id.key.name().ends_with(ZONES[zone]));
+        match request {
+            ApplyRequest::ReadCache | ApplyRequest::GetChild => self.server.read(id),
+            ApplyRequest::GetParent | ApplyRequest::GetFormerParent(_) => self.server.read(parent),
+            ApplyRequest::FindFormerParent(_) | ApplyRequest::GetSchema { .. } => Ok(Rc::default()),
+            ApplyRequest::PatchParent(patch) => self.server.patch(parent, None, patch),
+            ApplyRequest::Patch { .. } if is_refused => Err(403),
+            ApplyRequest::Patch { format: PatchFormat::Apply, purpose: Purpose::Write, body } => {
+                self.server.apply(id, MANAGER, body)
+            }
+            ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Write, body } => {
+                self.server.patch(id, Some(MANAGER), body)
+            }
+            ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Repair, body } => {
+                self.server.patch(id, Some("operator-repair"), body)
+            }
+            ApplyRequest::Delete(deletion) => {
+                let preconditions = json!({"metadata": {"uid": deletion.uid, "resourceVersion": deletion.version}});
+                self.server.patch(id, None, &preconditions)?;
+                self.server.delete(id);
+                Ok(Rc::default())
+            }
+            // Dry runs follow only a refusal.
+            ApplyRequest::Patch { .. } | ApplyRequest::DryRunCreate(_) | ApplyRequest::DryRunDelete(_) => Err(403),
+        }
+    }
+
+    /// Deletes a parent that has no finalizer left, and the objects that it owns.
+    pub(super) fn collect_garbage(&mut self, index: usize) {
+        let app = self.setup.app(index);
+        let uid = self.parent(index)["metadata"]["uid"].clone();
+        self.server.delete(&app.parent());
+        for id in app.all_children().into_iter().chain([app.stranger()]) {
+            if items(&self.server.get(&id)["metadata"]["ownerReferences"]).iter().any(|owner| owner["uid"] == uid) {
+                self.server.delete(&id);
+            }
+        }
+    }
+}
+
+fn parent_of(run: &Run) -> Id {
+    Id { kind: Kind::Parent, key: run.cached.key().to_key() }
+}
+
+fn child(kind: usize, key: &Key) -> Id {
+    Id { kind: Kind::ALL[kind], key: key.clone() }
+}
+
+/// The object that `request` writes.
+fn target(run: &Run, request: &Request) -> Option<Id> {
+    #[allow(clippy::wildcard_enum_match_arm)] // the others are reads and dry runs
+    match request {
+        Request::PatchParent(_)
+        | Request::PatchStatus(..)
+        | Request::AddFinalizer { .. }
+        | Request::RemoveFinalizers { .. }
+        | Request::Child { request: ApplyRequest::PatchParent(_), .. } => Some(parent_of(run)),
+        Request::Share { kind, key, .. }
+        | Request::Child {
+            kind,
+            key,
+            request: ApplyRequest::Delete(_) | ApplyRequest::Patch { purpose: Purpose::Write | Purpose::Repair, .. },
+        } => Some(child(*kind, key)),
+        _ => None,
+    }
+}

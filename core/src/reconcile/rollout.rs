@@ -321,10 +321,6 @@ fn decide(
             slots.reserve(rules, &parent.key, &candidate, state);
         }
     });
-    // A reconciler may go on after a refusal. The notes of two refusals would replace each other in every run.
-    if machine.run.awaits_rollout() && !decision.is_allowed && !matches!(event, RolloutEvent::End(_)) {
-        decision.write = None;
-    }
     Ok(decision)
 }
 

@@ -2,6 +2,7 @@
 
 use super::app::{Spec, Token, ZONES};
 use super::incidents::Incident::*;
+use super::pods::Flaw;
 use super::reconciler::{Habit, Mishap};
 use super::world::{HOUR, Setup, World};
 use crate::time::Duration;
@@ -110,4 +111,15 @@ fn phases_advance_without_a_delay() {
     world.run_for(1);
     assert_eq!(world.parent(0)["status"]["phase"], 100);
     assert_eq!(world.leader.restless_fields, [""; 0]);
+}
+
+#[test]
+fn looking_at_pods_that_do_not_start_needs_no_reconciler() {
+    let mut world = World::new(0, Setup { diagnoses: true, ..setup(Spec::default()) });
+    world.happen(WrongEdit(Flaw::NeverReady), 0);
+    world.run_for(HOUR);
+    // A call of the reconciler would use this up.
+    world.tenants[0].mishaps = Some((Mishap::Fails, 1));
+    assert!(world.requests_in(HOUR) > 0);
+    assert!(world.tenants[0].mishaps.is_some());
 }

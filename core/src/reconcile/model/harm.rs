@@ -178,7 +178,9 @@ impl World {
             let record = self.harm.records[*other];
             record.restarted_at.is_some_and(|time| now < time + START_SECONDS && is_undisturbed(record, time))
         };
-        let restarting = Vec::from_iter((0..self.setup.parents).filter(is_restarting));
+        // A parent whose first reconcile in a new release fails cannot claim its slot.
+        let has_claimed = |other: &usize| !self.leader.retries.contains(other);
+        let restarting = Vec::from_iter((0..self.setup.parents).filter(is_restarting).filter(has_claimed));
         let record = self.harm.records[index];
         let metadata = &self.parent(index)["metadata"];
         let is_marked = ["labels", "annotations"].iter().any(|map| metadata[map][ROLLOUT_ANNOTATION].is_string());

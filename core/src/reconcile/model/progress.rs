@@ -193,7 +193,8 @@ impl World {
                     self.enqueue(index);
                 }
             }
-            self.run_for(REPAIR_SECONDS + 120);
+            // Longer than the longest backoff, too.
+            self.run_for(2 * REPAIR_SECONDS);
             self.writes == writes || is_restless(self)
         });
         assert!(has_settled, "the writes never end");

@@ -1,9 +1,9 @@
 //! Particular histories of rollouts, with exact numbers.
 
-use super::app::{GOOD, Release};
+use super::app::{GOOD, Release, Spec};
 use super::incidents::Incident;
 use super::pods::{Flaw, START_SECONDS};
-use super::reconciler::Mishap;
+use super::reconciler::{Habit, Mishap};
 use super::server::Kind;
 use super::world::{HOUR, Setup, World};
 use crate::operator::rollout::RolloutPhase;
@@ -307,4 +307,22 @@ fn release_that_leads_again_is_no_rollback_for_the_parents_that_never_had_it() {
     world.run_for(5);
     assert!(!world.has_release(2));
     world.assert_finishes();
+}
+
+#[test]
+fn waiting_parent_rests_although_its_reconciler_ignores_the_refusal() {
+    // After its Service, the run meets a second refusal, or a failure of which the rollout learns.
+    for incident in [Incident::ToggleZone(2), Incident::ToggleOutage(1)] {
+        let spec = Spec { zones: [true, true, false], ..Spec::default() };
+        let setup = Setup { parents: 2, spec, habit: Habit::IgnoresErrors, has_finalizer: true, ..Setup::default() };
+        let mut world = World::new(1, Setup { max_parents: Some(0), ..setup });
+        world.deploy(broken(Flaw::NeverReady));
+        world.run_for(1);
+        world.happen(incident, 1);
+        world.run_for(HOUR);
+        let before = world.parent(1).clone();
+        world.enqueue(1);
+        world.run_for(1);
+        assert_eq!(*world.parent(1), before, "{incident:?}");
+    }
 }

@@ -162,7 +162,9 @@ impl Notes {
     /// Notes the most fields that the controller has owned of each child that the reconciler does not reach.
     fn count_fields(&mut self, parent: &Candidate, earlier: &Notes) {
         let is_unreached = |child: &&StoredChild| {
-            child.owned_fields > 0 && matches!(self.children.get(&child.id), Some(Noted::Stored(_)))
+            // A reconciler that ignores its refusal reaches them later in the same run.
+            let has_count = child.owned_fields > 0 || (child.is_applied && earlier.fields.contains_key(&child.id));
+            has_count && matches!(self.children.get(&child.id), Some(Noted::Stored(_)))
         };
         let most = |child: &StoredChild| child.owned_fields.max(earlier.fields.get(&child.id).copied().unwrap_or(0));
         let counts = parent.children.iter().filter(is_unreached).map(|child| (child.id.clone(), most(child)));
@@ -172,7 +174,7 @@ impl Notes {
     /// A child that has fewer of them now. A client that changes or removes a field takes it from its owner.
     fn edited<'a>(&self, parent: &'a Candidate) -> Option<&'a str> {
         let has_fewer = |child: &&StoredChild| self.fields.get(&child.id).is_some_and(|it| child.owned_fields < *it);
-        parent.children.iter().find(has_fewer).map(|child| child.id.as_str())
+        parent.children.iter().filter(|child| !child.is_applied).find(has_fewer).map(|child| child.id.as_str())
     }
 
     /// The children that were stored when `parent` began to wait, and that it no longer has.

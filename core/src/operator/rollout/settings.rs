@@ -42,7 +42,7 @@ const PERIODS_PER_TIMEOUT: u64 = 16;
 ///
 /// # The order of parents
 ///
-/// 1. Parents with the label `informer-rollout=canary`.
+/// 1. Parents with the label `informer-rollout=canary`. The others wait for them, even if slots are free.
 /// 2. Parents that have failed in a slot of an earlier revision, because this revision may be the correction. One that
 ///    has been unready for the timeout gets the revision at once.
 /// 3. Parents whose spec was edited.

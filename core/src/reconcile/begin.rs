@@ -14,7 +14,7 @@ use super::machine::{Machine, Outcome, Procedure};
 use super::report::WriteReport;
 use super::rollout::creation_note;
 use super::state::Task;
-use super::status::UnsavedReport;
+use super::status_memory::UnsavedReport;
 use crate::controller::End;
 use crate::object::{DynamicObject, Meta, Obj, Object};
 use crate::operator::Readiness;

@@ -6,8 +6,7 @@
 //! ```
 
 use super::caches::{Cached, ChildRef, ChildState};
-use super::follow_up::{Timer, timer_after};
-use super::io::Request;
+use super::io::{Notice, Request};
 use super::machine::{Machine, Outcome, Procedure};
 use super::memory::ParentMemory;
 use super::rollout_reports::BLOCKED;
@@ -40,6 +39,15 @@ enum State {
     Idle,
     Listing,
     Warning,
+}
+
+/// Makes the notice for one of the library's own timers.
+pub(super) type Timer = fn(Duration) -> Notice;
+
+/// A reconciler that is not complete may be waiting for the same Pods, so each timer runs it.
+pub(super) fn timer_after(machine: &Machine<'_>, conclusion: &Conclusion) -> Timer {
+    let is_complete = matches!(conclusion, Conclusion::Complete(_)) && !machine.run.is_plan();
+    if is_complete && machine.caches.pace().is_some() { Notice::FollowUpAfter } else { Notice::RunAfter }
 }
 
 impl Diagnose {

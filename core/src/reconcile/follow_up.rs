@@ -12,7 +12,6 @@ use super::diagnose::{due_request, inquiry, is_known, read_list};
 use super::io::Notice;
 use super::machine::{Machine, Outcome, Procedure};
 use super::status::WriteStatus;
-use crate::controller::ending::Conclusion;
 use crate::operator::status::{ProgressDelay, StatusReport};
 use crate::time::Duration;
 use alloc::vec::Vec;
@@ -32,15 +31,6 @@ enum State {
     Writing(Option<WriteStatus>),
     NeedsReconcile,
     Done,
-}
-
-/// Makes the notice for one of the library's own timers.
-pub(super) type Timer = fn(Duration) -> Notice;
-
-/// A reconciler that is not complete may be waiting for the same Pods, so each timer runs it.
-pub(super) fn timer_after(machine: &Machine<'_>, conclusion: &Conclusion) -> Timer {
-    let is_complete = matches!(conclusion, Conclusion::Complete(_)) && !machine.run.is_plan();
-    if is_complete && machine.caches.pace().is_some() { Notice::FollowUpAfter } else { Notice::RunAfter }
 }
 
 impl<'a> FollowUp<'a> {

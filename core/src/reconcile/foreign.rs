@@ -4,10 +4,11 @@
 
 use super::io::{Limitation, Notice};
 use super::machine::Machine;
+use super::status_memory::ReadyOwner;
 use crate::operator::json::{hash, members};
 use crate::operator::status::status_manager;
 use crate::operator::view::{ConditionView, FieldsEntry, condition, metadata};
-use crate::time::{Duration, Time};
+use crate::time::Duration;
 use alloc::format;
 use serde_json::{Value, json};
 
@@ -19,21 +20,6 @@ const LIBRARY_REASONS: [&str; 3] = ["InProgress", "PodProblem", "ReconcileFailed
 
 /// How long the writer of an unclear `Ready` has to follow an edit.
 const OWNER_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Whose `Ready` a parent has, if its kind may be another operator's.
-#[derive(Clone, Copy, Default, PartialEq)]
-pub(super) enum ReadyOwner {
-    #[default]
-    Unknown,
-    /// With its [`statement`].
-    Ours(u64),
-    /// Another manager has written it, with the generation `observed`. It may be a copy of ours.
-    Unclear {
-        observed: Option<i64>,
-        outdated_since: Option<Time>,
-    },
-    Foreign,
-}
 
 /// Identifies what a condition says.
 pub(super) fn statement(condition: ConditionView<'_>) -> u64 {

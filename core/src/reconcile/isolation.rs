@@ -9,7 +9,7 @@
 
 use super::caches::ChildRef;
 use super::machine::Machine;
-use super::retention::PruneCandidate;
+use super::retention::{PruneCandidate, namespace_of};
 use crate::operator::children::{Retention, is_workload};
 use alloc::collections::{BTreeSet, VecDeque};
 
@@ -73,10 +73,4 @@ fn spare_replaced(machine: &Machine<'_>, candidates: &mut VecDeque<PruneCandidat
         }
     }
     candidates.retain(|candidate| candidate.is_shared || !spared.contains(candidate.id.key.namespace()));
-}
-
-/// A Namespace counts as a part of itself.
-pub(super) fn namespace_of<'a>(machine: &Machine<'_>, id: &'a ChildRef) -> &'a str {
-    let resource = machine.caches.resource(id);
-    if resource.group.is_empty() && resource.plural == "namespaces" { id.key.name() } else { id.key.namespace() }
 }

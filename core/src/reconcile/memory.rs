@@ -2,7 +2,7 @@
 
 use super::caches::{Cached, ChildRef};
 use super::seen::Seen;
-use super::status::StatusMemory;
+use super::status_memory::StatusMemory;
 use super::warnings::Warnings;
 use crate::controller::Verdict;
 use crate::controller::outcome::describe_failure;

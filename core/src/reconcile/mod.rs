@@ -49,6 +49,7 @@ mod skipped;
 mod state;
 mod status;
 mod status_change;
+mod status_memory;
 mod turn;
 mod volumes;
 mod warnings;

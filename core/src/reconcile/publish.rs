@@ -7,14 +7,13 @@
 //! ```
 
 use super::caches::Cached;
-use super::diagnose::name_cause;
+use super::diagnose::{name_cause, timer_after};
 use super::failure::{ErrorClass, Failure};
-use super::follow_up::timer_after;
-use super::foreign::ReadyOwner;
 use super::machine::{Machine, Outcome, Procedure};
 use super::report::WriteReport;
 use super::rollout_reports::name_blockers;
 use super::state::Task;
+use super::status_memory::ReadyOwner;
 use super::volumes::Volumes;
 use crate::controller::Verdict;
 use crate::controller::ending::{Conclusion, failure_cause};

@@ -3,7 +3,6 @@
 use super::caches::{ChildRef, ChildState};
 use super::failure::Failure;
 use super::io::Notice;
-use super::isolation::namespace_of;
 use super::machine::Machine;
 use crate::operator::children::{Leftover, Retention, Stored, is_workload, requires};
 use alloc::collections::VecDeque;
@@ -92,6 +91,12 @@ pub(super) fn retain(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneC
 pub(super) fn may_use(machine: &Machine<'_>, user: &ChildRef, input: &ChildRef) -> bool {
     let reach = namespace_of(machine, user);
     reach.is_empty() || reach == input.key.namespace()
+}
+
+/// A Namespace counts as a part of itself.
+pub(super) fn namespace_of<'a>(machine: &Machine<'_>, id: &'a ChildRef) -> &'a str {
+    let resource = machine.caches.resource(id);
+    if resource.group.is_empty() && resource.plural == "namespaces" { id.key.name() } else { id.key.namespace() }
 }
 
 /// The applied and skipped children that run Pods.

@@ -5,7 +5,7 @@ use super::children::{Children, is_same_resource};
 use super::failure::{DriverError, ErrorClass, Failure};
 use super::io::Notice;
 use super::memory::ParentMemory;
-use super::status::UnsavedReport;
+use super::status_memory::UnsavedReport;
 use super::turn::Turn;
 use crate::controller::ending::ReconcileFacts;
 use crate::controller::outcome::describe_failure;

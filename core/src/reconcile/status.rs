@@ -7,116 +7,24 @@
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
-use super::foreign::{ReadyOwner, leaves_ready, statement};
+use super::foreign::{leaves_ready, statement};
 use super::io::{Limitation, Notice, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::status_change::status_change;
+use super::status_memory::{ReadyOwner, StatusRecord};
 use crate::object::{Uid, Version, stored_version};
-use crate::operator::children::{Parent, PatchFormat, Refusal, Rival};
+use crate::operator::children::{PatchFormat, Refusal, Rival};
 use crate::operator::ready_notes::ReadyNotes;
-use crate::operator::status::{DroppedFields, MigrationStep, ParentMigration, StatedFields, StatusDigest, StatusFight};
-use crate::operator::status::{StatusReport, StatusSource, StatusStep, StatusTurn, StatusUpdate, StatusWrite};
-use crate::operator::view::{ConditionView, conditions, metadata};
+use crate::operator::status::{DroppedFields, MigrationStep, ParentMigration, StatedFields, StatusDigest};
+use crate::operator::status::{StatusSource, StatusStep, StatusTurn, StatusUpdate, StatusWrite};
+use crate::operator::view::{ConditionView, metadata};
 use crate::wire::rfc3339;
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::ToString;
 use core::mem;
 use core::task::{Poll, ready};
 use serde_json::Value;
-
-/// What earlier reconciles have found out about the status of one parent.
-#[derive(Default)]
-pub(super) struct StatusMemory {
-    last: Option<StatusRecord>,
-    fight: StatusFight,
-    ready_owner: ReadyOwner,
-    hidden_conditions: Option<Box<Value>>,
-    unsaved: Option<Box<UnsavedReport>>,
-    /// The fields that the server has dropped at some time, until the cache shows them.
-    once_dropped: DroppedFields,
-}
-
-/// The parent when its status last matched an update, or before a write that may have failed.
-struct StatusRecord {
-    uid: Uid,
-    version: Version,
-    /// How often the parents had been listed.
-    lists: u64,
-    /// Of the update that it matched.
-    fingerprint: Option<u64>,
-    /// Of the server's last response, unless a write of ours may have followed.
-    digest: Option<StatusDigest>,
-    fields: Option<StatedFields>,
-    /// This process has migrated the object's `managedFields`, or was not allowed to.
-    has_migrated: bool,
-}
-
-/// Status fields that a run has reported, but could not write.
-pub(super) struct UnsavedReport {
-    pub(super) parent_uid: String,
-    /// The parent's generation in that run.
-    pub(super) generation: Option<i64>,
-    pub(super) report: StatusReport,
-    /// The server has refused these fields, and accepted a status without them.
-    pub(super) was_refused: bool,
-}
-
-impl StatusMemory {
-    /// False if `parent` has changed since the last write of the status.
-    pub(super) fn is_at(&self, parent: &Parent) -> bool {
-        self.last.as_ref().is_none_or(|last| last.uid == *parent.reference.uid && last.version == parent.version)
-    }
-
-    pub(super) fn fight(&self) -> &StatusFight {
-        &self.fight
-    }
-
-    pub(super) fn skip_delay(&mut self) {
-        self.fight.skip_delay();
-    }
-
-    pub(super) fn ready_owner(&self) -> ReadyOwner {
-        self.ready_owner
-    }
-
-    pub(super) fn owner_found(&mut self, owner: ReadyOwner) {
-        self.ready_owner = owner;
-    }
-
-    /// The conditions on the server, if they hold records and the cached type does not show them.
-    pub(super) fn hidden_conditions(&self) -> Option<&Value> {
-        self.hidden_conditions.as_deref()
-    }
-
-    /// Keeps the conditions of `stored`. Each write brings them up to date.
-    pub(super) fn track_conditions(&mut self, stored: &Value) {
-        self.hidden_conditions = Some(conditions(stored).0.clone().into());
-    }
-
-    pub(super) fn keep_unsaved(&mut self, report: UnsavedReport) {
-        self.unsaved = Some(report.into());
-    }
-
-    pub(super) fn take_unsaved(&mut self, parent: &Parent) -> Option<Box<UnsavedReport>> {
-        self.unsaved.take().filter(|unsaved| unsaved.parent_uid == parent.reference.uid)
-    }
-
-    /// A write of a report has ended without these fields.
-    pub(super) fn add_dropped(&mut self, dropped: &DroppedFields) {
-        if !dropped.is_empty() {
-            self.once_dropped = dropped.clone();
-        }
-    }
-
-    /// True if `cached` lacks a field that the server has once dropped.
-    pub(super) fn lacks_dropped(&mut self, cached: &dyn Cached) -> Result<bool, Failure> {
-        if !self.once_dropped.is_empty() {
-            self.once_dropped = self.once_dropped.unset_in(&cached.to_json()?["status"]);
-        }
-        Ok(!self.once_dropped.is_empty())
-    }
-}
 
 /// One write of the status.
 pub(super) struct WriteStatus {
@@ -167,10 +75,8 @@ impl WriteStatus {
     ) -> Result<Option<Self>, Failure> {
         let fingerprint = update.fingerprint();
         let memory = machine.memory.status_mut();
-        let last = memory.last.as_ref().filter(|last| last.uid == *machine.parent.reference.uid);
-        if last.is_none() {
-            memory.fight = StatusFight::default();
-        }
+        let awaits_owner = matches!(memory.ready_owner(), ReadyOwner::Unclear { outdated_since: Some(_), .. });
+        let last = memory.begin_write(machine.parent);
         let (_, version) = cached.identity();
         // The cache may still show the status from before the last write.
         let mut known = machine.traffic.parent_version.iter().chain(last.map(|last| &last.version));
@@ -179,7 +85,6 @@ impl WriteStatus {
         let is_unchanged = |last: &StatusRecord| {
             last.version == *stored_version(version.as_str()) && last.lists == machine.caches.parent_lists()
         };
-        let awaits_owner = matches!(memory.ready_owner, ReadyOwner::Unclear { outdated_since: Some(_), .. });
         if !may_be_stale && !awaits_owner && last.is_some_and(is_unchanged) {
             return Ok(None);
         }
@@ -222,7 +127,7 @@ impl WriteStatus {
         self.has_met_dropped_version = false;
         self.rival = None;
         self.yield_foreign_ready(machine);
-        match machine.memory.status_mut().fight.turn(machine.clocks.now, &self.write, &self.live) {
+        match machine.memory.status_mut().fight_mut().turn(machine.clocks.now, &self.write, &self.live) {
             StatusTurn::Write => {}
             StatusTurn::Repair(rival) => self.rival = Some(rival),
             StatusTurn::Wait(delay) => {
@@ -350,9 +255,7 @@ impl WriteStatus {
 
     /// Returns the fields that the server has dropped.
     fn stored(&mut self, machine: &mut Machine<'_>) -> DroppedFields {
-        if let Some(hidden) = &mut machine.memory.status_mut().hidden_conditions {
-            (**hidden).clone_from(conditions(&self.live).0);
-        }
+        machine.memory.status_mut().conditions_written(&self.live);
         let dropped = self.write.dropped_fields(&self.live, &machine.rules.parents);
         if dropped.is_empty() || !machine.rules.concludes {
             self.remember_settled(machine, Some(StatusDigest::of(&self.live)));
@@ -370,7 +273,7 @@ impl WriteStatus {
     /// Records that `live` has the wanted status.
     fn remember_settled(&mut self, machine: &mut Machine<'_>, digest: Option<StatusDigest>) {
         self.fields = self.write.stated_fields().or(self.fields.take());
-        machine.memory.status_mut().fight.stated(&self.write);
+        machine.memory.status_mut().fight_mut().stated(&self.write);
         if let Some(statement) = self.yielding_statement(machine) {
             machine.memory.status_mut().owner_found(ReadyOwner::Ours(statement));
         }
@@ -381,7 +284,7 @@ impl WriteStatus {
 
     /// Records that the status after `live` is not known.
     fn remember<'m>(&self, machine: &'m mut Machine<'_>) -> &'m mut StatusRecord {
-        machine.memory.status_mut().last.insert(StatusRecord {
+        machine.memory.status_mut().record(StatusRecord {
             uid: Uid::new(&machine.parent.reference.uid),
             version: Version::new(stored_version(metadata(&self.live).resource_version().unwrap_or_default())),
             lists: machine.caches.parent_lists(),
@@ -419,7 +322,7 @@ impl Procedure for WriteStatus {
         };
         if let Some(rival) = self.rival.take().filter(|_| self.has_changed) {
             let description = rival.to_string();
-            if machine.memory.status_mut().fight.repaired(machine.clocks.now, machine.parent.generation, rival) {
+            if machine.memory.status_mut().fight_mut().repaired(machine.clocks.now, machine.parent.generation, rival) {
                 machine.notify(Notice::StatusRewritten { rival: description });
             }
         }

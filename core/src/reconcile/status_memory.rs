@@ -1,0 +1,144 @@
+//! [`StatusMemory`]: the part of a parent's memory that is about its status.
+
+use super::caches::Cached;
+use super::failure::Failure;
+use crate::object::{Uid, Version};
+use crate::operator::children::Parent;
+use crate::operator::status::{DroppedFields, StatedFields, StatusDigest, StatusFight, StatusReport};
+use crate::operator::view::conditions;
+use crate::time::Time;
+use alloc::boxed::Box;
+use alloc::string::String;
+use serde_json::Value;
+
+/// What earlier reconciles have found out about the status of one parent.
+#[derive(Default)]
+pub(super) struct StatusMemory {
+    last: Option<StatusRecord>,
+    fight: StatusFight,
+    ready_owner: ReadyOwner,
+    hidden_conditions: Option<Box<Value>>,
+    unsaved: Option<Box<UnsavedReport>>,
+    /// The fields that the server has dropped at some time, until the cache shows them.
+    once_dropped: DroppedFields,
+}
+
+/// The parent when its status last matched an update, or before a write that may have failed.
+pub(super) struct StatusRecord {
+    pub(super) uid: Uid,
+    pub(super) version: Version,
+    /// How often the parents had been listed.
+    pub(super) lists: u64,
+    /// Of the update that it matched.
+    pub(super) fingerprint: Option<u64>,
+    /// Of the server's last response, unless a write of ours may have followed.
+    pub(super) digest: Option<StatusDigest>,
+    pub(super) fields: Option<StatedFields>,
+    /// This process has migrated the object's `managedFields`, or was not allowed to.
+    pub(super) has_migrated: bool,
+}
+
+/// Status fields that a run has reported, but could not write.
+pub(super) struct UnsavedReport {
+    pub(super) parent_uid: String,
+    /// The parent's generation in that run.
+    pub(super) generation: Option<i64>,
+    pub(super) report: StatusReport,
+    /// The server has refused these fields, and accepted a status without them.
+    pub(super) was_refused: bool,
+}
+
+/// Whose `Ready` a parent has, if its kind may be another operator's.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) enum ReadyOwner {
+    #[default]
+    Unknown,
+    /// With a hash of what it says.
+    Ours(u64),
+    /// Another manager has written it, with the generation `observed`. It may be a copy of ours.
+    Unclear {
+        observed: Option<i64>,
+        outdated_since: Option<Time>,
+    },
+    Foreign,
+}
+
+impl StatusMemory {
+    /// Begins a write, and returns the record of the last one. A parent with another uid starts afresh.
+    pub(super) fn begin_write(&mut self, parent: &Parent) -> Option<&StatusRecord> {
+        let last = self.last.as_ref().filter(|last| last.uid == *parent.reference.uid);
+        if last.is_none() {
+            self.fight = StatusFight::default();
+        }
+        last
+    }
+
+    pub(super) fn record(&mut self, record: StatusRecord) -> &mut StatusRecord {
+        self.last.insert(record)
+    }
+
+    /// False if `parent` has changed since the last write of the status.
+    pub(super) fn is_at(&self, parent: &Parent) -> bool {
+        self.last.as_ref().is_none_or(|last| last.uid == *parent.reference.uid && last.version == parent.version)
+    }
+
+    pub(super) fn fight(&self) -> &StatusFight {
+        &self.fight
+    }
+
+    pub(super) fn fight_mut(&mut self) -> &mut StatusFight {
+        &mut self.fight
+    }
+
+    pub(super) fn skip_delay(&mut self) {
+        self.fight.skip_delay();
+    }
+
+    pub(super) fn ready_owner(&self) -> ReadyOwner {
+        self.ready_owner
+    }
+
+    pub(super) fn owner_found(&mut self, owner: ReadyOwner) {
+        self.ready_owner = owner;
+    }
+
+    /// The conditions on the server, if they hold records and the cached type does not show them.
+    pub(super) fn hidden_conditions(&self) -> Option<&Value> {
+        self.hidden_conditions.as_deref()
+    }
+
+    /// Keeps the conditions of `stored`. Each write brings them up to date.
+    pub(super) fn track_conditions(&mut self, stored: &Value) {
+        self.hidden_conditions = Some(conditions(stored).0.clone().into());
+    }
+
+    /// Brings the kept conditions up to date, if there are any.
+    pub(super) fn conditions_written(&mut self, stored: &Value) {
+        if self.hidden_conditions.is_some() {
+            self.track_conditions(stored);
+        }
+    }
+
+    pub(super) fn keep_unsaved(&mut self, report: UnsavedReport) {
+        self.unsaved = Some(report.into());
+    }
+
+    pub(super) fn take_unsaved(&mut self, parent: &Parent) -> Option<Box<UnsavedReport>> {
+        self.unsaved.take().filter(|unsaved| unsaved.parent_uid == parent.reference.uid)
+    }
+
+    /// A write of a report has ended without these fields.
+    pub(super) fn add_dropped(&mut self, dropped: &DroppedFields) {
+        if !dropped.is_empty() {
+            self.once_dropped = dropped.clone();
+        }
+    }
+
+    /// True if `cached` lacks a field that the server has once dropped.
+    pub(super) fn lacks_dropped(&mut self, cached: &dyn Cached) -> Result<bool, Failure> {
+        if !self.once_dropped.is_empty() {
+            self.once_dropped = self.once_dropped.unset_in(&cached.to_json()?["status"]);
+        }
+        Ok(!self.once_dropped.is_empty())
+    }
+}

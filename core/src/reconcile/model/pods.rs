@@ -106,7 +106,7 @@ impl World {
         tenant.pods = (replicas > 0).then_some(Pods { flaw, ready_at });
         tenant.held_template =
             tenant.held_template.take().or(Some(set["spec"]["template"].clone())).filter(|_| replicas > 1);
-        // `safety` has checked that the operator does not remove the Pod of a deleted claim. Whoever does has rescued it.
+        // The operator must not remove the Pod of a deleted claim. A user who does has rescued the volume first.
         let needs_claim = replicas > 0 && set["spec"]["volumeClaimTemplates"].is_array() && self.claim(index).is_null();
         if needs_claim || self.has_deleted_claim(index) {
             self.bind_claim(index);

@@ -8,14 +8,16 @@ mod churn;
 mod heap;
 
 use informer_smol as adapter;
+use std::os::unix::net::UnixStream;
 
 /// How the churn test runs on this adapter.
 struct Executor;
 
 impl Executor {
     fn start() -> Self {
-        // The executor and the reactor start their threads on first use, and keep them.
-        smol::block_on(smol::spawn(smol::Timer::after(std::time::Duration::from_millis(1))));
+        // The executor and the reactor start on first use, and keep their threads and descriptors. A socket waits for
+        // the reactor's start. A timer does not, if it has expired before its first poll.
+        smol::block_on(smol::spawn(async { drop(smol::Async::<UnixStream>::pair().unwrap()) }));
         Executor
     }
 

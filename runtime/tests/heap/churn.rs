@@ -8,6 +8,7 @@ use crate::Executor;
 use crate::adapter::*;
 use crate::heap::{Heap, PATIENCE, Widget, alone, descriptors, eventually, key, threads};
 use informer_core::rng::Rng;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::thread;
@@ -200,11 +201,14 @@ fn client(url: &str) -> Client {
     Client::connect(Config::from_url(url).unwrap()).unwrap()
 }
 
-/// smol's blocking pool keeps its threads for the life of the process.
-fn threads_of_smols_pool() -> usize {
+fn thread_names() -> Vec<String> {
     let tasks = std::fs::read_dir("/proc/self/task").unwrap().flatten();
-    let names = tasks.filter_map(|task| std::fs::read_to_string(task.path().join("comm")).ok());
-    names.filter(|name| name.starts_with("blocking-")).count()
+    tasks.filter_map(|task| std::fs::read_to_string(task.path().join("comm")).ok()).collect()
+}
+
+fn descriptor_targets() -> Vec<PathBuf> {
+    let descriptors = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
+    descriptors.filter_map(|descriptor| std::fs::read_link(descriptor.path()).ok()).collect()
 }
 
 fn round(executor: &Executor, url: &str, seed: u64, has_manager: bool) {
@@ -267,7 +271,13 @@ fn churn_of_informers_keeps_delivering_and_leaves_nothing() {
                 round(&executor, url, seed, seed % 2 == 1);
             }
             eventually("threads and descriptors are back at their level", || {
-                threads() <= idle.0 + threads_of_smols_pool() && descriptors() <= idle.1
+                let names = thread_names();
+                // smol's blocking pool keeps its threads for the life of the process.
+                let pool = names.iter().filter(|name| name.starts_with("blocking-")).count();
+                if threads() <= idle.0 + pool && descriptors() <= idle.1 {
+                    return Ok(());
+                }
+                Err(format!("at first {idle:?}, now {names:?} and {:?}", descriptor_targets()))
             });
             Heap::now().bytes
         };

@@ -20,7 +20,9 @@ pub struct Meter {
 impl Meter {
     /// Starts now.
     pub fn start() -> Self {
-        Meter { began: Instant::now(), cpu: cpu() }
+        // First, because reading it takes longer with each thread.
+        let cpu = cpu();
+        Meter { began: Instant::now(), cpu }
     }
 
     /// The wall time since the start.

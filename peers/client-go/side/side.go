@@ -25,7 +25,10 @@ type Meter struct {
 }
 
 // Start starts a meter.
-func Start() Meter { return Meter{time.Now(), cpu()} }
+func Start() Meter {
+	used := cpu() // first, so that reading it is not part of the wall time
+	return Meter{time.Now(), used}
+}
 
 // Wall is the time on the clock since the start.
 func (m Meter) Wall() time.Duration { return time.Since(m.began) }

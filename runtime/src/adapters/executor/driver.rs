@@ -27,6 +27,10 @@ use std::time::Duration;
 /// Body bytes after which a driver lets other tasks run.
 const STRETCH: usize = 256 * 1024;
 
+/// A watch that delivers fewer bytes at once is not busy, so the driver sleeps without yielding first. On tokio, a yield
+/// wakes a second thread, which is a fifth of the CPU time of a single event.
+const MIN_BUSY_BYTES: usize = 16 * 1024;
+
 /// How long a driver collects chunks of a streaming list once that is longer than [`STRETCH`]. The server sends each object
 /// separately, and waking up for each costs more than decoding a small type. The list completes at most this much later.
 const LINGER: Duration = Duration::from_millis(2);
@@ -62,6 +66,7 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
             continue;
         }
         let now = clock.now();
+        let mut expects_more = true;
         match event.take() {
             _ if core.is_stopping() => informer.handle(now, IoEvent::Stop),
             _ if !started => informer.handle(now, IoEvent::Start),
@@ -77,6 +82,7 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
                     gathered += bytes.len();
                     informer.handle(now, IoEvent::Body(id, &bytes));
                 }
+                expects_more = gathered >= MIN_BUSY_BYTES || informer.is_streaming_list();
                 stretch += gathered;
                 list_bytes = list_bytes.saturating_add(gathered);
             }
@@ -115,7 +121,7 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
             executor.yield_to_woken().await;
         }
         // The inbox may be empty only because the reader is queued behind this task.
-        if event.is_none() || stretch >= STRETCH {
+        if (event.is_none() && expects_more) || stretch >= STRETCH {
             stretch = 0;
             executor.yield_now().await;
             event = event.or_else(|| inbox.next());

@@ -15,7 +15,6 @@ use super::rollout::AskRollout;
 use super::rollout_reports::warn_of_unstaged_change;
 use super::volumes::note_generation;
 use crate::controller::ending::WAITING_INTERVAL;
-use crate::operator::Readiness;
 use crate::operator::children::{Alteration, Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest};
 use crate::operator::children::{ApplyResponse, ApplyStep, CacheEntry, Child, ChildObject, Desired, Parent};
 use crate::operator::children::{PERMISSION, PatchFormat, Purpose, Refusal, Setting};
@@ -108,9 +107,6 @@ impl<'a> ApplyChild<'a> {
         let deleted = record.deleted.take();
         let is_left_out = mem::take(&mut record.is_left_out);
         let cached = kind.get(&id.key);
-        if let Some(cached) = &cached {
-            record.seen.observe(&**cached, setting.lists, &mut record.memory);
-        }
         let entry = match (cached.as_deref().map(Cached::identity), &deleted) {
             _ if kind.is_undecodable(&id.key) => CacheEntry::Undecodable,
             (Some((uid, version)), _) => CacheEntry::Present { uid, version },
@@ -286,7 +282,7 @@ impl<'a> ApplyChild<'a> {
         let is_planned = was_changed && machine.run.is_plan();
         let child = machine.caches.child_state(self.id.clone(), content);
         let child = ChildState { was_changed, is_contested, is_planned, ..child };
-        let readiness = if machine.rules.concludes { self.final_readiness(machine, &child) } else { None };
+        let readiness = if machine.rules.concludes { self.kind.final_readiness(&child) } else { None };
         let child = Arc::new(ChildState { readiness, ..child });
         if was_changed && !is_planned {
             self.kind.changed(&child);
@@ -294,16 +290,6 @@ impl<'a> ApplyChild<'a> {
         machine.run.children_mut().add_applied(Arc::clone(&child));
         let replacement = ReplaceStuckPod::start(machine, &child)?;
         Ok(State::ReplacingPod(child, replacement.into()))
-    }
-
-    /// Judges a ready version only once.
-    fn final_readiness(&self, machine: &mut Machine<'_>, child: &ChildState) -> Option<Readiness> {
-        let seen = &mut machine.memory.child(&self.id).seen;
-        let is_ready = child.cached().and_then(|cached| seen.is_ready(cached, self.kind.lists()));
-        let Some(is_ready) = is_ready else { return self.kind.final_readiness(child) };
-        let readiness = if *is_ready { Readiness::ready() } else { self.kind.final_readiness(child)? };
-        *is_ready = readiness.is_ready();
-        Some(readiness)
     }
 
     /// Lets a cluster-scoped parent go on after a namespace that is being deleted. The call returns the desired object,

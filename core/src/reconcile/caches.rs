@@ -227,11 +227,6 @@ pub trait Cached: Send + Sync {
     /// The fields of `mask`, which must include a part of the metadata, and the uid and version.
     fn masked(&self, mask: FieldMask) -> Result<Value, Failure>;
 
-    /// Its text, if the cache holds that.
-    fn text(&self) -> Option<&str> {
-        None
-    }
-
     fn to_json(&self) -> Result<Value, Failure> {
         self.masked(FieldMask::ALL)
     }
@@ -251,11 +246,8 @@ impl<K: Object + Serialize> Cached for Obj<K> {
     }
 
     fn masked(&self, mask: FieldMask) -> Result<Value, Failure> {
-        cached_to_json(self, self.key(), &**self, mask)
-    }
-
-    fn text(&self) -> Option<&str> {
-        (&**self as &dyn Any).downcast_ref().map(DynamicObject::json)
+        let dynamic = (&**self as &dyn Any).downcast_ref::<DynamicObject>();
+        cached_to_json(self, self.key(), &**self, dynamic, mask)
     }
 }
 
@@ -263,10 +255,11 @@ fn cached_to_json(
     cached: &dyn Cached,
     key: KeyRef<'_>,
     object: &dyn erased_serde::Serialize,
+    dynamic: Option<&DynamicObject>,
     mask: FieldMask,
 ) -> Result<Value, Failure> {
-    let json = match cached.text() {
-        Some(text) => mask.parse(text.as_bytes()),
+    let json = match dynamic {
+        Some(object) => mask.parse(object.json().as_bytes()),
         None => mask.to_value(object),
     };
     let mut json: Value = json

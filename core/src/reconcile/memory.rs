@@ -1,7 +1,6 @@
 //! [`ParentMemory`]: what a controller remembers about one parent between reconciles. It is lost in a restart.
 
 use super::caches::{Cached, ChildRef};
-use super::seen::Seen;
 use super::status_memory::StatusMemory;
 use super::warnings::Warnings;
 use crate::controller::Verdict;
@@ -61,7 +60,6 @@ pub struct ChildRecord {
     pub id: ChildRef,
     /// What its applies have found out.
     pub memory: ChildMemory,
-    pub(super) seen: Seen,
     pub(super) churn: Churn,
     /// It was last applied as a StatefulSet whose volumes may be lost.
     pub(super) is_disposable: bool,
@@ -274,7 +272,6 @@ impl ChildRecord {
         ChildRecord {
             id,
             memory: ChildMemory::default(),
-            seen: Seen::default(),
             churn: Churn::default(),
             is_disposable: false,
             is_shared: false,

@@ -42,7 +42,6 @@ mod retention;
 mod rollout;
 mod rollout_reports;
 mod rules;
-mod seen;
 mod share;
 mod shared_apply;
 mod skipped;

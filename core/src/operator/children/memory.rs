@@ -6,7 +6,7 @@ use super::note::{Carried, Note};
 use super::refusal::Refusal;
 use super::repair::Diagnosis;
 use super::step::Verified;
-use crate::object::{Uid, Version, VersionRef};
+use crate::object::{Uid, Version};
 use crate::time::Time;
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -77,15 +77,6 @@ impl ChildMemory {
     /// True if the child was up to date, and has not been written since.
     pub fn is_up_to_date(&self) -> bool {
         self.last.is_some() && !self.is_unsettled
-    }
-
-    /// Takes `version` for up to date, if the version that was is the one from which it differs only in its status.
-    pub(crate) fn follow_status(&mut self, version: VersionRef<'_>, is_predecessor: impl FnOnce(&str) -> bool) {
-        if let Some(last) =
-            self.last.as_mut().filter(|last| !self.is_unsettled && is_predecessor(last.version.as_str()))
-        {
-            last.version = version.to_version();
-        }
     }
 
     /// True if the child is a Job that runs once and has succeeded.

@@ -47,7 +47,8 @@ pub(super) type Timer = fn(Duration) -> Notice;
 /// A reconciler that is not complete may be waiting for the same Pods, so each timer runs it.
 pub(super) fn timer_after(machine: &Machine<'_>, conclusion: &Conclusion) -> Timer {
     let is_complete = matches!(conclusion, Conclusion::Complete(_)) && !machine.run.is_plan();
-    if is_complete && machine.caches.pace().is_some() { Notice::FollowUpAfter } else { Notice::RunAfter }
+    let is_allowed = machine.rules.policy.skips_timer_reconciles && machine.caches.pace().is_some();
+    if is_complete && is_allowed { Notice::FollowUpAfter } else { Notice::RunAfter }
 }
 
 impl Diagnose {

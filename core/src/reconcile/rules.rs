@@ -19,6 +19,8 @@ pub struct Policy {
     pub prunable: Vec<Resource>,
     /// The reconciler goes on after each failed apply, so what it has not stated in other namespaces is unwanted.
     pub prunes_other_namespaces: bool,
+    /// After a complete reconcile, the library's own timers start a [`FollowUp`](super::FollowUp).
+    pub skips_timer_reconciles: bool,
     /// What becomes of a stored status value that does not fit its type.
     pub misfits: Misfits,
     /// The finalizer that the cleanup belongs to.

@@ -142,6 +142,7 @@ pub fn declare(apps: Controller<App>, release: Arc<Release>) -> Reconciler<App> 
         // A plan runs the reconciler. Put any call to another system behind `if !cx.is_plan()`.
         .supports_plan()
         .reconcile(move |app, cx| reconcile(app, cx, Arc::clone(&release)))
+        .skip_timer_reconciles() // a reconciler that polls must then use `requeue_after`
         .finalizer("example.com/cleanup", clean_up)
 }
 

@@ -1,4 +1,4 @@
-//! The library's own timers do not call a reconciler that is complete, and what they write does.
+//! With `skip_timer_reconciles`, the library's own timers do not call a reconciler that is complete, and what they write does.
 
 use super::*;
 
@@ -23,6 +23,10 @@ struct Unready {
 
 impl Unready {
     fn start(end: End) -> Self {
+        Unready::start_with(end, Reconciler::skip_timer_reconciles)
+    }
+
+    fn start_with(end: End, configure: fn(Reconciler<Db>) -> Reconciler<Db>) -> Self {
         let site = Site::simulated();
         let metadata = json!({"name": "password", "namespace": site.namespace});
         let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"p": "aHVudGVyMg=="}});
@@ -32,9 +36,8 @@ impl Unready {
         let running = site.run(&site.operator().controller(move |dbs| {
             let calls = recorded.clone();
             let end = end.clone();
-            declare(dbs)
-                .rollout(Rollout::new("v1"))
-                .reconcile(move |db, cx| reconcile(db, cx, calls.clone(), end.clone()))
+            let dbs = declare(dbs).rollout(Rollout::new("v1"));
+            configure(dbs.reconcile(move |db, cx| reconcile(db, cx, calls.clone(), end.clone())))
         }));
         site.create("a", json!({}));
         until("the StatefulSet", || !site.get("statefulsets", "a").is_null());
@@ -127,6 +130,13 @@ fn cause_that_a_timer_finds_is_reported_once_and_without_the_values_of_secrets()
     reports.retain(|event| event.starts_with("PodProblem"));
     reports.push(site.ready("a"));
     assert!(reports.len() == 2 && reports.iter().all(|report| !report.contains(PASSWORD)), "{reports:?}");
+}
+
+#[test]
+fn timer_for_pods_calls_a_complete_reconciler_by_default() {
+    let unready = Unready::start_with(End::complete(), |reconciler| reconciler);
+    unready.settle();
+    assert_ne!(unready.calls.take(), [""; 0]);
 }
 
 #[test]

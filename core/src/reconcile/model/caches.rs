@@ -57,6 +57,7 @@ impl Informers {
             ready_type: Some("Ready".into()),
             owns_condition: true,
             finalizer: setup.has_finalizer.then(|| FINALIZER.into()),
+            skips_timer_reconciles: setup.skips_timer_reconciles,
             ..Policy::default()
         };
         let mut rollout = Rollout::new(release.revision);

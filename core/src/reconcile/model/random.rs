@@ -22,6 +22,7 @@ fn run_histories(count: u32, history: fn(u64)) {
 
 fn fleet(seed: u64) -> Setup {
     Setup {
+        skips_timer_reconciles: seed % 5 < 2,
         // The default limit widens only with 20 parents or more.
         parents: if seed % 20 == 9 { 20 } else { 6 },
         max_parents: [Some(2), None, Some(1), Some(2), None][seed as usize % 5],

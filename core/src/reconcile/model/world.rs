@@ -41,6 +41,7 @@ pub(super) struct Setup {
     pub(super) max_parents: Option<usize>,
     pub(super) lists_pods: bool,
     pub(super) diagnoses: bool,
+    pub(super) skips_timer_reconciles: bool,
     /// Without this, a predicate hides the changes of a parent's status. The rollout must not depend on those.
     pub(super) sees_status: bool,
     pub(super) latency_millis: u64,
@@ -52,6 +53,7 @@ impl Default for Setup {
             parents: 6,
             spec: Spec::default(),
             is_automatic: true,
+            skips_timer_reconciles: true,
             habit: Habit::ReturnsError,
             is_cluster_scoped: false,
             has_finalizer: false,

@@ -216,6 +216,16 @@ macro_rules! __reconciler {
                     self
                 }
 
+                /// Saves the reconciles that only the library's own timers cause, after the reconciler has returned [`End::complete`].
+                ///
+                /// While a workload is not ready, the library looks at its Pods and writes its progress at intervals. By default,
+                /// the reconciler also runs each time. With this option, it runs only if something has changed, such as the cause
+                /// in `Ready`. A reconciler that has to poll must then return [`End::waiting`] or [`End::requeue_after`].
+                pub fn skip_timer_reconciles(mut self) -> Self {
+                    self.policy.skips_timer_reconciles = true;
+                    self
+                }
+
                 /// Reads a stored status value that does not fit its type as missing: as `None`, the default, or the first variant
                 /// of an enum. By default, such a parent is not reconciled.
                 ///

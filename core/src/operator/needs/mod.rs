@@ -138,8 +138,9 @@ impl Needs {
 
     /// True if a declaration covers a request that takes this permission, or the request needs no grant.
     pub fn covers(&self, request: &Permission) -> bool {
-        let is_declared = |permission: Permission| self.declared.contains_key(&permission);
-        request.access.is_granted_to_all() || is_declared(request.clone()) || request.broader().any(is_declared)
+        request.access.is_granted_to_all()
+            || self.declared.contains_key(request)
+            || request.broader().any(|broader| self.declared.contains_key(&broader))
     }
 
     /// The API versions of the expected CRDs that the operator uses. An unused one may be dropped by a newer release.

@@ -76,12 +76,12 @@ impl Permission {
 
     /// The other permissions that include this one: those for all objects, for the whole cluster, or both.
     pub(super) fn broader(&self) -> impl Iterator<Item = Permission> + '_ {
-        let with = |namespace: &str, name: &str| Permission {
+        let with = |(namespace, name): (&str, &str)| Permission {
             namespace: namespace.into(),
             access: Access { name: name.into(), ..self.access.clone() },
         };
-        let candidates = [with(&self.namespace, ""), with("", &self.access.name), with("", "")];
-        candidates.into_iter().filter(move |candidate| candidate != self)
+        let own = (&*self.namespace, &*self.access.name);
+        [(own.0, ""), ("", own.1), ("", "")].into_iter().filter(move |place| *place != own).map(with)
     }
 }
 

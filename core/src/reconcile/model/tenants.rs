@@ -370,3 +370,70 @@ fn rollout_is_not_blocked_while_the_spare_parent_tries() {
     assert_eq!(world.upgraded(), [0, 1]);
     assert!(world.blockers().is_empty());
 }
+
+#[test]
+fn third_bad_release_in_a_row_breaks_no_further_parent() {
+    let mut world = fleet();
+    for (revision, template) in [("v5", 5), ("v6", 6), ("v7", 7)] {
+        world.release_for(Release { revision, template, ..broken(Flaw::NeverReady) }, 60);
+    }
+    world.run_for(HOUR);
+    assert_eq!(world.upgraded(), [0]);
+    world.deploy(GOOD);
+    world.assert_rollback(&[0]);
+}
+
+#[test]
+fn rollback_keeps_the_limit_without_the_permission_to_list_pods() {
+    let mut world = World::new(1, Setup { lists_pods: false, ..Setup::default() });
+    world.release_for(NEXT, 6 * START_SECONDS + 10);
+    world.release_for(GOOD, 10);
+    assert_eq!(world.upgraded().len(), 1);
+}
+
+#[test]
+fn parent_without_pods_does_not_prove_a_broken_release() {
+    let mut world = fleet();
+    world.happen(ToggleScaleToZero, 0);
+    world.run_for(HOUR);
+    world.release_for(broken(Flaw::NeverReady), 60);
+    for _ in 0..4 {
+        for victim in world.counted_victims().collect::<Vec<_>>() {
+            world.happen(Edit, victim);
+        }
+        world.run_for(2 * REPAIR_SECONDS);
+    }
+    assert_eq!(world.counted_victims().count(), 2);
+}
+
+#[test]
+fn spare_slot_does_not_go_to_parents_without_pods() {
+    let mut world = fleet();
+    for index in 1..5 {
+        world.happen(ToggleScaleToZero, index);
+    }
+    world.run_for(HOUR);
+    world.happen(TYPO, 0);
+    world.release_for(NEXT, REPAIR_SECONDS + 2 * START_SECONDS);
+    assert!(world.has_release(5));
+}
+
+#[test]
+fn scaling_crashed_parents_to_zero_lets_only_the_spare_parent_start() {
+    let mut world = fleet();
+    world.release_for(broken(Flaw::CrashesLate), 2 * START_SECONDS + 60);
+    let victims = world.upgraded();
+    for victim in &victims {
+        world.happen(ToggleScaleToZero, *victim);
+    }
+    world.run_for(HOUR);
+    assert_eq!(world.upgraded().len(), victims.len() + 1);
+}
+
+#[test]
+fn rollback_of_a_crash_loop_does_not_wait_for_the_last_crash_to_age() {
+    let mut world = fleet();
+    world.release_for(broken(Flaw::CrashLoop(55)), 550);
+    world.release_for(GOOD, START_SECONDS + 60);
+    assert!((0..6).all(|index| world.is_finished(index)));
+}

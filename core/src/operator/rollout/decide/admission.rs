@@ -109,7 +109,7 @@ impl Case<'_> {
             // An edit may be meant to stop its Pods.
             was_running: self.rules.is_automatic && self.parent.has_pods() && !is_edited,
             was_unsteady: if notes.is_inherited { notes.trial.was_unsteady } else { self.is_unsteady() },
-            has_relapsed: notes.trial.has_relapsed && blame != Blame::Withdrawn,
+            has_relapsed: notes.trial.has_relapsed,
             ..Trial::default()
         };
         let was_healthy = health == Health::Ready || (notes.is_inherited && blame != Blame::Earlier);
@@ -172,7 +172,7 @@ impl Case<'_> {
             _ if notes.is_inherited => Rank::Inherited,
             Health::Broken => Rank::Broken,
             Health::Unready => Rank::Unready,
-            Health::Ready if self.parent.is_canary && !notes.was_failing => Rank::Canary,
+            Health::Ready if self.parent.is_canary => Rank::Canary,
             Health::Ready if is_edited && self.rules.is_automatic && !lacks_input => Rank::Edited,
             Health::Ready if !notes.was_failing => Rank::Ready,
             Health::Ready if self.rules.is_automatic => Rank::Unready,

@@ -34,7 +34,6 @@ mod note;
 mod ownership;
 mod parent;
 mod refusal;
-mod rehearsal;
 mod relation;
 mod release;
 mod repair;

@@ -61,7 +61,7 @@ impl Apply<'_> {
 
         match self.desired.next_step(self.setting.parent, &self.stored, &self.known) {
             ChildStep::NameTaken(why) => ApplyStep::Fail(ApplyFailure::NameTaken(why)),
-            ChildStep::Done if self.rehearsal.is_some() => self.rehearse_change(None),
+            ChildStep::Done if self.unpatched.is_some() => self.rehearse_change(None),
             ChildStep::Done => self.rest(),
             ChildStep::Read => self.read(),
             _ if self.setting.mode == ApplyMode::ReadOnly => {

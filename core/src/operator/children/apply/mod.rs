@@ -41,7 +41,6 @@ use super::memory::{ChildMemory, Circumstances};
 use super::note::{Carried, Note};
 use super::parent::Parent;
 use super::refusal::Refusal;
-use super::rehearsal::Rehearsal;
 use super::repair::{Diagnoser, ImmutableChange, Repair};
 use super::step::{Known, Stored};
 use crate::object::Resource;
@@ -100,8 +99,8 @@ pub struct Apply<'a> {
     /// The values in the parent's note about the child.
     noted: Option<Carried>,
     effort: Effort,
-    /// In a plan, the patches that would have been sent.
-    rehearsal: Option<Rehearsal>,
+    /// In a plan, the object on the server, once `stored` has the patches that would have been sent.
+    unpatched: Option<Value>,
     events: Vec<ApplyEvent>,
     now: Time,
 }
@@ -242,7 +241,7 @@ impl<'a> Apply<'a> {
             is_renewal: false,
             noted,
             effort: Effort::default(),
-            rehearsal: None,
+            unpatched: None,
             events: Vec::new(),
             now: Time::ZERO,
         }

@@ -1,12 +1,14 @@
 //! The writes of a plan: at most one dry run is sent in place of all of them.
+//!
+//! The dependent writes to one child are folded into a single patch, because dry runs do not see each other.
 
 use super::{Apply, ApplyEvent, ApplyRequest, ApplyStep, ChildObject, PatchFormat, PlannedWrite, Purpose};
 use super::{RefusedApply, State, Writes};
 use crate::operator::children::child::Dependents;
 use crate::operator::children::refusal::Refusal;
-use crate::operator::children::rehearsal::Rehearsal;
-use crate::operator::children::repair::renamed;
-use crate::operator::children::step::Stored;
+use crate::operator::children::repair::{applied, editable, renamed};
+use crate::operator::children::step::{Stored, guarded};
+use crate::operator::json::{difference, items, merge, text};
 use crate::operator::plan::mark_changed;
 use serde_json::Value;
 
@@ -26,22 +28,32 @@ impl Apply<'_> {
 
     /// Continues as if the server had stored this patch.
     pub(super) fn rehearse_patch(&mut self, format: PatchFormat, patch: &Value) {
-        let rehearsal = self.rehearsal.get_or_insert_with(|| Rehearsal::new(self.stored.object().clone()));
+        let mut object = self.stored.object().clone();
+        self.unpatched.get_or_insert_with(|| object.clone());
         if format == PatchFormat::Json {
-            rehearsal.replace(patch);
+            replace(&mut object, patch);
         } else {
-            rehearsal.merge(patch);
+            merge(&mut object, patch);
         }
-        self.stored = Stored::Read(rehearsal.current().clone());
+        self.stored = Stored::Read(object);
     }
 
     /// Sends the dry run of the patches so far, and of an apply of `body` to their result.
     pub(super) fn rehearse_change(&mut self, body: Option<Value>) -> ApplyStep {
-        let (format, patch) = match &self.rehearsal {
-            Some(rehearsal) => (PatchFormat::Merge, rehearsal.as_patch(self.setting.parent, body.as_ref())),
+        let (format, patch) = match &self.unpatched {
+            Some(unpatched) => (PatchFormat::Merge, self.folded_patch(unpatched, body.as_ref())),
             None => (PatchFormat::Apply, body.clone().unwrap_or_default()),
         };
         self.send(State::Rehearsing(body), ApplyRequest::Patch { format, purpose: Purpose::Rehearsal, body: patch })
+    }
+
+    /// The merge patch of `unpatched` that has the effect of all patches, followed by an apply of `body` if there is one.
+    fn folded_patch(&self, unpatched: &Value, body: Option<&Value>) -> Value {
+        let wanted = match body {
+            Some(body) => applied(body, self.stored.object(), &self.setting.parent.manager),
+            None => editable(self.stored.object()),
+        };
+        guarded(difference(&editable(unpatched), &wanted).into(), unpatched)
     }
 
     pub(super) fn rehearsed(&mut self, result: Result<Value, Refusal>, body: Option<Value>) -> ApplyStep {
@@ -71,7 +83,7 @@ impl Apply<'_> {
     }
 
     fn plan_change(&mut self, after: Value) -> ApplyStep {
-        if self.rehearsal.is_some() && self.desired.has_nulls() {
+        if self.unpatched.is_some() && self.desired.has_nulls() {
             self.events.push(ApplyEvent::UncheckedNulls);
         }
         let before = self.before().clone();
@@ -99,7 +111,7 @@ impl Apply<'_> {
 
     /// The object on the server.
     fn before(&self) -> &Value {
-        self.rehearsal.as_ref().map_or(self.stored.object(), Rehearsal::stored)
+        self.unpatched.as_ref().unwrap_or(self.stored.object())
     }
 
     fn plan(&mut self, write: PlannedWrite, mut child: Value) -> ApplyStep {
@@ -107,5 +119,14 @@ impl Apply<'_> {
         self.events.push(ApplyEvent::Planned(write));
         self.effort.writes = Writes::Effective;
         self.succeed(ChildObject::Parsed(child))
+    }
+}
+
+/// Applies a JSON patch, all of whose operations are `replace`.
+fn replace(object: &mut Value, patch: &Value) {
+    for operation in items(patch) {
+        if let Some(value) = object.pointer_mut(text(&operation["path"])) {
+            value.clone_from(&operation["value"]);
+        }
     }
 }

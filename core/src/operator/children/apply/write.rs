@@ -134,7 +134,7 @@ impl Apply<'_> {
             self.effort.adoption = None;
         }
         // The patches of a plan were for the older object.
-        if self.rehearsal.take().is_some() {
+        if self.unpatched.take().is_some() {
             self.effort.has_repaired = false;
         }
         self.read()

@@ -214,10 +214,7 @@ impl Procedure for Prune {
                 }
                 State::FindingVolumes(search) => {
                     let owners = ready!(search.advance(machine))?;
-                    for candidate in &mut self.candidates {
-                        candidate.owns_volumes = owners.contains(&candidate.uid);
-                    }
-                    retain(machine, &mut self.candidates)?;
+                    retain(machine, &mut self.candidates, &owners)?;
                     State::ListingPods(KeepPodInputs::start(machine, &mut self.candidates)?)
                 }
                 State::ListingPods(inputs) => {

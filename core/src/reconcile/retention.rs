@@ -5,7 +5,7 @@ use super::failure::Failure;
 use super::io::Notice;
 use super::machine::Machine;
 use crate::operator::children::{Leftover, Retention, Stored, is_workload, requires};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -17,22 +17,13 @@ pub(super) struct PruneCandidate {
     pub(super) uid: String,
     pub(super) stored: Stored,
     pub(super) decision: Leftover,
-    /// It is a custom resource that owns a claim, or a StatefulSet with claims.
-    pub(super) owns_volumes: bool,
     /// Only its shared fields are unwanted.
     pub(super) is_shared: bool,
 }
 
 impl PruneCandidate {
     pub(super) fn unread(id: ChildRef, uid: String) -> Self {
-        PruneCandidate {
-            id,
-            uid,
-            stored: Stored::Missing,
-            decision: Leftover::Read,
-            owns_volumes: false,
-            is_shared: false,
-        }
+        PruneCandidate { id, uid, stored: Stored::Missing, decision: Leftover::Read, is_shared: false }
     }
 
     pub(super) fn is_deletion(&self) -> bool {
@@ -41,14 +32,21 @@ impl PruneCandidate {
 }
 
 /// Takes out the candidates that have to stay, and records one that needs a person.
-pub(super) fn retain(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneCandidate>) -> Result<(), Failure> {
+///
+/// `volume_owners` are the uids of the custom resources that own a claim, or a StatefulSet with claims.
+pub(super) fn retain(
+    machine: &mut Machine<'_>,
+    candidates: &mut VecDeque<PruneCandidate>,
+    volume_owners: &BTreeSet<String>,
+) -> Result<(), Failure> {
     let Machine { caches, rules, .. } = *machine;
     if candidates.is_empty() || !rules.protects_data || machine.parent.is_terminating {
         return Ok(());
     }
     let holds_data = |candidate: &PruneCandidate| {
         let resource = caches.resource(&candidate.id);
-        (candidate.owns_volumes || Retention::of_child(resource, candidate.stored.object()) == Retention::HoldsData)
+        let owns_volumes = volume_owners.contains(&candidate.uid);
+        (owns_volumes || Retention::of_child(resource, candidate.stored.object()) == Retention::HoldsData)
             && !rules.policy.may_prune(resource)
     };
     // Data that stays may need the configuration, such as its password.

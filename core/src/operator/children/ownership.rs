@@ -47,7 +47,7 @@ impl Ownership {
             return;
         }
         let inherited = json!({"fieldsV1": inheritable_fields(&authors)});
-        let mut set = if self.ours.is_null() { union([&inherited]) } else { union([&self.ours, &inherited]) };
+        let mut set = union([&self.ours, &inherited]);
         remove(&mut set, ".");
         self.ours = json!({
             "manager": *parent.manager, "operation": "Apply", "apiVersion": body["apiVersion"],

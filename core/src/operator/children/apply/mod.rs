@@ -149,10 +149,9 @@ enum State {
     /// Another client is deleting the child, and its released values are being noted.
     NotingValues,
 
-    /// The child is up to date, so the note of its released values is no longer needed.
-    RemovingNote(Applied),
-    /// The child is up to date, and the parent does not show yet that it has existed.
-    NotingCreation(Applied),
+    /// The child is up to date. Either the parent does not show yet that it has existed, or the note of its released
+    /// values is no longer needed.
+    UpdatingNote(Applied),
 }
 
 /// An apply that the server has refused.
@@ -361,7 +360,7 @@ impl<'a> Apply<'a> {
             (State::RehearsingDeletion(dependents), Ok(_)) => self.rehearse_replacement(dependents),
             (State::RehearsingReplacement(dependents), Ok(object)) => self.replacement_rehearsed(dependents, object),
             (State::NotingValues, Ok(_)) => ApplyStep::Fail(ApplyFailure::Terminating),
-            (State::RemovingNote(applied) | State::NotingCreation(applied), Ok(_)) => ApplyStep::Done(applied),
+            (State::UpdatingNote(applied), Ok(_)) => ApplyStep::Done(applied),
             (State::Idle | State::ReadingSchema(_) | State::Applying(_), Ok(_)) => {
                 ApplyStep::Fail(ApplyFailure::BadResponse)
             }
@@ -399,12 +398,12 @@ impl<'a> Apply<'a> {
             is_contested: self.effort.rival.is_some() && self.effort.writes == Writes::None,
         };
         if let Some(patch) = self.record_existence() {
-            return self.send(State::NotingCreation(applied), ApplyRequest::PatchParent(patch));
+            return self.send(State::UpdatingNote(applied), ApplyRequest::PatchParent(patch));
         }
         if self.noted.is_none() || self.setting.mode == ApplyMode::ReadOnly {
             return ApplyStep::Done(applied);
         }
-        self.send(State::RemovingNote(applied), ApplyRequest::PatchParent(self.note_removal()))
+        self.send(State::UpdatingNote(applied), ApplyRequest::PatchParent(self.note_removal()))
     }
 
     fn note_patch(&self, note: &Note) -> Value {

@@ -3,12 +3,12 @@
 //! A set is a tree of *steps*: `f:name` for a member, `k:{…}` for an item of a keyed list, and `v:…` for an item of a list of
 //! scalars. A path is in the set if its node is `{}` or has the step `.`.
 
-use crate::operator::json::{hash, is_leaf, members, remove};
+use crate::operator::json::{hash, is_leaf, items, members, remove};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 /// The items that a set has of one list.
 pub(super) struct ListKeys<'a> {
@@ -93,7 +93,7 @@ fn identity(item: &Value, names: &[&str]) -> u64 {
 
 /// The part of `set` that `body` does not state; null if there is none.
 pub(super) fn unstated(set: &Value, body: &Value) -> Value {
-    let list = body.as_array().map_or(&[][..], Vec::as_slice);
+    let list = items(body);
     let stated_items: BTreeMap<_, _> = ListKeys::of(set).steps_of(list).into_iter().zip(list).collect();
     let mut result = Value::Null;
     for (step, below) in members(set).filter(|(step, _)| *step != ".") {
@@ -132,12 +132,8 @@ pub(super) fn subtract(set: &mut Value, part: &Value) {
 /// The part of `set` at `path` and below it, as a set of its own.
 pub(super) fn select(set: &Value, path: &[String]) -> Value {
     let Some((step, rest)) = path.split_first() else { return set.clone() };
-    match select(&set[step], rest) {
-        Value::Null => Value::Null,
-        below @ (Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) | Value::Object(_)) => {
-            Map::from_iter([(step.clone(), below)]).into()
-        }
-    }
+    let below = select(&set[step], rest);
+    if below.is_null() { Value::Null } else { Value::from_iter([(step, below)]) }
 }
 
 /// Writes steps for a message, as in `spec.containers[name="db"].image`.

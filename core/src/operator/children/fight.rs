@@ -113,7 +113,7 @@ impl Rival {
 }
 
 /// The latest writes in a row to one child.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Rewrites {
     count: u32,
     last: Time,
@@ -133,14 +133,7 @@ impl Rewrites {
             let interval = if is_repeat { FIGHT_INTERVAL } else { INTERVAL };
             earlier.parent_generation == parent_generation && now.since(earlier.last) < interval
         };
-        let first = Rewrites {
-            count: 0,
-            last: now,
-            parent_generation,
-            rivals: Vec::new(),
-            repeats: 0,
-            is_delay_skipped: false,
-        };
+        let first = Rewrites { parent_generation, ..Rewrites::default() };
         let mut writes = earlier.filter(continues).unwrap_or(first);
         writes.count = writes.count.saturating_add(1);
         writes.last = now;

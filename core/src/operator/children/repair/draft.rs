@@ -8,7 +8,7 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 /// Top-level fields that are not merged. Labels and annotations make no object invalid, and admission policies may
 /// depend on them.
@@ -327,7 +327,7 @@ pub(in crate::operator::children) fn applied(body: &Value, live: &Value, manager
 pub(in crate::operator::children) fn editable(object: &Value) -> Value {
     let metadata = members(metadata(object).0).filter(|(name, _)| EDITABLE_METADATA.contains(&name.as_str()));
     let mut editable = contents(object);
-    editable["metadata"] = metadata.map(|(name, value)| (name.clone(), value.clone())).collect::<Map<_, _>>().into();
+    editable["metadata"] = metadata.map(|(name, value)| (name.clone(), value.clone())).collect();
     editable
 }
 
@@ -338,7 +338,7 @@ pub(in crate::operator::children) fn has_contents(object: &Value) -> bool {
 
 pub(super) fn contents(object: &Value) -> Value {
     let contents = members(object).filter(|(name, _)| !UNTOUCHED.contains(&name.as_str()));
-    contents.map(|(name, value)| (name.clone(), value.clone())).collect::<Map<_, _>>().into()
+    contents.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
 /// The unions of an object's `managedFields` entries.

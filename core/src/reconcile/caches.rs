@@ -196,10 +196,6 @@ impl ChildState {
         })
     }
 
-    pub(super) fn cached(&self) -> Option<&dyn Cached> {
-        if let ChildContent::Cached(cached) = &self.content { Some(&**cached) } else { None }
-    }
-
     /// Null if only its metadata is known.
     pub(super) fn object(&self) -> Result<Cow<'_, Value>, Failure> {
         Ok(self.masked(FieldMask::ALL)?.unwrap_or_default())

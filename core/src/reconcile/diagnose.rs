@@ -5,7 +5,7 @@
 //!                                                          └─ a new cause ──► Warning ─┘
 //! ```
 
-use super::caches::{Cached, ChildRef, ChildState};
+use super::caches::{Cached, ChildContent, ChildRef, ChildState};
 use super::io::{Notice, Request};
 use super::machine::{Machine, Outcome, Procedure};
 use super::memory::ParentMemory;
@@ -162,7 +162,7 @@ fn unready_workloads(machine: &Machine<'_>) -> VecDeque<Arc<ChildState>> {
 
 /// True if `child` is cached, in the version that `inquiry` has recorded as unready.
 pub(super) fn is_known(inquiry: &Inquiry, child: &ChildState) -> bool {
-    child.cached().is_some_and(|cached| inquiry.is_about(Some(cached.identity().1.as_str())))
+    matches!(&child.content, ChildContent::Cached(cached) if inquiry.is_about(Some(cached.identity().1.as_str())))
 }
 
 /// The list to send now. If that has to wait, it sets the `timer`.

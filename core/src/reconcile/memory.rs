@@ -142,7 +142,7 @@ impl ParentMemory {
     /// Lets every delayed write go ahead. For the test kit.
     pub fn skip_delays(&mut self) {
         self.retry.due = Time::ZERO;
-        self.status.skip_delay();
+        self.status.fight_mut().skip_delay();
         self.progress.skip();
         for writes in self.children.iter_mut().filter_map(|child| child.memory.writes.as_mut()) {
             writes.skip_delay();

@@ -90,10 +90,6 @@ impl StatusMemory {
         &mut self.fight
     }
 
-    pub(super) fn skip_delay(&mut self) {
-        self.fight.skip_delay();
-    }
-
     pub(super) fn ready_owner(&self) -> ReadyOwner {
         self.ready_owner
     }

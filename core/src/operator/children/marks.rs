@@ -31,11 +31,6 @@ fn is_mark(name: &str, value: &str) -> bool {
     }
 }
 
-/// True for the marks by which no deployer finds what to delete. Helm and Flux keep their own lists of objects.
-fn is_harmless_label(name: &str) -> bool {
-    name == "app.kubernetes.io/managed-by" || name.contains(".toolkit.fluxcd.io/")
-}
-
 /// A hash of the name and value of each mark of a parent. A value can be as large as the parent.
 pub(super) struct Marks(Vec<u64>);
 
@@ -84,7 +79,8 @@ impl CopiedMark {
 
     /// True for a label that a new child keeps. Release 6c87e37 left it out, so a stored child may lack it.
     pub(super) fn is_harmless(&self) -> bool {
-        is_harmless_label(&self.name)
+        // No deployer finds what to delete by these marks. Helm and Flux keep their own lists of objects.
+        self.name == "app.kubernetes.io/managed-by" || self.name.contains(".toolkit.fluxcd.io/")
     }
 
     /// True if it is in a selector that may be meant for other objects than Pods.

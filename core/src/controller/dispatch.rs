@@ -189,36 +189,22 @@ impl fmt::Display for Finished {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         Escaped::write(f, |f| {
             write!(f, "{}: attempt {} ", self.key, self.attempt)?;
-            let next = match &self.verdict {
+            match &self.verdict {
                 Verdict::Done => return f.write_str("done"),
                 Verdict::GiveUp(message) => return write!(f, "failed: {message}; not retried until something changes"),
-                Verdict::RequeueAfter(_) => {
-                    f.write_str("done")?;
-                    "again"
-                }
-                Verdict::Retry(message) | Verdict::RetryAfter(message, _) => {
-                    write!(f, "failed: {message}")?;
-                    "retrying"
-                }
-                Verdict::Panicked(message) => {
-                    write!(f, "panicked: {message}")?;
-                    "retrying"
-                }
-                Verdict::Unanswered => {
-                    f.write_str("was dropped without an acknowledgement")?;
-                    "retrying"
-                }
+                Verdict::RequeueAfter(_) => f.write_str("done")?,
+                Verdict::Retry(message) | Verdict::RetryAfter(message, _) => write!(f, "failed: {message}")?,
+                Verdict::Panicked(message) => write!(f, "panicked: {message}")?,
+                Verdict::Unanswered => f.write_str("was dropped without an acknowledgement")?,
                 Verdict::CutShort(deadline) => {
                     write!(f, "was cancelled at its deadline of {deadline:?} ({DEADLINE_ADVICE})")?;
-                    "retrying"
                 }
-            };
-            match self.due {
-                Some(due) => write!(f, "; {next} in {:?}", due.since(self.at)),
-                None if matches!(self.verdict, Verdict::RequeueAfter(_)) => {
-                    f.write_str("; not requeued, as the controller is stopping")
-                }
-                None => write!(f, "; not {next}, as the controller is stopping"),
+            }
+            match self.due.map(|due| due.since(self.at)) {
+                Some(delay) if self.verdict.is_success() => write!(f, "; again in {delay:?}"),
+                Some(delay) => write!(f, "; retrying in {delay:?}"),
+                None if self.verdict.is_success() => f.write_str("; not requeued, as the controller is stopping"),
+                None => f.write_str("; not retrying, as the controller is stopping"),
             }
         })
     }
@@ -434,48 +420,35 @@ impl Controller {
     pub fn finished(&mut self, now: Time, run: Run, verdict: Verdict) -> Finished {
         let now = self.clock.advance(now);
         let Run { key, attempt, ticket, number, queued_at, started, min_retry_delay, .. } = run;
+        match verdict {
+            Verdict::Done => self.counts.done += 1,
+            Verdict::RequeueAfter(_) => self.counts.requeued += 1,
+            Verdict::Retry(_) | Verdict::RetryAfter(..) => self.counts.failures += 1,
+            Verdict::Panicked(_) => self.counts.panics += 1,
+            Verdict::Unanswered => self.counts.unanswered += 1,
+            Verdict::CutShort(_) => self.counts.cut_short += 1,
+            Verdict::GiveUp(_) => self.counts.given_up += 1,
+        }
         let is_scheduled = match &verdict {
-            Verdict::Done => {
-                self.counts.done += 1;
+            Verdict::Done | Verdict::GiveUp(_) => {
                 self.queue.forget(&key);
                 false
             }
             Verdict::RequeueAfter(delay) => {
-                self.counts.requeued += 1;
                 self.queue.forget(&key);
                 self.queue.add_after(now, key.clone(), *delay)
             }
-            Verdict::Retry(_) => {
-                self.counts.failures += 1;
-                self.queue.add_rate_limited_after(now, key.clone(), min_retry_delay)
-            }
             Verdict::RetryAfter(_, delay) => {
-                self.counts.failures += 1;
                 self.queue.add_rate_limited_after(now, key.clone(), min_retry_delay.max(*delay))
             }
-            Verdict::Panicked(_) => {
-                self.counts.panics += 1;
+            Verdict::Retry(_) | Verdict::Panicked(_) | Verdict::Unanswered | Verdict::CutShort(_) => {
                 self.queue.add_rate_limited_after(now, key.clone(), min_retry_delay)
-            }
-            Verdict::Unanswered => {
-                self.counts.unanswered += 1;
-                self.queue.add_rate_limited_after(now, key.clone(), min_retry_delay)
-            }
-            Verdict::CutShort(_) => {
-                self.counts.cut_short += 1;
-                self.queue.add_rate_limited_after(now, key.clone(), min_retry_delay)
-            }
-            Verdict::GiveUp(_) => {
-                self.counts.given_up += 1;
-                self.queue.forget(&key);
-                false
             }
         };
         // With a zero delay the key is ready already, and has no due time.
         let due = is_scheduled.then(|| self.queue.state(&key).and_then(|state| state.due).unwrap_or(now));
         // A follow-up that succeeds would reset the backoff, so its time goes to a reconcile.
-        let has_failed = !matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
-        if let Some(due) = self.follow_ups.state(&key).and_then(|state| state.due).filter(|_| has_failed) {
+        if let Some(due) = self.follow_ups.state(&key).and_then(|state| state.due).filter(|_| !verdict.is_success()) {
             self.follow_ups.cancel_delay_of(&key);
             self.queue.add_after(now, key.clone(), due.since(now));
         }

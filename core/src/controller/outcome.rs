@@ -186,6 +186,12 @@ pub enum Verdict {
     RetryAfter(String, Duration),
 }
 
+impl Verdict {
+    pub(super) fn is_success(&self) -> bool {
+        matches!(self, Verdict::Done | Verdict::RequeueAfter(_))
+    }
+}
+
 /// Describes how a reconcile has failed, as in `panicked: no image`. Returns `None` if it has succeeded.
 pub fn describe_failure(verdict: &Verdict) -> Option<String> {
     match verdict {

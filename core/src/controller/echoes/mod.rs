@@ -144,7 +144,7 @@ impl Echoes {
         verdict: &Verdict,
     ) -> Option<String> {
         let (key, mut history) = self.0.remove_entry(run.key())?;
-        let has_failed = !matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_));
+        let has_failed = !verdict.is_success();
         if has_failed && history.pace.delay.is_some() {
             history.earlier_writes.clear();
         }

@@ -43,7 +43,7 @@ impl StatusPace {
     /// Returns the changing field when it is time to report it.
     pub(super) fn run_ended(&mut self, started: Time, verdict: &Verdict) -> Option<String> {
         let last = core::mem::take(self);
-        let change = last.change.filter(|_| matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_)))?;
+        let change = last.change.filter(|_| verdict.is_success())?;
         let is_caused_by_echo = last.due.is_some_and(|due| due <= started);
         self.runs = match last.runs {
             runs if !is_caused_by_echo => runs,

@@ -74,13 +74,13 @@ impl Needs {
         {
             for resource in [pods::PODS, pods::EVENTS] {
                 let why = format!("the controller {} reports why Pods do not start", controller.name);
-                self.add_optional(&resource, &["list"], kind, why);
+                self.add_optional(resource, &["list"], kind, why);
             }
         }
         let is_cron_job = |kind: &&KindUse| kind.resource.group == "batch" && kind.resource.plural == "cronjobs";
         for kind in controller.children.iter().filter(|_| controller.has_reconciler).filter(is_cron_job) {
             let why = format!("the controller {} checks what the Pods of its CronJobs use", controller.name);
-            self.add_optional(&pods::PODS, &["list"], kind, why);
+            self.add_optional(pods::PODS, &["list"], kind, why);
         }
         for kind in &controller.fetched {
             let does = format!("fetches {}", kind.resource);
@@ -107,12 +107,10 @@ impl Needs {
     pub fn add_election(&mut self, lease: &Key) {
         let namespace = [lease.namespace().into()];
         let because = |severity| Reason { severity, declaration: "the replicas elect a leader".into() };
-        self.add_verbs(&LEASES, "", &["create"], &namespace, &because(NotReady));
+        self.add_need(&Need::new(LEASES, &["create"]), &namespace, &because(NotReady));
         // A standby that may not watch the Lease polls it.
         for (verbs, severity) in [(["get", "update"], NotReady), (["list", "watch"], Optional)] {
-            for permission in Need::new(LEASES, &verbs).named(lease.name()).permissions(&namespace, "") {
-                self.add(permission, &because(severity));
-            }
+            self.add_need(&Need::new(LEASES, &verbs).named(lease.name()), &namespace, &because(severity));
         }
     }
 
@@ -120,18 +118,18 @@ impl Needs {
     pub fn add_shards(&mut self, group: &Key) {
         let namespace = [group.namespace().into()];
         let because = |severity| Reason { severity, declaration: format!("{} is sharded", group.name()) };
-        self.add_verbs(&LEASES, "", &["get", "list", "create", "update"], &namespace, &because(NotReady));
+        self.add_need(&Need::new(LEASES, &["get", "list", "create", "update"]), &namespace, &because(NotReady));
         // Without it, the Leases of former replicas pile up.
-        self.add_verbs(&LEASES, "", &["delete"], &namespace, &because(Optional));
+        self.add_need(&Need::new(LEASES, &["delete"]), &namespace, &because(Optional));
     }
 
     fn add_volume_checks(&mut self, controller: &str, children: &KindUse) {
         let why = format!("the controller {controller} protects the volumes of its {}", children.resource);
         if is_stateful_set(&children.resource) {
-            self.add_optional(&CLAIMS, &["list", "watch"], children, why);
+            self.add_optional(CLAIMS, &["list", "watch"], children, why);
         } else if !is_built_in_group(&children.resource.group) {
-            self.add_optional(&CLAIMS, &["list"], children, why.clone());
-            self.add_optional(&STATEFUL_SETS, &["list"], children, why);
+            self.add_optional(CLAIMS, &["list"], children, why.clone());
+            self.add_optional(STATEFUL_SETS, &["list"], children, why);
         }
     }
 
@@ -175,16 +173,16 @@ impl Needs {
 
         // The Events of a cluster-scoped object are kept in the namespace `default`.
         let namespaces = if parents.resource.namespaced { parents.namespaces.clone() } else { vec!["default".into()] };
-        self.add_verbs(&EVENTS, "", &["create", "patch"], &namespaces, &because(Optional, "may record Events"));
+        self.add_need(&Need::new(EVENTS, &["create", "patch"]), &namespaces, &because(Optional, "may record Events"));
         if controller.has_cleanup_deadline {
             let own = [self.own_namespace.clone()];
-            self.add_verbs(&EVENTS, "", &["create"], &own, &because(Optional, "has a cleanup deadline"));
+            self.add_need(&Need::new(EVENTS, &["create"]), &own, &because(Optional, "has a cleanup deadline"));
         }
     }
 
     /// Adds verbs that the library can do without, in the namespaces of `children`. A role that lacks them gets a warning.
-    fn add_optional(&mut self, resource: &Resource, verbs: &[&str], children: &KindUse, declaration: String) {
-        self.add_verbs(resource, "", verbs, &children.namespaces, &Reason { severity: Optional, declaration });
+    fn add_optional(&mut self, resource: Resource, verbs: &[&str], children: &KindUse, declaration: String) {
+        self.add_need(&Need::new(resource, verbs), &children.namespaces, &Reason { severity: Optional, declaration });
     }
 
     fn add_watch(&mut self, kind: &KindUse, reason: &Reason) {
@@ -196,6 +194,6 @@ impl Needs {
     }
 
     fn add_on(&mut self, kind: &KindUse, subresource: &str, verbs: &[&str], reason: &Reason) {
-        self.add_verbs(&kind.resource, subresource, verbs, &kind.namespaces, reason);
+        self.add_need(&Need::new(kind.resource.clone(), verbs).subresource(subresource), &kind.namespaces, reason);
     }
 }

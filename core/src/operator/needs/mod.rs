@@ -86,9 +86,7 @@ impl Needs {
     pub fn add_stated(&mut self, need: &Need, namespaces: &[String], declaration: &str) {
         self.mistakes.extend(need.mistake());
         let reason = Reason { severity: Severity::NotReady, declaration: declaration.into() };
-        for permission in need.permissions(namespaces, &self.own_namespace) {
-            self.add(permission, &reason);
-        }
+        self.add_need(need, namespaces, &reason);
     }
 
     /// Leaves the verbs of `need` out of the checks and the roles.
@@ -148,8 +146,7 @@ impl Needs {
         self.definitions.iter().flat_map(|definition| ExpectedVersion::used(definition, &self.watched)).collect()
     }
 
-    fn add_verbs(&mut self, resource: &Resource, subresource: &str, verbs: &[&str], place: &[String], why: &Reason) {
-        let need = Need::new(resource.clone(), verbs).subresource(subresource);
+    fn add_need(&mut self, need: &Need, place: &[String], why: &Reason) {
         for permission in need.permissions(place, &self.own_namespace) {
             self.add(permission, why);
         }

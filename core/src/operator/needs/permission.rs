@@ -35,27 +35,19 @@ impl Access {
     }
 
     /// The resource as kubectl names it, as in `deployments.apps/scale`, and the object's name.
-    pub(super) fn target(&self) -> impl fmt::Display + '_ {
-        Target(self)
+    pub(super) fn target(&self) -> String {
+        let (plural, subresource) = self.plural_and_subresource();
+        let mut target = String::from(plural);
+        for (separator, part) in [(".", &*self.group), ("/", subresource), (" named ", &self.name)] {
+            if !part.is_empty() {
+                target.extend([separator, part]);
+            }
+        }
+        target
     }
 
     fn plural_and_subresource(&self) -> (&str, &str) {
         self.resource.split_once('/').unwrap_or((&self.resource, ""))
-    }
-}
-
-struct Target<'a>(&'a Access);
-
-impl fmt::Display for Target<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (plural, subresource) = self.0.plural_and_subresource();
-        f.write_str(plural)?;
-        for (separator, part) in [(".", &*self.0.group), ("/", subresource), (" named ", &self.0.name)] {
-            if !part.is_empty() {
-                write!(f, "{separator}{part}")?;
-            }
-        }
-        Ok(())
     }
 }
 

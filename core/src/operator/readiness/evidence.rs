@@ -59,8 +59,15 @@ pub(super) struct LastWrite<'a> {
 }
 
 impl<'a> LastWrite<'a> {
+    /// The server renews the time of a manager's entry only when that manager changes the object.
     pub(super) fn of(object: &'a Value, writes: Writes<'_>) -> Self {
-        LastWrite { object, time: write_time(object, writes) }
+        let counts = |entry: &FieldsEntry<'_>| match writes {
+            Writes::Of(manager) => entry.is_apply_of(manager),
+            Writes::Any => !field(entry.fields(), "spec").is_null(),
+            Writes::Unknown => false,
+        };
+        let time = metadata(object).managed_fields().filter(counts).filter_map(|entry| entry.time().seconds()).max();
+        LastWrite { object, time }
     }
 
     /// True if the object has had only one spec, so that any status describes it.
@@ -93,14 +100,4 @@ impl<'a> LastWrite<'a> {
         };
         if is_certain { Finding::Final(readiness) } else { Finding::Undated { readiness, written: self.time } }
     }
-}
-
-/// The server renews the time of a manager's entry only when that manager changes the object.
-pub(super) fn write_time(object: &Value, writes: Writes<'_>) -> Option<u64> {
-    let counts = |entry: &FieldsEntry<'_>| match writes {
-        Writes::Of(manager) => entry.is_apply_of(manager),
-        Writes::Any => !field(entry.fields(), "spec").is_null(),
-        Writes::Unknown => false,
-    };
-    metadata(object).managed_fields().filter(counts).filter_map(|entry| entry.time().seconds()).max()
 }

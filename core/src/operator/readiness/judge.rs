@@ -1,6 +1,6 @@
 //! [`Judge`]: picks the rule for a kind, and applies it to one object.
 
-use super::evidence::{Finding, LastWrite, Writes, write_time};
+use super::evidence::{Finding, LastWrite, Writes};
 use super::status::{is_outdated, not_observed, whole_status};
 use super::{Readiness, ReadinessRule, built_in, custom, known_kinds, pod};
 use crate::object::{Key, Resource};
@@ -134,7 +134,7 @@ impl<'a> Judge<'a> {
 
     /// The Unix time of the last write to `object`, if its `managedFields` show it.
     pub fn write_time(&self, object: &Value) -> Option<u64> {
-        write_time(object, self.writes)
+        LastWrite::of(object, self.writes).time
     }
 
     /// The key to reconcile when the verdict on `child` is due to change. `object` needs [`fields`](Self::fields).

@@ -3,6 +3,7 @@
 use super::evidence::Finding;
 use super::{Readiness, StatusSchema};
 use crate::object::Key;
+use crate::queue::Limiter;
 use crate::time::{Duration, Time};
 use alloc::collections::BTreeMap;
 
@@ -101,8 +102,9 @@ impl ReadinessMemory {
 
     /// Records the result of a request for the schema. After a failure, an earlier schema stays in use.
     pub fn schema_read(&mut self, schema: Option<StatusSchema>, now: Time) {
+        let retry_delay = Limiter::exponential(FIRST_SCHEMA_RETRY, SCHEMA_MAX_AGE).backoff(self.failed_reads);
+        self.next_read = now + if schema.is_some() { SCHEMA_MAX_AGE } else { retry_delay };
         self.failed_reads = if schema.is_some() { 0 } else { self.failed_reads.saturating_add(1) };
-        self.next_read = now + if schema.is_some() { SCHEMA_MAX_AGE } else { self.retry_delay() };
         self.schema = schema.or(self.schema);
         self.is_schema_wanted = false;
     }
@@ -132,10 +134,6 @@ impl ReadinessMemory {
                 Judgement { readiness: silent, recheck_after: Some(self.next_read.since(now).max(FIRST_SCHEMA_RETRY)) }
             }
         }
-    }
-
-    fn retry_delay(&self) -> Duration {
-        FIRST_SCHEMA_RETRY.saturating_mul(2_u32.saturating_pow(self.failed_reads.saturating_sub(1))).min(SCHEMA_MAX_AGE)
     }
 
     fn time_to_settle(&mut self, child: &Key, written: Option<u64>, clocks: Clocks) -> Duration {

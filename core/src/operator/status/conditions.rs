@@ -20,19 +20,17 @@ pub(super) struct ConditionChanges {
 impl ConditionChanges {
     /// Of two conditions of one type, the later one counts.
     pub(super) fn new(conditions: Vec<Condition>, generation: Option<i64>) -> Self {
-        let mut wanted = Vec::<Value>::new();
-        let mut removed_types = Vec::new();
+        let mut changes = ConditionChanges::default();
         for mut condition in conditions {
-            wanted.retain(|earlier| !ConditionView(earlier).has_type(&condition.type_));
-            removed_types.retain(|earlier| *earlier != condition.type_);
+            changes.leave(&condition.type_);
             if condition.is_absent {
-                removed_types.push(condition.type_);
+                changes.removed_types.push(condition.type_);
             } else {
                 condition.last_transition_time = None;
-                wanted.push(json!(condition.observed_generation(generation)));
+                changes.wanted.push(json!(condition.observed_generation(generation)));
             }
         }
-        ConditionChanges { wanted, removed_types, renewed: None }
+        changes
     }
 
     pub(super) fn renew(&mut self, condition: Condition, generation: Option<i64>) {

@@ -35,7 +35,6 @@ pub use parent_status::ParentStatus;
 pub(crate) use progress::ProgressDelay;
 pub use report::StatusReport;
 
-use super::children::Parent;
 use super::json::{difference, hash, items, managed_fields, members, merge, remove, to_json};
 use crate::object::{Condition, Resource};
 use crate::operator::view::metadata;
@@ -82,23 +81,16 @@ impl StatusUpdate {
             return Err("the fields contain conditions; pass this controller's conditions as the last argument".into());
         }
         remove(&mut fields, "observedGeneration");
-        Ok(StatusUpdate {
+        Ok(StatusUpdate::from_json(fields, conditions, generation, manager))
+    }
+
+    fn from_json(fields: Value, conditions: Vec<Condition>, generation: Option<i64>, manager: &str) -> Self {
+        StatusUpdate {
             fields,
             is_partial: false,
             conditions: ConditionChanges::new(conditions, generation),
             generation,
             manager: status_manager(manager),
-            writes_generation: true,
-        })
-    }
-
-    fn partial(patch: Map<String, Value>, conditions: Vec<Condition>, parent: &Parent) -> Self {
-        StatusUpdate {
-            fields: patch.into(),
-            is_partial: true,
-            conditions: ConditionChanges::new(conditions, parent.generation),
-            generation: parent.generation,
-            manager: status_manager(&parent.manager),
             writes_generation: true,
         }
     }

@@ -142,7 +142,10 @@ impl StatusReport {
     /// The write of this report, with the library's conditions in place of the reported one of `ready_type`.
     pub fn update(&self, parent: &Parent, ready_type: &str, library: Vec<Condition>) -> StatusUpdate {
         let reported = self.conditions.iter().filter(|condition| condition.type_ != ready_type).cloned();
-        StatusUpdate::partial(difference(&self.stored, &self.wanted), reported.chain(library).collect(), parent)
+        let patch = difference(&self.stored, &self.wanted).into();
+        let update =
+            StatusUpdate::from_json(patch, reported.chain(library).collect(), parent.generation, &parent.manager);
+        StatusUpdate { is_partial: true, ..update }
     }
 
     fn start(&mut self, status: &Value) {

@@ -293,7 +293,6 @@ impl<T: Object> ControllerBuilder<T> {
         // Its status has to say why it is not reconciled.
         self.settings.reconcile_undecodable = true;
         self.settings.skips_deletions = true;
-        self.settings.replaces_slow_workers = true;
         if policy.misfits != Misfits::default() {
             self.primary.0.misfits.get_or_init(|| policy.misfits);
         }
@@ -325,7 +324,6 @@ impl<T: Object> ControllerBuilder<T> {
         let source = PlannedSource::new(&informer, move |informer, sink| {
             source::primary(informer, sink, predicates, reconcile_undecodable)
         });
-        let primary = Primary { resource: informer.resource(), shard: informer.0.shard, source, selection, fleet };
-        settings.build(factory, primary)
+        settings.build(factory, Primary { resource: informer.resource(), source, selection, fleet })
     }
 }

@@ -12,7 +12,7 @@ use crate::api::adapter::Verbs;
 use crate::controller::Context;
 use crate::error::Error;
 use crate::reconcile::read_source::{Fetched, FetchedCopy, Json, ReadSource, Stamp};
-use crate::reconcile::response::{Header, Revision, decode};
+use crate::reconcile::response::{Header, decode};
 use crate::reconcile::{Pending, SendRequest};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
@@ -125,7 +125,7 @@ fn finish(
             response => response?.into(),
         };
         if let Some(source) = source {
-            let Header::<Revision> { metadata } = decode(&json)?;
+            let Header { metadata } = decode(&json)?;
             source.keep(
                 key,
                 FetchedCopy { json: json.clone(), version: Version::new(&metadata.resource_version), lists },

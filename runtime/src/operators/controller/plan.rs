@@ -43,7 +43,7 @@ impl ControllerCore {
         let concludes = self.scope.operator.upgrade().is_some_and(|state| state.rules.concludes);
         let has_skipped_prune = self.has_children && !concludes && !scope.run.machine.lock().has_pruned();
         let failure = describe_failure(verdict);
-        let ending = Ending { controller: self.name_without_shard(), failure: failure.as_deref(), has_skipped_prune };
+        let ending = Ending { controller: &self.declared.name, failure: failure.as_deref(), has_skipped_prune };
         log.with(|planner| planner.reconciled(parent, &ending));
     }
 
@@ -78,7 +78,7 @@ impl ControllerCore {
         }
         if self.supports_plan {
             let missing = Vec::from_iter(missing).join(", ");
-            let reason = format!("controller {} did not run, because it needs {missing}", self.name_without_shard());
+            let reason = format!("controller {} did not run, because it needs {missing}", self.declared.name);
             log.with(|planner| planner.incomplete(None, &reason));
         } else {
             self.finish_plan(log);
@@ -89,7 +89,7 @@ impl ControllerCore {
 
     /// Records what the controller has left out.
     pub(crate) fn finish_plan(&self, log: &PlanLog) {
-        let name = self.name_without_shard();
+        let name = &self.declared.name;
         let report =
             |parent: Option<&ObjectName>, reason: &str| _ = log.with(|planner| planner.incomplete(parent, reason));
         if !self.supports_plan {
@@ -117,10 +117,6 @@ impl ControllerCore {
             let reason = if held.contains(key) { HoldReason::Namespace.to_string() } else { "not reconciled".into() };
             report(Some(&parent(key)), &format!("controller {name}: {reason}"));
         }
-    }
-
-    fn name_without_shard(&self) -> &str {
-        self.shard.and_then(|shard| self.name.strip_suffix(&format!("/{shard}"))).unwrap_or(&self.name)
     }
 }
 

@@ -1,15 +1,14 @@
 //! Decodes the parts of responses that the calls of a reconciler need.
 
 use crate::error::Error;
-use informer_core::LossyObjectMeta;
 use informer_core::object::DecodeError;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 /// The part of a response that is decoded.
 #[derive(Deserialize)]
-pub(crate) struct Header<M = LossyObjectMeta> {
-    pub(crate) metadata: M,
+pub(crate) struct Header {
+    pub(crate) metadata: Revision,
 }
 
 /// All that is needed of the response to a write.

@@ -33,7 +33,6 @@ use informer_core::__private::readiness::ReadinessRule;
 use informer_core::__private::reconcile::{Policy, Rules};
 use informer_core::controller::{Controller, ControllerConfig};
 use informer_core::operator::Need;
-use informer_core::selector::Shard;
 use informer_core::time::Duration;
 use informer_core::{DynamicObject, Key, Object, Resource};
 use serde::Serialize;
@@ -46,8 +45,6 @@ pub(super) const OWN_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) struct Settings {
     pub(super) name: Arc<str>,
     pub(super) workers: Option<usize>,
-    /// It applies unless `workers` is set.
-    pub(super) replaces_slow_workers: bool,
     pub(super) limiter: RateLimiter<Key>,
     pub(super) deadline: Option<Duration>,
     pub(super) debounce: Duration,
@@ -75,7 +72,6 @@ pub(super) struct Settings {
 /// The informer of the reconciled objects, without their type.
 pub(super) struct Primary<'a> {
     pub(super) resource: &'a Resource,
-    pub(super) shard: Option<Shard>,
     pub(super) source: PlannedSource,
     pub(super) selection: Selection,
     pub(super) fleet: Option<Fleet>,
@@ -97,7 +93,6 @@ impl Settings {
         Settings {
             name: resource.to_string().into(),
             workers: None,
-            replaces_slow_workers: false,
             limiter: RateLimiter::default(),
             deadline: None,
             debounce: Duration::ZERO,
@@ -198,10 +193,12 @@ impl Settings {
         factory: &FactoryCore,
         primary: Primary<'_>,
     ) -> (Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>) {
-        let Primary { resource, shard, source, selection, fleet } = primary;
+        let Primary { resource, source, selection, fleet } = primary;
+        let shard = source.cache.shard();
         self.resolve_timeouts();
         let has_children = !self.kinds.is_empty();
-        let replaces_slow_workers = self.workers.is_none() && self.replaces_slow_workers;
+        // It applies to a `Reconciler`, unless `workers` is set.
+        let replaces_slow_workers = self.workers.is_none() && self.policy.is_some();
         let default_workers = if replaces_slow_workers { MAX_WORKERS } else { ControllerConfig::WORKERS };
         let workers = self.workers.unwrap_or(default_workers);
         let event_source = Arc::clone(self.event_source.as_ref().or(self.field_manager.as_ref()).unwrap_or(&self.name));

@@ -42,6 +42,7 @@ use std::collections::BTreeSet;
 pub(super) const OWN_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What was declared. The methods of [`ControllerBuilder`](super::ControllerBuilder) describe the fields that they set.
+#[derive(Default)]
 pub(super) struct Settings {
     pub(super) name: Arc<str>,
     pub(super) workers: Option<usize>,
@@ -90,31 +91,7 @@ type Attach = Box<dyn FnOnce(Sink) -> (SourceHandler, Box<dyn HandlerLoop>) + Se
 impl Settings {
     /// The defaults for a controller of `resource`.
     pub(super) fn new(resource: &Resource) -> Self {
-        Settings {
-            name: resource.to_string().into(),
-            workers: None,
-            limiter: RateLimiter::default(),
-            deadline: None,
-            debounce: Duration::ZERO,
-            own_writes_timeout: None,
-            reconcile_undecodable: false,
-            cuts_short: false,
-            is_for_kube: false,
-            field_manager: None,
-            writes_generation: true,
-            rules: Vec::new(),
-            supports_plan: false,
-            skips_deletions: false,
-            needs: Vec::new(),
-            namespaces: None,
-            has_own_kind: false,
-            policy: None,
-            connect: None,
-            event_source: None,
-            sources: Vec::new(),
-            kinds: Vec::new(),
-            reads: Vec::new(),
-        }
+        Settings { name: resource.to_string().into(), writes_generation: true, ..Settings::default() }
     }
 
     /// Adds a source, which `attach` connects to the controller when that is built.

@@ -40,10 +40,7 @@ impl ControllerCore {
         if let Some(conclusion) = self.conclude(&scope.scope, &verdict) {
             verdict = scope.scope.override_verdict(scope.run(|| run_blocking(conclusion)));
         }
-        self.record_in_rollout(&scope.scope);
-        self.record_in_plan(&scope.scope, &verdict);
-        self.record_in_trace(&primary.0.shared().trace, &scope, &verdict);
-        self.end(run, verdict, scope.end());
+        self.record(&primary.0.shared().trace, run, scope, verdict);
     }
 
     /// Runs an async reconciler and records its result. Its future is dropped on cancellation, or when `timeout` completes.
@@ -75,10 +72,7 @@ impl ControllerCore {
             let result = self.drive(&scope, conclusion.as_mut(), no_timeout).await;
             verdict = scope.scope.override_verdict(result.unwrap_or_else(|verdict| verdict));
         }
-        self.record_in_rollout(&scope.scope);
-        self.record_in_plan(&scope.scope, &verdict);
-        self.record_in_trace(&primary.0.shared().trace, &scope, &verdict);
-        self.end(run, verdict, scope.end());
+        self.record(&primary.0.shared().trace, run, scope, verdict);
     }
 
     /// Polls `future` in the reconcile's scope. Returns a verdict instead on cancellation, or when `timeout` completes.
@@ -137,10 +131,14 @@ impl ControllerCore {
         (Entered { scope, span, lookups }, context)
     }
 
-    fn record_in_trace(&self, trace: &Trace, entered: &Entered, verdict: &Verdict) {
+    /// Records the verdict in the rollout, the plan and the trace, and then ends the run.
+    fn record(&self, trace: &Trace, run: Run, entered: Entered, verdict: Verdict) {
+        self.record_in_rollout(&entered.scope);
+        self.record_in_plan(&entered.scope, &verdict);
         if let Some(lookups) = &entered.lookups {
-            trace.record(self.summarize(&entered.scope, lookups.take(), verdict));
+            trace.record(self.summarize(&entered.scope, lookups.take(), &verdict));
         }
+        self.end(run, verdict, entered.end());
     }
 }
 

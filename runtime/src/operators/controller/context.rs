@@ -164,7 +164,7 @@ pub fn context_client<T, C: Any + Clone>(cx: &Context<T>, settings: fn(&mut C) -
     if let Some(scope) = &cx.scope {
         let settings = settings(&mut client);
         settings.scope = Some(scope.clone());
-        if let Some(name) = scope.shared.operator.upgrade().and_then(|state| state.field_manager.clone()) {
+        if let Some(name) = scope.state().and_then(|state| state.field_manager.clone()) {
             settings.field_manager = name;
         }
     }

@@ -53,7 +53,7 @@ fn start<T>(cx: &Context<T>, resource: &Resource, key: &Key) -> Result<Start, Er
         return Err(Error::Context(format!("cannot fetch {} {key}: its key needs a namespace", resource.kind)));
     }
     let Some(scope) = &cx.scope else { return Ok(Start::Request(None)) };
-    let state = scope.shared.operator.upgrade();
+    let state = scope.state();
     let reads = state.as_ref().map_or(&[][..], |state| &state.reads);
     let (source, fetched) = choose_source(reads, resource, key).inspect_err(|_| {
         // The read fails too, but is tracked, so the key runs again if the namespace is added to the parents'.

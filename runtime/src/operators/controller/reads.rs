@@ -103,7 +103,7 @@ impl<T> Context<T> {
         read: impl FnOnce() -> R,
     ) -> Result<R, Error> {
         let Some(scope) = &self.scope else { return Ok(read()) };
-        let (state, address) = (scope.shared.operator.upgrade(), Arc::as_ptr(store).addr());
+        let (state, address) = (scope.state(), Arc::as_ptr(store).addr());
         let refused =
             |query: &Query, why: &str| Error::Context(format!("cannot read {query} of {}: {why}", store.name()));
         let Some(source) = state.iter().flat_map(|state| &state.reads).find(|source| source.store == address) else {

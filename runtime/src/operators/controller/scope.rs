@@ -67,7 +67,7 @@ impl ReconcileScope {
 
     /// True if the write was to the reconciled object.
     fn is_parent(&self, written: &Written) -> bool {
-        let primary = || self.shared.operator.upgrade()?.primary.upgrade();
+        let primary = || self.state()?.primary.upgrade();
         written.key == self.run.key
             && primary().is_some_and(|primary| is_same_collection(&primary.scope().resource, &written.resource))
     }

@@ -22,7 +22,7 @@ pub const GATE_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The handler on one informer that enqueues keys for the controller.
 pub(super) struct SourceHandler {
-    registration: Registration,
+    pub(super) registration: Registration,
     status: Arc<Status>,
     cache: Weak<dyn AnyCache>,
 }
@@ -39,7 +39,7 @@ pub(super) struct AddedSource {
 
 impl Drop for AddedSource {
     fn drop(&mut self) {
-        self.source.registration().remove();
+        self.source.registration.remove();
     }
 }
 
@@ -82,10 +82,6 @@ impl SourceHandler {
     pub(super) fn new<T: Send + Sync + 'static>(informer: &InformerHandle<T>, registration: Registration) -> Self {
         let cache = Arc::downgrade(&(Arc::clone(&informer.0) as Arc<dyn AnyCache>));
         SourceHandler { registration, status: Arc::clone(&informer.0.status), cache }
-    }
-
-    pub(super) fn registration(&self) -> &Registration {
-        &self.registration
     }
 
     fn has_ended(&self) -> bool {

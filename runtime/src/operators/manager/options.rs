@@ -29,7 +29,7 @@ pub struct ManagerOptions {
     pub(super) factory: FactoryOptions,
     pub(super) election: Option<LeaderElection>,
     pub(super) sync_timeout: Duration,
-    pub(super) shutdown_timeout: Duration,
+    pub(crate) shutdown_timeout: Duration,
     pub(super) handle_signals: bool,
     pub(super) waits_for_fresh_caches: bool,
     /// Set by [`standby_on_lease_loss`](Self::standby_on_lease_loss).
@@ -223,18 +223,8 @@ impl ManagerOptions {
 /// For an `Operator`, whose address depends on where and how it runs.
 impl ManagerOptions {
     #[cfg(feature = "http-server")]
-    pub(crate) fn is_listening(&self) -> bool {
-        self.http.address.is_some()
-    }
-
-    #[cfg(feature = "main")]
-    pub(crate) fn address(&self) -> Option<std::net::SocketAddr> {
+    pub(crate) fn address(&self) -> Option<SocketAddr> {
         self.http.address
-    }
-
-    #[cfg(feature = "main")]
-    pub(crate) fn shutdown_limit(&self) -> Duration {
-        self.shutdown_timeout
     }
 
     #[cfg(feature = "http-server")]
@@ -245,7 +235,7 @@ impl ManagerOptions {
     /// Drops the registry and the status page if there is no address to serve them at.
     pub(crate) fn without_unused_endpoints(self) -> Self {
         #[cfg(feature = "http-server")]
-        if !self.is_listening() {
+        if self.address().is_none() {
             return self.without_listener();
         }
         self

@@ -19,8 +19,8 @@ use std::time::{Duration, Instant};
 const FIRST_RESTART_DELAY: Duration = Duration::from_secs(1);
 const MAX_RESTART_DELAY: Duration = Duration::from_secs(30);
 
-/// The error of a task or a health check.
-pub(super) type BoxError = Box<dyn std::error::Error + Send + Sync>;
+/// The error of a task, a health check or a command.
+pub(crate) type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Creates the future of a task. It calls no user code before the first poll.
 pub type TaskBody = Box<dyn FnOnce(Arc<Task>) -> Job<'static, Result<(), BoxError>> + Send>;

@@ -1,5 +1,6 @@
 //! A liveness check that fails while an async runtime runs no tasks, because reconcilers block all of its threads.
 
+use crate::manager::task::BoxError;
 use crate::sync::{Arc, Mutex};
 use std::pin::Pin;
 use std::time::{Duration, Instant};
@@ -11,14 +12,11 @@ type Spawner = std::sync::Arc<dyn Fn(Pin<Box<dyn Future<Output = ()> + Send>>) +
 const MAX_DELAY: Duration = Duration::from_secs(15);
 
 /// Returns the check. Each call spawns an empty task, unless an earlier one still waits to run.
-pub fn heartbeat(spawn: Spawner) -> impl Fn() -> Result<(), Box<dyn std::error::Error + Send + Sync>> + Send + Sync {
+pub fn heartbeat(spawn: Spawner) -> impl Fn() -> Result<(), BoxError> + Send + Sync {
     with_limit(spawn, MAX_DELAY)
 }
 
-fn with_limit(
-    spawn: Spawner,
-    limit: Duration,
-) -> impl Fn() -> Result<(), Box<dyn std::error::Error + Send + Sync>> + Send + Sync {
+fn with_limit(spawn: Spawner, limit: Duration) -> impl Fn() -> Result<(), BoxError> + Send + Sync {
     let waiting_since: Arc<Mutex<Option<Instant>>> = Arc::default();
     move || {
         let mut since = waiting_since.lock();

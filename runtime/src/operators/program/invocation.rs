@@ -3,9 +3,10 @@
 use super::command_line::{Action, CommandLine, Listen, command};
 use super::manifests::{DEFAULT_PORT, ManifestOptions, SECRET_SUFFIX};
 use super::own_flags::without_hidden_value;
-use super::{BoxError, Program, Watched, logging};
+use super::{Program, Watched, logging};
 use crate::config::{Config, Impersonation};
 use crate::manager::ManagerOptions;
+use crate::manager::task::BoxError;
 use clap::error::ErrorKind;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use informer_core::controller::Plan;
@@ -166,7 +167,7 @@ impl Invocation {
             Listen::Default => {}
         }
         if self.0.has_status_page && self.0.action == Action::Run {
-            if !program.options().is_listening() {
+            if program.options().address().is_none() {
                 return Err("--status-page needs an address; set --listen".into());
             }
             program.adjustments.push(Arc::new(|options| options.status_page(true)));

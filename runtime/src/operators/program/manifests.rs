@@ -1,10 +1,11 @@
 //! The objects that install an operator: its CRDs, its account and roles, and its Deployment.
 
-use super::{AnyOperator, BoxError, Program, yaml};
+use super::{AnyOperator, Program, yaml};
 use crate::config::Config;
 use crate::guard;
 use crate::informer::namespaces::checked_names;
 use crate::manager::lifecycle::exploration::AnyManager;
+use crate::manager::task::BoxError;
 use crate::manager::{ManagerCore, ManagerOptions};
 use informer_core::__private::needs::{PolicyRule, roles};
 use informer_core::selector::is_subdomain;
@@ -142,7 +143,7 @@ impl<'a> Printer<'a> {
             name,
             definitions: program.definitions()?,
             address,
-            shutdown_timeout: settings.shutdown_limit(),
+            shutdown_timeout: settings.shutdown_timeout,
         })
     }
 

@@ -35,9 +35,6 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-#[cfg(feature = "main")]
-type BoxError = Box<dyn std::error::Error + Send + Sync>;
-
 /// Changes the options of a manager.
 type AdjustOptions = Arc<dyn Fn(ManagerOptions) -> ManagerOptions + Send + Sync>;
 

@@ -371,14 +371,14 @@ fn attach_sources(core: &Arc<ControllerCore>, planned: Vec<PlannedSource>) -> Ve
         let sink = Sink { core: Arc::clone(core), trigger, added: None, waiting: None };
         let (source, handler) = (planned.attach)(sink);
         if planned.cache.status().is_auxiliary {
-            auxiliary.push(source.registration().clone());
+            auxiliary.push(source.registration.clone());
         } else {
             sources.push(source);
         }
         loops.push(handler);
     }
     for source in &sources {
-        source.registration().add_listener(Arc::clone(&core.signal));
+        source.registration.add_listener(Arc::clone(&core.signal));
     }
     let mut gate = Gate::new(sources);
     gate.auxiliary = auxiliary;

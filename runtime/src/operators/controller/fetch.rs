@@ -12,7 +12,7 @@ use crate::api::adapter::Verbs;
 use crate::controller::Context;
 use crate::error::Error;
 use crate::reconcile::read_source::{Fetched, FetchedCopy, Json, ReadSource, Stamp};
-use crate::reconcile::response::{Header, Revision, decode};
+use crate::reconcile::response::{Header, decode};
 use crate::reconcile::{Pending, SendRequest};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
@@ -53,7 +53,7 @@ fn start<T>(cx: &Context<T>, resource: &Resource, key: &Key) -> Result<Start, Er
         return Err(Error::Context(format!("cannot fetch {} {key}: its key needs a namespace", resource.kind)));
     }
     let Some(scope) = &cx.scope else { return Ok(Start::Request(None)) };
-    let state = scope.shared.operator.upgrade();
+    let state = scope.state();
     let reads = state.as_ref().map_or(&[][..], |state| &state.reads);
     let (source, fetched) = choose_source(reads, resource, key).inspect_err(|_| {
         // The read fails too, but is tracked, so the key runs again if the namespace is added to the parents'.
@@ -125,7 +125,7 @@ fn finish(
             response => response?.into(),
         };
         if let Some(source) = source {
-            let Header::<Revision> { metadata } = decode(&json)?;
+            let Header { metadata } = decode(&json)?;
             source.keep(
                 key,
                 FetchedCopy { json: json.clone(), version: Version::new(&metadata.resource_version), lists },

@@ -33,7 +33,6 @@ use informer_core::__private::readiness::ReadinessRule;
 use informer_core::__private::reconcile::{Policy, Rules};
 use informer_core::controller::{Controller, ControllerConfig};
 use informer_core::operator::Need;
-use informer_core::selector::Shard;
 use informer_core::time::Duration;
 use informer_core::{DynamicObject, Key, Object, Resource};
 use serde::Serialize;
@@ -43,11 +42,10 @@ use std::collections::BTreeSet;
 pub(super) const OWN_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What was declared. The methods of [`ControllerBuilder`](super::ControllerBuilder) describe the fields that they set.
+#[derive(Default)]
 pub(super) struct Settings {
     pub(super) name: Arc<str>,
     pub(super) workers: Option<usize>,
-    /// It applies unless `workers` is set.
-    pub(super) replaces_slow_workers: bool,
     pub(super) limiter: RateLimiter<Key>,
     pub(super) deadline: Option<Duration>,
     pub(super) debounce: Duration,
@@ -75,7 +73,6 @@ pub(super) struct Settings {
 /// The informer of the reconciled objects, without their type.
 pub(super) struct Primary<'a> {
     pub(super) resource: &'a Resource,
-    pub(super) shard: Option<Shard>,
     pub(super) source: PlannedSource,
     pub(super) selection: Selection,
     pub(super) fleet: Option<Fleet>,
@@ -94,32 +91,7 @@ type Attach = Box<dyn FnOnce(Sink) -> (SourceHandler, Box<dyn HandlerLoop>) + Se
 impl Settings {
     /// The defaults for a controller of `resource`.
     pub(super) fn new(resource: &Resource) -> Self {
-        Settings {
-            name: resource.to_string().into(),
-            workers: None,
-            replaces_slow_workers: false,
-            limiter: RateLimiter::default(),
-            deadline: None,
-            debounce: Duration::ZERO,
-            own_writes_timeout: None,
-            reconcile_undecodable: false,
-            cuts_short: false,
-            is_for_kube: false,
-            field_manager: None,
-            writes_generation: true,
-            rules: Vec::new(),
-            supports_plan: false,
-            skips_deletions: false,
-            needs: Vec::new(),
-            namespaces: None,
-            has_own_kind: false,
-            policy: None,
-            connect: None,
-            event_source: None,
-            sources: Vec::new(),
-            kinds: Vec::new(),
-            reads: Vec::new(),
-        }
+        Settings { name: resource.to_string().into(), writes_generation: true, ..Settings::default() }
     }
 
     /// Adds a source, which `attach` connects to the controller when that is built.
@@ -198,10 +170,12 @@ impl Settings {
         factory: &FactoryCore,
         primary: Primary<'_>,
     ) -> (Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>) {
-        let Primary { resource, shard, source, selection, fleet } = primary;
+        let Primary { resource, source, selection, fleet } = primary;
+        let shard = source.cache.shard();
         self.resolve_timeouts();
         let has_children = !self.kinds.is_empty();
-        let replaces_slow_workers = self.workers.is_none() && self.replaces_slow_workers;
+        // It applies to a `Reconciler`, unless `workers` is set.
+        let replaces_slow_workers = self.workers.is_none() && self.policy.is_some();
         let default_workers = if replaces_slow_workers { MAX_WORKERS } else { ControllerConfig::WORKERS };
         let workers = self.workers.unwrap_or(default_workers);
         let event_source = Arc::clone(self.event_source.as_ref().or(self.field_manager.as_ref()).unwrap_or(&self.name));
@@ -397,14 +371,14 @@ fn attach_sources(core: &Arc<ControllerCore>, planned: Vec<PlannedSource>) -> Ve
         let sink = Sink { core: Arc::clone(core), trigger, added: None, waiting: None };
         let (source, handler) = (planned.attach)(sink);
         if planned.cache.status().is_auxiliary {
-            auxiliary.push(source.registration().clone());
+            auxiliary.push(source.registration.clone());
         } else {
             sources.push(source);
         }
         loops.push(handler);
     }
     for source in &sources {
-        source.registration().add_listener(Arc::clone(&core.signal));
+        source.registration.add_listener(Arc::clone(&core.signal));
     }
     let mut gate = Gate::new(sources);
     gate.auxiliary = auxiliary;

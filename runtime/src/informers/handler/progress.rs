@@ -15,7 +15,10 @@ pub(crate) struct Marks {
 }
 
 /// What a handler is doing, and what it has processed.
+///
+/// It has a cache line to itself, because the handler writes it for each delivery, and the driver reads the flags beside it.
 #[derive(Default)]
+#[repr(align(64))]
 pub(super) struct HandlerProgress {
     /// The number of the delivery in progress, counted from 1. It is 0 while the handler waits for one.
     delivery: AtomicU64,

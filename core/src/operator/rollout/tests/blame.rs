@@ -69,11 +69,12 @@ fn release_that_stops_the_pods_of_an_untouched_parent_keeps_its_slot_even_if_it_
 }
 
 #[test]
-fn edit_that_prunes_the_workload_frees_the_slot() {
+fn edit_that_prunes_the_workload_frees_the_slot_and_is_no_success() {
     let mut case = automatic();
     case.edit();
     case.decide(RolloutEvent::Prune);
     assert_eq!(case.phase_after(complete(true)), RolloutPhase::Complete);
+    assert!(!case.state().notes.trial.counts);
 }
 
 fn behind_a_doubtful_holder() -> Fixture {

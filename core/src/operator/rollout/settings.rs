@@ -42,7 +42,7 @@ const PERIODS_PER_TIMEOUT: u64 = 16;
 ///
 /// # The order of parents
 ///
-/// 1. Parents with the label `informer-rollout=canary`. The others wait for them, even if slots are free.
+/// 1. Healthy parents with the label `informer-rollout=canary`. The others wait for them, even if slots are free.
 /// 2. Parents that have failed in a slot of an earlier revision, because this revision may be the correction. One that
 ///    has been unready for the timeout gets the revision at once.
 /// 3. Parents whose spec was edited.
@@ -59,14 +59,15 @@ const PERIODS_PER_TIMEOUT: u64 = 16;
 /// | Before its turn, the parent | The failure | It keeps its slot |
 /// |---|---|---|
 /// | Was healthy and untouched | Counts against the release | Until it is ready, or an administrator releases it |
-/// | Was edited or paused, had a changed input, or had a recent fault | Is *in doubt* | Likewise, but for the timeout at most once the revision is proven |
+/// | Was edited or paused, had a changed input, a recent fault, or failing reconciles | Is *in doubt* | Likewise, but for the timeout at most once the revision is proven |
 /// | Had been unready for the timeout | Is its own | For the timeout at most. An edit of such a parent does not wait for a slot. |
 ///
 /// A revision is *proven* once a parent that was healthy and untouched has run it for the timeout.
 ///
 /// Parents in doubt could take all slots before the revision is proven, and nothing would then show whether it works. So
 /// if every holder is in doubt and has had its slot for the timeout, one healthy and untouched parent gets a spare slot.
-/// A holder that was only briefly unready before its turn, as in a node drain, does not lead to a spare slot.
+/// A holder that was only briefly unready before its turn, as in a node drain, does not lead to a spare slot. If no
+/// untouched parent is left, the rollout stops, and the waiting parents name the command that lets it go on.
 ///
 /// # When a parent fails after its success
 ///

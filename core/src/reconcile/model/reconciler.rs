@@ -42,6 +42,8 @@ pub(super) enum Habit {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Mishap {
     Fails,
+    /// It fails after it has applied its children.
+    FailsLate,
     Panics,
     Waits,
     Pauses,
@@ -72,7 +74,7 @@ impl Reconciler {
             Some(Mishap::Panics) => return Err(Verdict::Panicked("a bug".into())),
             Some(Mishap::Waits) => return Ok(End::waiting("Busy", "").requeue_after(SECOND)),
             Some(Mishap::Pauses) => return Ok(End::paused().requeue_after(SECOND)),
-            Some(Mishap::SkipsService | Mishap::DropsCall) | None => {}
+            Some(Mishap::FailsLate | Mishap::SkipsService | Mishap::DropsCall) | None => {}
         }
         if spec.phases > 0 {
             let phase = cx.json["status"]["phase"].as_u64().unwrap_or(0) + 1;
@@ -82,6 +84,9 @@ impl Reconciler {
             report(cx, "checked", format!("{}", unix_time(cx.run.informers.now()).as_millis()).into());
         }
         self.apply_children(cx, spec).await.map_err(|failure| Verdict::Retry(failure.to_string()))?;
+        if self.mishap == Some(Mishap::FailsLate) {
+            return Err(Verdict::Retry("another system is down".into()));
+        }
         let requeue = self.mishap.map(|_| SECOND).or(spec.requeue_seconds.map(Duration::from_secs));
         Ok(requeue.map_or(End::complete(), |delay| End::complete().requeue_after(delay)))
     }

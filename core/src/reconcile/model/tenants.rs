@@ -5,6 +5,7 @@ use super::incidents::Incident::{self, *};
 use super::pods::{Flaw, Pods, START_SECONDS};
 use super::reconciler::Mishap;
 use super::rollouts::{NEXT, broken};
+use super::server::Kind;
 use super::world::{HOUR, REPAIR_SECONDS, Setup, World};
 use crate::operator::rollout::RolloutPhase;
 use alloc::vec::Vec;
@@ -436,4 +437,29 @@ fn rollback_of_a_crash_loop_does_not_wait_for_the_last_crash_to_age() {
     world.release_for(broken(Flaw::CrashLoop(55)), 550);
     world.release_for(GOOD, START_SECONDS + 60);
     assert!((0..6).all(|index| world.is_finished(index)));
+}
+
+#[test]
+fn canary_whose_reconciles_fail_does_not_delay_the_others() {
+    let mut world = fleet();
+    world.happen(MarkCanary, 3);
+    world.happen(Twice(Mishap::FailsLate), 3);
+    world.tenants[3].mishaps = Some((Mishap::FailsLate, u32::MAX));
+    world.run_for(HOUR);
+    world.release_for(NEXT, START_SECONDS + 60);
+    assert_eq!(world.upgraded(), [0, 1]);
+}
+
+#[test]
+fn victim_that_is_paused_and_loses_its_workload_keeps_its_slot() {
+    let mut world = fleet();
+    world.deploy(broken(Flaw::NeverReady));
+    world.happen(Edit, 0);
+    world.run_for(60);
+    world.happen(TogglePause, 0);
+    world.happen(DeleteChild(Kind::StatefulSet), 0);
+    world.run_for(60);
+    world.happen(TogglePause, 0);
+    world.run_for(60);
+    assert_eq!(world.upgraded(), [0]);
 }

@@ -172,7 +172,7 @@ impl Case<'_> {
             _ if notes.is_inherited => Rank::Inherited,
             Health::Broken => Rank::Broken,
             Health::Unready => Rank::Unready,
-            Health::Ready if self.parent.is_canary => Rank::Canary,
+            Health::Ready if self.parent.is_canary && !notes.was_failing => Rank::Canary,
             Health::Ready if is_edited && self.rules.is_automatic && !lacks_input => Rank::Edited,
             Health::Ready if !notes.was_failing => Rank::Ready,
             Health::Ready if self.rules.is_automatic => Rank::Unready,

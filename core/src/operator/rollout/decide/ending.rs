@@ -80,7 +80,10 @@ impl Case<'_> {
 
     /// The parent is at another revision, and this one has changed nothing that needs a slot.
     fn end_unchanged(&mut self, ending: &RolloutEnding) -> Decision {
-        let notes = self.waiting_notes(&RolloutEvent::Prune);
+        let mut notes = self.waiting_notes(&RolloutEvent::Prune);
+        if self.is_touched(ending) {
+            notes.trial.touch();
+        }
         let is_complete = matches!(ending, RolloutEnding::Complete { has_skipped: false, .. });
         let is_paused = matches!(ending, RolloutEnding::Paused) && !self.parent.has_deleted_claim;
         if self.parent.is_held() {
@@ -120,7 +123,7 @@ impl Case<'_> {
                 trial.counts &= !is_untouched;
                 (*is_untouched || ending.is_ready(), *has_skipped)
             }
-            RolloutEnding::Paused => (self.parent.are_children_ready(), true),
+            RolloutEnding::Paused => (self.parent.are_children_ready() && !self.parent.lacks_workload(), true),
             RolloutEnding::Waiting | RolloutEnding::Failed => (false, true),
         };
         if !is_ready {
@@ -152,7 +155,8 @@ impl Case<'_> {
 
     fn complete(&self, trial: Trial) -> Decision {
         let Trial { was_unsteady, is_spare, .. } = trial;
-        let counts = trial.counts && self.parent.can_try_revision();
+        let counts =
+            trial.counts && self.parent.can_try_revision() && self.parent.has_pods() == self.parent.has_applied_pods();
         let blame = if counts && trial.blame == Blame::Revision { Blame::Revision } else { Blame::Unknown };
         let is_sentinel = counts && self.rules.is_automatic && self.census.count(Role::Sentinel) < SENTINELS;
         let result = Trial { blame, counts, was_unsteady, is_spare, is_sentinel, ..Trial::default() };

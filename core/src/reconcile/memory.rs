@@ -29,6 +29,7 @@ pub struct ParentMemory {
     late_call: Option<Box<LateCall>>,
     retry: Retry,
     is_in_rollout: bool,
+    has_failed: bool,
     has_succeeded: bool,
     /// The end of the first of the latest failed runs in a row.
     failing_since: Option<Time>,
@@ -113,6 +114,7 @@ impl ParentMemory {
 
     /// Records the end of a reconcile, and forgets the children that are gone.
     pub fn finished(&mut self, verdict: &Verdict, is_cached: impl Fn(&ChildRef) -> bool) {
+        self.has_failed |= describe_failure(verdict).is_some();
         self.has_succeeded |= describe_failure(verdict).is_none();
         self.children.retain_mut(|child| {
             core::mem::take(&mut child.is_used)
@@ -182,7 +184,12 @@ impl ParentMemory {
         self.is_in_rollout = true;
     }
 
-    /// True if a reconcile in this process has ended without a failure.
+    /// True if a reconcile in this process has failed.
+    pub(super) fn has_failed(&self) -> bool {
+        self.has_failed
+    }
+
+    /// True if one has ended without a failure.
     pub(super) fn has_succeeded(&self) -> bool {
         self.has_succeeded
     }

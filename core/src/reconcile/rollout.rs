@@ -329,6 +329,7 @@ fn describe(machine: &Machine<'_>, candidate: &mut Candidate) -> Result<(), Fail
     let Machine { caches, parent, .. } = *machine;
     candidate.kubectl_name = machine.kubectl_name();
     candidate.is_recreating = parent.notes.has_recreation();
+    candidate.has_failed_here = machine.memory.has_failed();
     for child in machine.run.children().applied() {
         let resource = caches.resource(&child.id);
         let object = child.masked(ROLLOUT_CHILD_FIELDS)?.unwrap_or_default();

@@ -48,6 +48,8 @@ pub struct Candidate {
     pub is_recreating: bool,
     /// One of its claims is being deleted, so its Pods must stay as they are.
     pub has_deleted_claim: bool,
+    /// This process has seen a reconcile of it fail, so a failure in its status may be one of this revision.
+    pub has_failed_here: bool,
     /// How the administrator names it, as in `databases.example.com orders -n shop`.
     pub kubectl_name: String,
     /// This reconcile has found a child missing that cannot be created again.

@@ -46,8 +46,11 @@ fn child_that_has_lost_a_field_is_named() {
 }
 
 #[test]
-fn parent_whose_reconcile_has_failed_is_not_ready_while_it_waits() {
+fn earlier_failure_counts_after_a_failed_write_of_the_notes() {
     let mut case = automatic().without_free_slot();
     case.set_ready("False", "ReconcileFailed");
-    assert!(case.decide(change()).obstacle.is_some());
+    let mut candidate = case.candidate();
+    candidate.has_failed_here = true;
+    let key = case.key.clone();
+    assert!(case.with_slots(|slots, census| census.decide(&key, &candidate, &change(), slots)).obstacle.is_some());
 }

@@ -153,6 +153,7 @@ impl Case<'_> {
             Some(state) => (&*state.completed, state.notes.before.as_deref()),
         };
         let is_latest_unproven = self.changing().is_some()
+            || latest == UNKNOWN_REVISION
             || notes.trial.has_relapsed
             || notes.trial.blame == Blame::Withdrawn
             || self.stored_notes().is_inherited;

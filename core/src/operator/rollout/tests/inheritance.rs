@@ -89,11 +89,15 @@ fn rollback_shows_at_each_step_of_a_parent() {
 
 #[test]
 fn way_back_outlasts_a_wait_between_two_slots() {
-    let mut case = victim().at("v3").without_free_slot();
-    assert_eq!(case.phase_after(change()), RolloutPhase::Waiting);
-    case.cache.progressing = 0;
-    case.decide(change());
-    assert_eq!(case.state().message(), "v1 -> v3");
+    let mut paused = admitted();
+    paused.decide(RolloutEvent::End(RolloutEnding::Paused));
+    for case in [paused, victim()] {
+        let mut case = case.at("v3").without_free_slot();
+        assert_eq!(case.phase_after(change()), RolloutPhase::Waiting);
+        case.cache.progressing = 0;
+        case.decide(change());
+        assert_eq!(case.state().message(), "v1 -> v3");
+    }
 }
 
 #[test]

@@ -72,8 +72,9 @@ impl Permission {
             namespace: namespace.into(),
             access: Access { name: name.into(), ..self.access.clone() },
         };
-        let own = (&*self.namespace, &*self.access.name);
-        [(own.0, ""), ("", own.1), ("", "")].into_iter().filter(move |place| *place != own).map(with)
+        let namespace = &*self.namespace;
+        let name = &*self.access.name;
+        [(namespace, ""), ("", name), ("", "")].into_iter().filter(move |place| *place != (namespace, name)).map(with)
     }
 }
 

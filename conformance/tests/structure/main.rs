@@ -7,6 +7,7 @@ mod reasons;
 mod released_0d60a83;
 mod released_2aa2b9c;
 mod released_9c0085d;
+mod released_d515ad4;
 mod released_exports;
 mod released_paths;
 mod source;

@@ -74,6 +74,7 @@ impl Case<'_> {
         }
         trial.has_relapsed = true;
         trial.has_failed = trial.crashed_at.is_some() || ending.is_failed() || !self.census.is_proven();
+        trial.was_running = self.parent.has_pods();
         let recheck = Some(self.relapse_time());
         Decision { recheck, ..self.enter_without_edit(RolloutPhase::Progressing, trial) }
     }

@@ -114,3 +114,15 @@ fn waiting_parents_are_woken_once_to_name_a_canary_that_blocks_free_slots() {
     assert_eq!([case.wake().len(), case.wake().len()], [1, 0]);
     assert_eq!(case.with_slots(|slots, census| slots.blockers(census)), [Key::new("ns", "other")].into());
 }
+
+#[test]
+fn relapsed_parent_keeps_its_slot_without_pods_unless_it_had_none_at_its_relapse() {
+    for (had_pods, expected) in [(true, RolloutPhase::Progressing), (false, RolloutPhase::Complete)] {
+        let mut case = completed();
+        case.children[0].has_pods = had_pods;
+        case.decide(complete(false));
+        case.children[0].has_pods = false;
+        case.now += 3_600;
+        assert_eq!(case.phase_after(complete(true)), expected);
+    }
+}

@@ -17,28 +17,40 @@ pub(super) const BLOCKED: &str = "RolloutBlocked";
 /// Keeps the message within the 1 KiB of an Event.
 const MAX_NAMED: usize = 3;
 
-/// Names the holders that have stopped the rollout in a waiting parent's `ready`. Returns the warning if it is the first to wait.
+/// Names the holders that stop a rollout or delay a rollback in a waiting parent's `ready`. Returns a warning if it is the first
+/// to wait in a stopped rollout. A delay gets no warning, because most rollbacks have one.
 pub(super) fn name_blockers(machine: &Machine<'_>, ready: &mut Condition) -> Option<Readiness> {
     let fleet = machine.caches.fleet().filter(|_| machine.run.awaits_rollout())?;
     let rules = fleet.rules();
     let mut blockers = Vec::new();
+    let mut is_stopped = false;
     let mut place = None;
     fleet.with_slots(&mut |slots, cache| {
-        blockers.extend(slots.blockers(Census { rules, cache, now: machine.clocks.unix }));
+        let census = Census { rules, cache, now: machine.clocks.unix };
+        blockers.extend(slots.blockers(census));
+        is_stopped = !blockers.is_empty();
+        let delay = slots.rollback_delay(census);
+        if !is_stopped && delay.reporters.contains(&machine.parent.key) {
+            blockers.extend(delay.holders);
+        }
         place = slots.is_first(&machine.parent.key);
     });
     let is_first = place.filter(|_| !blockers.is_empty())?;
     let named = &blockers[..blockers.len().min(MAX_NAMED)];
+    let timeout = rules.repair_timeout();
+    let advice = match is_stopped {
+        true => format!("without success for {timeout:?}. If the release is at fault, roll it back. Otherwise"),
+        false => format!("for {timeout:?} at most. If the rollback will not cure the fault there,"),
+    };
     let message = format!(
-        "revision {} waits for {}{}, without success for {:?}. If the release is at fault, roll it back. Otherwise go on with `{}`",
+        "revision {} waits for {}{}, {advice} go on with `{}`",
         rules.revision(),
         Vec::from_iter(named.iter().map(|key| key.as_str())).join(", "),
         if named.len() < blockers.len() { " and others" } else { "" },
-        rules.repair_timeout(),
         Vec::from_iter(named.iter().map(|key| rules.release_command(&machine.kubectl_name_of(key)))).join("; "),
     );
     ready.message += &format!("{}{BLOCKED}: {message}", if ready.message.is_empty() { "" } else { "; " });
-    is_first.then(|| Readiness::failed(BLOCKED, message))
+    (is_first && is_stopped).then(|| Readiness::failed(BLOCKED, message))
 }
 
 /// Call it before `child` gets other contents. It warns if only a new release that has kept its revision explains that.

@@ -25,7 +25,7 @@ pub trait ParentCache {
 /// What one parent means for the others. A role is *recent* for the repair timeout, and *old* afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
-    /// It was admitted to this revision, and is not complete. So are the next five.
+    /// It was admitted to this revision, and is not complete. So are the next six.
     Holder,
     /// Its failure counts against the revision.
     Blamed,
@@ -33,6 +33,8 @@ pub(super) enum Role {
     Disrupted,
     /// Its tenant may have broken it.
     Doubtful,
+    /// It goes back from a withdrawn revision.
+    GoingBack,
     /// It has failed, and is not merely starting.
     Failed,
     Canary,
@@ -73,13 +75,17 @@ impl RolloutRules {
             false if is_progressing => Blame::Revision,
             false => Blame::Disruption,
         };
-        let holds = is_progressing || state.phase == RolloutPhase::Repairing;
+        // A parent that goes back from `Repairing` begins no new trial, so it has neither flag. It was unready before the
+        // withdrawn revision reached it, and may never recover.
+        let has_earlier_fault = blame == Blame::Withdrawn && !trial.counts && !trial.was_running;
+        let holds = is_progressing || (state.phase == RolloutPhase::Repairing && !has_earlier_fault);
         let has_succeeded = state.phase == RolloutPhase::Complete && state.target == self.revision() && trial.counts;
         let roles = [
             (Role::Holder, holds),
             (Role::Blamed, holds && blame == Blame::Revision),
             (Role::Disrupted, holds && blame == Blame::Disruption),
             (Role::Doubtful, holds && blame == Blame::Unknown),
+            (Role::GoingBack, holds && blame == Blame::Withdrawn),
             (Role::Failed, holds && is_progressing && trial.has_failed),
             (Role::Canary, holds && is_progressing && is_canary),
             (Role::Spare, trial.is_spare),
@@ -127,8 +133,12 @@ impl Census<'_> {
         before.min(self.count(role)).saturating_sub(recent)
     }
 
+    pub(super) fn recent_keys(self, role: Role) -> BTreeSet<Key> {
+        self.recent_values(role).flat_map(|value| self.cache.keys(&value)).collect()
+    }
+
     pub(super) fn old_keys(self, role: Role) -> impl Iterator<Item = Key> {
-        let recent: BTreeSet<Key> = self.recent_values(role).flat_map(|value| self.cache.keys(&value)).collect();
+        let recent = self.recent_keys(role);
         self.keys(role).into_iter().filter(move |key| !recent.contains(key))
     }
 

@@ -92,7 +92,7 @@ pub(super) enum Blame {
     Unknown,
     /// It had been unready for the repair timeout, or it was in doubt and the revision is proven.
     Earlier,
-    /// It goes back from a revision at which it was not ready. It needs no free slot, but takes one for the repair timeout at most.
+    /// It goes back from a revision at which it was not ready. It needs no free slot, but may take one for the repair timeout.
     Withdrawn,
 }
 

@@ -50,7 +50,9 @@ const PERIODS_PER_TIMEOUT: u64 = 16;
 /// 5. All others.
 ///
 /// In a rollback, the parents that are unready, or have crashed within the timeout, go back together and need no free slots.
-/// They count towards the limit of the others until they are ready, for the timeout at most.
+/// They count towards the limit of the others until they are ready, for the timeout at most. If they hold all slots,
+/// `Ready` of the next five waiting parents names them. A parent that was still `Repairing` does not count, because its
+/// fault is not the withdrawn release's.
 ///
 /// # When a parent fails in its slot
 ///

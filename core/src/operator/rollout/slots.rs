@@ -17,6 +17,9 @@ const RECONCILE_WAIT: Duration = Duration::from_secs(30);
 /// The default limit is at most this part of the parents.
 const LARGEST_SHARE: usize = 10;
 
+/// How many waiting parents name the holders of a rollback. Those change often, and each change costs this many writes.
+const MAX_REPORTERS: usize = 5;
+
 /// The order in which waiting parents get a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
@@ -58,9 +61,18 @@ pub struct Slots {
     crashed: BTreeMap<Key, bool>,
     /// The holders that the waiting parents were last woken to name.
     announced: BTreeSet<Key>,
+    announced_delay: RollbackDelay,
     /// How many entries of the queue were looked at.
     #[cfg(test)]
     pub(super) visits: core::cell::Cell<usize>,
+}
+
+/// A rollback in which the parents that went back at once hold all slots. Both sets are empty at any other time.
+#[derive(Default, PartialEq)]
+pub(crate) struct RollbackDelay {
+    pub(crate) holders: BTreeSet<Key>,
+    /// The next waiting parents, which name the holders.
+    pub(crate) reporters: BTreeSet<Key>,
 }
 
 /// A slot that is reserved for a parent while the write of its admission may still be applied.
@@ -145,6 +157,11 @@ impl Slots {
             self.announced = blockers;
             keys.extend(self.ranks.keys().cloned());
         }
+        let delay = self.rollback_delay(census);
+        if delay != self.announced_delay {
+            keys.extend(delay.reporters.union(&self.announced_delay.reporters).cloned());
+            self.announced_delay = delay;
+        }
         keys
     }
 
@@ -165,6 +182,15 @@ impl Slots {
         let roles =
             if is_stopped && !is_trying && census.rules.is_automatic { self.lasting_roles(census) } else { &[] };
         roles.iter().flat_map(|role| census.old_keys(*role)).collect()
+    }
+
+    pub(crate) fn rollback_delay(&self, census: Census<'_>) -> RollbackDelay {
+        let holders = census.recent(Role::GoingBack);
+        if holders == 0 || !self.unseen.is_empty() || !(1..=holders).contains(&self.limit(census)) {
+            return RollbackDelay::default();
+        }
+        let reporters = self.queue.keys().take(MAX_REPORTERS).map(|(_, key)| key.clone()).collect();
+        RollbackDelay { holders: census.recent_keys(Role::GoingBack), reporters }
     }
 
     /// Whether `key` is the next parent to get a slot; `None` if it wants none.

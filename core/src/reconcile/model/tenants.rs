@@ -209,6 +209,41 @@ fn parents_that_are_down_go_back_together_and_the_others_in_turn() {
 }
 
 #[test]
+fn parent_that_was_unready_before_the_release_delays_no_rollback() {
+    for unready_for in [1, HOUR] {
+        let mut world = World::new(1, Setup { parents: 3, ..Setup::default() });
+        world.happen(TYPO, 2);
+        world.run_for(unready_for);
+        world.release_for(NEXT, 2 * START_SECONDS + 10);
+        assert_eq!(world.upgraded(), [0, 1, 2]);
+        world.release_for(GOOD, 1);
+        assert_eq!(world.upgraded(), [0, 2]);
+        world.happen(Failover, 0);
+        world.run_for(START_SECONDS);
+        assert_eq!(world.upgraded(), [0, 1, 2]);
+    }
+}
+
+#[test]
+fn next_parents_name_the_holder_of_a_rollback_until_it_is_released_or_times_out() {
+    for is_released in [true, false] {
+        let mut world = World::new(1, Setup { parents: 7, ..Setup::default() });
+        let reporters =
+            |world: &World| Vec::from_iter((0..7).filter(|it| world.has_note(*it, "informer-rollout=release:v1")));
+        world.release_for(NEXT, HOUR);
+        world.corrupt(6);
+        world.release_for(GOOD, 1);
+        assert_eq!(reporters(&world), [0, 1, 2, 3, 4]);
+        if is_released {
+            world.happen(Incident::Release, 6);
+        }
+        world.run_for(if is_released { 1 } else { REPAIR_SECONDS + 120 });
+        assert_eq!(world.upgraded(), [0, 6]);
+        assert_eq!(reporters(&world), [0_usize; 0]);
+    }
+}
+
+#[test]
 fn holder_that_stays_broken_delays_a_rollback_by_the_repair_timeout_at_most() {
     let mut world = fleet();
     world.release_for(NEXT, 400);

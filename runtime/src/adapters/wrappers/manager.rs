@@ -146,6 +146,8 @@ macro_rules! manager {
             /// - An informer that has synced and then loses its permission or CRD is out of date, so it fails the wait. With
             ///   `independent_controllers` it is skipped after 10 s instead. Removing it, for example with its added source, ends
             ///   the wait for it.
+            /// - A source in another cluster is skipped after 10 s. Leader tasks wait for it up to the sync timeout, unless it is
+            ///   removed or its requests have failed for 10 s.
             ///
             /// # Errors
             ///

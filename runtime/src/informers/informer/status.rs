@@ -79,6 +79,8 @@ pub(crate) struct SharedHealth {
     pub(super) last_contact: AtomicU64,
     pub(super) last_event: AtomicU64,
     degraded_since: AtomicU64,
+    /// When a request last failed; 0 if none has.
+    pub(super) last_failure: AtomicU64,
     /// When a stop was requested, or the driver died.
     stopped_since: AtomicU64,
 }
@@ -89,7 +91,13 @@ pub(super) const NEVER: u64 = u64::MAX;
 impl Default for SharedHealth {
     fn default() -> Self {
         let never = || AtomicU64::new(NEVER);
-        SharedHealth { last_contact: never(), last_event: never(), degraded_since: never(), stopped_since: never() }
+        SharedHealth {
+            last_contact: never(),
+            last_event: never(),
+            degraded_since: never(),
+            last_failure: AtomicU64::new(0),
+            stopped_since: never(),
+        }
     }
 }
 

@@ -6,8 +6,8 @@ use crate::error::Lagging;
 use crate::factory::FactoryCore;
 use crate::informer::{AnyCache, Round};
 use crate::observe::{Awaited, Observed};
-use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
+use crate::sync::{Arc, Weak};
 use informer_core::reflector::Phase;
 use informer_core::time::{Duration, Time};
 
@@ -48,11 +48,13 @@ pub(crate) struct Barrier {
     round: Round,
     since: Time,
     reported: bool,
+    /// The caches of other clusters that the leader tasks wait for, from the first call of `holds_tasks` on.
+    slow_members: Option<Vec<Weak<dyn AnyCache>>>,
 }
 
 impl Barrier {
     pub(crate) fn new(factory: &FactoryCore, round: Round) -> Self {
-        Barrier { round, since: factory.clock().now(), reported: false }
+        Barrier { round, since: factory.clock().now(), reported: false, slow_members: None }
     }
 
     /// Releases the controllers if the caches have caught up. Call it until the factory [is fresh](FactoryCore::is_fresh).
@@ -95,6 +97,38 @@ impl Barrier {
         Ok(())
     }
 
+    /// True while a skipped cache of another cluster is only slow. Unlike a reconcile, a task that reads it too early is not
+    /// cancelled. Call it once the factory is fresh.
+    pub(crate) fn holds_tasks(&mut self, factory: &FactoryCore, timeout: Duration) -> bool {
+        if self.slow_members.as_ref().is_some_and(Vec::is_empty) {
+            return false;
+        }
+        let server = factory.config().server.to_string();
+        let mut slow = Vec::new();
+        for controller in factory.controllers() {
+            controller.add_source_caches(&mut slow);
+        }
+        slow.retain(|cache| *cache.shared().server != *server && is_slow(&**cache, timeout));
+        // A failing cache looks slow again during each retry.
+        if let Some(earlier) = &self.slow_members {
+            slow.retain(|cache| earlier.iter().any(|it| it.ptr_eq(&Arc::downgrade(cache))));
+        }
+        let warn = |finding: &str| {
+            for cache in &slow {
+                let lag = cache.status().describe_lag();
+                factory.observe(&Observed::Ignored(&format!("{finding}: {lag} (server {})", cache.shared().server)));
+            }
+        };
+        if factory.clock().now().since(self.since) >= timeout {
+            warn("sync_timeout has passed, so the leader tasks start without this cache");
+            slow.clear();
+        } else if self.slow_members.is_none() {
+            warn("the leader tasks wait for this cache, for sync_timeout at most");
+        }
+        self.slow_members = Some(slow.iter().map(Arc::downgrade).collect());
+        !slow.is_empty()
+    }
+
     /// Goes on without a cache that has not caught up. Returns true if it is skipped.
     fn skip_if_behind(&self, cache: &Arc<dyn AnyCache>, factory: &FactoryCore) -> bool {
         let status = cache.status();
@@ -129,6 +163,14 @@ impl Barrier {
         cache.skip(self.round);
         None
     }
+}
+
+/// True if a skipped cache is likely to catch up. One that keeps failing is not, and a task may be there to remove its cluster.
+fn is_slow(cache: &dyn AnyCache, sync_timeout: Duration) -> bool {
+    let status = cache.status();
+    let is_running = status.started.load(Ordering::Acquire) && !status.stopped.load(Ordering::Acquire);
+    let is_failing = status.cannot_sync() || cache.has_failed_for(skip_after(sync_timeout));
+    status.freshness.is_skipped() && is_running && !is_failing
 }
 
 /// The code with which the cache's first list has failed, if that means that its CRD (404) or its permission (403) is missing.

@@ -4,6 +4,7 @@ use super::super::adapter::itself;
 use super::super::support::{factory, fast_retries, serve, warnings_with};
 use super::*;
 use informer_runtime::testing::AnyFactory;
+use std::sync::OnceLock;
 
 #[test]
 fn liveness_fails_after_a_source_has_ended_until_the_program_takes_over() {
@@ -153,6 +154,66 @@ fn member_cluster_that_is_down_fails_only_its_readers_when_a_manager_starts_to_l
         until(|| controller.counts().done >= 2);
         handle.stop();
         run.join().unwrap().unwrap();
+    });
+}
+
+#[test]
+fn leader_task_waits_for_a_slow_member_until_it_syncs_fails_is_removed_or_times_out() {
+    // The controllers go on after half of this.
+    const SYNC_TIMEOUT: Duration = Duration::from_secs(8);
+    let run_until = |ending: &'static str| {
+        with_cluster(move |cluster| {
+            let served = serve();
+            let member = factory(&served);
+            let maps = member.informer_with(fast_retries().namespace(ending));
+            let warnings = |text: &str| warnings_with(text).iter().filter(|line| line.contains(ending)).count();
+            assert_eq!(warnings("leader tasks"), 0);
+            cluster.site("a", "10.0.0.1");
+            let options = ManagerOptions::new().handle_signals(false).sync_timeout(SYNC_TIMEOUT);
+            let manager = Manager::new(cluster.factory.client().clone(), options).unwrap();
+            let controller =
+                Controller::new(manager.factory().informer::<Site>()).start(|_, _| reconcile!(Ok(Outcome::done())));
+            let source = controller.watches(&maps, itself()).unwrap();
+            let saw_synced = Arc::new(OnceLock::new());
+            let result = Arc::clone(&saw_synced);
+            let cache = maps.clone();
+            manager.add_leader_task("sweeper", move |_| {
+                let result = Arc::clone(&result);
+                let cache = cache.clone();
+                reconcile!({
+                    result.get_or_init(|| cache.has_synced());
+                    Ok(())
+                })
+            });
+            let handle = manager.handle();
+
+            // The member responds to nothing while this closure holds its lock.
+            let run = served.with(|server, _| {
+                member.start();
+                let run = background!(wait!(manager.run()));
+                if ending == "is-down" {
+                    server.inject(Fault::fail(503).always());
+                    return run;
+                }
+                until(|| controller.counts().done == 1 && warnings("the leader tasks wait") == 1);
+                assert_eq!(saw_synced.get(), None);
+                if ending == "is-removed" {
+                    source.remove();
+                }
+                until(|| ending == "responds" || saw_synced.get().is_some());
+                run
+            });
+            until(|| saw_synced.get().is_some());
+            assert_eq!(saw_synced.get(), Some(&(ending == "responds")), "{ending}");
+            assert_eq!(warnings("sync_timeout has passed"), usize::from(ending == "hangs"), "{ending}");
+            handle.stop();
+            run.join().unwrap().unwrap();
+        });
+    };
+    std::thread::scope(|scope| {
+        for ending in ["responds", "is-down", "is-removed", "hangs"] {
+            scope.spawn(move || run_until(ending));
+        }
     });
 }
 

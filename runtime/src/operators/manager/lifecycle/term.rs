@@ -33,7 +33,11 @@ impl ManagerCore {
             self.begin_drain(now, Err(ManagerError::CachesBehind(behind)));
             return None;
         }
-        let is_prepared = factory.is_fresh() && self.handle.0.tasks.starting_until(now).is_none();
+        let tasks = &self.handle.0.tasks;
+        let has_tasks = tasks.of(RunWhen::Leader).next().is_some();
+        let is_prepared = factory.is_fresh()
+            && !(has_tasks && barrier.holds_tasks(factory, limits.timeout))
+            && tasks.starting_until(now).is_none();
         if is_prepared {
             self.start_tasks(RunWhen::Leader, now);
         }

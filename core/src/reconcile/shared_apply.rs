@@ -10,21 +10,19 @@ use super::caches::ChildRef;
 use super::failure::{ErrorClass, Failure};
 use super::io::Request;
 use super::machine::{Machine, Outcome, Procedure};
+use super::state::Task;
 use crate::operator::children::{
-    ApplyRequest, PatchFormat, Purpose, Refusal, abandonment, emptying, is_built_in_group, refuses_own_field,
-    refuses_stated_field,
+    ApplyRequest, PatchFormat, Purpose, Refusal, abandonment, emptying, is_built_in_group, refuses_only_nulls,
+    refuses_own_field, refuses_stated_field,
 };
 use crate::operator::status::{MigrationStep, ParentMigration};
-use crate::time::Duration;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::mem;
 use core::task::{Poll, ready};
 use serde_json::{Value, json};
-
-/// How long a leaving parent retries a withdrawal that the rule of a CRD refuses. The rule may depend on other fields.
-const RULE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Its result is the object as it was last seen.
 pub(super) struct SharedApply {
@@ -117,9 +115,8 @@ impl SharedApply {
 
     /// True if the server's validation refuses the removal of our fields, and a retry would not help.
     fn may_abandon(&self, machine: &Machine<'_>, refusal: &Refusal) -> bool {
-        let has_retried = machine.memory.failing_for(machine.clocks.now) >= RULE_TIMEOUT;
-        let is_final =
-            is_built_in_group(&machine.caches.resource(&self.id).group) || (machine.is_leaving() && has_retried);
+        // The rule of a CRD may depend on other fields, so it can allow the removal later.
+        let is_final = is_built_in_group(&machine.caches.resource(&self.id).group);
         let is_about_removal =
             self.is_withdrawal || (self.abandoned == Abandoned::Nothing && !refuses_stated_field(&self.body, refusal));
         is_final && is_about_removal && refuses_own_field(&self.live, &self.manager, refusal)
@@ -134,12 +131,15 @@ impl SharedApply {
         if !matches!(refusal, Refusal::Invalid(_)) {
             return Err(failure);
         }
-        if let Some(patch) = emptying(&self.live, &self.manager, &self.body).filter(|_| !self.has_emptied) {
+        // If the stated fields are invalid, the earlier ones must stay.
+        let may_empty =
+            |patch: &Value| !self.has_emptied && (self.is_withdrawal || refuses_only_nulls(patch, &refusal));
+        if let Some(patch) = emptying(&self.live, &self.manager, &self.body).filter(may_empty) {
             self.has_emptied = true;
             return Ok(self.patch(machine, PatchFormat::Json, patch, State::Repairing));
         }
         if !self.may_abandon(machine, &refusal) {
-            return Err(failure);
+            return Err(with_way_out(machine, failure));
         }
         let is_first = self.abandoned == Abandoned::Nothing;
         self.abandoned = if is_first { Abandoned::Refused } else { Abandoned::All };
@@ -152,6 +152,19 @@ impl SharedApply {
         );
         Ok(self.patch(machine, PatchFormat::Merge, patch, State::Abandoning(warning)))
     }
+}
+
+/// Adds to a refused withdrawal how the parent can go, if its finalizer waits for that.
+fn with_way_out(machine: &Machine<'_>, mut failure: Failure) -> Failure {
+    if let (Failure::Driver(error), Task::Cleanup(_)) = (&mut failure, machine.run.task()) {
+        error.advise(format!(
+            "the withdrawal of shared fields is retried until that object allows it; to leave them there, remove the \
+             finalizer {} with `kubectl edit {}`",
+            Vec::from_iter(machine.rules.policy.finalizers().map(String::as_str)).join(" or "),
+            machine.kubectl_name()
+        ));
+    }
+    failure
 }
 
 impl Procedure for SharedApply {

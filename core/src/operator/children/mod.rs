@@ -78,4 +78,4 @@ pub(crate) use selector::pod_selector;
 pub(crate) use shared::{SharedFields, SharedStep};
 pub use shared::{is_shared, shared_managers};
 pub(crate) use step::Stored;
-pub(crate) use withdrawal::{abandonment, emptying, refuses_own_field, refuses_stated_field};
+pub(crate) use withdrawal::{abandonment, emptying, refuses_only_nulls, refuses_own_field, refuses_stated_field};

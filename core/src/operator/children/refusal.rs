@@ -168,6 +168,11 @@ impl Cause {
         self.field.match_indices('[').any(|(at, _)| member_names(&self.field[..at]) == list)
     }
 
+    /// True if the schema expects another type, as it does for a null.
+    pub(super) fn is_wrong_type(&self) -> bool {
+        self.reason == "FieldValueTypeInvalid"
+    }
+
     /// True if a size or a count is too large.
     pub(super) fn is_limit(&self) -> bool {
         matches!(self.reason.as_str(), "FieldValueTooLong" | "FieldValueTooMany")

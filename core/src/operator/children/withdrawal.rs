@@ -3,7 +3,7 @@
 use super::fieldset::{ListKeys, select, subtract, unstated};
 use super::refusal::Refusal;
 use super::step::{guarded, guarded_operations};
-use crate::operator::json::{is_empty, is_leaf, items, managed_fields, members, pointer_segment};
+use crate::operator::json::{is_empty, is_leaf, items, managed_fields, members, pointer_segment, text};
 use crate::operator::view::{FieldsEntry, metadata};
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -67,6 +67,21 @@ pub(crate) fn emptying(live: &Value, manager: &str, body: &Value) -> Option<Valu
     let mut operations = Vec::new();
     root.add_operations("", &mut operations);
     guarded_operations(operations, live)
+}
+
+/// True if `refusal` is only about the nulls that `patch`, from [`emptying`], avoids.
+pub(crate) fn refuses_only_nulls(patch: &Value, refusal: &Refusal) -> bool {
+    let pointers =
+        Vec::from_iter(items(patch).iter().map(|it| text(&it["path"]).replace("~1", "/").replace("~0", "~")));
+    let is_emptied = |field: &str| pointers.iter().any(|pointer| names_in(field).starts_with(&names_in(pointer)));
+    // Beside a wrong type, a cause without a field says that the CRD's rules were not checked.
+    let causes = Vec::from_iter(refusal.causes().iter().filter(|cause| !cause.members().is_empty()));
+    !causes.is_empty() && causes.iter().all(|cause| cause.is_wrong_type() && is_emptied(&cause.field))
+}
+
+/// The names in a field path or a JSON pointer. It leaves out indexes, because an apply may remove earlier items.
+fn names_in(path: &str) -> Vec<&str> {
+    path.split(['/', '.', '[', ']']).filter(|name| !name.bytes().all(|byte| byte.is_ascii_digit())).collect()
 }
 
 /// One place in the stored object, in the applied body, and in two field sets.

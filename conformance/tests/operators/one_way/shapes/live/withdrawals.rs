@@ -21,7 +21,11 @@ impl Engines {
     }
 
     fn serve(&self, versions: &[&str]) {
-        let fields = json!({"podLabels": {"type": "object", "additionalProperties": {"type": "string"}}, "size": {"type": "integer"}});
+        let labels = json!({"type": "object", "additionalProperties": {"type": "string"}});
+        let pool = json!({"type": "object", "required": ["name"], "properties": {"name": {"type": "string"}, "labels": labels}});
+        let pools = json!({"type": "array", "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"], "items": pool});
+        let size = json!({"type": "integer", "minimum": 0, "x-kubernetes-validations": [{"rule": "self < 10"}]});
+        let fields = json!({"podLabels": labels, "pools": pools, "size": size});
         let schema = json!({"type": "object", "properties": {"spec": {"type": "object", "properties": fields}}});
         let version = |name: &&str| json!({"name": name, "served": true, "storage": *name == "v1", "schema": {"openAPIV3Schema": schema}});
         let mut crd = claims::engine_crd();
@@ -107,11 +111,27 @@ fn only_key_of_the_owners_empty_map_is_withdrawn() {
     let engines = Engines::new("emptied");
     let _running = engines.run("v1");
     until("the engine", || engines.applies("emptied", json!({"podLabels": {}})));
-    for rest in [json!({"size": 1}), json!(false)] {
+    for rest in [json!({"size": 1}), json!({"podLabels": {}}), json!(false)] {
         assert_eq!(engines.share("emptied", json!({"podLabels": {"k": "v"}}))["podLabels"]["k"], "v");
         assert_eq!(engines.share("emptied", rest)["podLabels"], json!({}));
     }
+    let pool = |labels| json!({"pools": [{"name": "p", "labels": labels}]});
+    assert!(engines.applies("emptied", pool(json!({}))));
+    engines.share("emptied", pool(json!({"k": "v"})));
+    assert_eq!(engines.share("emptied", json!({"pools": [{"name": "p"}]})), pool(json!({})));
     assert_eq!(engines.site.events("emptied"), [""; 0]);
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn only_key_of_the_owners_empty_map_stays_if_a_stated_field_is_invalid() {
+    let engines = Engines::new("not-emptied");
+    let _running = engines.run("v1");
+    until("the engine", || engines.applies("kept", json!({"podLabels": {}})));
+    let before = engines.share("kept", json!({"podLabels": {"k": "v"}}));
+    engines.site.create("kept", json!({"share": {"size": -1}}));
+    engines.site.await_ready("kept", "spec.size");
+    assert_eq!(engines.owner.must("GET", &engines.path("kept"), "")["spec"], before);
 }
 
 #[test]

@@ -8,7 +8,6 @@ use super::status_memory::ReadyOwner;
 use crate::operator::json::{hash, members};
 use crate::operator::status::status_manager;
 use crate::operator::view::{ConditionView, FieldsEntry, condition, metadata};
-use crate::time::Duration;
 use alloc::format;
 use serde_json::{Value, json};
 
@@ -17,9 +16,6 @@ const READY_ITEM: &str = r#"k:{"type":"Ready"}"#;
 
 /// The usual reasons of a false `Ready` that the library chooses itself.
 const LIBRARY_REASONS: [&str; 3] = ["InProgress", "PodProblem", "ReconcileFailed"];
-
-/// How long the writer of an unclear `Ready` has to follow an edit.
-const OWNER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Identifies what a condition says.
 pub(super) fn statement(condition: ConditionView<'_>) -> u64 {
@@ -134,7 +130,7 @@ pub(super) fn leaves_ready(machine: &mut Machine<'_>, live: &Value, next: u64) -
     let (limitation, finding) = match origin {
         Origin::Restored => return false,
         Origin::Unclear => {
-            (Limitation::UnclearReady, format!("was written by {owner:?}, so it stays while it is current"))
+            (Limitation::UnclearReady, format!("was written by {owner:?}, which may be another operator, so it stays"))
         }
         Origin::Foreign => {
             machine.memory.status_mut().owner_found(ReadyOwner::Foreign);
@@ -156,26 +152,19 @@ fn is_maintained(parent: &Value, manager: &str) -> bool {
     ours.any(|entry| has_any(ready_fields(entry), &["f:observedGeneration", "f:reason"]))
 }
 
-/// An operator follows the edits of a parent, and a backup tool does not.
+/// An operator follows the edits of a parent, and a backup tool does not. Silence proves nothing: an operator may be paused.
 fn clarify(machine: &mut Machine<'_>, live: &Value) -> Origin {
-    let now = machine.clocks.now;
     let observed = condition(live, "Ready").observed_generation();
-    let earlier = match machine.memory.status().ready_owner() {
-        _ if machine.caches.has_foreign_parents() => return Origin::Foreign,
+    match machine.memory.status().ready_owner() {
+        _ if machine.caches.has_foreign_parents() => Origin::Foreign,
         // The tool still owns the members that our writes have not changed.
-        _ if is_maintained(live, &machine.parent.manager) => return Origin::Restored,
-        ReadyOwner::Unclear { observed: before, .. } if before < observed => return Origin::Foreign,
-        ReadyOwner::Unclear { outdated_since, .. } => outdated_since,
-        ReadyOwner::Unknown | ReadyOwner::Ours(_) | ReadyOwner::Foreign => None,
-    };
-    let outdated_since = (observed != metadata(live).generation()).then(|| earlier.unwrap_or(now));
-    machine.memory.status_mut().owner_found(ReadyOwner::Unclear { observed, outdated_since });
-    match outdated_since.map(|since| OWNER_TIMEOUT.saturating_sub(now.since(since))) {
-        Some(Duration::ZERO) => return Origin::Restored,
-        Some(left) => machine.run_after(left),
-        None => {}
+        _ if is_maintained(live, &machine.parent.manager) => Origin::Restored,
+        ReadyOwner::Unclear { observed: before } if before < observed => Origin::Foreign,
+        ReadyOwner::Unclear { .. } | ReadyOwner::Unknown | ReadyOwner::Ours(_) | ReadyOwner::Foreign => {
+            machine.memory.status_mut().owner_found(ReadyOwner::Unclear { observed });
+            Origin::Unclear
+        }
     }
-    Origin::Unclear
 }
 
 #[cfg(test)]

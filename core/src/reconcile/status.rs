@@ -75,7 +75,6 @@ impl WriteStatus {
     ) -> Result<Option<Self>, Failure> {
         let fingerprint = update.fingerprint();
         let memory = machine.memory.status_mut();
-        let awaits_owner = matches!(memory.ready_owner(), ReadyOwner::Unclear { outdated_since: Some(_), .. });
         let last = memory.begin_write(machine.parent);
         let (_, version) = cached.identity();
         // The cache may still show the status from before the last write.
@@ -85,7 +84,7 @@ impl WriteStatus {
         let is_unchanged = |last: &StatusRecord| {
             last.version == *stored_version(version.as_str()) && last.lists == machine.caches.parent_lists()
         };
-        if !may_be_stale && !awaits_owner && last.is_some_and(is_unchanged) {
+        if !may_be_stale && last.is_some_and(is_unchanged) {
             return Ok(None);
         }
 

@@ -6,7 +6,6 @@ use crate::object::{Uid, Version};
 use crate::operator::children::Parent;
 use crate::operator::status::{DroppedFields, StatedFields, StatusDigest, StatusFight, StatusReport};
 use crate::operator::view::conditions;
-use crate::time::Time;
 use alloc::boxed::Box;
 use alloc::string::String;
 use serde_json::Value;
@@ -58,7 +57,6 @@ pub(super) enum ReadyOwner {
     /// Another manager has written it, with the generation `observed`. It may be a copy of ours.
     Unclear {
         observed: Option<i64>,
-        outdated_since: Option<Time>,
     },
     Foreign,
 }

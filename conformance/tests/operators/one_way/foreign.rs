@@ -63,6 +63,7 @@ mod live {
     #[test]
     #[ignore = "needs a live cluster"]
     fn restored_ready_stays_ours_although_the_crd_is_not_declared() {
+        log::capture_warnings();
         let site = Site::live("restored-ready");
         let declare = |dbs: Controller<Db>| dbs.reconcile(reconcile);
         let running = site.run(&site.operator().controller(declare));
@@ -87,7 +88,7 @@ mod live {
         site.cluster.patch("dbs", &site.key("lookalike-failing"), &json!({"status": status})).unwrap();
 
         let operator = Operator::new("db-operator", "1").namespaces([&site.namespace]).controller(declare);
-        let _running = site.run(&operator.options(|it| it.leader_election(LeaderElection::new("restored-ready"))));
+        let running = site.run(&operator.options(|it| it.leader_election(LeaderElection::new("restored-ready"))));
         site.await_ready("now-failing", "False ReconcileFailed");
         site.await_ready("recovered", "True Ready");
         site.create("in-place", json!({}));
@@ -105,7 +106,10 @@ mod live {
         assert_eq!(site.get("dbs", "lookalike-failing")["status"], status);
         site.create("new", json!({}));
         site.await_ready("new", "True Ready");
-        site.edit("lookalike-failing", json!({"size": 2}));
+        assert_eq!(log::lines_with(&["may be another operator", "Operator::crd", "without_status"]).len(), 1);
+        running.stop().unwrap();
+
+        let _running = site.run(&site.operator().controller(declare));
         site.await_ready("lookalike-failing", "False ReconcileFailed");
     }
 

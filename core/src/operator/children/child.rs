@@ -63,7 +63,8 @@ use serde_json::Value;
 /// Argo CD and kapp, and the labels by which kubectl, Argo CD and kapp delete objects. A selector that names such a label gets a
 /// warning. Selectors and the labels of Pods stay as you state them, and so does a mark that the stored child already has.
 ///
-/// The labels of Helm and Flux are applied, except in a stored claim template or Job template that lacks them.
+/// The labels of Helm and Flux are applied, except in a stored claim template or Job template that lacks them. A stored
+/// claim template keeps them when the parent loses them.
 ///
 /// # Limits
 ///

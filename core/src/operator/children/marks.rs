@@ -5,15 +5,15 @@
 use super::marker::OWN_ANNOTATIONS;
 use super::note::NOTE_PREFIX;
 use crate::object::Meta;
-use crate::operator::json::{items, members, pointer_segment, remove, text};
+use crate::operator::json::{items, members, merge, pointer_segment, remove, text};
 use crate::operator::rollout::ROLLOUT_ANNOTATION;
-use crate::operator::view::{WorkloadView, type_of};
+use crate::operator::view::{WorkloadView, metadata, type_of};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::BuildHasher;
 use foldhash::quality::FixedState;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Argo CD can also track by `app.kubernetes.io/instance`, but that label has other uses.
 fn is_mark(name: &str, value: &str) -> bool {
@@ -28,6 +28,32 @@ fn is_mark(name: &str, value: &str) -> bool {
         }
         Some(_) => false,
         None => name == ROLLOUT_ANNOTATION || OWN_ANNOTATIONS.contains(&name),
+    }
+}
+
+/// No deployer finds what to delete by these marks. Helm and Flux keep their own lists of objects.
+fn is_harmless(mark: &str) -> bool {
+    mark == "app.kubernetes.io/managed-by" || mark.contains(".toolkit.fluxcd.io/")
+}
+
+/// Adds the harmless marks that a claim template has in `live`, but lacks in `body`. `field` is the name of both values.
+pub(super) fn add_stored_claim_labels(field: &str, body: &mut Value, live: &Value) {
+    if let Value::Array(list) = body {
+        for item in list {
+            let is_same = |it: &&Value| it["name"] == item["name"] && metadata(it).name() == metadata(item).name();
+            let stored = items(live).iter().find(is_same).unwrap_or(&Value::Null);
+            add_stored_claim_labels(field, item, stored);
+        }
+    } else if field.starts_with("volumeClaimTemplate") {
+        for (name, value) in members(&live["metadata"]["labels"]) {
+            if is_mark(name, text(value)) && is_harmless(name) && metadata(body).label(name).is_none() {
+                merge(body, &json!({"metadata": {"labels": {name: value}}}));
+            }
+        }
+    } else {
+        for (name, member) in body.as_object_mut().into_iter().flatten() {
+            add_stored_claim_labels(name, member, &live[name]);
+        }
     }
 }
 
@@ -79,8 +105,7 @@ impl CopiedMark {
 
     /// True for a label that a new child keeps. Release 6c87e37 left it out, so a stored child may lack it.
     pub(super) fn is_harmless(&self) -> bool {
-        // No deployer finds what to delete by these marks. Helm and Flux keep their own lists of objects.
-        self.name == "app.kubernetes.io/managed-by" || self.name.contains(".toolkit.fluxcd.io/")
+        is_harmless(&self.name)
     }
 
     /// True if it is in a selector that may be meant for other objects than Pods.

@@ -1,14 +1,15 @@
 //! Keeps the parent's marks out of a child, except where the stored child has them. Earlier releases applied them, and to
 //! remove one would restart Pods, change an immutable field or take a rollout slot.
 //!
-//! A harmless label is applied as stated, except in a stored template that lacks it, for the same reasons.
+//! A harmless label is applied as stated, except in a stored template that lacks it, for the same reasons. A stored
+//! claim template also keeps one that is no longer stated.
 
 use super::{Apply, ApplyEvent};
 use crate::operator::children::desired::Desired;
-use crate::operator::children::marker::content_hash;
-use crate::operator::children::marks::CopiedMark;
+use crate::operator::children::marker::{ANNOTATION, content_hash};
+use crate::operator::children::marks::{CopiedMark, add_stored_claim_labels};
 use crate::operator::children::parent::Parent;
-use crate::operator::json::hash;
+use crate::operator::json::{hash, is_empty, remove};
 use crate::operator::view::type_of;
 use alloc::format;
 use serde_json::Value;
@@ -29,6 +30,7 @@ impl Desired {
             }
         }
         self.match_some(parent, live, |mark| !mark.is_harmless() || !(live.is_null() || mark.is_on_child()));
+        self.keep_claim_labels(parent, live);
     }
 
     /// Leaves out the chosen marks that `live` lacks, unless the contents are already those that it was applied with.
@@ -46,6 +48,24 @@ impl Desired {
             // It has succeeded with the marks in place.
             _ = self.set_contents(body, parent);
         }
+    }
+
+    /// Keeps the labels of Helm and Flux in the claim templates of `live`, after the parent has lost them. True if that adds any.
+    pub(super) fn keep_claim_labels(&mut self, parent: &Parent, live: &Value) -> bool {
+        if live.is_null() || self.options.create_only || content_hash(live) == Some(self.hash()) {
+            return false;
+        }
+        let mut body = self.initial().clone();
+        add_stored_claim_labels("", &mut body, live);
+        if body == *self.initial() {
+            return false;
+        }
+        // The marker is no part of the contents that it hashes.
+        remove(&mut body["metadata"]["annotations"], ANNOTATION);
+        if is_empty(&body["metadata"]["annotations"]) {
+            remove(&mut body["metadata"], "annotations");
+        }
+        self.set_contents(body, parent).is_ok()
     }
 
     fn may_leave_out(&self, mark: &CopiedMark) -> bool {

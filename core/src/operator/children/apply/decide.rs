@@ -40,6 +40,8 @@ impl Apply<'_> {
             if matches!(&self.stored, Stored::Cached(live) if content_hash(live) != Some(self.desired.hash())) {
                 return self.read();
             }
+        } else if self.desired.keep_claim_labels(self.setting.parent, self.stored.object()) {
+            self.prepare_records();
         }
         self.warn_about_copies();
         if let Some(step) = self.decide_about_job() {

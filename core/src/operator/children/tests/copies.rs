@@ -133,6 +133,40 @@ fn label_of_helm_reaches_a_new_child() {
 }
 
 #[test]
+fn claim_template_keeps_the_deployers_labels_that_the_parent_loses() {
+    const FLUX: &str = "kustomize.toolkit.fluxcd.io/name";
+    let created = json!({FLUX: "shop", MANAGED_BY: "Helm"});
+    for later in
+        [json!({}), json!({MANAGED_BY: "Helm"}), json!({FLUX: "other"}), json!({"helm.toolkit.fluxcd.io/name": "a"})]
+    {
+        let mut server = sets();
+        let mut apply = |labels: &Value, replicas: u8| {
+            server.parent["metadata"]["labels"] = labels.clone();
+            let templates = json!([{"metadata": {"name": "plain"}}, {"metadata": {"name": "data", "labels": labels}}]);
+            let child = server.child(json!({"spec": {"replicas": replicas, "volumeClaimTemplates": templates}}));
+            server.restart_controller();
+            server.apply(child).unwrap();
+            assert_eq!(server.child["spec"]["replicas"], replicas);
+            assert_eq!(server.child["spec"]["volumeClaimTemplates"][1]["metadata"]["labels"], created);
+            !server.requests.is_empty()
+        };
+        apply(&created, 1);
+        assert_eq!([1, 2, 2].map(|replicas| apply(&later, replicas)), [false, true, false], "{later}");
+    }
+}
+
+#[test]
+fn nested_claim_template_keeps_only_the_labels_of_helm_and_flux() {
+    let mut server = server("example.com", "clusters", "Cluster");
+    let pool = |name: &str, labels| json!({"name": name, "volumeClaimTemplate": {"metadata": {"labels": labels}}});
+    let old = pool("old", json!({MANAGED_BY: "Helm", PART_OF: "other", "tier": "a"}));
+    server.apply(server.child(json!({"spec": {"pools": [old]}}))).unwrap();
+    let [new, old] = ["new", "old"].map(|name| pool(name, json!({"app": "a"})));
+    server.apply(server.child(json!({"spec": {"pools": [new, old]}}))).unwrap();
+    assert_eq!(server.child["spec"]["pools"], json!([new, pool("old", json!({"app": "a", MANAGED_BY: "Helm"}))]));
+}
+
+#[test]
 fn label_of_helm_is_added_to_a_stored_child_only_where_that_restarts_nothing() {
     for (mut server, is_added_at_once) in [
         (server("", "services", "Service"), true),

@@ -39,7 +39,9 @@ pub mod controller {
 pub mod decode {
     pub use crate::decode::codec::{decode_as_parents, filter_mut};
     pub use crate::decode::filter::{Encoded, Filter};
-    pub use crate::decode::parent::{Misfits, Probe, approximate_parent, decode_parent, decode_status_fields, probe};
+    pub use crate::decode::parent::{
+        Misfits, Probe, Variants, approximate_parent, check_parent, decode_parent, decode_status_fields, probe,
+    };
     pub use crate::object::json::decode_json;
 }
 

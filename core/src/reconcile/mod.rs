@@ -29,6 +29,7 @@ mod isolation;
 mod left_claims;
 mod machine;
 mod memory;
+mod misfit_warning;
 #[cfg(test)]
 mod model;
 mod pod_inputs;
@@ -67,6 +68,7 @@ pub use inputs::input_version;
 pub use io::{ChildEffect, Limitation, Notice, Request, Response, decode_masked, dynamic};
 pub use machine::{Inputs, Machine, Procedure, Step, Traffic};
 pub use memory::{ChildRecord, ParentMemory};
+pub use misfit_warning::WarnOfMisfit;
 pub use prune::Prune;
 pub use report::{SetStatus, WriteReport};
 pub use rollout::{AskRollout, MayRollOut};

@@ -156,6 +156,13 @@ mod live {
             self.site.get(self.plural, "a")
         }
 
+        /// The messages of the Events `StatusValueIgnored`.
+        fn ignored_values(&self) -> Vec<String> {
+            let mut events = self.site.cluster.list("events.events.k8s.io").unwrap();
+            events.retain(|it| it["reason"] == "StatusValueIgnored" && it["regarding"]["namespace"] == self.plural);
+            events.iter().map(|event| event["note"].to_string()).collect()
+        }
+
         /// Returns the status once `Ready` is current and has this message.
         #[track_caller]
         fn await_message(&self, message: &str) -> Value {
@@ -294,8 +301,12 @@ mod live {
 
         let _running = kind.run(strict);
         migrate();
+        assert_eq!(kind.ignored_values(), [""; 0]);
         kind.delete();
         assert_eq!(kind.await_message("b-1 Running")["phase"], "Migrating");
+        await_calls();
+        let warnings = kind.ignored_values();
+        assert!(warnings.len() == 1 && warnings[0].contains("status.phase does not fit"), "{warnings:?}");
     }
 
     #[test]

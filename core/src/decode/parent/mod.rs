@@ -49,11 +49,27 @@ pub fn decode_parent<T: Object>(json: &[u8], resource: &Resource, misfits: Misfi
     decode_with(json, probe::<T>, misfits, &|json| T::decode(json, resource))
 }
 
+/// Whether fitting a document has guessed at an enum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Variants {
+    /// Each enum has its stored variant.
+    Stored,
+    /// An unknown or missing variant reads as the first one, or as its field's default.
+    Invented,
+}
+
 /// Decodes as much of an undecodable parent as fits, also of its spec. The result must not be reconciled.
-pub fn approximate_parent<T: Object>(json: &[u8], resource: &Resource) -> Option<T> {
+pub fn approximate_parent<T: Object>(json: &[u8], resource: &Resource) -> Option<(T, Variants)> {
     let mut parent = decode_json(json).ok()?;
-    fit(&mut parent, "", &Value::Null, probe::<T>)?;
-    T::decode(parent.to_string().as_bytes(), resource).ok()
+    let variants = fit(&mut parent, "", &Value::Null, probe::<T>)?;
+    Some((T::decode(parent.to_string().as_bytes(), resource).ok()?, variants))
+}
+
+/// Fails if a stored status value does not fit its type, even if the parent is being deleted.
+pub fn check_parent<T: Object>(json: &[u8], resource: &Resource) -> Result<(), DecodeError> {
+    let mut parent: Value = decode_json(json)?;
+    set(&mut parent["metadata"], "deletionTimestamp", None);
+    decode_parent::<T>(parent.to_string().as_bytes(), resource, Misfits::Reject).map(drop)
 }
 
 /// Like [`decode_parent`], with another function in place of [`Object::decode`].
@@ -163,7 +179,7 @@ fn with_fitting_status(mut parent: Value, probe: Probe) -> Option<Value> {
         return Some(bare);
     }
     match fit(&mut parent, "/status", &Value::Null, probe) {
-        Some(()) => Some(parent),
+        Some(_) => Some(parent),
         // Any other member may be the id of something that a reconciler without it would create again.
         None => names.all(|name| name == "conditions").then_some(bare),
     }
@@ -179,13 +195,17 @@ fn is_needed(name: &str, value: &Value) -> bool {
 /// Edits `document` below the pointer `root`, until `probe` finds no misfit there. `None` if that fails.
 ///
 /// A misfit is removed. If it is then missed, each stand-in is tried. If none fits, its container is the misfit.
-fn fit(document: &mut Value, root: &str, defaults: &Value, probe: Probe) -> Option<()> {
+fn fit(document: &mut Value, root: &str, defaults: &Value, probe: Probe) -> Option<Variants> {
+    let mut variants = Variants::Stored;
     let mut untried: BTreeMap<String, Vec<Value>> = BTreeMap::new();
     let mut last_stand_in = String::new();
     for _ in 0..MAX_EDITS {
         let Some(misfit) = probe(document).err().filter(|it| it.is_within(root)) else {
-            return Some(());
+            return Some(variants);
         };
+        if misfit.unknown_variant.is_some() {
+            variants = Variants::Invented;
+        }
         // serde buffers flattened fields and tagged enums, so their errors point only to the container.
         let mut pointer =
             if is_below(&last_stand_in, &misfit.pointer) { last_stand_in } else { misfit.locate(document) };

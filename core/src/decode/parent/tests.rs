@@ -172,3 +172,14 @@ fn misfits_exclude_missing_values_other_variants_and_members_of_the_library() {
     let parent = stored("f:status", &json!({"id": "a", "observedGeneration": 1, "conditions": [{"type": "Ready"}]}));
     assert_eq!(seen_with::<Closed>(&parent, Misfits::Reject), json!({"id": "a"}));
 }
+
+#[test]
+fn fitting_reports_an_unknown_or_missing_variant() {
+    let variants = |mut document: Value, probe: Probe| fit(&mut document, "", &Value::Null, probe).unwrap();
+    assert_eq!(variants(json!({"id": 1, "value": "Done"}), probe::<With<Phase>>), Variants::Stored);
+    assert_eq!(variants(json!({"id": 1}), probe::<With<Option<Phase>>>), Variants::Stored);
+    assert_eq!(variants(json!({"id": "a"}), probe::<With<Phase>>), Variants::Invented);
+    for probe in [probe::<With<Phase>>, probe::<With<Option<Phase>>>] {
+        assert_eq!(variants(json!({"id": "a", "value": "Newer"}), probe), Variants::Invented);
+    }
+}

@@ -54,7 +54,8 @@ macro_rules! __reconciler {
                 /// different field managers and finalizers. `is_member` must be quick, and depend only on the parent.
                 ///
                 /// If a parent does not decode, `is_member` sees it with empty values in place of those that do not fit. That
-                /// decides only whether the error is shown on it.
+                /// decides only whether the error is shown on it. If an enum does not fit, and the parent has neither your status nor
+                /// your finalizer, it gets an Event and no status, because that value may assign it to another operator.
                 ///
                 /// # Panics
                 ///
@@ -112,7 +113,7 @@ macro_rules! __reconciler {
             /// then the warning Event `ReconcileFailed`, and `cx.report` still works.
             ///
             /// A restored `Ready` is yours if it is older than its object or your last write, and reads like one of yours. If it could be
-            /// yours or another operator's, it stays until nobody has updated it for 10 s after an edit, and new parents get theirs.
+            /// yours or another operator's, it stays with a warning, and new parents get theirs. `Operator::crd` makes it yours.
             ///
             /// A change of the status runs the reconciler again. After 100 such runs in a row that have each changed it again, or 20 if
             /// only times near the current one change or a condition's message has six digits, the next waits for 100 ms.
@@ -127,7 +128,7 @@ macro_rules! __reconciler {
             ///   for the type but `Ready`, `observedGeneration` and empty values. A rollout's condition makes it one, so test a field instead.
             /// - A value that does not fit, such as an enum variant of a newer release, stops that parent, and `Ready` names the
             ///   field. An `#[serde(other)]` variant accepts it. During a deletion, and with [`lenient_status`](Self::lenient_status),
-            ///   it counts as missing.
+            ///   it counts as missing. A cleanup then gets the warning Event `StatusValueIgnored`.
             /// - A missing required field is empty, zero, or the first variant of its enum. If its type accepts no such value, and other
             ///   fields of yours are stored, the parent is not reconciled, and `Ready` names the field. An `Option` avoids that.
             ///

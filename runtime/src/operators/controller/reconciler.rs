@@ -11,11 +11,13 @@ use crate::reconcile::SendRequest;
 use crate::reconcile::run::{ActiveRun, AnyParent, Membership};
 use crate::reconcile::session::Session;
 use crate::sync::Arc;
-use informer_core::__private::decode::{Misfits, approximate_parent, decode_parent};
+use informer_core::__private::decode::{Misfits, Variants, approximate_parent, check_parent, decode_parent};
 use informer_core::__private::reconcile::{
-    Begin, Begun, Cached, Conclude, FollowUp, Function, WriteReport, dynamic, has_foreign_ready, has_own_status,
+    Begin, Begun, Cached, Conclude, FollowUp, Function, WarnOfMisfit, WriteReport, dynamic, has_foreign_ready,
+    has_own_status,
 };
 use informer_core::controller::{End, Outcome, Overdue, ReconcileError, Verdict};
+use informer_core::object::DecodeError;
 use informer_core::store::Lookup;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource};
 use serde::Serialize;
@@ -45,7 +47,16 @@ pub(super) type Concluding = Pin<Box<dyn Future<Output = Verdict> + Send>>;
 type Invoke = Box<dyn FnOnce(Begun) -> UserFuture<End> + Send>;
 
 /// Applies `Controller::only` to a parent that does not decode. It returns `None` if too little of the parent fits.
-type TestMembership = Box<dyn FnOnce(&Obj<DynamicObject>) -> Option<bool> + Send>;
+type TestMembership = Box<dyn FnOnce(&Obj<DynamicObject>) -> Option<Guess> + Send>;
+
+/// The result of a [`TestMembership`].
+struct Guess {
+    is_member: bool,
+    variants: Variants,
+}
+
+/// The function `check_parent` of the parents' type.
+type CheckParent = fn(&[u8], &Resource) -> Result<(), DecodeError>;
 
 impl<T: Object + Serialize> Functions<T> {
     /// The functions of a controller without a cleanup.
@@ -71,13 +82,17 @@ impl<T: Object + Serialize> Functions<T> {
         }
         let functions = Arc::clone(self);
         let is_member = self.only.as_ref().is_none_or(|only| only(&parent));
-        reconcile(scope, client, cached, is_member, Box::new(move |begun| functions.invoke(begun, parent, cx)))
+        let invoke = Box::new(move |begun| functions.invoke(begun, parent, cx));
+        reconcile(scope, client, cached, is_member, check_parent::<T>, invoke)
     }
 
     fn membership_test(&self) -> Option<TestMembership> {
         let only = self.only.clone()?;
         let resource = self.resource.clone();
-        Some(Box::new(move |stored| Some(only(&Obj::of(approximate_parent(stored.json().as_bytes(), &resource)?)?))))
+        Some(Box::new(move |stored| {
+            let (parent, variants) = approximate_parent(stored.json().as_bytes(), &resource)?;
+            Some(Guess { is_member: only(&Obj::of(parent)?), variants })
+        }))
     }
 
     fn invoke(&self, begun: Begun, cached: Obj<T>, cx: Context<T>) -> UserFuture<End> {
@@ -126,13 +141,17 @@ fn reconcile(
     client: Arc<dyn SendRequest>,
     parent: Arc<dyn AnyParent>,
     is_member: bool,
+    check: CheckParent,
     invoke: Invoke,
 ) -> UserFuture<Outcome> {
     Box::pin(async move {
-        let begun = activate(&scope, client, parent.clone())?
-            .drive(|machine| Begin::start(machine, &*parent, is_member))
-            .await?;
-        if let Some(begun) = begun {
+        let session = activate(&scope, client, parent.clone())?;
+        if let Some(begun) = session.drive(|machine| Begin::start(machine, &*parent, is_member)).await? {
+            if let (Function::Cleanup, Some(stored)) = (begun.function, &begun.newer)
+                && let Err(error) = check(stored.json().as_bytes(), &session.state.rules.parents)
+            {
+                session.drive(|machine| Ok(WarnOfMisfit::before_cleanup(machine, &error))).await?;
+            }
             let end = invoke(begun).await?;
             scope.run.machine.lock().returned(end);
         }
@@ -168,10 +187,16 @@ fn fail_undecodable(
         if let Some(test) = test {
             let stored = parent.to_json().map_err(Error::from)?;
             // A former member cannot be released until it decodes.
-            let is_member =
-                has_own_status(&stored, state.manager()) || test(&parent).unwrap_or(state.rules.policy.owns_condition);
+            let was_member = has_own_status(&stored, state.manager());
+            let guess = if was_member { None } else { test(&parent) };
+            let is_member = was_member || guess.as_ref().map_or(state.rules.policy.owns_condition, |it| it.is_member);
             // The value that does not fit may be the one that assigns the parent to another installation.
             if !is_member || has_foreign_ready(&stored, state.manager()) {
+                return Ok(Outcome::done());
+            }
+            if guess.is_some_and(|it| it.variants == Variants::Invented) {
+                let session = Session::new(Some(state), &scope.run, &*parent, client)?;
+                session.drive(|machine| Ok(WarnOfMisfit::undecodable(machine, undecodable(&error)))).await?;
                 return Ok(Outcome::done());
             }
         }

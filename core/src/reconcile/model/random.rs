@@ -124,6 +124,14 @@ fn harm_is_bounded_and_rollouts_finish_with_all_features() {
 }
 
 #[test]
+#[ignore = "heavy"]
+fn heavy_harm_is_bounded_and_rollouts_finish_while_the_default_limit_widens() {
+    for seed in [9, 29] {
+        upgrade(World::new(seed, Setup { parents: 20, max_parents: None, ..fleet(seed) }));
+    }
+}
+
+#[test]
 fn faults_do_no_harm_and_parents_recover_and_rest() {
     run_histories(16, |seed| {
         let setup = Setup { parents: 2, has_rollout: false, ..Setup::default() };

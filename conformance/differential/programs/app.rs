@@ -27,6 +27,7 @@ pub(crate) struct Spec {
     pub(crate) namespaces: Vec<String>,
     pub(crate) passwords: Vec<String>,
     pub(crate) tokens: Vec<String>,
+    pub(crate) shared: Value,
     features: Vec<String>,
 }
 

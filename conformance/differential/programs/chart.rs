@@ -29,6 +29,9 @@ async fn reconcile(app: Obj<App>, cx: Context<App>) -> Result<End, ReconcileErro
     if app.wants("storage") {
         let mut set = workload("StatefulSet", name, &labels, &container);
         set["spec"]["volumeClaimTemplates"] = claim_templates(&labels);
+        if app.wants("fixed-selector") {
+            set["spec"]["selector"] = json!({"matchLabels": {"app": name}});
+        }
         children.push(set);
     }
     for mut child in children {

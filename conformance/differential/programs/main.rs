@@ -4,11 +4,18 @@
 
 mod app;
 mod chart;
+#[cfg(feature = "since-6c87e37")]
+mod classes;
 mod database;
+mod fleet;
+#[cfg(feature = "since-6c87e37")]
+mod guest;
 mod importer;
 mod inventory;
 #[cfg(feature = "since-6c87e37")]
 mod members;
+#[cfg(feature = "since-6c87e37")]
+mod mirror;
 mod monitored;
 mod policies;
 mod provisioner;
@@ -23,11 +30,18 @@ async fn main() -> std::process::ExitCode {
     let operator = informer_tokio::Operator::new(&app::setting("SITE"), "1.0.0");
     let operator = match &*app::setting("PROGRAM") {
         "chart" => chart::declare(operator),
+        #[cfg(feature = "since-6c87e37")]
+        "classes" => classes::declare(operator),
         "database" => database::declare(operator),
+        "fleet" => fleet::declare(operator),
+        #[cfg(feature = "since-6c87e37")]
+        "guest" => guest::declare(operator),
         "importer" => importer::declare(operator),
         "inventory" => inventory::declare(operator),
         #[cfg(feature = "since-6c87e37")]
         "members" => members::declare(operator),
+        #[cfg(feature = "since-6c87e37")]
+        "mirror" => mirror::declare(operator),
         "monitored" => monitored::declare(operator),
         "policies" => policies::declare(operator),
         "provisioner" => provisioner::declare(operator),

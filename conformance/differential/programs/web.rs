@@ -14,7 +14,7 @@ pub(crate) fn declare(operator: Operator) -> Operator {
     })
 }
 
-fn revision() -> String {
+pub(crate) fn revision() -> String {
     std::env::var("REVISION").unwrap_or("1".into())
 }
 

@@ -32,6 +32,7 @@ CLUSTER_ROLE = Kind("rbac.authorization.k8s.io/v1", "clusterroles", "ClusterRole
 CONFIG_MAP = Kind("v1", "configmaps", "ConfigMap")
 CRD = Kind("apiextensions.k8s.io/v1", "customresourcedefinitions", "CustomResourceDefinition", is_namespaced=False)
 DEPLOYMENT = Kind("apps/v1", "deployments", "Deployment")
+EVENT = Kind("v1", "events", "Event")
 NAMESPACE = Kind("v1", "namespaces", "Namespace", is_namespaced=False)
 NETWORK_POLICY = Kind("networking.k8s.io/v1", "networkpolicies", "NetworkPolicy")
 POD = Kind("v1", "pods", "Pod")
@@ -58,15 +59,15 @@ class Api:
 
     def send(self, method: str, path: str, body: Json | None = None) -> Json:
         """Sends a request. PATCH is a merge patch."""
-        with self._open(method, path, body) as response:
+        with self.open(method, path, body) as response:
             return json.load(response)
 
     def watch(self, kind: Kind, version: str) -> Iterator[Json]:
-        with self._open("GET", f"{kind.path()}?watch=true&resourceVersion={version}", None) as response:
+        with self.open("GET", f"{kind.path()}?watch=true&resourceVersion={version}", None) as response:
             yield from map(json.loads, response)
 
     @contextmanager
-    def _open(self, method: str, path: str, body: Json | None) -> Iterator[HTTPResponse]:
+    def open(self, method: str, path: str, body: Json | None) -> Iterator[HTTPResponse]:
         content_type = "application/merge-patch+json" if method == "PATCH" else "application/json"
         headers = {"Authorization": f"Bearer {self._token}", "Content-Type": content_type, "User-Agent": "admin"}
         host = self.url.removeprefix("https://")

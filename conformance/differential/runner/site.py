@@ -10,6 +10,7 @@ from .api import CLAIM, CRD, DEPLOYMENT, NAMESPACE, POD, STATEFUL_SET, Json, Kin
 from .cache import Cache
 from .cluster import Cluster
 from .installation import Installation
+from .node import is_stuck
 from .snapshot import conditions_of, name_of, view_of
 from .tools import Side
 from .wait import POLL_INTERVAL, TIMEOUT, Predicate, eventually
@@ -119,6 +120,10 @@ class Site:
         is_current = app and app.get("status", {}).get("observedGeneration") == app["metadata"]["generation"]
         return conditions_of(app).get("Ready", "").partition(" ")[0] if is_current else ""
 
+    def message(self, name: str) -> str:
+        """The message of an App's `Ready`."""
+        return next((it["message"] for it in self.status(name).get("conditions", []) if it["type"] == "Ready"), "")
+
     def all_ready(self) -> bool:
         return all(self.ready(app["metadata"]["name"]) == "True" for app in self.all(self.apps))
 
@@ -173,10 +178,11 @@ class Site:
         if any(claim["status"]["phase"] == "Pending" for claim in self.all(CLAIM)):
             return False
         workloads = self.all(DEPLOYMENT) + self.all(STATEFUL_SET)
-        return len(self.all(POD)) == sum(it["spec"]["replicas"] for it in workloads) and all(
-            it["status"].get("observedGeneration") == it["metadata"]["generation"]
-            and it["status"].get("readyReplicas", 0) == it["spec"]["replicas"]
-            for it in workloads
+        pods = self.all(POD)
+        return (
+            len(pods) == sum(it["spec"]["replicas"] for it in workloads)
+            and all(it["status"].get("observedGeneration") == it["metadata"]["generation"] for it in workloads)
+            and sum(it["status"].get("readyReplicas", 0) for it in workloads) == sum(not is_stuck(pod) for pod in pods)
         )
 
     def _definition(self, kind: Kind) -> Json:
@@ -191,5 +197,9 @@ class Site:
             }
             properties["status"] = anything | {"properties": {"conditions": conditions}}
             version["subresources"] = {"status": {}}
+        else:
+            rule = {"rule": "!has(self.busy) || has(self.admin)", "message": "a busy monitor needs its admin"}
+            fields = {"busy": {"type": "boolean"}, "admin": {"type": "string"}}
+            properties["spec"] = anything | {"properties": fields, "x-kubernetes-validations": [rule]}
         names = {"kind": kind.name, "plural": kind.plural}
         return {"group": self.group, "scope": "Namespaced", "names": names, "versions": [version]}

@@ -1,3 +1,3 @@
 """The histories. Each module registers its own when it is imported."""
 
-from . import careless, data, ordinary, sharing, upgrades  # noqa: F401
+from . import careless, data, ordinary, rollouts, sharing, upgrades  # noqa: F401

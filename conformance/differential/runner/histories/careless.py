@@ -2,6 +2,7 @@
 
 from ..api import CLUSTER_ROLE, CONFIG_MAP, ROLE, ROLE_BINDING
 from ..history import history
+from ..member import slow_member
 from ..site import Setup, Site
 from .upgrades import HELM
 
@@ -55,6 +56,38 @@ def ready_is_another_operators(site: Site) -> None:
     site.write_status("theirs", "issuer", {"observedGeneration": 1, "conditions": [ready]})
     site.operator.start(site.side)
     site.checkpoint("started", None)
+
+
+@history(Setup("without-crd", other_crds=("App",)), not_on=("2aa2b9c",))
+def paused_operator_does_not_follow_edit(site: Site) -> None:
+    site.operator.stop()
+    site.create_app("theirs")
+    since = site.get(site.apps, "theirs")["metadata"]["creationTimestamp"]
+    ready = {"type": "Ready", "status": "False", "reason": "Unhealthy", "observedGeneration": 1, "lastTransitionTime": since}
+    site.write_status("theirs", "autoscaler", {"conditions": [ready]})
+    site.edit_app("theirs", paused=True)
+    site.operator.start(site.side)
+    site.checkpoint("edited", None)
+
+
+@history(Setup("mirror"), not_on=("2aa2b9c",))
+def leader_task_reads_slow_member(site: Site) -> None:
+    site.create(CONFIG_MAP, "wanted", {}, site.create_namespace("member"))
+    site.create(CONFIG_MAP, "wanted", {})
+    site.create(CONFIG_MAP, "orphan", {})
+    with slow_member(site.api, delay=35) as url:
+        site.operator.environment["MEMBER"] = url
+        site.operator.start(site.side)
+        site.checkpoint("swept", lambda: not site.get(CONFIG_MAP, "orphan"))
+
+
+@history(Setup("chart"), not_on=("2aa2b9c",))
+def parent_with_claims_leaves_flux(site: Site) -> None:
+    labels = {"kustomize.toolkit.fluxcd.io/name": "shop", "kustomize.toolkit.fluxcd.io/namespace": "shop"}
+    site.create(site.apps, "db", {"metadata": {"labels": labels}, "spec": {"features": ["storage", "fixed-selector"]}})
+    site.checkpoint("created", site.all_ready)
+    site.patch(site.apps, "db", {"metadata": {"labels": None}, "spec": {"comment": "left"}})
+    site.checkpoint("left", lambda: site.ready("db"))
 
 
 @history(Setup("twins"))

@@ -1,8 +1,12 @@
 """Programs with `Controller::only` or `Child::shared`."""
 
-from ..api import CONFIG_MAP
+import time
+
+from ..api import CONFIG_MAP, DEPLOYMENT, EVENT, Json, Kind
 from ..history import history
 from ..site import Setup, Site
+
+GUEST = Setup("guest", other_crds=("Monitor",))
 
 
 @history(Setup("tenancy", scope="Cluster"), not_on=("2aa2b9c",))
@@ -30,3 +34,49 @@ def members_join_and_leave(site: Site) -> None:
     site.checkpoint("left", lambda: not site.all(CONFIG_MAP))
     site.create(site.apps, "typo", {"metadata": member, "spec": {"image": 1}})
     site.checkpoint("undecodable", lambda: site.ready("typo"))
+
+
+@history(Setup("classes"), not_on=("2aa2b9c",))
+def class_is_unknown(site: Site) -> None:
+    for name, value in {"member": "Internal", "outsider": "External", "unknown": "Mesh"}.items():
+        site.create_app(name, **{"class": value})
+    site.checkpoint("created", lambda: site.ready("member"))
+    events = site.api.send("GET", EVENT.path(site.name))["items"]
+    site.record("warnings", {it["involvedObject"]["name"]: it["reason"] for it in events if it["type"] == "Warning"})
+    site.edit_app("member", **{"class": "Mesh"})
+    site.checkpoint("edited", lambda: site.ready("member"))
+
+
+@history(GUEST, not_on=("2aa2b9c",))
+def rule_refuses_withdrawal_for_a_while(site: Site) -> None:
+    site.create(site.monitors, "theirs", {"spec": {"interval": 1}})
+    site.create_app("user", shared=shared_fields(site.monitors, {"admin": "user"}))
+    site.checkpoint("shared", site.all_ready)
+    site.patch(site.monitors, "theirs", {"spec": {"busy": True}})
+    site.delete(site.apps, "user")
+    # Release d515ad4 gives up at its first retry after 15 s.
+    time.sleep(35)
+    site.checkpoint("refused", lambda: site.ready("user") != "True")
+    message = site.message("user")
+    site.record("message", {"rule": "needs its admin" in message, "way-out": "finalizer example.com/cleanup" in message})
+    site.patch(site.monitors, "theirs", {"spec": {"busy": None}})
+    site.checkpoint("allowed", lambda: not site.all(site.apps))
+
+
+@history(GUEST, not_on=("2aa2b9c",))
+def invalid_edit_moves_shared_field(site: Site) -> None:
+    labels = {"app": "theirs"}
+    pod = {"securityContext": {}, "containers": [{"name": "web", "image": "web:1"}]}
+    template = {"metadata": {"labels": labels}, "spec": pod}
+    site.create(DEPLOYMENT, "theirs", {"spec": {"replicas": 0, "selector": {"matchLabels": labels}, "template": template}})
+    site.settle(lambda: site.get(DEPLOYMENT, "theirs"))
+    site.create_app("user", shared=shared_fields(DEPLOYMENT, {"template": {"spec": {"securityContext": {"runAsUser": 1000}}}}))
+    site.checkpoint("shared", site.all_ready)
+    for name, user in {"refused": -1, "corrected": 1000}.items():
+        moved = {"securityContext": None, "containers": [{"name": "web", "securityContext": {"runAsUser": user}}]}
+        site.edit_app("user", shared={"spec": {"template": {"spec": moved}}})
+        site.checkpoint(name, lambda: site.ready("user"))
+
+
+def shared_fields(kind: Kind, spec: Json) -> Json:
+    return {"apiVersion": kind.version, "kind": kind.name, "metadata": {"name": "theirs"}, "spec": spec}

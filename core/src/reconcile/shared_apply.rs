@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! Applying ─┬─ an entry names a dropped API version ─► Probing ─► Repairing ─► Applying
-//!           ├─ invalid, and it would leave an empty map ────────► Repairing ─► Applying
+//!           ├─ invalid, and it would leave an empty map ─► Checking ─► Repairing ─► Applying
 //!           └─ an impossible removal ─► Abandoning ─► Warning ─► Applying, for the other fields
 //! ```
 
@@ -49,6 +49,8 @@ enum Abandoned {
 enum State {
     Applying,
     Probing(ParentMigration),
+    /// A dry run of the stated fields. Holds the patch that follows if they are valid.
+    Checking(Value),
     Repairing,
     /// Holds the warning.
     Abandoning(String),
@@ -101,7 +103,8 @@ impl SharedApply {
     }
 
     fn patch(&self, machine: &mut Machine<'_>, format: PatchFormat, body: Value, state: State) -> State {
-        let purpose = if matches!(state, State::Probing(_)) { Purpose::Probe } else { Purpose::Write };
+        let purpose =
+            if matches!(state, State::Probing(_) | State::Checking(_)) { Purpose::Probe } else { Purpose::Write };
         machine.send_for_child(&self.id, ApplyRequest::Patch { format, purpose, body }, state)
     }
 
@@ -136,7 +139,11 @@ impl SharedApply {
             |patch: &Value| !self.has_emptied && (self.is_withdrawal || refuses_only_nulls(patch, &refusal));
         if let Some(patch) = emptying(&self.live, &self.manager, &self.body).filter(may_empty) {
             self.has_emptied = true;
-            return Ok(self.patch(machine, PatchFormat::Json, patch, State::Repairing));
+            if self.is_withdrawal {
+                return Ok(self.patch(machine, PatchFormat::Json, patch, State::Repairing));
+            }
+            // After a null, the server skips rules and admission. The dry run has another manager, so it leaves no null.
+            return Ok(self.patch(machine, PatchFormat::Apply, self.body.clone(), State::Checking(patch)));
         }
         if !self.may_abandon(machine, &refusal) {
             return Err(with_way_out(machine, failure));
@@ -189,6 +196,10 @@ impl Procedure for SharedApply {
                     let mut migration = migration.clone();
                     migration.probed(&probed);
                     self.migrate(machine, migration)
+                }
+                State::Checking(patch) => {
+                    ready!(machine.response())?;
+                    self.patch(machine, PatchFormat::Json, patch.clone(), State::Repairing)
                 }
                 State::Abandoning(warning) => {
                     match ready!(machine.object()) {

@@ -129,9 +129,11 @@ fn only_key_of_the_owners_empty_map_stays_if_a_stated_field_is_invalid() {
     let _running = engines.run("v1");
     until("the engine", || engines.applies("kept", json!({"podLabels": {}})));
     let before = engines.share("kept", json!({"podLabels": {"k": "v"}}));
-    engines.site.create("kept", json!({"share": {"size": -1}}));
-    engines.site.await_ready("kept", "spec.size");
-    assert_eq!(engines.owner.must("GET", &engines.path("kept"), "")["spec"], before);
+    for (size, cause) in [(-1, "greater than or equal to 0"), (10, "self < 10")] {
+        engines.site.create("kept", json!({"share": {"size": size}}));
+        engines.site.await_ready("kept", cause);
+        assert_eq!(engines.owner.must("GET", &engines.path("kept"), "")["spec"], before);
+    }
 }
 
 #[test]

@@ -12,6 +12,7 @@ use crate::object::{Key, Resource};
 use crate::operator::json::{hash, items, members, normalize, normalize_numbers, remove, text};
 use crate::operator::view::{MetadataView, WorkloadView, metadata, type_of};
 use crate::selector::LabelSelector;
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -63,6 +64,8 @@ pub struct Desired {
     pub(super) copies: Option<Copies>,
     /// A hash of the contents that were last derived from `copies`.
     pub(super) matched: Option<u64>,
+    /// What a new object gets, while `body` has labels from the stored claim templates.
+    pub(super) without_claim_labels: Option<Box<Desired>>,
 }
 
 /// A child with all the marks that it has copied from its parent, as release 2aa2b9c applies it.
@@ -119,6 +122,7 @@ impl Desired {
             options,
             copies: None,
             matched: None,
+            without_claim_labels: None,
         };
         let with_copies = (!marks.is_empty()).then(|| body.clone());
         desired.fingerprint = desired.set_contents(body, parent)?;
@@ -131,6 +135,7 @@ impl Desired {
         let has_initial_values = !self.options.released.is_empty() || is_aggregated(&body);
         self.initial = has_initial_values.then(|| body.clone());
         self.original = None;
+        self.without_claim_labels = None;
         self.body = body;
         for field in &self.released {
             field.remove_from(&mut self.body)?;

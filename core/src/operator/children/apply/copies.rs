@@ -50,9 +50,15 @@ impl Desired {
         }
     }
 
-    /// Keeps the labels of Helm and Flux in the claim templates of `live`, after the parent has lost them. True if that adds any.
+    /// Keeps the labels of Helm and Flux in the claim templates of `live`, after the parent has lost them. A new child, for
+    /// which `live` is null, does not get them. Returns true if the contents have changed.
     pub(super) fn keep_claim_labels(&mut self, parent: &Parent, live: &Value) -> bool {
-        if live.is_null() || self.options.create_only || content_hash(live) == Some(self.hash()) {
+        if live.is_null() {
+            let Some(stated) = self.without_claim_labels.take() else { return false };
+            *self = *stated;
+            return true;
+        }
+        if self.options.create_only || content_hash(live) == Some(self.hash()) {
             return false;
         }
         let mut body = self.initial().clone();
@@ -65,7 +71,11 @@ impl Desired {
         if is_empty(&body["metadata"]["annotations"]) {
             remove(&mut body["metadata"], "annotations");
         }
-        self.set_contents(body, parent).is_ok()
+        let stated = self.clone();
+        // It has succeeded without the labels.
+        _ = self.set_contents(body, parent);
+        self.without_claim_labels = Some(stated.into());
+        true
     }
 
     fn may_leave_out(&self, mark: &CopiedMark) -> bool {

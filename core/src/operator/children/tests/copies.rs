@@ -156,6 +156,31 @@ fn claim_template_keeps_the_deployers_labels_that_the_parent_loses() {
 }
 
 #[test]
+fn replacement_does_not_get_the_labels_that_a_claim_template_has_kept() {
+    for is_deleted_by_hand in [true, false] {
+        let mut server = sets();
+        let set = |server: &Server, labels: Value, class: &str| {
+            let template = json!({"metadata": {"name": "data", "labels": labels}, "spec": {"storageClassName": class}});
+            server
+                .child(
+                    json!({"metadata": {"name": "c", "annotations": {}}, "spec": {"volumeClaimTemplates": [template]}}),
+                )
+                .recreate()
+        };
+        server.apply(set(&server, json!({"app": "a", MANAGED_BY: "Helm"}), "slow")).unwrap();
+        if is_deleted_by_hand {
+            server.deleted = Some(server.child.take());
+        }
+        let replacement = set(&server, json!({"app": "a"}), "fast");
+        server.apply(replacement.clone()).unwrap();
+        assert_eq!(server.child["spec"]["volumeClaimTemplates"][0]["metadata"]["labels"], json!({"app": "a"}));
+        server.restart_controller();
+        server.apply(replacement).unwrap();
+        assert_eq!(server.requests, [""; 0]);
+    }
+}
+
+#[test]
 fn nested_claim_template_keeps_only_the_labels_of_helm_and_flux() {
     let mut server = server("example.com", "clusters", "Cluster");
     let pool = |name: &str, labels| json!({"name": name, "volumeClaimTemplate": {"metadata": {"labels": labels}}});

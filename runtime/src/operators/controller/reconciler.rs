@@ -152,6 +152,8 @@ fn reconcile(
             {
                 session.drive(|machine| Ok(WarnOfMisfit::before_cleanup(machine, &error))).await?;
             }
+            // A function that hangs must not keep the controller's state alive.
+            drop(session);
             let end = invoke(begun).await?;
             scope.run.machine.lock().returned(end);
         }

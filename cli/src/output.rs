@@ -135,7 +135,9 @@ impl Output {
             Observed::Notice { notice: Notice::Progress(progress), .. } => {
                 show_progress(&format!("syncing: {progress}"))
             }
-            Observed::HandlerPanic { .. } => print_message(format_args!("informer: {observed}")),
+            Observed::HandlerPanic { .. } | Observed::Notice { notice: Notice::WatchBuffered, .. } => {
+                print_message(format_args!("informer: {observed}"))
+            }
             Observed::HandlerDisconnected { handler } => {
                 print_message(format_args!("informer: handler {handler} fell behind"));
             }

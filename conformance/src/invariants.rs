@@ -11,7 +11,8 @@
 //!   exact version, either explicitly or by combining a version with `limit`.
 //! - A watch does not paginate. A streaming list sets `resourceVersionMatch=NotOlderThan` and allows bookmarks; any
 //!   other watch starts from a specific version and has no `resourceVersionMatch`.
-//! - Each watch has a `timeoutSeconds` within the configured range.
+//! - Each watch has a `timeoutSeconds` within the configured range. It may be shorter after two watches have broken that had
+//!   been open for longer, as behind a proxy with an idle timeout.
 //!
 //! ```
 //! use informer_conformance::invariants::invariants;
@@ -52,7 +53,7 @@ pub fn invariants(outcome: &Outcome, scenario: &Scenario) -> Vec<String> {
             ));
         }
         check_query(request, &mut out);
-        if request.verb == Verb::Watch {
+        if request.verb == Verb::Watch && !avoids_idle_timeout(request, outcome) {
             check_watch_timeout(request, scenario.informer.min_watch_timeout_ms, &mut out);
         }
     }
@@ -201,6 +202,18 @@ fn check_query(request: &Request, out: &mut Vec<String>) {
             }
         }
     }
+}
+
+/// True if two earlier watches broke after more than the `timeoutSeconds` of `watch`.
+fn avoids_idle_timeout(watch: &Request, outcome: &Outcome) -> bool {
+    let timeout = watch.query.get("timeoutSeconds").and_then(|timeout| timeout.parse::<u64>().ok());
+    let Some(timeout) = timeout.filter(|timeout| *timeout > 0) else { return false };
+    let breaks = outcome.errors.iter().filter(|error| error.reason == "ConnectionReset" && error.at_ms <= watch.at_ms);
+    let late_breaks = breaks.filter(|error| {
+        let broken = outcome.requests.iter().rfind(|request| request.at_ms < error.at_ms);
+        broken.is_some_and(|broken| broken.verb == Verb::Watch && (error.at_ms - broken.at_ms) / 1_000 > timeout)
+    });
+    late_breaks.count() >= 2
 }
 
 /// Checks that `timeoutSeconds` is in [min, 2·min]. The jitter keeps many clients from reconnecting at once.

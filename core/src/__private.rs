@@ -59,6 +59,8 @@ pub mod informer {
     pub use crate::informer::untyped::ControlInput;
     pub use crate::object::identity::stored_version;
     pub use crate::reflector::awaiting_install::DiscoveryCache;
+    pub use crate::reflector::failure::BUFFERING_ADVICE;
+    pub use crate::reflector::probe_budget::{ProbeBudget, SharedProbeBudget};
     pub use crate::reflector::rollback::{Relist, Rollbacks};
     pub use crate::store::commit::left_out;
     pub use crate::store::index::build::{has_label_index, namespaced_store};

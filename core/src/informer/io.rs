@@ -3,6 +3,7 @@
 use super::manual::Fed;
 use crate::decode::{DecodeJob, Decoded};
 use crate::object::Obj;
+use crate::reflector::failure::BUFFERING_ADVICE;
 use crate::reflector::{End, Failure, ListProgress, Phase};
 use crate::store::{Commit, Receipt};
 use crate::time::{Deadline, Duration};
@@ -155,6 +156,9 @@ pub enum Notice {
     /// The informer of a controller's related kind may not list in all namespaces, and watches those of the controller's parents
     /// from now on. Reported at most once, in place of that failure.
     NamespaceFallback,
+    /// Lists arrive, but a watch's response was held back, as by a proxy that buffers responses. Events may then be minutes
+    /// late although no request fails. This is a guess, so the informer does nothing about it.
+    WatchBuffered,
 }
 
 /// Formats the notice as a log line.
@@ -169,6 +173,9 @@ impl fmt::Display for Notice {
             Notice::Installed => f.write_str("installed"),
             Notice::NamespaceFallback => {
                 f.write_str("listing in all namespaces is forbidden, so only the namespaces of the parents are watched")
+            }
+            Notice::WatchBuffered => {
+                write!(f, "the response to a watch was held back, so events may be late; {BUFFERING_ADVICE}")
             }
             Notice::ResyncRaised { handler: HandlerId(id), asked } => {
                 write!(f, "the resync period of handler {id}, {asked:?}, was raised to the minimum")

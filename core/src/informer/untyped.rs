@@ -88,7 +88,12 @@ impl<T> ObjectInput<T> {
     pub(super) fn pass_to(self, control: &mut Control, pending: &mut Pending<T>, now: Time) {
         let now = control.advance(now);
         match self {
-            ObjectInput::Decoded(decoded) => pending.add_decoded(control.decoded(decoded.ticket), decoded),
+            ObjectInput::Decoded(mut decoded) => {
+                if let Some(version) = decoded.went_backwards.take() {
+                    control.reflector.deletion_went_backwards(now, version);
+                }
+                pending.add_decoded(control.decoded(decoded.ticket), decoded);
+            }
             ObjectInput::Committed(receipt) => {
                 control.committed(now, receipt.first_list, &receipt.quarantine.reported);
                 pending.queue.recycle(receipt.spare);

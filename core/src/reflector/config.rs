@@ -40,7 +40,7 @@ pub struct ReflectorConfig {
     /// Objects per page of a list; 0 disables paging.
     pub page_size: u32,
     /// The `timeoutSeconds` of each watch is random, between this and twice this. Clamped to between a second and a
-    /// day.
+    /// day. It is shorter behind a proxy that has repeatedly closed idle watches.
     pub min_watch_timeout: Duration,
     /// Size and depth limits for watch frames and list items.
     pub limits: Limits,

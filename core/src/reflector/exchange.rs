@@ -6,9 +6,11 @@
 //! ```
 
 use super::backoff::Delay;
+use super::failure::{BUFFERING_ADVICE, Fault};
 use super::tuning::{Tuning, why};
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::{Body, Head, RequestId, Status, WireError, response_status};
+use alloc::format;
 use alloc::vec::Vec;
 
 /// How much of an error response's body is kept. A `Status` is far smaller.
@@ -21,6 +23,8 @@ pub(super) struct Exchange {
     /// When the response headers arrived.
     pub(super) opened_at: Time,
     last_byte: Time,
+    /// The longest gap between two chunks of the body.
+    pub(super) longest_silence: Duration,
     /// When a streaming list last delivered an initial object; at first, when the headers arrived.
     pub(super) last_object: Time,
     stage: ResponseStage,
@@ -53,6 +57,7 @@ impl Exchange {
             sent_at: now,
             opened_at: now,
             last_byte: now,
+            longest_silence: Duration::ZERO,
             last_object: now,
             stage: ResponseStage::Connecting,
             head_timeout,
@@ -96,6 +101,7 @@ impl Exchange {
     /// Records that a chunk arrived, and buffers it if the response is an error. Returns true if the caller must parse
     /// it.
     pub(super) fn body(&mut self, now: Time, bytes: &[u8]) -> bool {
+        self.longest_silence = self.longest_silence.max(self.silence(now));
         self.last_byte = now;
         match &mut self.stage {
             ResponseStage::Open => true,
@@ -125,6 +131,19 @@ impl Exchange {
             ResponseStage::Connecting => Delay::Refused,
             ResponseStage::AwaitingHead if now.since(self.sent_at) < tuning.short_watch => Delay::Refused,
             ResponseStage::AwaitingHead | ResponseStage::Open | ResponseStage::Failing { .. } => Delay::Step,
+        }
+    }
+
+    /// The time since the last chunk, without any pause.
+    pub(super) fn silence(&self, now: Time) -> Duration {
+        self.paused_at.unwrap_or(now).since(self.last_byte)
+    }
+
+    /// The fault of a watch or streaming list that has timed out waiting for `what`.
+    pub(super) fn stream_timeout(&self, what: &str) -> Fault {
+        match self.stage {
+            ResponseStage::AwaitingHead | ResponseStage::Open => Fault::timeout(&format!("{what}; {BUFFERING_ADVICE}")),
+            ResponseStage::Connecting | ResponseStage::Failing { .. } => Fault::timeout(what),
         }
     }
 

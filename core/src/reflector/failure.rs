@@ -35,6 +35,10 @@ pub mod reason {
     pub const CREDENTIALS: &str = "CredentialError";
 }
 
+/// Advice for a watch whose response does not arrive.
+pub const BUFFERING_ADVICE: &str =
+    "if a proxy is in front of the API server, turn its response buffering off (nginx: `proxy_buffering off`)";
+
 /// One failed request, ERROR event, deadline, refused list, or object that could not be decoded.
 ///
 /// The informer recovers by itself. It reports the failure so that you can see why a cache is out of date. `Display`
@@ -68,9 +72,16 @@ pub struct Failure {
     /// True if the request succeeded but one object could not be decoded and was left out. The cache keeps an older
     /// version of it, if it has one. Reported once per version.
     pub quarantined: bool,
+    pub(crate) is_routine: bool,
 }
 
 impl Failure {
+    /// True if healthy clusters cause this failure too, so that it is not logged as a warning: a paged list replaces a
+    /// streaming one, or the connection of an idle watch was closed. If something is wrong, the next request fails too.
+    pub fn is_routine(&self) -> bool {
+        self.is_routine
+    }
+
     /// `list`, `streaming` or `watch`: the phase as scenarios name it.
     pub fn phase_name(&self) -> &'static str {
         match self.phase {
@@ -217,11 +228,17 @@ pub(super) struct Fault {
     pub(super) code: u16,
     pub(super) reason: String,
     pub(super) message: String,
+    pub(super) is_routine: bool,
 }
 
 impl Fault {
     pub(super) fn new(reason: &str, message: impl fmt::Display) -> Self {
-        Fault { code: 0, reason: reason.to_string(), message: message.to_string() }
+        Fault { code: 0, reason: reason.to_string(), message: message.to_string(), is_routine: false }
+    }
+
+    /// Marks the fault as [routine](Failure::is_routine).
+    pub(super) fn routine(self) -> Self {
+        Fault { is_routine: true, ..self }
     }
 
     pub(super) fn timeout(what: &str) -> Self {
@@ -231,7 +248,7 @@ impl Fault {
     pub(super) fn status(status: &Status) -> Self {
         let reason =
             if status.reason.is_empty() { standard_reason(status.code).to_string() } else { status.reason.clone() };
-        Fault { code: status.code, reason, message: status.message.clone() }
+        Fault { code: status.code, reason, message: status.message.clone(), is_routine: false }
     }
 
     pub(super) fn wire(error: &WireError) -> Self {
@@ -259,7 +276,8 @@ mod tests {
         let subject = "pods".to_string();
         let reason = reason.to_string();
         let message = message.to_string();
-        Failure { subject, phase, code, reason, message, repeats: 0, retry_in, quarantined: false }.to_string()
+        Failure { subject, phase, code, reason, message, repeats: 0, retry_in, quarantined: false, is_routine: false }
+            .to_string()
     }
 
     #[test]
@@ -273,6 +291,7 @@ mod tests {
             repeats: 2,
             retry_in: Some(Duration::from_secs(30)),
             quarantined: false,
+            is_routine: false,
         };
         assert_eq!(
             failure.to_string(),
@@ -309,6 +328,7 @@ mod tests {
                 repeats: 0,
                 retry_in: None,
                 quarantined: false,
+                is_routine: false,
             };
             let failure = failure.to_string();
             let advice = "; check that the resource is installed, and that its group, version and plural name \
@@ -348,6 +368,7 @@ mod tests {
             repeats: 0,
             retry_in: None,
             quarantined: true,
+            is_routine: false,
         };
         assert_eq!(
             failure.to_string(),

@@ -242,7 +242,9 @@ impl Reflector {
             self.listing_failed(now, Fault::new(reason::UNDECODABLE, text), Delay::Step);
             return;
         }
-        if end.version.is_unset() && !self.is_unversioned(&end, listing.item_has_version) {
+        let had_version = listing.version.as_ref().is_some_and(|version| !version.is_empty());
+        let lost_version = had_version && listing.item_has_version == Some(true);
+        if end.version.is_unset() && (lost_version || !self.is_unversioned(&end, listing.item_has_version)) {
             let text = format!("the list has no metadata.resourceVersion to watch from (found {:?})", end.version);
             self.listing_failed(now, Fault::new(reason::UNDECODABLE, text), Delay::Step);
             return;
@@ -319,6 +321,10 @@ impl Reflector {
                 if self.memory.unversioned {
                     self.wait_for_poll(now);
                 } else {
+                    // This list shows that the server was not down, and that the resource can be watched.
+                    if core::mem::take(&mut self.memory.may_be_buffered) {
+                        self.effects.push_back(Effect::WatchBuffered);
+                    }
                     self.begin_watch(now);
                 }
             }

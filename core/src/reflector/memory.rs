@@ -5,10 +5,13 @@ use super::catch_up::CatchUp;
 use super::checking::Presence;
 use super::failure::Repeats;
 use super::health::Record;
-use super::probing::ProbeRetry;
+use super::idle_timeout::IdleTimeout;
+use super::probe_budget::SharedProbeBudget;
+use super::probing::{ProbeRetry, RestoreCheck};
 use crate::object::Version;
 use crate::time::{Duration, Time};
 use alloc::string::{String, ToString};
+use alloc::sync::Arc;
 
 /// What the reflector has learned from earlier requests.
 pub(super) struct Memory {
@@ -56,8 +59,11 @@ pub(super) struct Memory {
     pub(super) quiet_since: Time,
     /// When the first of the consecutive watches that failed to open was sent.
     pub(super) unopened_since: Option<Time>,
-    /// The server was unreachable, and nothing has shown since then that it still has `version`. A restore causes an outage.
-    pub(super) may_be_restored: bool,
+    pub(super) restore_check: RestoreCheck,
+    pub(super) probe_budget: Option<Arc<dyn SharedProbeBudget>>,
+    pub(super) idle_timeout: IdleTimeout,
+    /// The last streaming list stalled before its first object or inside one.
+    pub(super) may_be_buffered: bool,
     /// Set while the last probe has not returned the server's version, and nothing else has shown it.
     pub(super) probe_retry: Option<ProbeRetry>,
     pub(super) wall: Option<WallClock>,
@@ -101,7 +107,10 @@ impl Memory {
             last_sent: Time::ZERO,
             quiet_since: Time::ZERO,
             unopened_since: None,
-            may_be_restored: false,
+            restore_check: RestoreCheck::Unneeded,
+            probe_budget: None,
+            idle_timeout: IdleTimeout::default(),
+            may_be_buffered: false,
             probe_retry: None,
             wall: None,
             repeats: Repeats::default(),
@@ -131,7 +140,7 @@ impl Memory {
     pub(super) fn restart_quiet_period(&mut self, now: Time) {
         self.quiet_since = now;
         self.unopened_since = None;
-        self.may_be_restored = false;
+        self.restore_check = RestoreCheck::Unneeded;
         self.probe_retry = None;
     }
 

@@ -49,11 +49,14 @@ mod config;
 mod exchange;
 pub(crate) mod failure;
 mod health;
+mod idle_timeout;
+mod initial_events;
 mod listing;
 mod memory;
 mod opening;
 mod phase;
 mod polling;
+pub(crate) mod probe_budget;
 mod probing;
 mod progress;
 pub(crate) mod rollback;
@@ -146,6 +149,8 @@ pub(crate) enum Effect {
     /// All events that this catch-up round needs have been emitted.
     CaughtUp(u64),
     Failure(Failure),
+    /// A watch was delayed in the way that a buffering proxy causes.
+    WatchBuffered,
     Phase(Phase),
     Progress(ListProgress),
 }
@@ -540,6 +545,11 @@ impl Reflector {
         (low + self.rng.below(high - low + 1)).max(1)
     }
 
+    /// False for a custom source, which has no proxy and ignores `timeoutSeconds`.
+    fn reads_api_server(&self) -> bool {
+        self.config.tuning.watch_grace != Duration::MAX
+    }
+
     /// Draws the delay before a retry, and advances the backoff.
     fn next_delay(&mut self, delay: Delay) -> Duration {
         self.backoff.next(delay, &self.config.tuning, &mut self.rng)
@@ -557,7 +567,7 @@ impl Reflector {
         self.memory.record.failed(now);
         let repeats = self.memory.repeats.count(phase, &fault);
         let subject = failure::subject(&self.config.resource, self.config.namespace.as_deref());
-        let Fault { code, reason, message } = fault;
+        let Fault { code, reason, message, is_routine } = fault;
         self.effects.push_back(Effect::Failure(Failure {
             subject,
             phase,
@@ -567,6 +577,7 @@ impl Reflector {
             repeats,
             retry_in,
             quarantined: false,
+            is_routine,
         }));
     }
 

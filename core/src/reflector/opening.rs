@@ -11,6 +11,7 @@ use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::polling::REPORTED_REJECTIONS;
+use super::probing::RestoreCheck;
 use super::stream::StreamReader;
 use super::tuning::Tuning;
 use super::watching::Watching;
@@ -19,6 +20,9 @@ use crate::time::{Deadline, Duration, Time};
 use crate::wire::{Head, Status, Verb};
 use alloc::string::ToString;
 use alloc::vec;
+
+/// The server sends a watch's headers at once, or after at most 15 s in a priority queue.
+const LATE_HEADERS: Duration = Duration::from_secs(20);
 
 /// A watch request that has no response headers yet.
 pub(super) struct Opening {
@@ -34,8 +38,9 @@ impl Opening {
 impl Reflector {
     pub(super) fn begin_watch(&mut self, now: Time) {
         if !self.send_catch_up(now) {
-            let timeout = self.watch_timeout();
-            self.send_watch(now, timeout);
+            let full = self.watch_timeout();
+            let shortened = self.memory.idle_timeout.watch_timeout(now, &mut self.rng);
+            self.send_watch(now, shortened.map_or(full, |shortened| shortened.min(full)));
         }
     }
 
@@ -57,6 +62,12 @@ impl Reflector {
             Some(Ok(body)) => {
                 if let Some(since) = self.memory.unopened_since.take() {
                     self.memory.exclude_from_quiet_period(now, since);
+                }
+                if let RestoreCheck::AfterOpening(delay) = self.memory.restore_check {
+                    self.memory.restore_check = RestoreCheck::At(now + delay);
+                }
+                if now.since(opening.exchange.sent_at) >= LATE_HEADERS && self.reads_api_server() {
+                    self.effects.push_back(Effect::WatchBuffered);
                 }
                 let reader = StreamReader::new(body, self.accept.watch_parser(head, self.config.limits));
                 self.watch_opened();
@@ -104,16 +115,19 @@ impl Reflector {
             Some((status, retry_after)) => self.watch_rejected(now, &status, retry_after),
             None => {
                 let delay = opening.exchange.delay_after_loss(now, &self.config.tuning);
-                self.fail(now, Phase::Watching, Fault::timeout("the response to a watch"), delay, Next::Watch);
+                let what = "the response to a watch";
+                let fault =
+                    if self.reads_api_server() { opening.exchange.stream_timeout(what) } else { Fault::timeout(what) };
+                self.fail(now, Phase::Watching, fault, delay, Next::Watch);
             }
         }
     }
 
     fn note_unopened(&mut self, opening: &Opening) {
         self.memory.unopened_since.get_or_insert(opening.exchange.sent_at);
-        // A load balancer responds with these codes in place of a server that is down.
-        let is_outage = opening.exchange.failure().is_none_or(|(status, _)| matches!(status.code, 502..=504));
-        self.memory.may_be_restored |= is_outage;
+        if opening.exchange.awaits_head() {
+            self.memory.server_failed();
+        }
     }
 
     /// Decides between watching again and relisting after an error. An HTTP status and an ERROR event with the same
@@ -124,6 +138,10 @@ impl Reflector {
             return;
         }
         self.backoff.watch_rejected();
+        // Proxies differ in the code with which they respond for a server that is down.
+        if status.code >= 500 {
+            self.memory.server_failed();
+        }
         if status.code == 405 {
             if self.memory.rejected_watches >= REPORTED_REJECTIONS {
                 self.wait_for_poll(now);

@@ -20,8 +20,8 @@ impl Reflector {
     /// response, which must not replace the cache. `item_has_version` is `None` if the list is empty.
     pub(super) fn is_unversioned(&self, page: &ListEnd, item_has_version: Option<bool>) -> bool {
         let is_known = self.memory.unversioned || self.memory.rejected_watches > 0;
-        // An empty list proves nothing. It is accepted from groups that an aggregated server may serve.
-        let is_plausible = item_has_version.map_or(self.config.resource.group.contains('.'), |has| !has);
+        // An aggregated server, whose group has a dot, may give versions to its objects but not to its lists.
+        let is_plausible = self.config.resource.group.contains('.') || item_has_version == Some(false);
         page.version.is_empty()
             && page.kind.ends_with("List")
             && self.memory.version.is_unset()

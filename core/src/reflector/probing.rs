@@ -23,6 +23,7 @@ use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::listing::{PageReader, foreign_list};
 use super::memory::{Freshness, Memory};
+use super::probe_budget::SharedProbeBudget;
 use super::tuning::{Tuning, why};
 use super::{Effect, End, Phase, Reflector, State};
 use crate::object::Version;
@@ -30,11 +31,26 @@ use crate::time::{Deadline, Duration, Time};
 use crate::wire::{Head, RawBatch, Status, Verb, WireError};
 use alloc::format;
 use alloc::string::ToString;
+use alloc::sync::Arc;
 use alloc::vec;
 
 /// How long the first watch after an outage may be silent before a probe. A restored server must be probed before it passes our
 /// version again, which takes about as long as the backup was old. The delay spares a starting server, and busy watches need no probe.
 const SILENCE_AFTER_OUTAGE: Duration = Duration::from_secs(15);
+
+/// How long a probe is postponed while the shared budget is used up. Jitter adds up to as much.
+const POSTPONED_FOR: Duration = Duration::from_secs(3);
+
+/// Whether a probe must show that the server still has our version. A restore causes a broken connection or a 5xx.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum RestoreCheck {
+    /// There was no such failure since the server last showed its version.
+    Unneeded,
+    /// The probe is due this long after the next watch opens.
+    AfterOpening(Duration),
+    /// A watch has opened since, and the probe is due at this time, even if that watch ends first.
+    At(Time),
+}
 
 /// A request for the server's newest version, and the parser of its response.
 pub(super) struct Probing {
@@ -63,14 +79,28 @@ impl Probing {
 }
 
 impl Memory {
+    /// Records that a watch has got a 5xx, or no response.
+    pub(super) fn server_failed(&mut self) {
+        self.restore_check = RestoreCheck::AfterOpening(SILENCE_AFTER_OUTAGE);
+        self.idle_timeout.server_failed();
+    }
+
+    /// Records that an open watch broke after `silence`.
+    pub(super) fn watch_broke(&mut self, silence: Duration) {
+        // A probe replaces the watch, so a late one would delay the second break that shows an idle timeout. The server may
+        // keep only 75 s of history.
+        let delay = if silence >= SILENCE_AFTER_OUTAGE { Duration::ZERO } else { SILENCE_AFTER_OUTAGE };
+        self.restore_check = RestoreCheck::AfterOpening(delay);
+    }
+
     /// Returns when to replace a silent watch that opened at `opened_at` with a probe, or `None` if there is no version
     /// to compare. Pending events directly follow the response headers, so a new watch first gets `short_watch` for
     /// them.
     pub(super) fn probe_at(&self, tuning: &Tuning, opened_at: Time) -> Option<Time> {
         let mut due = self.quiet_since + tuning.version_probe;
         if tuning.version_probe != Duration::MAX {
-            if self.may_be_restored {
-                due = due.min(opened_at + SILENCE_AFTER_OUTAGE);
+            if let RestoreCheck::At(at) = self.restore_check {
+                due = due.min(at);
             }
             if let Some(retry) = self.probe_retry {
                 due = due.min(retry.at);
@@ -82,6 +112,21 @@ impl Memory {
 }
 
 impl Reflector {
+    pub(crate) fn share_probe_budget(&mut self, budget: Arc<dyn SharedProbeBudget>) {
+        self.memory.probe_budget = Some(budget);
+    }
+
+    /// Postpones a due probe after an outage if other informers have used up the budget. Returns true if it did.
+    pub(super) fn postpone_probe(&mut self, now: Time) -> bool {
+        let memory = &mut self.memory;
+        let is_due = matches!(memory.restore_check, RestoreCheck::At(at) if at <= now);
+        if !is_due || memory.probe_budget.as_ref().is_none_or(|budget| budget.try_start(now, &memory.version)) {
+            return false;
+        }
+        memory.restore_check = RestoreCheck::At(now + POSTPONED_FOR + self.rng.span(POSTPONED_FOR));
+        true
+    }
+
     pub(super) fn begin_probe(&mut self, now: Time) {
         let mut query = vec![("limit", "1".to_string())];
         query.extend(Freshness::Latest.query());
@@ -164,7 +209,7 @@ impl Reflector {
     fn probed(&mut self, now: Time, newest: Version) {
         // If our own version is not a number, no response can ever be compared with it.
         if self.memory.version.is_decimal() && (newest.is_unset() || !newest.is_decimal()) {
-            self.repeat_probe(now, now);
+            self.repeat_probe(now, now, self.config.tuning.backoff_cap);
             self.begin_watch(now);
             return;
         }
@@ -212,16 +257,20 @@ impl Reflector {
     }
 
     fn probing_failed(&mut self, now: Time, fault: Fault, delay: Delay) {
+        let tuning = &self.config.tuning;
+        // A role may grant only `watch`. The watches between the attempts must then get long enough for a bookmark.
+        let max_step =
+            if fault.code == 403 { tuning.version_probe.max(tuning.backoff_cap) } else { tuning.backoff_cap };
         self.fail(now, Phase::Listing, fault, delay, Next::Watch);
         let watch_at = if let State::Backoff(backoff) = &self.state { backoff.until } else { now };
-        self.repeat_probe(now, watch_at);
+        self.repeat_probe(now, watch_at, max_step);
     }
 
     /// Schedules the next attempt for one backoff step after `watch_at`, when the watch resumes.
-    fn repeat_probe(&mut self, now: Time, watch_at: Time) {
+    fn repeat_probe(&mut self, now: Time, watch_at: Time, max_step: Duration) {
         let tuning = &self.config.tuning;
         let step = self.memory.probe_retry.map_or(tuning.backoff, |retry| retry.step.saturating_mul(2));
-        let step = step.min(tuning.backoff_cap);
+        let step = step.min(max_step);
         self.memory.restart_quiet_period(now);
         self.memory.probe_retry = Some(ProbeRetry { at: watch_at + step + self.rng.span(step), step });
     }

@@ -25,6 +25,11 @@ impl StreamReader {
         StreamReader { body, frames }
     }
 
+    /// True if the bytes so far end inside a frame.
+    pub(super) fn is_inside_frame(&self) -> bool {
+        self.frames.is_inside_frame()
+    }
+
     /// Consumes a prefix of `bytes`, up to about [`MAX_BYTES_PER_FEED`] after decompression. Returns the complete
     /// pieces, and whether more may be decoded without new input. A [`Piece::Broken`] is always last.
     pub(super) fn feed(&mut self, bytes: &mut &[u8]) -> (SmallVec<[Piece; 2]>, bool) {

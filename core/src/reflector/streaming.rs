@@ -5,7 +5,8 @@
 //!   │ connection refused, 429, Retry-After: Backoff, then retry
 //!   │ 410 or version too large: retry immediately, once, for the newest state
 //!   │ ended before the marker: Backoff, then retry; after three tries, paged lists permanently
-//!   │ no new object for 15 s, or 400, 405, 406, 415, 422: paged lists, immediately and permanently
+//!   │ version too large, although none was requested: paged lists, permanently
+//!   │ no initial object for 15 s, or 400, 405, 406, 415, 422: paged lists, immediately and permanently
 //!   └ anything else: a paged list immediately; the next list streams again
 //! ```
 //!
@@ -14,6 +15,7 @@
 use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
+use super::initial_events::InitialEvents;
 use super::memory::Freshness;
 use super::progress::Meter;
 use super::stream::{Piece, StreamReader};
@@ -22,7 +24,7 @@ use super::watching::Watching;
 use super::{Effect, End, ItemSource, ListStrategy, Phase, Reflector, State, unreadable};
 use crate::object::Version;
 use crate::time::{Deadline, Duration, Time};
-use crate::wire::{Control, Head, ItemKind, RawBatch, Status, Verb};
+use crate::wire::{Control, Head, Status, Verb};
 use alloc::format;
 use alloc::string::ToString;
 use alloc::vec;
@@ -35,8 +37,7 @@ pub(super) struct Streaming {
     reader: Option<StreamReader>,
     /// A paged list may take over.
     may_fall_back: bool,
-    /// An object was modified or deleted. Initial objects come first, so further additions are live events too.
-    is_live: bool,
+    initial_events: InitialEvents,
     meter: Meter,
 }
 
@@ -57,13 +58,9 @@ impl Streaming {
         self.can_stall() && now.since(self.exchange.last_object) >= tuning.streaming_stall / 5
     }
 
-    fn note_objects(&mut self, now: Time, batch: &RawBatch) {
-        for kind in batch.kinds() {
-            self.is_live |= kind != ItemKind::Added;
-            if !self.is_live {
-                self.exchange.last_object = now;
-            }
-        }
+    /// True if the stream has stopped where a proxy's buffer would stop it: before the first object, or inside one.
+    fn looks_buffered(&self) -> bool {
+        self.meter.objects() == 0 || self.reader.as_ref().is_some_and(StreamReader::is_inside_frame)
     }
 }
 
@@ -109,7 +106,7 @@ impl Reflector {
             freshness,
             reader: None,
             may_fall_back,
-            is_live: false,
+            initial_events: InitialEvents::default(),
             meter: Meter::new(now),
         };
         self.enter(Phase::Streaming, State::Streaming(streaming));
@@ -148,7 +145,9 @@ impl Reflector {
                         self.abort_streaming(now, &streaming, fault);
                         return;
                     }
-                    streaming.note_objects(now, &batch);
+                    if streaming.initial_events.is_progress(&batch) {
+                        streaming.exchange.last_object = now;
+                    }
                     self.effects.extend(streaming.meter.count(now, &batch).map(Effect::Progress));
                     self.emit_items(streaming.attempt, ItemSource::List, batch);
                 }
@@ -266,13 +265,14 @@ impl Reflector {
         } else if streaming.can_stall() {
             // The cause may also be a dead connection.
             self.memory.fresh_connection = true;
+            self.memory.may_be_buffered = streaming.looks_buffered();
             self.stalled(now);
         } else {
             let open = streaming.exchange.is_open();
             let what = if open { "the end marker of a streaming list" } else { "the response to a streaming list" };
             self.end_marker_missing(
                 now,
-                Fault::timeout(what),
+                streaming.exchange.stream_timeout(what),
                 streaming.exchange.delay_after_loss(now, &self.config.tuning),
             );
         }
@@ -292,6 +292,14 @@ impl Reflector {
         let fault = Fault::status(status);
         if status.is_expired() || status.is_too_large_version() {
             let tried_latest = streaming.freshness == Freshness::Latest || self.memory.version.is_unset();
+            if tried_latest && status.is_too_large_version() && streaming.may_fall_back {
+                // The store reports its progress too late for the server's watch cache. A paged list does not depend on that.
+                self.memory.streaming_disabled = true;
+                self.discard();
+                let delay = if matches!(delay, Delay::RetryAfter(_)) { delay } else { Delay::None };
+                self.fail(now, Phase::Streaming, fault.routine(), delay, Next::List);
+                return;
+            }
             self.memory.needs_latest = true;
             self.discard();
             let delay = if tried_latest { delay } else { Delay::None };
@@ -311,7 +319,9 @@ impl Reflector {
             self.fail(now, Phase::Streaming, fault, delay, Next::List);
             return;
         }
-        self.fall_back(now, fault, delay);
+        // A server whose store cannot stream responds with 500.
+        let cannot_stream = streaming.may_fall_back && (self.memory.streaming_disabled || status.code == 500);
+        self.fall_back(now, if cannot_stream { fault.routine() } else { fault }, delay);
     }
 
     /// Cancels a stream that cannot be read any further, and falls back.
@@ -332,11 +342,11 @@ impl Reflector {
         self.begin_pages(now);
     }
 
-    /// The server treats the request as an ordinary watch, as some aggregated API servers do.
+    /// The server treats the request as an ordinary watch, as some aggregated API servers do, or a proxy drops the end marker.
     fn stalled(&mut self, now: Time) {
         self.memory.streaming_disabled = true;
         let text = "the server sent no end marker after the initial objects";
-        self.fall_back(now, Fault::new(reason::NO_END_MARKER, text), Delay::Step);
+        self.fall_back(now, Fault::new(reason::NO_END_MARKER, text).routine(), Delay::Step);
     }
 
     /// Handles a stream that ended or timed out before its end marker.

@@ -13,6 +13,7 @@ mod optional;
 mod pace;
 mod polling;
 mod probing;
+mod proxies;
 mod random;
 mod recovery;
 mod rollback;

@@ -4,25 +4,29 @@
 //! events, bookmarks ──► the cursor moves
 //!   │ clean end: Opening, no sooner than 800 ms after the last request
 //!   │ clean end within a second, nothing received: Backoff, then Opening; a list after three in a row
-//!   │ broken: Backoff, then Opening
+//!   │ broken: Backoff, then Opening; without the backoff if a proxy's idle timeout is the cause
 //!   │ silent for 150 s, or not ended in time: Opening on a fresh connection
 //!   │ suspended: Opening on a fresh connection, no sooner than 800 ms after the last request
 //!   │ no event or bookmark for 10 min, across reconnects, for 15 s after an outage, or for a backoff step after a failed probe: Probing
 //!   │ a version below the cursor: applied and reported, Backoff, then a list of the newest state
+//!   │ a deletion below the cursor: applied, and the cursor stays, unless the cache has another version of the object
 //!   └ ERROR, something unreadable: Backoff, then a list (or Opening, for an internal error)
 //! ```
 
 use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
+use super::idle_timeout::Break;
 use super::memory::Memory;
+use super::probing::RestoreCheck;
 use super::stream::{Piece, StreamReader};
 use super::tuning::{Tuning, why};
 use super::{Effect, End, ItemSource, Phase, Reflector, State, unreadable};
-use crate::object::VersionRef;
+use crate::object::{Version, VersionRef};
 use crate::time::{Deadline, Duration, Time};
-use crate::wire::{Control, RawBatch};
+use crate::wire::{Control, ItemKind, RawBatch};
 use alloc::format;
+use alloc::vec::Vec;
 
 /// An open watch, and what it has received so far.
 pub(super) struct Watching {
@@ -116,7 +120,8 @@ impl Reflector {
         let mut in_order = 0;
         let mut cursor = None;
         let mut fault = None;
-        for item in batch.iter() {
+        let mut behind_cursor = Vec::new();
+        for (at, item) in batch.iter().enumerate() {
             fault = unreadable(&item, &self.config.resource);
             if fault.is_some() {
                 break;
@@ -127,8 +132,15 @@ impl Reflector {
             // An object without a version does not move the cursor.
             if !item.version.is_empty() {
                 let version = VersionRef::of(item.version);
-                let previous = cursor.replace(version).unwrap_or_else(|| self.memory.version.borrowed());
-                if version.is_before(&previous) {
+                let previous = cursor.unwrap_or_else(|| self.memory.version.borrowed());
+                let is_behind = version.is_before(&previous);
+                // Some aggregated servers give a deletion the object's last version. The decode job compares it with the cache.
+                if is_behind && item.kind == ItemKind::Deleted {
+                    behind_cursor.push(at);
+                    continue;
+                }
+                cursor = Some(version);
+                if is_behind {
                     fault = Some(went_backwards(version, previous));
                     break;
                 }
@@ -138,6 +150,9 @@ impl Reflector {
         if let Some(cursor) = cursor {
             self.memory.version = cursor.to_version();
             self.memory.echoed = false;
+        }
+        for at in behind_cursor {
+            batch.mark_behind_cursor(at);
         }
         if in_order > 0 {
             self.event_or_bookmark_received(now);
@@ -151,14 +166,46 @@ impl Reflector {
         fault
     }
 
+    /// Handles a deletion whose `version` is below the cursor, and is not that of the cached object.
+    pub(crate) fn deletion_went_backwards(&mut self, now: Time, version: Version) {
+        if matches!(self.state, State::Idle | State::Stopped) || self.awaits_relist() {
+            return;
+        }
+        let fault = went_backwards(version.borrowed(), self.memory.version.borrowed());
+        self.abandon();
+        // Compare later lists with this version, so that the rollback is reported once.
+        self.memory.version = version;
+        self.distrust_versions();
+        self.fail(now, Phase::Watching, fault, Delay::Step, Next::List);
+    }
+
     pub(super) fn watching_end(&mut self, now: Time, watching: Watching, end: &End) {
         self.note_health(now, &watching);
         let delay = self.backoff.watch_lost(&self.config.tuning);
         match end {
             End::Closed => self.watching_closed(now, &watching, delay),
             End::Broken(text) | End::Refused(text) | End::Unsent { message: text, .. } => {
-                self.fail(now, Phase::Watching, Fault::new(reason::RESET, text), delay, Next::Watch);
+                self.watching_broken(now, watching.exchange.silence(now), text, delay);
             }
+        }
+    }
+
+    /// Handles a connection that broke after `silence`, with the transport's error `text`.
+    fn watching_broken(&mut self, now: Time, silence: Duration, text: &str, delay: Delay) {
+        let cause = if self.reads_api_server() { self.memory.idle_timeout.broke(now, silence) } else { Break::Active };
+        let fault = match cause {
+            Break::Active => Fault::new(reason::RESET, text),
+            Break::Idle | Break::IdleTimeout => {
+                let seconds = (silence + Duration::from_millis(500)).as_secs();
+                let text = format!("{text}, after {seconds} s without data; a proxy may have an idle timeout");
+                Fault::new(reason::RESET, text).routine()
+            }
+        };
+        if cause == Break::IdleTimeout {
+            self.fail(now, Phase::Watching, fault, Delay::None, Next::Watch);
+        } else {
+            self.memory.watch_broke(silence);
+            self.fail(now, Phase::Watching, fault, delay, Next::Watch);
         }
     }
 
@@ -185,12 +232,17 @@ impl Reflector {
 
     /// The deadline `due` has passed.
     pub(super) fn watching_timed_out(&mut self, now: Time, watching: Watching, due: Time) {
-        self.effects.push_back(Effect::Cancel(watching.exchange.id));
-        self.note_health(now, &watching);
         let is_probe_due =
             self.memory.probe_at(&self.config.tuning, watching.exchange.opened_at).is_some_and(|at| at <= due);
+        if is_probe_due && self.postpone_probe(now) {
+            self.state = State::Watching(watching);
+            return;
+        }
+        self.effects.push_back(Effect::Cancel(watching.exchange.id));
+        self.note_health(now, &watching);
         // The connection of a silent stream may be dead, but that of a watch after an outage or a failed probe has just worked.
-        let is_early_probe = is_probe_due && (self.memory.may_be_restored || self.memory.probe_retry.is_some());
+        let is_early_probe =
+            is_probe_due && (self.memory.restore_check != RestoreCheck::Unneeded || self.memory.probe_retry.is_some());
         self.memory.fresh_connection |= !is_early_probe;
         if is_probe_due {
             self.begin_probe(now);
@@ -229,6 +281,7 @@ impl Reflector {
     }
 
     fn note_health(&mut self, now: Time, watching: &Watching) {
+        self.memory.idle_timeout.survived(watching.exchange.longest_silence);
         let open_for = now.since(watching.exchange.opened_at);
         let tuning = &self.config.tuning;
         if open_for >= tuning.short_watch {

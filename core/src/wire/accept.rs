@@ -95,6 +95,13 @@ impl ListParser {
 }
 
 impl WatchParser {
+    pub(crate) fn is_inside_frame(&self) -> bool {
+        match &self.format {
+            Format::Json(frames) => !frames.is_clean(),
+            Format::Protobuf(frames) => frames.is_inside_frame(),
+        }
+    }
+
     pub(crate) fn feed(&mut self, bytes: &[u8], out: &mut RawBatch) -> Result<Progress, WireError> {
         out.metadata_only = self.metadata_only;
         match &mut self.format {

@@ -64,6 +64,8 @@ struct Entry {
     too_deep: bool,
     /// The item is protobuf. Never set in a batch that a user can see.
     protobuf: bool,
+    /// The item is a deletion whose version is older than an earlier event's.
+    is_behind_cursor: bool,
     /// The identity fields, relative to `start`. A string with escapes is stored unescaped after the JSON.
     spans: [Span; OF_ITEM.end],
 }
@@ -94,9 +96,22 @@ impl RawBatch {
         self.items.iter().map(|entry| entry.length as usize).sum()
     }
 
-    /// The kind of each item. Cheaper than [`iter`](Self::iter), which validates every identity field.
-    pub(crate) fn kinds(&self) -> impl Iterator<Item = ItemKind> {
-        self.items.iter().map(|entry| entry.kind)
+    /// The kind and version of each item. Cheaper than [`iter`](Self::iter), which validates every identity field.
+    pub(crate) fn kinds_and_versions(&self) -> impl Iterator<Item = (ItemKind, &str)> {
+        self.items.iter().map(|entry| {
+            let span = entry.spans[Field::Version as usize];
+            let version = &self.bytes[entry.start..][span.start as usize..span.end as usize];
+            (entry.kind, core::str::from_utf8(version).unwrap_or_default())
+        })
+    }
+
+    /// Marks the deletion at `index` as one whose version is no position in the watch.
+    pub(crate) fn mark_behind_cursor(&mut self, index: usize) {
+        self.items[index].is_behind_cursor = true;
+    }
+
+    pub(crate) fn is_behind_cursor(&self, index: usize) -> bool {
+        self.items[index].is_behind_cursor
     }
 
     /// Drops the items that `keep` rejects. Their bytes are freed with the batch.
@@ -217,6 +232,7 @@ impl RawBatch {
             kind,
             too_deep: marks.is_too_deep(),
             protobuf: false,
+            is_behind_cursor: false,
             spans,
         });
     }
@@ -239,7 +255,15 @@ impl RawBatch {
             }
             Span::new(from, from + text.len())
         });
-        self.items.push(Entry { start, length: object.len() as u32, kind, too_deep: false, protobuf: true, spans });
+        self.items.push(Entry {
+            start,
+            length: object.len() as u32,
+            kind,
+            too_deep: false,
+            protobuf: true,
+            is_behind_cursor: false,
+            spans,
+        });
     }
 
     /// Makes room for `length` more bytes. A large batch grows in steps instead of doubling.

@@ -81,7 +81,7 @@ pub(crate) struct Body {
 
 /// Performs the HTTP/2 handshake and waits for the server's SETTINGS.
 pub(super) async fn open(stream: Box<dyn Stream>, config: Pings) -> Result<Connection, Fault> {
-    let broken = |error: h2::Error| with_source(&tls::explain(&error), &error);
+    let broken = |error: h2::Error| with_source(&explain(&error), &error);
     let last_read = Arc::new(Mutex::new(Instant::now()));
     let mut builder = client::Builder::new();
     builder
@@ -121,7 +121,7 @@ where
     let mut io = pin!(io);
     let why = poll_fn(|cx| match io.as_mut().poll(cx) {
         Poll::Ready(Ok(())) => Poll::Ready(CLOSED.to_owned()),
-        Poll::Ready(Err(error)) => Poll::Ready(tls::explain(&error)),
+        Poll::Ready(Err(error)) => Poll::Ready(explain(&error)),
         Poll::Pending => silence.as_mut().poll(cx).map(str::to_owned),
     })
     .await;
@@ -260,7 +260,7 @@ impl Body {
 /// Describes a stream error. Prefers the connection's recorded reason, because h2 sees only a closed socket.
 fn fault(guard: &streams::Stream, error: &h2::Error) -> Fault {
     let why = guard.of().ended().filter(|_| error.is_io());
-    with_source(&why.unwrap_or_else(|| tls::explain(error)), error)
+    with_source(&why.unwrap_or_else(|| explain(error)), error)
 }
 
 /// The source is the equivalent IO error, as with HTTP/1.1. The server's RST_STREAM and GOAWAY count as resets.
@@ -270,6 +270,11 @@ fn with_source(text: &str, error: &h2::Error) -> Fault {
     let kind = if is_reset { io::ErrorKind::ConnectionReset } else { io::ErrorKind::InvalidData };
     let source = io::Error::new(error.get_io().map_or(kind, io::Error::kind), text);
     Fault::broken(format_args!("HTTP/2: {text}")).because(source)
+}
+
+/// h2 does not offer its IO error as a source.
+fn explain(error: &h2::Error) -> String {
+    error.get_io().map_or_else(|| tls::explain(error), |io| tls::explain(io))
 }
 
 /// A stream that records when it last received data.

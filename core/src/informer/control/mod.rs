@@ -353,6 +353,7 @@ impl Control {
             },
             Effect::CaughtUp(round) => self.work.push_back(Work::CaughtUp(round)),
             Effect::Failure(failure) => self.failure(failure),
+            Effect::WatchBuffered => self.outputs.push_back(Action::Notice(Notice::WatchBuffered)),
             Effect::Progress(progress) => self.outputs.push_back(Action::Notice(Notice::Progress(progress))),
             Effect::Phase(phase) => self.outputs.push_back(Action::Notice(Notice::Phase(phase))),
         }
@@ -542,6 +543,7 @@ impl Control {
                 repeats: 0,
                 retry_in: None,
                 quarantined: true,
+                is_routine: false,
             });
         }
         let Some(FinishedList { attempt, .. }) = list else { return };

@@ -6,6 +6,7 @@ use crate::informer::control::Control;
 use crate::informer::untyped::{Action, ControlInput};
 use crate::informer::{HandlerId, InformerConfig, Notice};
 use crate::reflector::awaiting_install::DiscoveryCache;
+use crate::reflector::probe_budget::SharedProbeBudget;
 use crate::reflector::rollback::Relist;
 use crate::reflector::{Health, Phase};
 use crate::time::{Deadline, Duration, Time};
@@ -67,6 +68,7 @@ pub(super) struct Coordinator {
     /// The rounds that namespaces have completed since the driver last asked.
     confirmations: VecDeque<(Arc<str>, u64)>,
     discovery: Option<Arc<dyn DiscoveryCache>>,
+    pub(super) probe_budget: Option<Arc<dyn SharedProbeBudget>>,
     /// `Notice::NotInstalled` was reported, and `Notice::Installed` not since.
     is_absent: bool,
     changes: VecDeque<(Arc<str>, NamespaceStatus)>,
@@ -100,6 +102,7 @@ impl Coordinator {
             latest_round: 0,
             confirmations: VecDeque::new(),
             discovery: None,
+            probe_budget: None,
             is_absent: false,
             changes: VecDeque::new(),
         }
@@ -142,6 +145,9 @@ impl Coordinator {
         member.handle(now, ControlInput::AddHandler { id: BACKPRESSURE, resync: None }, table);
         member.handle(now, ControlInput::Backlog { id: BACKPRESSURE, full: self.is_held_up() }, table);
         member.handle(now, ControlInput::CatchUp(self.latest_round), table);
+        if let Some(budget) = &self.probe_budget {
+            member.machine.reflector.share_probe_budget(Arc::clone(budget));
+        }
         if let Some(cache) = &self.discovery {
             member.machine.reflector.share_discovery(Arc::clone(cache));
         }

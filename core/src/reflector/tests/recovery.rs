@@ -151,7 +151,7 @@ fn frame_below_the_cursor_is_applied_reported_and_followed_by_the_newest_list() 
     for (frames, stored) in [
         (event("MODIFIED", "a", "3"), "ns/a@3"),
         (event("ADDED", "b", "3"), "ns/a@4 ns/b@3"),
-        (event("DELETED", "a", "4"), ""),
+        (event("DELETED", "a", "3"), ""),
         (bookmark("3"), "ns/a@4"),
         (event("MODIFIED", "a", "10") + &event("MODIFIED", "a", "9"), "ns/a@9"),
     ] {

@@ -192,6 +192,10 @@ fn expired_streaming_list_requests_the_newest_state_then_backs_off() {
         assert_eq!(world.failure().retry_in, Some(Duration::ZERO));
         assert_eq!(world.stream_version().as_deref(), Some(""));
         world.send_response(code, &body);
+        if code == 504 {
+            assert_eq!(world.request(), "/api/v1/pods?limit=500", "the store's progress is late");
+            continue;
+        }
         world.back_off(1_600);
         assert_eq!(world.stream_version().as_deref(), Some(""));
         world.head(200);

@@ -95,7 +95,7 @@ impl Model {
                         Gone::Last(object(n, version))
                     }
                 };
-                (Item::Gone { known: None, gone }, None)
+                (Item::gone(None, gone), None)
             }
         }
     }

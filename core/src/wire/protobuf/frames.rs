@@ -26,6 +26,11 @@ impl Frames {
         Frames { limits, ..Frames::default() }
     }
 
+    /// True if a frame's length has arrived, but not all of its content.
+    pub(crate) fn is_inside_frame(&self) -> bool {
+        self.length.is_some()
+    }
+
     pub(crate) fn feed(&mut self, bytes: &[u8], out: &mut RawBatch) -> Result<Progress, WireError> {
         let mut rest = bytes;
         while let Some(value) = self.buffer.take(self.length.unwrap_or(PREFIX), &mut rest) {

@@ -14,6 +14,7 @@ pub use config::{ConfigError, ConfigErrorKind};
 pub use feed::Refusal;
 pub use kind::ErrorKind;
 
+use informer_core::__private::informer::BUFFERING_ADVICE;
 use informer_core::informer::registry::Conflict;
 use informer_core::lister::TokenError;
 use informer_core::object::{KeyError, ParseResourceError};
@@ -157,6 +158,8 @@ pub struct Lagging {
     pub failure: Option<Failure>,
     /// The handlers that apply backpressure.
     pub(crate) blocked_by: Vec<String>,
+    /// A streaming list was sent, and not even its headers have arrived.
+    pub(crate) may_be_buffered: bool,
 }
 
 impl fmt::Display for Lagging {
@@ -175,6 +178,7 @@ impl fmt::Display for Lagging {
                 write!(f, "{}: blocked by {}", self.subject, self.blocked_by.join(", "))
             }
             (Some(failure), true) => write!(f, "{failure}"),
+            (None, true) if self.may_be_buffered => write!(f, "{}: no response yet; {BUFFERING_ADVICE}", self.subject),
             (None, true) => write!(f, "{}: no response yet", self.subject),
         }
     }
@@ -387,6 +391,7 @@ mod tests {
             dead: false,
             failure: None,
             blocked_by: Vec::new(),
+            may_be_buffered: false,
         };
         let error = Error::NotSynced(vec![pods]);
         assert_eq!(format!("{error:?}"), "an informer is not synced in time: pods: no response yet");

@@ -328,7 +328,7 @@ impl Observed<'_> {
     /// True if this may need attention, such as a failed request, reconcile or handler. Backpressure is not a failure.
     pub fn is_failure(&self) -> bool {
         match self {
-            Observed::Notice { notice, .. } => matches!(notice, Notice::Failure(_)),
+            Observed::Notice { notice, .. } => matches!(notice, Notice::Failure(_) | Notice::WatchBuffered),
             Observed::Reconcile(finished) => !matches!(finished.verdict, Verdict::Done | Verdict::RequeueAfter(_)),
             Observed::HandlerPanic { .. }
             | Observed::HandlerDisconnected { .. }

@@ -9,9 +9,10 @@ use crate::observe::Observed;
 use informer_core::__private::controller::failure_cause;
 use informer_core::controller::Run;
 use informer_core::informer::Notice;
-use informer_core::reflector::Failure;
+use informer_core::reflector::{Failure, Phase};
 use informer_core::wire::Request;
 use informer_core::{Escaped, Resource};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The target of release 0.1.0, which log filters match.
@@ -87,6 +88,29 @@ pub(crate) fn observed(observed: &Observed<'_>) {
 /// Warns that changed certificate files cannot be used.
 pub(crate) fn credentials(error: &ConfigError) {
     catching_panic(|| tracing::warn!(target: TARGET, "{error}; older ones are in use"));
+}
+
+/// Which [routine](Failure::is_routine) failures a factory has logged. They describe the cluster, so one line of each is enough.
+#[derive(Default)]
+pub(crate) struct RoutineFailures {
+    streaming: AtomicBool,
+    watch: AtomicBool,
+}
+
+impl RoutineFailures {
+    pub(crate) fn log(&self, failure: &Failure) {
+        let (was_logged, outcome) = match failure.phase == Phase::Streaming {
+            true => (&self.streaming, "listing in pages, because a streaming list has failed"),
+            false => (&self.watch, "reopening the watch"),
+        };
+        let subject = &failure.subject;
+        let cause = Escaped(&failure.message);
+        if was_logged.swap(true, Ordering::Relaxed) {
+            catching_panic(|| tracing::debug!(target: TARGET, "{subject}: {outcome}: {cause}"));
+        } else {
+            catching_panic(|| tracing::info!(target: TARGET, "{subject}: {outcome}: {cause}"));
+        }
+    }
 }
 
 /// The span of a running informer. No subscriber runs under its lock.
@@ -174,6 +198,7 @@ impl Span {
                         "failure"
                     );
                 }
+                Notice::WatchBuffered => tracing::warn!(target: TARGET, server, %resource, "{notice}"),
                 other => tracing::info!(target: TARGET, notice = ?other),
             });
         });

@@ -124,6 +124,8 @@ impl FactoryCore {
                 in_async_runtime: options.async_runtime.map(|tasks| tasks.is_here),
                 decode_pool: Arc::new(new_pool(decode_threads, Arc::clone(&wait_group))),
                 discovery: Default::default(),
+                probe_budget: Default::default(),
+                routine_failures: Default::default(),
                 rollbacks,
                 attachments: attachments.unwrap_or_default(),
                 lease: options.parent_shared.upgrade().map(|parent| Arc::clone(&parent.lease)).unwrap_or_default(),

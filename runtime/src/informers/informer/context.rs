@@ -2,6 +2,7 @@
 
 use super::defaults::InformerDefaults;
 use super::discovery_cache::SharedDiscovery;
+use super::probe_budget::LockedProbeBudget;
 use super::rollbacks::SharedRollbacks;
 use super::status::Status;
 use super::wakeups::Wakeups;
@@ -10,6 +11,7 @@ use crate::handler::{Among, RunningHandlers};
 use crate::informer::decode_pool::DecodePool;
 use crate::observe::panics::PanicLog;
 use crate::observe::trace::Trace;
+use crate::observe::tracing::RoutineFailures;
 use crate::observe::{Observed, Observer, ResponseHook, notify_observer};
 use crate::sync::{Arc, Mutex, OnceLock, Signal};
 use informer_core::Key;
@@ -37,6 +39,8 @@ pub(crate) struct FactoryShared {
     pub(crate) in_async_runtime: Option<fn() -> bool>,
     pub(crate) decode_pool: Arc<DecodePool>,
     pub(crate) discovery: std::sync::Arc<SharedDiscovery>,
+    pub(crate) probe_budget: std::sync::Arc<LockedProbeBudget>,
+    pub(crate) routine_failures: RoutineFailures,
     /// The factory of a shard has that of its manager's factory.
     pub(crate) rollbacks: Arc<SharedRollbacks>,
     /// The values of higher layers, one of each type. The factory of a shard has those of its manager's factory.

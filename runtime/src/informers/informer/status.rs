@@ -202,6 +202,11 @@ impl Status {
         self.failure.lock().as_ref().is_some_and(|failure| failure.code == 404)
     }
 
+    /// True if the last failure was a 503, as from an aggregated API server that is down.
+    pub(crate) fn is_unavailable(&self) -> bool {
+        self.failure.lock().as_ref().is_some_and(|failure| failure.code == 503)
+    }
+
     /// Wakes the waiters after a change of the store.
     pub(crate) fn notify_store_changed(&self) {
         self.freshness.notify();
@@ -235,6 +240,7 @@ impl Status {
     pub(crate) fn describe_lag(&self) -> Lagging {
         let failure = self.failure.lock().clone();
         let started = self.started.load(Ordering::Acquire);
+        let is_streaming = *self.phase.lock() == Phase::Streaming;
         Lagging {
             subject: self.subject.to_string(),
             fed: self.is_manual,
@@ -242,6 +248,7 @@ impl Status {
             dead: self.has_died(),
             failure,
             blocked_by: self.blockers(),
+            may_be_buffered: is_streaming && self.health.last_contact.load(Ordering::Relaxed) == NEVER,
         }
     }
 }

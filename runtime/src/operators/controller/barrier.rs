@@ -83,6 +83,16 @@ impl Barrier {
                 is_remote || (is_refused && (limits.holds_controllers || is_unrelated()))
             };
             caches.retain(|cache| !(may_skip(cache) && self.skip_if_behind(cache, factory)));
+            let is_down = |cache: &Arc<dyn AnyCache>| {
+                let status = cache.status();
+                status.synced.load(Ordering::Acquire) && status.is_unavailable() && !is_source(cache, &controllers)
+            };
+            // While other caches are behind too, the 503 may be for the whole server, and not for one aggregated API.
+            if !is_plan
+                && caches.iter().all(|cache| is_down(cache) || self.lag(cache, factory, limits.timeout).is_none())
+            {
+                caches.retain(|cache| !(is_down(cache) && self.skip_if_behind(cache, factory)));
+            }
         }
         let behind: Vec<_> = caches.iter().filter_map(|cache| self.lag(cache, factory, limits.timeout)).collect();
         if behind.is_empty() {

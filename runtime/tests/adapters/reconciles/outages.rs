@@ -302,6 +302,34 @@ fn failing_informer_that_was_added_later_holds_only_the_controllers_that_use_it(
 }
 
 #[test]
+fn failover_skips_a_synced_cache_that_gets_503_unless_it_is_a_source() {
+    for (code, is_source, is_skipped) in [(503, false, true), (503, true, false), (403, false, false)] {
+        with_cluster(|cluster| {
+            cluster.site("a", "10.0.0.1");
+            cluster.steal_lease();
+            let manager = cluster.observed_manager(elected().sync_timeout(Duration::from_secs(3)));
+            let maps = manager.factory().informer_with::<ConfigMap>(super::super::fast_retries());
+            let mut controller = Controller::new(manager.factory().informer::<Site>());
+            if is_source {
+                controller = controller.owns(&maps);
+            }
+            let running = controller.start(|_, _| reconcile!(Ok(Outcome::done())));
+            let (handle, run) = spawn_run(manager);
+            until(|| handle.is_ready());
+            cluster.inject(Fault::fail(code).resource("configmaps").always());
+            cluster.set_holder("");
+            if is_skipped {
+                until(|| running.counts().done > 0);
+                assert_eq!(cluster.reported("the controllers that use this cache wait"), 1);
+                handle.stop();
+            }
+            assert_eq!(run.join().unwrap().is_ok(), is_skipped);
+            assert_eq!(running.counts().reconciles > 0, is_skipped);
+        });
+    }
+}
+
+#[test]
 fn independent_controllers_run_while_another_lacks_its_kind() {
     for (sharded, code) in [(false, 403), (false, 404), (true, 403)] {
         with_cluster(|cluster| {

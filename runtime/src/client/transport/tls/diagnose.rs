@@ -54,6 +54,10 @@ pub fn explain(error: &(dyn Error + 'static)) -> String {
         if let Some(tls) = error.downcast_ref::<rustls::Error>() {
             return explain_tls(tls);
         }
+        // rustls reports a close without `close_notify` with a link to its manual. Most proxies close that way.
+        if error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::UnexpectedEof) {
+            return "the server or a proxy closed the connection".into();
+        }
         // The source of an io::Error is the source of what it wraps, so the wrapped error itself would be skipped.
         let wrapped = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
         link = match wrapped {

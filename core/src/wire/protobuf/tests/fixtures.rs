@@ -23,7 +23,7 @@ fn testdata(version: &str) -> PathBuf {
 #[test]
 #[ignore = "needs the Go module k8s.io/api"]
 fn every_kind_equals_its_json() {
-    for folder in ["v0.33.0", "v0.34.0", "v0.35.0", "v0.36.1", "v0.37.2"].map(testdata) {
+    for folder in ["v0.33.0", "v0.34.0", "v0.35.0", "v0.36.1", "v0.37.2", "v0.38.0"].map(testdata) {
         let files = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path());
         let mut compared = 0;
         for file in files.filter(|file| file.extension().is_some_and(|extension| extension == "pb")) {
@@ -98,7 +98,7 @@ fn projection_reads_the_values_of_the_whole_object() {
     crate::projection!(Projected of Pod);
 
     let schema = Projected::protobuf_schema(&Projected::resource()).unwrap();
-    for folder in ["v0.33.0", "v0.36.1", "v0.37.2"].map(testdata) {
+    for folder in ["v0.33.0", "v0.36.1", "v0.37.2", "v0.38.0"].map(testdata) {
         let [protobuf, json] = ["pb", "json"].map(|end| fs::read(folder.join(format!("core.v1.Pod.{end}"))).unwrap());
         let whole = Pod::decode(&json, &PODS).unwrap();
         let spec = whole.spec.unwrap();

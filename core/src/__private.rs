@@ -83,15 +83,17 @@ pub mod needs {
 /// Parsers of the API's dates and quantities.
 pub mod parse {
     pub use crate::wire::date::parse_timestamp;
-    pub use crate::wire::quantity::quantity;
+    pub use crate::wire::quantity::{canonical_quantity, quantity};
 }
 
 /// Projections.
 pub mod projection {
     pub use crate::decode::codec::projection_of;
+    pub use crate::decode::job::decode_unchanged_again;
+    pub use crate::decode::projection::{decode, decode_protobuf};
     pub use crate::object::no_metadata::NoMetadata;
-    pub use crate::object::projection::Projection;
-    pub use crate::object::protobuf::UnknownField;
+    pub use crate::object::projection::{AddTheFieldMetadataOrDeclareWithoutMetadata, Projection, protobuf_schema};
+    pub use crate::object::protobuf::{FieldReport, UnknownField};
 }
 
 /// Plans.

@@ -11,9 +11,10 @@
 
 pub(crate) mod codec;
 pub(crate) mod filter;
-mod job;
+pub(crate) mod job;
 mod managed_fields;
 pub(crate) mod parent;
+pub(crate) mod projection;
 mod salvage;
 
 pub use crate::guard::{Guard, NoGuard};

@@ -15,7 +15,7 @@ use super::manual::{Fed, ManualWork};
 use crate::decode::Decoded;
 use crate::fifo::{Queue, QueueKind};
 use crate::object::{Obj, Version};
-use crate::store::{BadItem, Commit, Staged};
+use crate::store::{BadItem, Change, Commit, Item, Staged, VersionUpdate};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::mem::take;
@@ -24,6 +24,8 @@ use core::mem::take;
 pub(super) struct Pending<T> {
     fed: VecDeque<Fed<T>>,
     staged: Staged<T>,
+    /// New values for preloaded objects. They are the same states, so they need not wait for the end of their list.
+    replacements: Vec<Item<T>>,
     pub(super) queue: Queue<T>,
     commit: Option<Commit<T>>,
     unwanted: Vec<Obj<T>>,
@@ -72,6 +74,7 @@ impl<T> Pending<T> {
         Pending {
             fed: VecDeque::new(),
             staged: Staged::default(),
+            replacements: Vec::new(),
             queue: Queue::new(queue),
             commit: None,
             unwanted: Vec::new(),
@@ -80,6 +83,12 @@ impl<T> Pending<T> {
     }
 
     pub(super) fn add_decoded(&mut self, destination: Destination, decoded: Decoded<T>) {
+        for item in decoded.replacements {
+            match destination {
+                Destination::Staged => self.replacements.push(item),
+                Destination::Queue | Destination::Unwanted => item.discard(&mut self.unwanted),
+            }
+        }
         for item in decoded.items {
             match destination {
                 Destination::Staged => self.staged.push(item),
@@ -144,7 +153,12 @@ impl<T> AnyPending for Pending<T> {
 
     fn prepare_commit(&mut self) -> Option<Content> {
         debug_assert!(self.commit.is_none(), "Input::Committed was passed before its Output::Commit was polled");
-        self.commit = self.queue.pop();
+        self.commit = if self.replacements.is_empty() {
+            self.queue.pop()
+        } else {
+            let change = Change::Events(take(&mut self.replacements));
+            Some(Commit { change, version: VersionUpdate::Keep, notifications: Vec::new(), scope: None })
+        };
         Some(if self.commit.as_ref()?.is_list() { Content::List } else { Content::Changes })
     }
 

@@ -74,5 +74,6 @@ pub use json::list::{ListDecoder, ListEnd};
 pub use limits::Limits;
 pub use percent::{percent_decode, query_pairs};
 pub(crate) use protobuf::envelope::response_status;
+pub use quantity::parse_quantity;
 pub use request::{Request, RequestId, Verb};
 pub use status::{Status, standard_reason};

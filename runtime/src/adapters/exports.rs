@@ -99,6 +99,7 @@ pub mod objects {
         OwnerRef, OwnerReference, OwnersMut, ParseResourceError, StatusCondition, StringMap, Uid, UidRef, Version,
         VersionRef, controller_reference, set_controller_reference, set_owner_reference,
     };
+    pub use informer_core::wire::parse_quantity;
 }
 
 /// Retry delays, and a work queue for use without a controller.

@@ -208,3 +208,30 @@ fn suspend_seen_on_the_wall_clock_reopens_the_watch_on_a_new_connection() {
         block_on(factory.stop(STOP)).unwrap();
     });
 }
+
+#[test]
+fn objects_that_fail_alike_give_few_warnings_and_health_counts_them() {
+    #[derive(serde::Deserialize)]
+    #[allow(dead_code, reason = "never decoded")]
+    struct Misspelled {
+        needs_renaming: String,
+    }
+    informer_core::projection!(Misspelled of ConfigMap, without metadata);
+
+    let warnings = || super::support::warnings_with("missing field `needs_renaming`");
+    assert!(warnings().is_empty());
+    on_runtime(|| {
+        let served = serve();
+        for number in 0..200 {
+            put(&served, &format!("web/map-{number}"), "1");
+        }
+        let factory = factory(&served);
+        factory.informer::<Misspelled>();
+        factory.start();
+        block_on(factory.synced(LONG)).unwrap();
+        assert_eq!(factory.health().to_string(), "healthy; configmaps: 200 objects cannot be decoded");
+        assert_stops(&factory);
+    });
+    assert_eq!(warnings().len(), 5, "{:?}", warnings());
+    assert!(warnings()[4].contains("100 objects have failed in this way"));
+}

@@ -17,6 +17,9 @@ pub(crate) const OMIT_EMPTY: &str = "x-omit-empty";
 /// Marks a scalar that Go writes even when it has its zero value.
 pub(crate) const ZERO: &str = "x-keep-zero";
 
+/// Marks a quantity. Its value is how many decimal places the server keeps.
+pub(crate) const QUANTITY: &str = "x-quantity-decimals";
+
 /// Constant defaults that the API server sets in code, as struct, field and JSON.
 const DEFAULTS: &[(&str, &str, &str)] = &[
     ("apps.DeploymentSpec", "replicas", "1"),
@@ -120,7 +123,8 @@ pub(super) fn expand(kind: &str) -> Value {
         "time" => json!({"type": "string", "format": "date-time"}),
         "microtime" => json!({"type": "string", "format": "micro-time"}),
         "intorstring" => json!({"x-kubernetes-int-or-string": true}),
-        "quantity" | "json" => json!({"x-kubernetes-preserve-unknown-fields": true}),
+        "quantity" => json!({"x-kubernetes-preserve-unknown-fields": true, QUANTITY: 9}),
+        "json" => json!({"x-kubernetes-preserve-unknown-fields": true}),
         name => {
             let mut schema = json!({"type": "object", "properties": {}});
             add_fields(&STRUCTS[name], &mut schema["properties"]);
@@ -140,6 +144,10 @@ fn add_fields(of: &Struct, properties: &mut Value) {
             continue;
         }
         let mut schema = expand(field.kind);
+        // The server rounds the values of a `ResourceList` up to thousandths.
+        if field.kind == "{}quantity" && of.name.starts_with("core.") {
+            schema["additionalProperties"][QUANTITY] = 3.into();
+        }
         for marker in &field.markers {
             match marker.split_once('=').unwrap_or((marker, "")) {
                 ("always", _) => schema[ALWAYS] = true.into(),

@@ -1,7 +1,8 @@
-//! Removes unknown and empty fields, and fills in defaults.
+//! Removes unknown and empty fields, fills in defaults, and rewrites quantities.
 
-use super::builtin::{ALWAYS, OMIT_EMPTY};
+use super::builtin::{ALWAYS, OMIT_EMPTY, QUANTITY};
 use super::{Schema, join};
+use informer_core::__private::parse::canonical_quantity;
 use serde_json::{Value, json};
 
 /// Removes the nulls and zero values that the server does not store. Adds the paths of unknown fields to `unknown`, and
@@ -50,5 +51,23 @@ pub(crate) fn fill_defaults(value: &mut Value, schema: Schema<'_>) {
         fields.iter_mut().for_each(|(name, value)| fill_defaults(value, schema.field(name)));
     } else if let Value::Array(items) = value {
         items.iter_mut().for_each(|item| fill_defaults(item, schema.items()));
+    }
+}
+
+/// Gives each quantity the form in which the server stores it, such as `"500m"` for `0.5`.
+pub(crate) fn rewrite_quantities(value: &mut Value, schema: Schema<'_>) {
+    if let Value::Object(fields) = value {
+        for (name, value) in fields {
+            rewrite_quantities(value, schema.field(name));
+        }
+    } else if let Value::Array(items) = value {
+        for item in items {
+            rewrite_quantities(item, schema.items());
+        }
+    } else if let Some(decimals @ ..=9) = schema.0[QUANTITY].as_u64() {
+        let text = value.as_str().map_or_else(|| value.to_string(), |text| text.trim().into());
+        if let Some(canonical) = canonical_quantity(&text, decimals as u32) {
+            *value = canonical.into();
+        }
     }
 }

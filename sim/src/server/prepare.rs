@@ -10,7 +10,7 @@ use crate::object::{Draft, StoredObject};
 use crate::patch::fields::Changes;
 use crate::patch::managers::{Manager, Managers};
 use crate::schema::check::check;
-use crate::schema::normalize::{fill_defaults, prune};
+use crate::schema::normalize::{fill_defaults, prune, rewrite_quantities};
 use crate::schema::{Schema, take};
 use crate::status::{Cause, Named, Status};
 use informer_core::wire::query_pairs;
@@ -171,6 +171,8 @@ impl Server {
             prune(object, shape.schema(), "", !shape.custom, &mut unknown);
             if shape.custom {
                 fill_defaults(object, shape.schema());
+            } else {
+                rewrite_quantities(object, shape.schema());
             }
             // The value of `stringData` must be checked before it is encoded.
             if object["stringData"].as_object().is_none_or(|plain| plain.values().all(Value::is_string)) {

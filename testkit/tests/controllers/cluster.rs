@@ -25,6 +25,7 @@ mod manager;
 mod outage;
 mod plan;
 mod projection;
+mod projection_routes;
 mod readiness;
 mod validation;
 

@@ -13,6 +13,7 @@ mod probe;
 #[cfg(test)]
 mod tests;
 
+pub(super) use probe::Misfit;
 pub use probe::{Probe, probe};
 
 use crate::object::json::decode_json;

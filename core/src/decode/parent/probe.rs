@@ -10,7 +10,7 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{
     DeserializeOwned, DeserializeSeed, Deserializer, Error, IntoDeserializer, MapAccess, SeqAccess, Visitor,
 };
-use serde_json::{Number, Value, map};
+use serde_json::{Number, Value, json, map};
 
 type Names = &'static [&'static str];
 
@@ -26,7 +26,9 @@ pub fn probe<T: DeserializeOwned>(document: &Value) -> Result<(), Misfit> {
 #[derive(Debug, Default)]
 pub struct Misfit {
     /// A JSON pointer to the value, or to a container that serde has buffered.
-    pub(super) pointer: String,
+    pub(crate) pointer: String,
+    /// Makes an empty list or map, if the type has expected one in place of a `null`.
+    pub(crate) empty_collection: Option<fn() -> Value>,
     pub(super) unknown_variant: Option<String>,
     /// What was expected in place of `unknown_variant`.
     pub(super) variants: Names,
@@ -47,6 +49,10 @@ impl Misfit {
     /// True if it is the value at this pointer, or a part of that.
     pub(super) fn is_within(&self, root: &str) -> bool {
         self.pointer.strip_prefix(root).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    }
+
+    fn of_collection(self, value: &Value, empty: fn() -> Value) -> Self {
+        if value.is_null() { Misfit { empty_collection: Some(empty), ..self } } else { self }
     }
 
     fn inside(mut self, name: &str) -> Self {
@@ -102,6 +108,16 @@ impl<'de> Deserializer<'de> for Node<'de> {
         if self.0.is_null() { visitor.visit_none() } else { visitor.visit_some(self) }
     }
 
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+        let value = self.0;
+        self.deserialize_any(visitor).map_err(|misfit| misfit.of_collection(value, || json!([])))
+    }
+
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+        let value = self.0;
+        self.deserialize_any(visitor).map_err(|misfit| misfit.of_collection(value, || json!({})))
+    }
+
     fn deserialize_struct<V: Visitor<'de>>(self, _: &str, fields: Names, visitor: V) -> Result<V::Value, Misfit> {
         let members = self.0.as_object().ok_or_else(Misfit::default)?;
         visitor.visit_map(Members(members.iter().peekable())).map_err(|it| Misfit { fields: Some(fields), ..it })
@@ -131,8 +147,8 @@ impl<'de> Deserializer<'de> for Node<'de> {
     }
 
     serde::forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit unit_struct seq tuple
-        tuple_struct map identifier ignored_any
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit unit_struct tuple
+        tuple_struct identifier ignored_any
     }
 }
 

@@ -2,56 +2,34 @@
 //! silently lose those fields.
 //!
 //! Serde reveals the fields of a struct only when it is deserialized. So for each nested message, the type is given an
-//! object that contains only the path to that message.
+//! object that contains only the path to that message. That reuses the type's decoder. A projection is small enough to
+//! compile the more thorough check in [`fields`](super::fields).
 
-use super::de::{Findings, Value, is_member};
+use super::de::{Mode, Value};
 use super::node::Node;
 use super::reader::write_field;
 use super::schema::{Field, Kind, Message, Shape, Type};
-use alloc::string::String;
 use alloc::vec::Vec;
+use core::cell::Cell;
 
 /// The field number of the value in a map entry.
 const MAP_VALUE: u16 = 2;
 
-/// A field that a type reads, and that the tables lack.
-#[derive(Debug)]
-pub struct UnknownField {
-    /// The path before the name, as in `spec.containers[].`.
-    pub prefix: String,
-    /// The JSON name that the type reads.
-    pub name: &'static str,
-    /// The names that the tables have in that place.
-    pub known: Vec<&'static str>,
+/// Also false for a type that keeps all members without naming them.
+pub(super) fn is_complete(kind: &'static Kind, deserialize: fn(Value<'_, '_>)) -> bool {
+    let mode = Mode::Coverage { is_uncovered: Cell::new(false) };
+    let probe = |path: &[&Field]| deserialize(Value { node: &Node::Root(kind, &encode(path)), mode: &mode });
+    probe(&[]);
+    for_each_path(kind.message, &mut Vec::new(), &probe);
+    matches!(mode, Mode::Coverage { is_uncovered } if !is_uncovered.get())
 }
 
-/// The result of [`check`].
-pub(super) struct Coverage {
-    /// Also false for a type that keeps all members without naming them.
-    pub(super) is_complete: bool,
-    pub(super) unknown: Vec<UnknownField>,
-}
-
-pub(super) fn check(kind: &'static Kind, deserialize: fn(Value<'_, '_>)) -> Coverage {
-    let findings = Findings::default();
-    let mut unknown = Vec::new();
-    let mut probe = |path: &[&Field], message: &Message| {
-        deserialize(Value { node: &Node::Root(kind, &encode(path)), findings: Some(&findings) });
-        for name in findings.wanted.take().iter().filter(|name| !is_member(message, name)) {
-            unknown.push(UnknownField { prefix: describe(path), name, known: message.names() });
-        }
-    };
-    probe(&[], kind.message);
-    for_each_path(kind.message, &mut Vec::new(), &mut probe);
-    Coverage { is_complete: !findings.is_uncovered.get(), unknown }
-}
-
-fn for_each_path(message: &Message, path: &mut Vec<&Field>, probe: &mut dyn FnMut(&[&Field], &Message)) {
+fn for_each_path(message: &Message, path: &mut Vec<&Field>, probe: &dyn Fn(&[&Field])) {
     for field in message.0 {
         let Type::Struct(inner) = field.element else { continue };
         path.push(field);
         if field.shape != Shape::Inline {
-            probe(path, inner);
+            probe(path);
         }
         for_each_path(inner, path, probe);
         path.pop();
@@ -66,13 +44,4 @@ fn encode(path: &[&Field]) -> Vec<u8> {
         write_field(&mut outer, number, &[&inner]);
         outer
     })
-}
-
-fn describe(path: &[&Field]) -> String {
-    let segments = path.iter().flat_map(|field| match field.shape {
-        Shape::One => [field.name, "."],
-        Shape::List | Shape::Map => [field.name, "[]."],
-        Shape::Inline => ["", ""],
-    });
-    segments.collect()
 }

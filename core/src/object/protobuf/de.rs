@@ -9,58 +9,105 @@ use super::timestamp;
 use crate::object::json::repair_utf8;
 use alloc::borrow::Cow;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use core::cell::Cell;
+use core::cell::{Cell, RefCell};
 use serde::de::value::StrDeserializer;
-use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqAccess, VariantAccess, Visitor};
+use smallvec::SmallVec;
 
 /// Deserializes one [`Node`].
 #[derive(Clone, Copy)]
 pub(super) struct Value<'node, 'a> {
     pub(super) node: &'node Node<'a>,
-    /// Present during a [coverage](super::coverage) check.
-    pub(super) findings: Option<&'a Findings>,
+    pub(super) mode: &'a Mode,
 }
 
-/// What a coverage check has learned about a type.
+/// Why an object is deserialized.
+pub(super) enum Mode {
+    Plain,
+    /// For a projection, which does not get the `null` members that it rejects.
+    Projection(Nulls),
+    /// For a [coverage](super::coverage) check.
+    Coverage {
+        /// The type reads more than the tables describe.
+        is_uncovered: Cell<bool>,
+    },
+}
+
+/// The `null` members that a type has rejected. serde cannot take a member back, so each costs another attempt.
 #[derive(Default)]
-pub(super) struct Findings {
-    /// The type reads more than the tables describe.
-    pub(super) is_uncovered: Cell<bool>,
-    /// The fields of the struct at the end of the probed path.
-    pub(super) wanted: Cell<&'static [&'static str]>,
+pub(super) struct Nulls {
+    /// The member that is being read, if it is `null`.
+    current: Cell<Option<FieldName>>,
+    rejected: RefCell<SmallVec<[FieldName; 4]>>,
+}
+
+/// A member of a message, and the struct that reads it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct FieldName {
+    owner: &'static str,
+    member: &'static str,
+}
+
+impl Nulls {
+    /// Call it after a failed attempt. Returns true if a `null` was the cause, which the next attempt then skips.
+    pub(super) fn reject_current(&self) -> bool {
+        let Some(field) = self.current.take() else { return false };
+        self.rejected.borrow_mut().push(field);
+        true
+    }
+}
+
+impl Mode {
+    /// Returns true if the type gets this `null` member.
+    fn offers_null(&self, field: FieldName) -> bool {
+        match self {
+            Mode::Plain => true,
+            Mode::Projection(nulls) => {
+                let is_offered = !nulls.rejected.borrow().contains(&field);
+                nulls.current.set(is_offered.then_some(field));
+                is_offered
+            }
+            // A rejected `null` must not end the check early.
+            Mode::Coverage { .. } => false,
+        }
+    }
 }
 
 impl<'a> Value<'_, 'a> {
-    /// Opens this node as an object. `wanted` is `None` if the type accepts any member.
+    /// Opens this node as an object, for the struct `owner`. `wanted` is `None` if the type accepts any member.
     #[inline]
-    fn members(self, wanted: Option<&'static [&'static str]>) -> Result<ObjectAccess<'a>, Invalid> {
+    fn members(
+        self,
+        owner: &'static str,
+        wanted: Option<&'static [&'static str]>,
+    ) -> Result<ObjectAccess<'a>, Invalid> {
         let (message, bytes, root) = if let Node::Struct(message, bytes) = *self.node {
             (message, bytes, None)
         } else if let Node::Root(kind, bytes) = *self.node {
             (kind.message, bytes, Some(kind))
         } else if let Node::Map(map) = *self.node {
-            return Ok(ObjectAccess { source: MapInput::Map(map), value: Node::Null, findings: self.findings });
+            return Ok(ObjectAccess { source: MapInput::Map(map), value: Node::Null, owner, mode: self.mode });
         } else {
             return Err(Invalid);
         };
-        if let Some(findings) = self.findings {
-            findings.is_uncovered.set(findings.is_uncovered.get() || !covers(message, wanted));
+        if let Mode::Coverage { is_uncovered } = self.mode {
+            is_uncovered.set(is_uncovered.get() || !covers(message, wanted));
             // The end of the probed path. Failing here keeps user code from seeing a made-up value.
             if bytes.is_empty() {
-                findings.wanted.set(wanted.unwrap_or_default());
                 return Err(Invalid);
             }
         }
         Ok(ObjectAccess {
             source: MapInput::Message(Members::new(message, bytes, root)),
             value: Node::Null,
-            findings: self.findings,
+            owner,
+            mode: self.mode,
         })
     }
 }
 
 /// True if the JSON of `message` can have the member `name`. Protobuf leaves out the type of an object.
-pub(super) fn is_member(message: &Message, name: &str) -> bool {
+fn is_member(message: &Message, name: &str) -> bool {
     matches!(name, "apiVersion" | "kind") || message.has(name)
 }
 
@@ -68,13 +115,14 @@ pub(super) fn is_member(message: &Message, name: &str) -> bool {
 fn covers(message: &Message, wanted: Option<&[&str]>) -> bool {
     match wanted {
         Some(names) => names.iter().all(|name| is_member(message, name)),
-        // `Metadata` and kube's `PartialObjectMeta` use `flatten`, and metadata is the same in all releases of the tables.
-        None => {
-            message.has("managedFields")
-                || message.has("fieldsV1")
-                || matches!(message.0, [only] if only.name == "metadata")
-        }
+        None => is_fully_known(message),
     }
+}
+
+/// True if a type may keep all members of `message`. `Metadata` and kube's `PartialObjectMeta` use `flatten`, and metadata is
+/// the same in all releases of the tables.
+pub(super) fn is_fully_known(message: &Message) -> bool {
+    message.has("managedFields") || message.has("fieldsV1") || matches!(message.0, [only] if only.name == "metadata")
 }
 
 impl<'de> Deserializer<'de> for Value<'_, 'de> {
@@ -121,8 +169,8 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Invalid> {
         // serde_json's `RawValue`, which keeps every member.
-        if let Some(findings) = self.findings.filter(|_| name.starts_with('$')) {
-            findings.is_uncovered.set(true);
+        if let Mode::Coverage { is_uncovered } = self.mode {
+            is_uncovered.set(is_uncovered.get() || name.starts_with('$'));
         }
         visitor.visit_newtype_struct(self)
     }
@@ -131,23 +179,23 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
         // Protobuf does not distinguish `null` from `[]`.
         let node = if matches!(self.node, Node::Null) { &Node::List(Repeated::EMPTY) } else { self.node };
         let Node::List(list) = *node else { return Err(Invalid) };
-        let mut access = ListAccess { rest: list, findings: self.findings };
+        let mut access = ListAccess { rest: list, mode: self.mode };
         let value = visitor.visit_seq(&mut access)?;
         if access.rest.len == 0 { Ok(value) } else { Err(Invalid) }
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Invalid> {
         let node = if matches!(self.node, Node::Null) { &Node::Map(Repeated::EMPTY) } else { self.node };
-        visitor.visit_map(Value { node, ..self }.members(None)?)
+        visitor.visit_map(Value { node, ..self }.members("", None)?)
     }
 
     fn deserialize_struct<V: Visitor<'de>>(
         self,
-        _: &'static str,
+        name: &'static str,
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Invalid> {
-        visitor.visit_map(self.members(Some(fields))?)
+        visitor.visit_map(self.members(name, Some(fields))?)
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
@@ -156,12 +204,17 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
         variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Invalid> {
-        let Node::Text(text) = *self.node else { return self.members(Some(variants)).and(Err(Invalid)) };
-        visitor.visit_enum(StrDeserializer::new(&repair_utf8(text)))
+        if let Node::Text(text) = *self.node {
+            return visitor.visit_enum(StrDeserializer::new(&repair_utf8(text)));
+        }
+        let mut members = self.members("", Some(variants))?;
+        let variant = visitor.visit_enum(&mut members)?;
+        // As in JSON, the variant must be the only member.
+        if members.next_key_text()?.is_none() { Ok(variant) } else { Err(Invalid) }
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Invalid> {
-        if self.findings.is_some() { Err(Invalid) } else { visitor.visit_unit() }
+        if matches!(self.mode, Mode::Coverage { .. }) { Err(Invalid) } else { visitor.visit_unit() }
     }
 
     serde::forward_to_deserialize_any! {
@@ -173,7 +226,8 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
 struct ObjectAccess<'a> {
     source: MapInput<'a>,
     value: Node<'a>,
-    findings: Option<&'a Findings>,
+    owner: &'static str,
+    mode: &'a Mode,
 }
 
 enum MapInput<'a> {
@@ -183,11 +237,15 @@ enum MapInput<'a> {
 
 impl<'a> ObjectAccess<'a> {
     fn next_key_text(&mut self) -> Result<Option<Cow<'a, str>>, Invalid> {
+        if let Mode::Projection(nulls) = self.mode {
+            nulls.current.set(None);
+        }
         match &mut self.source {
             MapInput::Message(members) => loop {
                 let Some(name) = members.next(&mut self.value)? else { return Ok(None) };
-                // A rejected `null` must not end a coverage check early.
-                if self.findings.is_none() || !matches!(self.value, Node::Null) {
+                if !matches!(self.value, Node::Null)
+                    || self.mode.offers_null(FieldName { owner: self.owner, member: name })
+                {
                     return Ok(Some(name.into()));
                 }
             },
@@ -206,20 +264,74 @@ impl<'de> MapAccess<'de> for ObjectAccess<'de> {
 
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Invalid> {
         match self.next_key_text()? {
-            Some(key) => seed.deserialize(StrDeserializer::new(&key)).map(Some),
+            Some(key) => seed.deserialize(Key(&key)).map(Some),
             None => Ok(None),
         }
     }
 
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Invalid> {
-        seed.deserialize(Value { node: &self.value, findings: self.findings })
+        seed.deserialize(Value { node: &self.value, mode: self.mode })
+    }
+}
+
+impl<'de, 'node> EnumAccess<'de> for &'node mut ObjectAccess<'de> {
+    type Error = Invalid;
+    type Variant = Value<'node, 'de>;
+
+    fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Self::Variant), Invalid> {
+        let variant = self.next_key_seed(seed)?.ok_or(Invalid)?;
+        Ok((variant, Value { node: &self.value, mode: self.mode }))
+    }
+}
+
+impl<'de> VariantAccess<'de> for Value<'_, 'de> {
+    type Error = Invalid;
+
+    fn unit_variant(self) -> Result<(), Invalid> {
+        if matches!(self.node, Node::Null) { Ok(()) } else { Err(Invalid) }
+    }
+
+    fn newtype_variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<S::Value, Invalid> {
+        seed.deserialize(self)
+    }
+
+    fn tuple_variant<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Invalid> {
+        self.deserialize_seq(visitor)
+    }
+
+    fn struct_variant<V: Visitor<'de>>(self, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Invalid> {
+        self.deserialize_struct(core::any::type_name::<V>(), fields, visitor)
+    }
+}
+
+/// The name of a member. As the key of a map, it may be an enum or a newtype.
+struct Key<'a>(&'a str);
+
+impl<'de> Deserializer<'de> for Key<'_> {
+    type Error = Invalid;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Invalid> {
+        visitor.visit_str(self.0)
+    }
+
+    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &str, visitor: V) -> Result<V::Value, Invalid> {
+        visitor.visit_newtype_struct(self)
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(self, _: &str, _: &[&str], visitor: V) -> Result<V::Value, Invalid> {
+        visitor.visit_enum(StrDeserializer::new(self.0))
+    }
+
+    serde::forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option unit unit_struct seq tuple
+        tuple_struct map struct identifier ignored_any
     }
 }
 
 /// Gives serde the elements of a list.
 struct ListAccess<'a> {
     rest: Repeated<'a>,
-    findings: Option<&'a Findings>,
+    mode: &'a Mode,
 }
 
 impl<'de> SeqAccess<'de> for ListAccess<'de> {
@@ -229,7 +341,7 @@ impl<'de> SeqAccess<'de> for ListAccess<'de> {
         if self.rest.len == 0 {
             return Ok(None);
         }
-        seed.deserialize(Value { node: &self.rest.next_element()?, findings: self.findings }).map(Some)
+        seed.deserialize(Value { node: &self.rest.next_element()?, mode: self.mode }).map(Some)
     }
 
     /// Exact, so that a cached `Vec` has no spare capacity.

@@ -6,7 +6,9 @@
 
 mod coverage;
 mod de;
+mod fields;
 mod node;
+mod omitted;
 pub(crate) mod reader;
 mod schema;
 #[cfg(feature = "protobuf")]
@@ -19,15 +21,14 @@ mod tables {
 mod timestamp;
 mod validate;
 
-pub use coverage::UnknownField;
+pub use fields::{FieldReport, UnknownField};
 
+use super::projection::inspect::Inspector;
 use super::{DecodeError, Object, Resource};
 use alloc::string::{String, ToString};
-use alloc::vec::Vec;
 use core::fmt;
 use core::hash::{Hash, Hasher};
-use coverage::Coverage;
-use de::Value;
+use de::{Mode, Nulls, Value};
 use node::Node;
 use schema::Kind;
 use serde::de::DeserializeOwned;
@@ -55,14 +56,41 @@ impl Schema {
 
     /// The schema with which an informer can decode `T` without losing a field.
     pub(super) fn negotiate<T: DeserializeOwned>(resource: &Resource, metadata_only: bool) -> Option<Self> {
+        let schema = Schema::negotiable(resource, metadata_only)?;
+        coverage::is_complete(schema.0, |value| drop(T::deserialize(value))).then_some(schema)
+    }
+
+    /// Like [`negotiate`](Self::negotiate), for a projection.
+    pub(super) fn negotiate_projection(inspector: Inspector, resource: &Resource, metadata_only: bool) -> Option<Self> {
+        Schema::negotiable(resource, metadata_only).filter(|schema| schema.check_fields(inspector).allows_protobuf())
+    }
+
+    /// The schema of a resource whose fields are the same in all releases of the tables.
+    pub(super) fn negotiable(resource: &Resource, metadata_only: bool) -> Option<Self> {
         let schema =
             if metadata_only { Schema::metadata() } else { Schema::find(&resource.api_version(), &resource.kind) };
-        schema.filter(|Schema(kind)| kind.negotiable && coverage_of::<T>(kind).is_complete)
+        schema.filter(|Schema(kind)| kind.negotiable)
+    }
+
+    pub(super) fn check_fields(self, inspector: Inspector) -> FieldReport {
+        FieldReport::new(self.0, inspector)
     }
 
     /// Decodes one object. After `None`, decode [`to_json`](Self::to_json) instead, which succeeds or explains the error.
     pub fn deserialize<T: DeserializeOwned>(self, bytes: &[u8]) -> Option<T> {
-        T::deserialize(Value { node: &Node::Root(self.0, bytes), findings: None }).ok()
+        T::deserialize(Value { node: &Node::Root(self.0, bytes), mode: &Mode::Plain }).ok()
+    }
+
+    /// Like [`deserialize`](Self::deserialize), but a `null` that its field rejects counts as absent.
+    pub(crate) fn deserialize_projection<T: DeserializeOwned>(self, bytes: &[u8]) -> Option<T> {
+        let mode = Mode::Projection(Nulls::default());
+        // Each further attempt skips one more of the type's fields.
+        loop {
+            let object = T::deserialize(Value { node: &Node::Root(self.0, bytes), mode: &mode }).ok();
+            if object.is_some() || !matches!(&mode, Mode::Projection(nulls) if nulls.reject_current()) {
+                return object;
+            }
+        }
     }
 
     /// True if `T` is certain to decode these bytes. It is much cheaper than decoding, but knows only common cases.
@@ -76,22 +104,12 @@ impl Schema {
     ///
     /// If the bytes are malformed. The message starts with the path of the field.
     pub fn to_json(self, bytes: &[u8]) -> Result<String, DecodeError> {
-        let value = Value { node: &Node::Root(self.0, bytes), findings: None };
+        let value = Value { node: &Node::Root(self.0, bytes), mode: &Mode::Plain };
         match serde_path_to_error::deserialize::<_, serde_json::Value>(value) {
             Ok(json) => Ok(json.to_string()),
             Err(error) => Err(DecodeError::new(error.to_string().escape_debug())),
         }
     }
-}
-
-/// The fields that `T` reads and the schema of `resource` lacks.
-pub(super) fn unknown_fields<T: DeserializeOwned>(resource: &Resource) -> Vec<UnknownField> {
-    let schema = Schema::find(&resource.api_version(), &resource.kind).filter(|Schema(kind)| kind.negotiable);
-    schema.map(|Schema(kind)| coverage_of::<T>(kind).unknown).unwrap_or_default()
-}
-
-fn coverage_of<T: DeserializeOwned>(kind: &'static Kind) -> Coverage {
-    coverage::check(kind, |value| drop(T::deserialize(value)))
 }
 
 impl PartialEq for Schema {

@@ -3,6 +3,7 @@
 mod fixtures;
 mod informer;
 mod parsing;
+mod projections;
 mod validation;
 mod values;
 

@@ -6,6 +6,7 @@ mod event;
 pub(crate) mod panics;
 pub(crate) mod trace;
 pub(crate) mod tracing;
+pub(crate) mod undecodable;
 
 pub use crate::clock::WallClock;
 #[doc(hidden)]

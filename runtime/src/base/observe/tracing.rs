@@ -90,6 +90,17 @@ pub(crate) fn credentials(error: &ConfigError) {
     catching_panic(|| tracing::warn!(target: TARGET, "{error}; older ones are in use"));
 }
 
+/// Explains why a projection is not read as protobuf. `place` is a path.
+pub(crate) fn projection_uses_json(projection: &str, place: &str) {
+    catching_panic(|| {
+        tracing::info!(
+            target: TARGET,
+            "the projection {projection} uses JSON, which is slower than protobuf, because it reads {place} without naming \
+             its fields, as a map, a Value, #[serde(flatten)] or an untagged enum does. Those names are not checked"
+        );
+    });
+}
+
 /// Which [routine](Failure::is_routine) failures a factory has logged. They describe the cluster, so one line of each is enough.
 #[derive(Default)]
 pub(crate) struct RoutineFailures {
@@ -171,6 +182,16 @@ impl Span {
             self.0.in_scope(
                 || tracing::debug!(target: TARGET, verb = %request.verb, target = request.target(), "request"),
             );
+        });
+    }
+
+    /// Logs an undecodable object like earlier ones: as a warning with their `count`, or else only for debugging.
+    pub(crate) fn repeated_undecodable(&self, failure: &Failure, count: Option<u64>) {
+        catching_panic(|| {
+            self.0.in_scope(|| match count {
+                Some(count) => tracing::warn!(target: TARGET, "{failure}; {count} objects have failed in this way, and most are not logged"),
+                None => tracing::debug!(target: TARGET, "{failure}"),
+            });
         });
     }
 

@@ -1,26 +1,37 @@
-//! Warns about the fields of a projection that its built-in kind lacks.
+//! Warns about the fields of a projection that its built-in kind lacks, or often omits.
 
-use informer_core::__private::projection::{Projection, UnknownField};
+use informer_core::__private::projection::{FieldReport, Projection, UnknownField};
 use informer_core::Resource;
 
 /// The similarity, from 0 to 1, from which a known name is suggested.
 const MIN_SIMILARITY: f64 = 0.7;
 
-/// Registers the type of a new informer as a projection, and returns a warning if it has unknown fields.
+/// Registers the type of a new informer as a projection, and returns a warning if its fields look wrong.
 pub(super) fn check(projection: Option<Projection>, resource: &Resource) -> Option<String> {
     crate::api::projection::remember(projection);
-    let projection = projection?;
-    let fields = Vec::from_iter(projection.unknown_fields(resource).iter().map(describe));
-    (!fields.is_empty()).then(|| {
-        format!(
-            "the projection {} reads fields that {} is not known to have: {}. Unless the server is newer than this \
-             library, they are never set; check the names and #[serde(rename_all = \"camelCase\")]. The informer uses \
-             JSON, which is slower than protobuf",
-            projection.name(),
+    let name = projection?.name();
+    let FieldReport { unknown, omitted, unnamed } = projection?.check_fields(resource);
+    if let Some(path) = unnamed {
+        crate::observe::tracing::projection_uses_json(name, if path.is_empty() { "the object" } else { &path });
+    }
+    let mut problems = Vec::new();
+    if !unknown.is_empty() {
+        problems.push(format!(
+            "reads fields that {} is not known to have: {}. Unless the server is newer than this library, they are never \
+             set; check the names and #[serde(rename_all = \"camelCase\")], or `rename_all_fields` on an enum. The informer \
+             uses JSON, which is slower than protobuf",
             resource.kind,
-            fields.join(", ")
-        )
-    })
+            Vec::from_iter(unknown.iter().map(describe)).join(", ")
+        ));
+    }
+    if !omitted.is_empty() {
+        problems.push(format!(
+            "requires fields that the server omits when they are empty, zero or false: {}. Such an object cannot be \
+             decoded, so the cache lacks it or keeps an older version; use Option or #[serde(default)]",
+            omitted.join(", ")
+        ));
+    }
+    (!problems.is_empty()).then(|| format!("the projection {name} {}", problems.join(". It also ")))
 }
 
 fn describe(UnknownField { prefix, name, known }: &UnknownField) -> String {

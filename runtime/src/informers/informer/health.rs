@@ -8,7 +8,8 @@ use informer_core::time::Time;
 use std::fmt;
 use std::time::Instant;
 
-/// The health of all informers of a factory. `Display` prints `healthy`, or the problems on one line.
+/// The health of all informers of a factory. `Display` prints `healthy`, or the problems on one line, and counts
+/// undecodable objects.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Health {
@@ -26,7 +27,11 @@ impl Health {
 impl fmt::Display for Health {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let problems: Vec<_> = self.informers.iter().filter(|one| !one.is_healthy()).map(ToString::to_string).collect();
-        if problems.is_empty() { f.write_str("healthy") } else { f.write_str(&problems.join(" | ")) }
+        f.write_str(&if problems.is_empty() { "healthy".into() } else { problems.join(" | ") })?;
+        for one in self.informers.iter().filter(|one| one.is_healthy() && one.quarantined > 0) {
+            write!(f, "; {}: {}", one.subject, one.undecodable())?;
+        }
+        Ok(())
     }
 }
 
@@ -63,6 +68,10 @@ impl InformerHealth {
     pub fn is_healthy(&self) -> bool {
         self.synced && self.phase != Phase::Stopped && self.degraded_since.is_none()
     }
+
+    fn undecodable(&self) -> String {
+        format!("{} {} cannot be decoded", self.quarantined, if self.quarantined == 1 { "object" } else { "objects" })
+    }
 }
 
 impl fmt::Display for InformerHealth {
@@ -76,7 +85,11 @@ impl fmt::Display for InformerHealth {
             None if self.synced => "reconnecting",
             None => "not synced yet",
         };
-        write!(f, "{}: {state}", self.subject)
+        write!(f, "{}: {state}", self.subject)?;
+        if self.quarantined > 0 {
+            write!(f, "; {}", self.undecodable())?;
+        }
+        Ok(())
     }
 }
 

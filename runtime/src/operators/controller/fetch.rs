@@ -40,7 +40,9 @@ pub fn fetch<T, K: Object>(cx: &Context<T>, key: &Key, client: Arc<dyn SendReque
             if let Some(scope) = &scope {
                 scope.run.hands_out(&K::resource(), || json.clone());
             }
-            let object = json.map(|json| decode_json(&json)).transpose();
+            let decode =
+                |json: &[u8]| if K::PROJECTION.is_some() { K::decode(json, &K::resource()) } else { decode_json(json) };
+            let object = json.map(|json| decode(&json)).transpose();
             object.map_err(|error| Error::Context(format!("cannot decode {key}: {error}")))
         });
         object.inspect_err(|error| record_failure(scope.as_deref(), error))

@@ -118,7 +118,7 @@ fn unknown_fields_of_a_projection_have_their_paths() {
     }
     crate::projection!(Projected of k8s_openapi::api::core::v1::Pod, without metadata);
 
-    let unknown = Projected::PROJECTION.unwrap().unknown_fields(&Projected::resource());
+    let unknown = Projected::PROJECTION.unwrap().check_fields(&Projected::resource()).unknown;
     let paths = Vec::from_iter(unknown.iter().map(|field| field.prefix.clone() + field.name));
     assert_eq!(paths, ["spec.volumes[].host_path", "spec.volumes[].secret.path"]);
     assert!(unknown[0].known.contains(&"hostPath"));

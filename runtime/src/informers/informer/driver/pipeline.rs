@@ -14,6 +14,7 @@ use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
 use informer_core::__private::decode::{Filter, filter_mut};
 use informer_core::__private::informer::{ControlInput, MachineExt, left_out};
+use informer_core::__private::projection::{decode_unchanged_again, projection_of};
 use informer_core::decode::{Codec, DecodeJob};
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{Input, Notice, Output};
@@ -27,6 +28,8 @@ use std::any::Any;
 pub(super) struct Pipeline<T> {
     machine: Machine<T>,
     codec: Quiet<Codec<T>>,
+    /// The preloaded objects may lack fields: a projection often gains some, and keeps its name.
+    distrusts_preloaded: bool,
     inner: Arc<Inner<T>>,
     replaced: Replaced<T>,
     detector: Option<Quiet<Box<Detector<T>>>>,
@@ -174,9 +177,12 @@ impl<T: Send + Sync + 'static> AnyPipeline for Pipeline<T> {
 
 impl<T: Send + Sync + 'static> Pipeline<T> {
     pub(super) fn new(spec: InformerSpec<T>, inner: Arc<Inner<T>>) -> Self {
+        let distrusts_preloaded =
+            spec.config.preloaded.is_some() && spec.schema.is_none() && projection_of(&spec.codec).is_some();
         let seed = inner.shared.fixed_seed.unwrap_or_else(random_seed);
         Pipeline {
             machine: Machine::new(spec.config, seed, inner.namespaces.clone()),
+            distrusts_preloaded,
             codec: Quiet::new(spec.codec),
             inner,
             replaced: Replaced::new(),
@@ -200,6 +206,9 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
             informer_core::__private::decode::decode_as_parents(&mut self.codec, *probe, misfits);
         }
         job.hash_for(&self.codec);
+        if self.distrusts_preloaded && !self.machine.untyped().has_synced() {
+            decode_unchanged_again(&mut job);
+        }
         // If an index is removed during the decode, this may be the last reference to its function.
         let indexers = Quiet::new(self.inner.store.read(|store| {
             job.probe(store);

@@ -1,14 +1,22 @@
 //! [`projection!`](crate::projection): declares that a struct has some of the fields of a kind.
 
-use super::protobuf::{UnknownField, unknown_fields};
-use super::{Object, Resource};
-use alloc::vec::Vec;
+pub(crate) mod inspect;
+mod required;
+
+use super::protobuf::FieldReport;
+use super::{Object, Resource, Schema};
 use core::any::type_name;
+use core::ops::Deref;
+use inspect::Inspector;
 
 /// Implements [`Object`](crate::Object) for a struct that has only some of the fields of a built-in or custom kind.
 ///
 /// The struct inherits the kind's group, version, names and scope, and whether it is read as protobuf. An informer skips
-/// the other fields, which saves most of its memory and CPU time. It warns about a field that a built-in kind lacks.
+/// the other fields, which saves most of its memory and CPU time. For a built-in kind, it warns about unknown fields, and about
+/// required ones that the server omits when they are empty.
+///
+/// A `null` that a field rejects counts as absent, or as empty for a list or map of a built-in kind. The fields `apiVersion`
+/// and `kind` are always set.
 ///
 /// | Form | The struct's field `metadata` |
 /// |---|---|
@@ -85,6 +93,7 @@ macro_rules! projection {
             $crate::projection!(@inherit $kind);
 
             fn metadata(&self) -> &$metadata {
+                let _ = &$crate::__private::projection::AddTheFieldMetadataOrDeclareWithoutMetadata(self).metadata;
                 &self.metadata
             }
         }
@@ -99,6 +108,22 @@ macro_rules! projection {
             <$kind as $crate::Object>::resource()
         }
 
+        fn decode(json: &[u8], resource: &$crate::Resource) -> ::core::result::Result<Self, $crate::object::DecodeError> {
+            $crate::__private::projection::decode(json, resource)
+        }
+
+        fn protobuf_schema(resource: &$crate::Resource) -> ::core::option::Option<$crate::object::Schema> {
+            $crate::__private::projection::protobuf_schema::<Self>(resource)
+        }
+
+        fn decode_protobuf(
+            bytes: &[u8],
+            schema: $crate::object::Schema,
+            resource: &$crate::Resource,
+        ) -> ::core::result::Result<Self, $crate::object::DecodeError> {
+            $crate::__private::projection::decode_protobuf(bytes, schema, resource)
+        }
+
         fn is_metadata_only() -> bool {
             <$kind as $crate::Object>::is_metadata_only()
         }
@@ -109,13 +134,13 @@ macro_rules! projection {
 #[derive(Clone, Copy, Debug)]
 pub struct Projection {
     name: fn() -> &'static str,
-    unknown_fields: fn(&Resource) -> Vec<UnknownField>,
+    inspector: Inspector,
 }
 
 impl Projection {
     /// Describes `T`.
     pub const fn of<T: Object>() -> Self {
-        Projection { name: type_name::<T>, unknown_fields: unknown_fields::<T> }
+        Projection { name: type_name::<T>, inspector: Inspector::of::<T>() }
     }
 
     /// The name of the type, with its module path.
@@ -123,8 +148,24 @@ impl Projection {
         (self.name)()
     }
 
-    /// The fields that the type reads and `resource` lacks. Empty if there is no protobuf schema of `resource`.
-    pub fn unknown_fields(self, resource: &Resource) -> Vec<UnknownField> {
-        (self.unknown_fields)(resource)
+    /// Compares the type's fields with those of `resource`. The report is empty if that has no protobuf schema.
+    pub fn check_fields(self, resource: &Resource) -> FieldReport {
+        Schema::negotiable(resource, false).map(|schema| schema.check_fields(self.inspector)).unwrap_or_default()
+    }
+}
+
+/// Implements [`Object::protobuf_schema`].
+pub fn protobuf_schema<T: Object>(resource: &Resource) -> Option<Schema> {
+    if T::PROTOBUF { Schema::negotiate_projection(Inspector::of::<T>(), resource, T::is_metadata_only()) } else { None }
+}
+
+/// Puts the fix into the compiler's error about a missing field `metadata`. A macro cannot test for a field.
+pub struct AddTheFieldMetadataOrDeclareWithoutMetadata<'a, T>(pub &'a T);
+
+impl<T> Deref for AddTheFieldMetadataOrDeclareWithoutMetadata<'_, T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        self.0
     }
 }

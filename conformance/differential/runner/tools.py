@@ -12,6 +12,8 @@ TREE = "tree"
 # The version and the folder are those of `.ci/run`, so that both share one installation.
 KUBERNETES = "1.34.3"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "informer-ci"
+# With the default members selected too, Cargo resolves the features of their build.
+PACKAGES = ["--workspace", "--exclude=informer-kube", "--exclude=example-kube-operator", "--exclude=informer-webhook"]
 
 
 class Missing(Exception):
@@ -45,9 +47,7 @@ def build(side: str) -> Side:
         return Side(name, Path(binary).resolve())
     if name != TREE:
         return Side(name, Path(output("conformance/released", name)) / "differential")
-    # With the default members selected too, Cargo resolves the features of their build.
-    packages = ["--workspace", "--exclude", "informer-kube", "--exclude", "example-kube-operator"]
-    output("cargo", "build", "-q", *packages, "--example", "differential")
+    output("cargo", "build", "-q", *PACKAGES, "--example", "differential")
     return Side(name, ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "debug/examples/differential")
 
 

@@ -224,8 +224,8 @@ fn catch_up_of_a_large_quiet_cache_needs_no_list() {
     cluster.admin().must("DELETE", &format!("/api/v1/namespaces/{}/pods/a", proxy.config.namespace), "");
     cluster.namespace("catch-up-unrelated-write");
     factory.catch_up(PATIENCE).unwrap();
-    // Without this feature, the bookmarks of a quiet resource do not advance.
-    let lists = if cluster.has_feature("ConsistentListFromCache") { 1 } else { 2 };
+    // Before `ConsistentListFromCache`, the bookmarks of a quiet resource do not advance.
+    let lists = if cluster.minor_version() > 30 { 1 } else { 2 };
     assert_eq!((pods.lister().len(), factory.health().informers[0].lists), (2, lists), "{:#?}", proxy.requests());
 }
 
@@ -248,7 +248,13 @@ fn read_own_writes_sees_an_eviction_and_a_collection_delete() {
         Ok(Outcome::requeue_after(Duration::ZERO))
     });
     running.enqueue(Key::new(&proxy.config.namespace, "a"));
-    assert_eq!([(); 3].map(|()| seen.recv_timeout(PATIENCE).unwrap()), [3, 2, 0]);
+    assert_eq!(seen.recv_timeout(PATIENCE), Ok(3));
+    if cluster.minor_version() >= 38 {
+        // The eviction's response has a version, so the reconcile waits for its event, as after any write.
+        assert!(seen.recv_timeout(Duration::from_secs(1)).is_err());
+        proxy.release();
+    }
+    assert_eq!([(); 2].map(|()| seen.recv_timeout(PATIENCE).unwrap()), [2, 0]);
 }
 
 #[test]

@@ -145,14 +145,17 @@ fn shards_fail_over_with_the_client_side_filter() {
     if let [Ok(kubeconfig), Ok(run)] = ["SHARDING_KUBECONFIG", "SHARDING_RUN"].map(std::env::var) {
         return replica(kubeconfig, run);
     }
-    let cluster = cluster();
-    check_failover(&cluster, "gate-off", false);
+    check_failover_with_gate("gate-off", false);
 }
 
 #[test]
 #[ignore = "needs a real API server"]
 fn shards_fail_over_with_the_servers_shard_selector() {
-    /// The next test starts the server again, without the feature gate.
+    check_failover_with_gate("gate-on", true);
+}
+
+fn check_failover_with_gate(run: &str, is_on: bool) {
+    /// The next test starts the server again, with its default feature gates.
     struct KillOnDrop<'a>(&'a Cluster);
     impl Drop for KillOnDrop<'_> {
         fn drop(&mut self) {
@@ -160,8 +163,10 @@ fn shards_fail_over_with_the_servers_shard_selector() {
         }
     }
     let cluster = cluster();
-    cluster.kill();
-    cluster.start_server_with("--feature-gates=ShardedListAndWatch=true");
-    let _reset = KillOnDrop(&cluster);
-    check_failover(&cluster, "gate-on", true);
+    let _reset = (cluster.has_feature("ShardedListAndWatch") != is_on).then(|| {
+        cluster.kill();
+        cluster.start_server_with(&format!("--feature-gates=ShardedListAndWatch={is_on}"));
+        KillOnDrop(&cluster)
+    });
+    check_failover(&cluster, run, is_on);
 }

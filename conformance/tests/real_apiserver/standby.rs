@@ -73,8 +73,8 @@ fn slow_paused_server_causes_no_list_of_20000_client_go_pods() {
     store_pods(&cluster);
     cluster.admin().must("POST", "/api/v1/namespaces/default/configmaps", r#"{"metadata": {"name": "work"}}"#);
     let leaders = ["tokio", "threads"].map(|runtime| Leader::start(&cluster, runtime));
-    // Without this feature, the bookmarks of a quiet resource do not advance.
-    let expected = usize::from(!cluster.has_feature("ConsistentListFromCache"));
+    // Before `ConsistentListFromCache`, the bookmarks of a quiet resource do not advance.
+    let expected = usize::from(cluster.minor_version() <= 30);
     for pause in PAUSES {
         for leader in &leaders {
             *leader.seen.lock().unwrap() = Seen::default();

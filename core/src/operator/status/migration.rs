@@ -69,7 +69,8 @@ impl ParentMigration {
     /// Takes the response to a [`MigrationStep::Probe`].
     pub(crate) fn probed(&mut self, response: &Value) {
         let version = self.untested.pop_first();
-        if managed_fields(response).is_empty() {
+        // Newer servers, such as 1.38, restore the stored entries instead of erasing them. A probe always moves one.
+        if managed_fields(response).is_empty() || managed_fields(response) == managed_fields(&self.live) {
             self.dropped.extend(version);
         }
     }
@@ -87,6 +88,12 @@ mod tests {
 
     /// Migrates on a server that has dropped v1. Returns the number of probes, and the versions afterwards.
     fn migrate(entries: &[(&str, &str)]) -> (usize, String) {
+        let after_erasing = migrate_on(entries, |_| Value::Null);
+        assert_eq!(migrate_on(entries, Value::clone), after_erasing);
+        after_erasing
+    }
+
+    fn migrate_on(entries: &[(&str, &str)], failed_write: fn(&Value) -> Value) -> (usize, String) {
         let entries: Vec<_> =
             entries.iter().map(|(name, version)| json!({"manager": name, "apiVersion": version})).collect();
         let live = json!({"apiVersion": "v3", "metadata": {"managedFields": entries}});
@@ -97,7 +104,9 @@ mod tests {
         let mut probes = 0;
         loop {
             match migration.step() {
-                MigrationStep::Probe(patch) if versions(&patch).contains("v1") => migration.probed(&Value::Null),
+                MigrationStep::Probe(patch) if versions(&patch).contains("v1") => {
+                    migration.probed(&failed_write(&live))
+                }
                 MigrationStep::Probe(patch) => migration.probed(&patch),
                 MigrationStep::Patch(patch) => return (probes, versions(&patch)),
                 MigrationStep::Done => return (probes, versions(&live)),

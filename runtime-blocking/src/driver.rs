@@ -9,7 +9,7 @@
 use crate::request::{Link, cancel, cost, open};
 use crate::shared::{Event, Inner, Message, RequestKey};
 use informer_core::time::Time;
-use informer_runtime::__private::WakerGuard;
+use informer_runtime::__private::{WakerGuard, linger};
 use informer_runtime::informer::driver::{Drive, GATHER, IoAction, IoEvent};
 use informer_runtime::sync::{Arc, Mutex};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -163,6 +163,9 @@ impl Driver {
             Event::Body(chunk) => {
                 link.taken(cost(chunk));
                 self.step(informer_id, IoEvent::Body(id, chunk));
+                if let (Some(link), Some(informer)) = (self.links.get(&key), self.informers.get(&informer_id)) {
+                    linger::allow(link, informer.drive.is_streaming_list());
+                }
             }
             Event::End(end) => {
                 self.links.remove(&key);

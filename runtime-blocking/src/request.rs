@@ -13,6 +13,7 @@ use crate::shared::{Event, Inner, Message, RequestKey};
 use crate::transport::{Handle, Limits, Watcher, Wire};
 use informer_core::reflector::End;
 use informer_core::wire::Request;
+use informer_runtime::__private::linger;
 use informer_runtime::guard;
 use informer_runtime::informer::driver::Drive;
 use informer_runtime::informer::source::Source;
@@ -94,11 +95,16 @@ impl Reader {
             Limits { connect: deadline(Instant::now(), request.connect_within), response: None, cancellation: None };
         let mut incoming = transport.exchange(&outgoing, &limits, self)?;
         self.push(Event::Head(std::mem::take(&mut incoming.head)));
+        let mut received: usize = 0;
         loop {
             check_wanted(self.link.wait_for_room())?;
-            match incoming.wire.chunk()? {
-                Some(bytes) => self.push(Event::Body(bytes)),
-                None => break,
+            let Some(chunk) = incoming.wire.chunk()? else { break };
+            received = received.saturating_add(chunk.len());
+            if received > linger::MIN_LIST_BYTES && chunk.len() < linger::CHUNK_BYTES && linger::is_allowed(&self.link)
+            {
+                self.merge_and_linger(chunk, &mut incoming.wire)?;
+            } else {
+                self.push(Event::Body(chunk));
             }
         }
         if self.link.give_back() {
@@ -108,6 +114,18 @@ impl Reader {
             }
         }
         Ok(())
+    }
+
+    /// Sends `chunk` with what has arrived after it. Lingers if nothing is left to read.
+    fn merge_and_linger(&self, mut chunk: Vec<u8>, wire: &mut Wire) -> Result<(), Fault> {
+        chunk.reserve_exact(linger::CHUNK_CAPACITY - chunk.len());
+        let appended = wire.append_arrived(&mut chunk, linger::CHUNK_BYTES);
+        let is_drained = chunk.len() < linger::CHUNK_BYTES;
+        self.push(Event::Body(chunk));
+        if is_drained {
+            std::thread::sleep(linger::DELAY);
+        }
+        appended
     }
 
     fn push(&self, event: Event) {

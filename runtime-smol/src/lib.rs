@@ -42,7 +42,8 @@
 //! | list and watch another source | [`Factory::informer_from`] |
 //! | fill a cache yourself, or test without a server | [`Factory::fed`], [`Factory::offline`] |
 //! | test a reconciler | `informer-testkit`; see [Testing](manual::testing) |
-//! | start from an earlier run's state | [`saved`](InformerHandle::saved), then [`InformerSpec::read_saved`] and [`preloaded`](InformerSpec::preloaded) |
+//! | cache only some fields, in far less memory | [`projection!`] |
+//! | start from an earlier run's state | [`Informer::save`] or [`Informer::drain_and_save`], then [`InformerSpec::read_saved`] and [`preloaded`](InformerSpec::preloaded) |
 //! | find out why a cache is stale | [`degraded_since`](InformerHandle::degraded_since), [`last_failure`](InformerHandle::last_failure), [`held_up_by`](InformerHandle::held_up_by), [`Observed::HeldUp`] |
 //! | receive a recreated object as one change | [`HandlerOptions::with_recreated`] |
 //! | see failures | a `tracing` subscriber, or [`FactoryOptions::observed`] with [`Observed::is_failure`] |

@@ -88,6 +88,23 @@ impl Wire {
         }
     }
 
+    /// Appends body data that needs no waiting, until `chunk` has `limit` bytes. After an error, the connection is unusable.
+    pub(crate) fn append_arrived(&mut self, chunk: &mut Vec<u8>, limit: usize) -> Result<(), Fault> {
+        self.stream.socket().set_nonblocking(true)?;
+        while chunk.len() < limit {
+            match self.exchange.part()? {
+                Part::Bytes(bytes) => chunk.extend_from_slice(&bytes),
+                Part::Done => break,
+                Part::Wait => match self.stream.read(self.exchange.space()) {
+                    Ok(read) => self.exchange.filled(read),
+                    Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+                    Err(error) => self.exchange.unreadable(error.into()),
+                },
+            }
+        }
+        Ok(self.stream.socket().set_nonblocking(false)?)
+    }
+
     /// Writes what remains of the request, then reads once. After the request is written, the read waits for data.
     fn transfer(&mut self) -> Result<(), Fault> {
         if !self.write_failed

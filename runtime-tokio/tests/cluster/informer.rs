@@ -24,6 +24,20 @@ async fn gzipped_list_of_a_thousand_objects_is_cached_and_indexed() {
     assert_eq!(lister.len(), 1000, "the cache can be read after the stop");
 }
 
+#[tokio::test(start_paused = true)]
+async fn large_streaming_list_syncs_on_a_clock_that_never_advances() {
+    // A blocking task keeps the clock from advancing. Its timeout ends a list that hangs.
+    let (_hold, released) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || released.recv_timeout(LONG));
+    let started = tokio::time::Instant::now();
+    let served = serve_with(SimConfig::default(), "127.0.0.1:0", &["pods=200:6900"]);
+    let factory = factory(&served);
+    let pods = factory.informer_of::<DynamicObject>(Resource::namespaced("", "v1", "pods", "Pod"));
+    factory.start();
+    factory.synced(LONG).await.unwrap();
+    assert_eq!((pods.lister().len(), tokio::time::Instant::now()), (200, started));
+}
+
 #[tokio::test]
 #[ignore = "heavy"]
 async fn heavy_list_of_twenty_megabytes_syncs_on_one_thread() {

@@ -203,3 +203,22 @@ fn new_token_keeps_the_open_watch_and_is_sent_with_the_next() {
         block_on(factory.stop(STOP)).unwrap();
     });
 }
+
+#[test]
+fn large_streaming_list_is_complete_and_its_watch_goes_on() {
+    on_runtime(|| {
+        let served = serve();
+        let text = "x".repeat(5000);
+        for number in 0..600 {
+            put(&served, &format!("web/m{number}"), &text);
+        }
+        let factory = factory(&served);
+        let maps = factory.informer::<ConfigMap>();
+        factory.start();
+        block_on(factory.synced(LONG)).unwrap();
+        assert_eq!(maps.lister().list().iter().filter(|map| map.text() == text).count(), 600);
+        put(&served, "web/later", "1");
+        eventually("the event", || maps.lister().len() == 601);
+        assert_eq!(factory.health().informers[0].lists, 1);
+    });
+}

@@ -8,12 +8,15 @@ use crate::config::Config;
 use crate::error::Error;
 use crate::sync::Arc;
 use crate::transport::error::Fault;
+use crate::transport::linger;
 use crate::transport::request::Outgoing;
 use crate::transport::reuse::may_keep;
 use crate::transport::route::Route;
 use bytes::Bytes;
 use informer_core::wire::{Head, Request};
-use std::future::ready;
+use std::future::{poll_fn, ready};
+use std::pin::pin;
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 /// An adapter's connections to one server.
@@ -35,8 +38,13 @@ pub trait Connections: Send + Sync + 'static {
         connected: impl FnMut() -> F + Send,
     ) -> impl Future<Output = Result<(Head, Self::Body), Fault>> + Send;
 
-    /// Returns the next chunk of a body, or `None` at its end.
+    /// Returns the next chunk of a body, or `None` at and after its end. Dropping the future loses no data.
     fn chunk(body: &mut Self::Body) -> impl Future<Output = Option<Result<Bytes, Fault>>> + Send;
+
+    /// Lets more of a body arrive, without reading it.
+    fn linger(_body: &mut Self::Body) -> impl Future<Output = ()> + Send {
+        Self::EXECUTOR.sleep(linger::DELAY)
+    }
 
     /// Keeps the connection of a fully read body for another request, if it is usable.
     fn reuse(&self, body: Self::Body);
@@ -64,8 +72,15 @@ impl<C: Connections> Transport for C {
         });
         Box::pin(async move {
             let (mut body, is_watch) = start.await?;
+            let mut received: usize = 0;
             while let Some(chunk) = C::chunk(&mut body).await {
-                sink.chunk(chunk?).await;
+                let chunk = chunk?;
+                received = received.saturating_add(chunk.len());
+                if received > linger::MIN_LIST_BYTES && chunk.len() < linger::CHUNK_BYTES && sink.may_linger() {
+                    merge_and_linger::<C>(chunk, &mut body, sink).await?;
+                } else {
+                    sink.chunk(chunk).await;
+                }
             }
             if may_keep(is_watch) {
                 self.reuse(body);
@@ -81,6 +96,38 @@ impl<C: Connections> Transport for C {
     fn wait_closed(&self) -> BoxFuture<'_> {
         Box::pin(self.closed())
     }
+}
+
+/// Sends `first` with what has arrived after it as one chunk. Lingers if nothing is left to read.
+fn merge_and_linger<'a, C: Connections>(
+    first: Bytes,
+    body: &'a mut C::Body,
+    sink: &'a ResponseSink,
+) -> BoxFuture<'a, Result<(), Fault>> {
+    let mut merged = Vec::with_capacity(linger::CHUNK_CAPACITY);
+    merged.extend_from_slice(&first);
+    Box::pin(async move {
+        let merging = poll_fn(|cx| Poll::Ready(poll_merge::<C>(cx, body, &mut merged))).await;
+        sink.chunk(merged.into()).await;
+        if merging?.is_pending() {
+            C::linger(body).await;
+        }
+        Ok(())
+    })
+}
+
+/// Appends chunks until `merged` is full or the body ends.
+fn poll_merge<C: Connections>(
+    cx: &mut Context<'_>,
+    body: &mut C::Body,
+    merged: &mut Vec<u8>,
+) -> Poll<Result<(), Fault>> {
+    while merged.len() < linger::CHUNK_BYTES
+        && let Some(chunk) = std::task::ready!(pin!(C::chunk(body)).poll(cx))
+    {
+        merged.extend_from_slice(&chunk?);
+    }
+    Poll::Ready(Ok(()))
 }
 
 /// A separate function, because Rust 1.89 cannot prove this future `Send` inside an async block.

@@ -22,7 +22,6 @@ use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::{Poll, Wake, Waker};
-use std::time::Duration;
 
 /// Body bytes after which a driver lets other tasks run.
 const STRETCH: usize = 256 * 1024;
@@ -30,10 +29,6 @@ const STRETCH: usize = 256 * 1024;
 /// A watch that delivers fewer bytes at once is not busy, so the driver sleeps without yielding first. On tokio, a yield
 /// wakes a second thread, which is a fifth of the CPU time of a single event.
 const MIN_BUSY_BYTES: usize = 16 * 1024;
-
-/// How long a driver collects chunks of a streaming list once that is longer than [`STRETCH`]. The server sends each object
-/// separately, and waking up for each costs more than decoding a small type. The list completes at most this much later.
-const LINGER: Duration = Duration::from_millis(2);
 
 /// Notified when one driver has commands.
 #[derive(Default)]
@@ -58,7 +53,6 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
     let mut event = None;
     let mut started = false;
     let mut stretch = 0;
-    let mut list_bytes: usize = 0;
     loop {
         let seen = wake.generation();
         if core.is_held() {
@@ -66,6 +60,7 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
             continue;
         }
         let now = clock.now();
+        let turn_started_at = executor.now();
         let mut expects_more = true;
         match event.take() {
             _ if core.is_stopping() => informer.handle(now, IoEvent::Stop),
@@ -82,9 +77,8 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
                     gathered += bytes.len();
                     informer.handle(now, IoEvent::Body(id, &bytes));
                 }
-                expects_more = gathered >= MIN_BUSY_BYTES || informer.is_streaming_list();
+                expects_more = gathered >= MIN_BUSY_BYTES && !informer.is_streaming_list();
                 stretch += gathered;
-                list_bytes = list_bytes.saturating_add(gathered);
             }
             Some(Event::End(id, end)) => {
                 inbox.close(requests.remove(&id));
@@ -109,13 +103,12 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
         if informer.is_stopped() {
             return;
         }
-        event = inbox.next();
-        if !informer.is_streaming_list() {
-            list_bytes = 0;
-        } else if event.is_none() && list_bytes > STRETCH {
-            executor.timeout_at(executor.deadline(LINGER), poll_fn(|cx| inbox.poll_full(cx))).await;
-            event = inbox.next();
+        // On a clock that a test has paused, a delay might never end.
+        let may_linger = informer.is_streaming_list() && executor.now() > turn_started_at;
+        for request in requests.values() {
+            request.allow_lingering(may_linger);
         }
+        event = inbox.next();
         if std::mem::take(&mut inbox.was_full) {
             stretch = 0;
             executor.yield_to_woken().await;
@@ -129,7 +122,10 @@ pub(super) async fn drive(factory: Arc<AsyncFactory>, mut informer: Box<dyn Driv
         if event.is_some() {
             continue;
         }
-        informer.rest();
+        // The next chunk of a list needs the same buffers.
+        if !informer.is_streaming_list() {
+            informer.rest();
+        }
         let mut woken = pin!(wake.past(seen));
         let next = poll_fn(|cx| match inbox.poll_next(cx) {
             Poll::Ready(event) => Poll::Ready(Some(event)),

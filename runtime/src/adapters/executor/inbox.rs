@@ -11,7 +11,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Instant;
 
 /// The capacity of the channel. The driver takes all queued events at once, so a reader is woken once per batch and refills
-/// the channel in the meantime. At most two batches are buffered: 4 MiB of a body.
+/// the channel in the meantime. At most two batches are buffered: about 4 MiB of a body.
 const BATCH: usize = 32;
 
 /// What a request reports to its driver.
@@ -27,8 +27,6 @@ pub(super) enum Event {
 struct Channel {
     queue: VecDeque<Event>,
     driver: Option<Waker>,
-    /// The driver is woken only for a full batch.
-    wants_batch: bool,
     /// Requests that wait for room.
     senders: Vec<Waker>,
 }
@@ -75,24 +73,12 @@ impl Inbox {
         self.next_or_register(Some(cx.waker())).map_or(Poll::Pending, Poll::Ready)
     }
 
-    /// Waits until the channel is full. The caller needs a timeout.
-    pub(super) fn poll_full(&self, cx: &mut Context<'_>) -> Poll<()> {
-        let mut channel = self.channel.lock();
-        if channel.queue.len() == BATCH {
-            return Poll::Ready(());
-        }
-        channel.driver = Some(cx.waker().clone());
-        channel.wants_batch = true;
-        Poll::Pending
-    }
-
     /// Takes the next event. If there is none, it registers `waker` for the next send.
     fn next_or_register(&mut self, waker: Option<&Waker>) -> Option<Event> {
         if self.taken.is_empty() {
             let mut channel = self.channel.lock();
             if channel.queue.is_empty() {
                 channel.driver = waker.cloned();
-                channel.wants_batch = false;
                 if waker.is_some() {
                     // An idle informer keeps no buffers.
                     channel.queue = VecDeque::new();
@@ -126,6 +112,7 @@ impl Inbox {
 struct Control {
     paused: bool,
     cancelled: bool,
+    may_linger: bool,
     connected_at: Option<Instant>,
     task: Option<Waker>,
 }
@@ -136,6 +123,11 @@ pub(super) struct InFlight(Arc<Mutex<Control>>);
 impl InFlight {
     pub(super) fn pause(&self, paused: bool) {
         self.update(|control| control.paused = paused);
+    }
+
+    /// Sets whether the request may delay its chunks.
+    pub(super) fn allow_lingering(&self, may_linger: bool) {
+        self.0.lock().may_linger = may_linger;
     }
 
     fn update(&self, change: impl FnOnce(&mut Control)) {
@@ -183,6 +175,10 @@ impl ResponseSink {
         self.resumed().await;
     }
 
+    pub(super) fn may_linger(&self) -> bool {
+        self.control.lock().may_linger
+    }
+
     pub(super) async fn end(&self, end: End) {
         self.send(Event::End(self.id, end)).await;
     }
@@ -219,8 +215,7 @@ impl ResponseSink {
                 return Poll::Pending;
             }
             channel.queue.extend(event.take());
-            let is_due = !channel.wants_batch || channel.queue.len() == BATCH;
-            let driver = channel.driver.take_if(|_| is_due);
+            let driver = channel.driver.take();
             drop(channel);
             if let Some(driver) = driver {
                 driver.wake();
@@ -280,22 +275,6 @@ mod tests {
             assert_eq!(length(inbox.next()), Some(at));
         }
         assert!(inbox.next().is_none());
-    }
-
-    #[test]
-    fn driver_that_wants_a_batch_is_woken_only_by_a_full_one() {
-        let mut inbox = Inbox::default();
-        let cx = &mut Context::from_waker(Waker::noop());
-        let (_request, sink) = inbox.open(RequestId(1));
-        let send_wakes = || try_send(&sink, 1) && sink.channel.lock().driver.is_none();
-        assert!(inbox.poll_full(cx).is_pending());
-        assert_eq!((1..=BATCH).find(|_| send_wakes()), Some(BATCH));
-        assert!(inbox.poll_full(cx).is_ready());
-        assert_eq!(std::iter::from_fn(|| inbox.next()).count(), BATCH);
-
-        // After a timeout, the next event wakes the driver again.
-        assert!(inbox.poll_full(cx).is_pending() && inbox.poll_next(cx).is_pending());
-        assert!(send_wakes());
     }
 
     #[test]

@@ -32,6 +32,7 @@ mod schedules;
 use crate::sync::Life;
 use crate::sync::{Condvar, Mutex};
 use std::fmt;
+use std::sync::atomic::AtomicBool;
 
 /// How many bytes of memory one connection's unconsumed chunks may occupy before its reader blocks.
 pub const MAX_UNTAKEN: usize = 1024 * 1024;
@@ -40,6 +41,7 @@ pub const MAX_UNTAKEN: usize = 1024 * 1024;
 pub struct Link<S> {
     state: Mutex<State<S>>,
     changed: Condvar,
+    pub(crate) may_linger: AtomicBool,
 }
 
 /// The state that the driver and the reading thread share.
@@ -80,7 +82,7 @@ impl<S> Link<S> {
             cancelled: false,
             guards: Some(Guards { _factory: of_factory, _informer: of_informer }),
         };
-        Link { state: Mutex::new(state), changed: Condvar::new() }
+        Link { state: Mutex::new(state), changed: Condvar::new(), may_linger: AtomicBool::new(false) }
     }
 
     /// Pauses or resumes the reader. Called by the driver.

@@ -7,6 +7,7 @@ pub mod error;
 pub mod flow_control;
 pub mod http1;
 pub mod idle_pool;
+pub(crate) mod linger;
 mod oidc;
 pub mod request;
 pub mod reuse;

@@ -5,7 +5,7 @@
 mod client;
 mod constraints;
 mod diagnose;
-mod provider;
+pub(crate) mod provider;
 mod reload;
 mod verify;
 

@@ -30,8 +30,12 @@ use webpki::ring as verify;
 
 /// The provider in the settings, else the process default, else the built-in one. Never installs a default.
 pub(super) fn choose(settings: &TlsSettings) -> Arc<CryptoProvider> {
-    let chosen = settings.provider.as_ref().map(|provider| &provider.0).or(CryptoProvider::get_default());
-    chosen.cloned().unwrap_or_else(|| Arc::new(built_in()))
+    settings.provider.as_ref().map_or_else(default_crypto_provider, |provider| Arc::clone(&provider.0))
+}
+
+/// The process default, else the built-in provider.
+pub fn default_crypto_provider() -> Arc<CryptoProvider> {
+    CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(built_in()))
 }
 
 fn built_in() -> CryptoProvider {

@@ -25,14 +25,22 @@ pub use crate::observe::panics::PanicSite;
 pub use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
 pub use crate::program::{AnyOperator, Placement, Program, Watched, heartbeat};
 pub use crate::reconcile::{Pending, SendRequest, run_blocking};
+pub use crate::transport::tls::provider::default_crypto_provider;
 pub use informer_core::__private::decode::Misfits;
 pub use informer_core::__private::reconcile::Policy;
 pub use serde_json::Value as Json;
 #[cfg(feature = "main")]
 pub use {
-    crate::program::{Invocation, ManifestOptions, NoFlags, Step, crds, manifests},
+    crate::manager::http::server::bind,
+    crate::program::{AnyWebhooks, Installation, ServeOptions, WEBHOOK_PORT},
+    crate::program::{Invocation, ManifestOptions, NoFlags, Step, crds, crds_with, manifests},
     clap::Args,
 };
+
+/// How a large streaming list is read.
+pub mod linger {
+    pub use crate::transport::linger::*;
+}
 
 use crate::api::adapter::ClientSettings;
 use crate::config::Config;
@@ -64,6 +72,11 @@ pub fn set_run_driver(factory: &FactoryCore, run: impl Fn(Box<dyn Drive>) + Send
 /// Records a `start` that may have no informer to take.
 pub fn mark_started(factory: &FactoryCore) {
     factory.has_started.store(true, crate::sync::atomic::Ordering::Release);
+}
+
+/// The number of open streams of a connection.
+pub fn open_streams(streams: &crate::transport::stream_limit::Streams) -> usize {
+    streams.count()
 }
 
 /// The blocking iterator over `source`.

@@ -27,7 +27,8 @@ pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
 /// Clones share the server, which stops with the last of them. The methods here act directly on it as an administrator:
 /// they need no runtime, and faults do not affect them.
 ///
-/// A `resource` argument is a plural, `plural.group` or a kind. A `name` is `namespace/name`, or just the name of an
+/// A `resource` argument is a plural, `plural.group` or a kind. To read or write one version, use `plural.version.group`.
+/// A `name` is `namespace/name`, or just the name of an
 /// object that is cluster-scoped or in the namespace `default`.
 ///
 /// ```

@@ -67,7 +67,8 @@ pub(crate) fn not_served(name: &str) -> Error {
 }
 
 pub(crate) fn lookup(server: &mut dyn Objects, name: &str) -> Result<Resource, Error> {
-    server.resource(&|it| is_named(it, name))?.ok_or_else(|| not_served(name))
+    let names_version = |it: &Resource| name == format!("{}.{}.{}", it.plural, it.version, it.group);
+    server.resource(&|it| is_named(it, name) || names_version(it))?.ok_or_else(|| not_served(name))
 }
 
 pub(crate) fn key(resource: &Resource, name: &str) -> Key {

@@ -18,5 +18,5 @@ pub type Result<T = (), E = Box<dyn std::error::Error + Send + Sync>> = std::res
 struct FromKubeRs;
 
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/webhooks.md")]
+#[doc = include_str!("../README.md")]
 struct Webhooks;

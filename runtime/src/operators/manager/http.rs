@@ -2,7 +2,7 @@
 
 #[cfg(target_os = "linux")]
 mod process_metrics;
-mod server;
+pub(crate) mod server;
 mod status_page;
 
 pub(super) use server::Server;

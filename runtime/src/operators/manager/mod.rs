@@ -5,7 +5,7 @@ mod exit;
 mod handle;
 mod hooks;
 #[cfg(feature = "http-server")]
-mod http;
+pub(crate) mod http;
 pub(crate) mod lifecycle;
 #[cfg(feature = "metrics")]
 mod metrics;

@@ -34,6 +34,7 @@ pub(super) enum Action {
     PrintManifests,
     PrintDefinitions,
     PrintVersion,
+    ServeWebhooks,
 }
 
 /// Where probes and metrics are served.
@@ -46,12 +47,7 @@ pub(super) enum Listen {
 
 /// Adds the library's commands and flags to `own`, which has those of the user.
 pub(super) fn command(own: &Command) -> Command {
-    // A flag keeps the prefix of its id only if the user has one of its name. It then leaves the variable to that too.
-    let named = |id: &'static str, variable: Option<&'static str>| {
-        let name = id.trim_start_matches("operator-");
-        let is_taken = own.get_arguments().any(|arg| has_name(arg, name));
-        if is_taken { Arg::new(id).long(id) } else { Arg::new(id).long(name).env(variable) }
-    };
+    let named = |id, variable| library_flag(own, id, variable);
     let option = |id, value: &'static str| named(id, None).value_name(value);
     let flag = |id| named(id, None).action(ArgAction::SetTrue);
     let user = option("operator-as", "USER")
@@ -105,6 +101,31 @@ pub(super) fn command(own: &Command) -> Command {
         .arg(flag("operator-version").short(letter).help("Print the version"))
 }
 
+/// Like [`command`], for an operator with webhooks.
+pub(super) fn command_with_webhooks(own: &Command) -> Command {
+    let option = |id, value: &'static str| library_flag(own, id, None).value_name(value);
+    let namespace = option("operator-namespace", "NAME").help("The namespace that the conversion webhook runs in");
+    let ca = option("operator-webhook-ca", "FILE")
+        .value_parser(value_parser!(PathBuf))
+        .help("Trust these CA certificates for the webhooks, instead of using cert-manager");
+    let folder = option("operator-cert-dir", "FOLDER")
+        .value_parser(value_parser!(PathBuf))
+        .help("The folder of tls.crt and tls.key [default: /etc/webhook-tls]");
+    command(own)
+        .mut_subcommand("manifests", |manifests| manifests.arg(ca.clone()))
+        .mut_subcommand("crds", |crds| crds.args([namespace, ca]))
+        .subcommand(
+            Command::new("webhooks").about("Serve the webhooks until SIGTERM, on --listen or :9443").arg(folder),
+        )
+}
+
+/// A flag keeps the prefix of its id only if the user has one of its name. It then leaves the variable to that too.
+fn library_flag(own: &Command, id: &'static str, variable: Option<&'static str>) -> Arg {
+    let name = id.trim_start_matches("operator-");
+    let is_taken = own.get_arguments().any(|arg| has_name(arg, name));
+    if is_taken { Arg::new(id).long(id) } else { Arg::new(id).long(name).env(variable) }
+}
+
 impl CommandLine {
     /// `own` has the user's flags.
     pub(super) fn of(matches: ArgMatches, own: Command) -> Result<Self, String> {
@@ -116,6 +137,7 @@ impl CommandLine {
             Some(("check", _)) => Action::Check,
             Some(("manifests", _)) => Action::PrintManifests,
             Some(("crds", _)) => Action::PrintDefinitions,
+            Some(("webhooks", _)) if own.find_subcommand("webhooks").is_none() => Action::ServeWebhooks,
             Some(_) | None => Action::Run,
         };
         let namespaces = matches.get_many::<String>("operator-watch-namespace").map(|lists| {
@@ -136,18 +158,33 @@ impl CommandLine {
         })
     }
 
+    /// The flags that `crds` shares with `manifests` in an operator with webhooks.
+    pub(super) fn definition_options(&self) -> Result<ManifestOptions, String> {
+        let read =
+            |file: PathBuf| std::fs::read(&file).map_err(|error| format!("cannot read {}: {error}", file.display()));
+        Ok(ManifestOptions {
+            namespace: self.of_command("operator-namespace"),
+            webhook_ca: self.of_command("operator-webhook-ca").map(read).transpose()?,
+            ..ManifestOptions::default()
+        })
+    }
+
+    /// The value of a flag that the command may not have.
+    pub(super) fn of_command<T: Clone + Send + Sync + 'static>(&self, id: &str) -> Option<T> {
+        self.flags.matches.subcommand()?.1.try_get_one(id).ok()?.cloned()
+    }
+
     /// The flags of `manifests`, and the settings with which its container runs the operator like this command line.
     pub(super) fn manifest_options(&self) -> Result<ManifestOptions, String> {
         let flags = self.flags.matches.subcommand_matches("manifests").ok_or("the command is not `manifests`")?;
         let options = ManifestOptions {
-            namespace: flags.get_one("operator-namespace").cloned(),
             image: flags.get_one("operator-image").cloned(),
             only_rules: flags.get_flag("operator-rules"),
             omits_definitions: flags.get_flag("operator-no-crds"),
             omits_user: flags.get_flag("operator-no-run-as-user"),
             omits_aggregated_roles: flags.get_flag("operator-no-aggregated-roles"),
             listen_flag: Some(self.spelling("listen")),
-            ..ManifestOptions::default()
+            ..self.definition_options()?
         };
         if options.image.is_none() {
             let own_image = self.flags.given(|arg| has_name(arg, "image") && is_global(arg));

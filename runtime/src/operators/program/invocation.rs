@@ -1,8 +1,9 @@
 //! [`Invocation`]: one call of an operator's `main`, from its command line to its exit code.
 
-use super::command_line::{Action, CommandLine, Listen, command};
+use super::command_line::{Action, CommandLine, Listen, command, command_with_webhooks};
 use super::manifests::{DEFAULT_PORT, ManifestOptions, SECRET_SUFFIX};
 use super::own_flags::without_hidden_value;
+use super::webhooks::ServeOptions;
 use super::{Program, Watched, logging};
 use crate::config::{Config, Impersonation};
 use crate::manager::ManagerOptions;
@@ -18,7 +19,11 @@ use std::sync::Arc;
 use tracing::Level;
 
 /// A parsed command line.
-pub struct Invocation(CommandLine);
+pub struct Invocation {
+    line: CommandLine,
+    /// The mistake that the command line has unless the operator has webhooks.
+    without_webhooks: Option<clap::Error>,
+}
 
 /// What `main` has left to do.
 pub enum Step {
@@ -31,7 +36,7 @@ pub enum Step {
     /// Pass the manifests to [`Invocation::print`].
     Manifests(ManifestOptions),
     /// Pass the CRDs to [`Invocation::print`].
-    Definitions,
+    Definitions(ManifestOptions),
     /// Nothing.
     Done,
 }
@@ -39,17 +44,29 @@ pub enum Step {
 impl Invocation {
     /// Parses the arguments of this process. After `--help` or a mistake, prints it and returns the exit code.
     ///
+    /// `program` is `None` if the operator is built from the flags. The help then lists nothing about webhooks.
+    ///
     /// # Errors
     ///
     /// The code with which to exit.
-    pub fn parse<F: Args>() -> Result<(Self, F), ExitCode> {
+    pub fn parse<F: Args>(program: Option<&Program>) -> Result<(Self, F), ExitCode> {
         let own = F::augment_args(Command::new("operator"));
-        let matches =
-            command(&own).try_get_matches().map_err(|error| exit_code(without_hidden_value(error, own.clone())))?;
+        let parse =
+            |command: Command| command.try_get_matches().map_err(|error| without_hidden_value(error, own.clone()));
+        let has_webhooks = program.is_some_and(|program| program.webhooks.is_some());
+        let may_have_webhooks = program.is_none() && own.find_subcommand("webhooks").is_none();
+        let (matches, without_webhooks) =
+            match parse(if has_webhooks { command_with_webhooks(&own) } else { command(&own) }) {
+                Ok(matches) => (matches, None),
+                Err(error) => match may_have_webhooks.then(|| parse(command_with_webhooks(&own))) {
+                    Some(Ok(matches)) => (matches, Some(error)),
+                    Some(Err(_)) | None => return Err(exit_code(error)),
+                },
+            };
         let invalid = |why| exit_code(clap::Error::raw(ErrorKind::InvalidValue, format!("{why}\n")));
         let line = CommandLine::of(matches, own).map_err(invalid)?;
         let flags = F::from_arg_matches(&line.flags.grouped()).map_err(exit_code)?;
-        Ok((Invocation(line), flags))
+        Ok((Invocation { line, without_webhooks }, flags))
     }
 
     /// Applies the settings to `program`, and does everything that needs no cluster.
@@ -58,9 +75,13 @@ impl Invocation {
     ///
     /// If a setting or the kubeconfig is invalid.
     pub fn prepare(&self, program: &mut Program) -> Result<Step, BoxError> {
-        match self.0.action {
+        if let Some(mistake) = self.without_webhooks.as_ref().filter(|_| program.webhooks.is_none()) {
+            return Err(mistake.to_string().trim_start_matches("error: ").trim_end().into());
+        }
+        match self.line.action {
+            Action::ServeWebhooks => self.serve_webhooks(program)?,
             Action::PrintVersion => writeln!(std::io::stdout(), "{} {}", program.name, program.version)?,
-            Action::PrintDefinitions => return Ok(Step::Definitions),
+            Action::PrintDefinitions => return Ok(Step::Definitions(self.line.definition_options()?)),
             Action::PrintManifests => return self.prepare_manifests(program).map(Step::Manifests),
             Action::Check => return self.configure(program, Level::WARN).map(Step::Check),
             Action::Run => return self.configure(program, Level::INFO).map(Step::Run),
@@ -75,7 +96,7 @@ impl Invocation {
     ///
     /// If standard output is closed.
     pub fn print_plan(&self, plan: &Plan) -> Result<ExitCode, BoxError> {
-        let text = if self.0.action == (Action::Plan { as_json: true }) { plan.to_json() } else { plan.to_string() };
+        let text = if self.line.action == (Action::Plan { as_json: true }) { plan.to_json() } else { plan.to_string() };
         writeln!(std::io::stdout(), "{text}")?;
         Ok(plan.exit_code().into())
     }
@@ -102,7 +123,7 @@ impl Invocation {
     /// Prints the error of a command that has failed, and returns the exit code.
     pub fn finish(&self, result: Result<ExitCode, BoxError>) -> ExitCode {
         result.unwrap_or_else(|error| {
-            if self.0.logs_json && tracing::enabled!(Level::ERROR) {
+            if self.line.logs_json && tracing::enabled!(Level::ERROR) {
                 tracing::error!(%error, "the operator has failed");
             } else {
                 _ = writeln!(std::io::stderr(), "error: {error}");
@@ -112,11 +133,31 @@ impl Invocation {
     }
 
     fn configure(&self, program: &mut Program, level: Level) -> Result<Config, BoxError> {
-        let CommandLine { kubeconfig, context, user, logs_json, .. } = &self.0;
-        logging::install(level, *logs_json)?;
+        logging::install(level, self.line.logs_json)?;
         self.configure_namespaces(program);
         self.configure_listener(program)?;
         tracing::info!("starting {} {}", program.name, program.version);
+        self.config()
+    }
+
+    fn serve_webhooks(&self, program: &Program) -> Result<(), BoxError> {
+        logging::install(Level::INFO, self.line.logs_json)?;
+        tracing::info!("starting the webhooks of {} {}", program.name, program.version);
+        let address = match self.line.listen {
+            Listen::Default => None,
+            Listen::At(address) => Some(address),
+            Listen::Off => return Err("the webhooks need a port; do not set --listen to off".into()),
+        };
+        program.webhooks.as_ref().ok_or("this operator has no webhooks")?.serve(ServeOptions {
+            address,
+            certificate_folder: self.line.of_command("operator-cert-dir"),
+            config: self.config(),
+            definitions: program.definitions()?,
+        })
+    }
+
+    fn config(&self) -> Result<Config, BoxError> {
+        let CommandLine { kubeconfig, context, user, .. } = &self.line;
         let config = match (kubeconfig, context) {
             (Some(file), context) => Config::from_kubeconfig(file, context.as_deref())?,
             (None, Some(context)) => Config::load_context(context)?,
@@ -129,9 +170,9 @@ impl Invocation {
     }
 
     fn prepare_manifests(&self, program: &mut Program) -> Result<ManifestOptions, BoxError> {
-        let options = self.0.manifest_options()?;
+        let options = self.line.manifest_options()?;
         self.configure_namespaces(program);
-        match self.0.listen {
+        match self.line.listen {
             Listen::Off if options.image.is_some() => {
                 return Err("the probes of the Deployment need a port; do not set --listen to off".into());
             }
@@ -146,7 +187,7 @@ impl Invocation {
     }
 
     fn configure_namespaces(&self, program: &mut Program) {
-        match &self.0.namespaces {
+        match &self.line.namespaces {
             Some(names) if names.is_empty() => program.namespaces = Watched::All,
             Some(names) => program.namespaces = Watched::Named(names.clone()),
             None => {}
@@ -156,8 +197,10 @@ impl Invocation {
     /// The program's own options replace the default address, and the command line replaces those.
     fn configure_listener(&self, program: &mut Program) -> Result<(), BoxError> {
         let is_in_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
-        match self.0.listen {
-            _ if self.0.action != Action::Run => program.adjustments.push(Arc::new(ManagerOptions::without_listener)),
+        match self.line.listen {
+            _ if self.line.action != Action::Run => {
+                program.adjustments.push(Arc::new(ManagerOptions::without_listener))
+            }
             Listen::Off => program.adjustments.push(Arc::new(ManagerOptions::without_listener)),
             Listen::At(address) => program.adjustments.push(Arc::new(move |options| options.listen(address))),
             Listen::Default if is_in_pod => {
@@ -166,7 +209,7 @@ impl Invocation {
             }
             Listen::Default => {}
         }
-        if self.0.has_status_page && self.0.action == Action::Run {
+        if self.line.has_status_page && self.line.action == Action::Run {
             if program.options().address().is_none() {
                 return Err("--status-page needs an address; set --listen".into());
             }

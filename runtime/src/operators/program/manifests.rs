@@ -1,5 +1,6 @@
 //! The objects that install an operator: its CRDs, its account and roles, and its Deployment.
 
+use super::webhooks::{Installation, WEBHOOK_PORT};
 use super::{AnyOperator, Program, yaml};
 use crate::config::Config;
 use crate::guard;
@@ -7,9 +8,10 @@ use crate::informer::namespaces::checked_names;
 use crate::manager::lifecycle::exploration::AnyManager;
 use crate::manager::task::BoxError;
 use crate::manager::{ManagerCore, ManagerOptions};
-use informer_core::__private::needs::{PolicyRule, roles};
+use informer_core::__private::needs::{Needs, PolicyRule, roles};
 use informer_core::selector::is_subdomain;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -55,6 +57,8 @@ pub struct ManifestOptions {
     pub omits_user: bool,
     /// Leaves out the roles that extend `view` and `edit`.
     pub omits_aggregated_roles: bool,
+    /// The content of the file of `--webhook-ca`.
+    pub webhook_ca: Option<Vec<u8>>,
 }
 
 /// Prints the manifests of `operator`. Its declarations run on a manager that has no server, and never starts.
@@ -68,7 +72,8 @@ pub fn manifests<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Res
     let mut manager = declare(&mut operator, printer.own_namespace())?;
     let definitions = operator.program().definitions_for(manager.parts().0)?;
     printer.definitions = operator.program().marked(definitions);
-    printer.print(manager.parts().0)
+    let webhooks = printer.add_webhooks(operator.program())?;
+    Ok(printer.print(manager.parts().0)? + &yaml::documents(&webhooks)?)
 }
 
 /// Prints the CRDs of `operator`, as they are in its manifests.
@@ -77,6 +82,15 @@ pub fn manifests<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Res
 ///
 /// If it has none, or one is invalid.
 pub fn crds<O: AnyOperator>(operator: &O) -> Result<String, BoxError> {
+    crds_with(operator, &ManifestOptions::default())
+}
+
+/// Like [`crds`], with the options that a conversion webhook needs.
+///
+/// # Errors
+///
+/// Also if such an option is missing.
+pub fn crds_with<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Result<String, BoxError> {
     let mut operator = operator.clone();
     let mut definitions = operator.program().definitions()?;
     if definitions.is_empty() {
@@ -93,7 +107,28 @@ pub fn crds<O: AnyOperator>(operator: &O) -> Result<String, BoxError> {
             "warning: the CRDs get no default status, because a declaration has failed: {error}"
         )?,
     }
-    Ok(yaml::documents(&operator.program().marked(definitions))?)
+    let program = operator.program();
+    if let Some(webhooks) = &program.webhooks {
+        definitions = webhooks.definitions(&Installation::new(program, options, definitions)?)?;
+    }
+    Ok(yaml::documents(&program.marked(definitions))?)
+}
+
+/// The ServiceAccount `name` of the webhooks, with the roles for their needs in the `watched` namespaces.
+pub(super) fn account(
+    program: &Program,
+    options: &ManifestOptions,
+    name: &str,
+    watched: Option<&[String]>,
+) -> Result<Vec<Value>, BoxError> {
+    let options = ManifestOptions { image: None, ..options.clone() };
+    let printer = Printer { name: name.into(), ..Printer::new(program, &options)? };
+    let mut needs = Needs::new(printer.own_namespace());
+    for need in program.webhooks.iter().flat_map(|webhooks| webhooks.needs()) {
+        needs.add_stated(need, watched.unwrap_or(&[String::new()]), "the webhooks state that need");
+    }
+    needs.validate()?;
+    Ok(printer.account(&roles(&needs)))
 }
 
 /// The CRDs with the default statuses, which depend on the declarations.
@@ -113,6 +148,8 @@ fn declare<O: AnyOperator>(operator: &mut O, namespace: &str) -> Result<O::Manag
 struct Printer<'a> {
     options: &'a ManifestOptions,
     name: String,
+    /// The Secret with the container's variables.
+    secret: String,
     definitions: Vec<Value>,
     address: SocketAddr,
     shutdown_timeout: Duration,
@@ -140,6 +177,7 @@ impl<'a> Printer<'a> {
         }
         Ok(Printer {
             options,
+            secret: format!("{name}{SECRET_SUFFIX}"),
             name,
             definitions: program.definitions()?,
             address,
@@ -162,15 +200,51 @@ impl<'a> Printer<'a> {
         if !self.options.omits_definitions {
             objects.extend_from_slice(&self.definitions);
         }
-        objects.push(json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": self.own_metadata()}));
-        for (namespace, rules) in &roles {
+        objects.extend(self.account(&roles));
+        objects.extend(self.aggregated_roles());
+        objects.extend(self.options.image.as_ref().map(|image| self.deployment(image, manager.has_leases())));
+        Ok(yaml::documents(&objects)?)
+    }
+
+    fn account(&self, roles: &BTreeMap<String, Vec<PolicyRule>>) -> Vec<Value> {
+        let mut objects = vec![json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": self.own_metadata()})];
+        for (namespace, rules) in roles {
             let role = self.role(namespace, rules);
             let binding = self.binding(&role);
             objects.extend([role, binding]);
         }
-        objects.extend(self.aggregated_roles());
-        objects.extend(self.options.image.as_ref().map(|image| self.deployment(image, manager.has_leases())));
-        Ok(yaml::documents(&objects)?)
+        objects
+    }
+
+    /// Adds their conversion to the CRDs, and returns the other objects of the webhooks.
+    fn add_webhooks(&mut self, program: &Program) -> Result<Vec<Value>, BoxError> {
+        let Some(webhooks) = program.webhooks.as_ref().filter(|_| !self.options.only_rules) else {
+            return Ok(Vec::new());
+        };
+        if self.options.omits_definitions {
+            writeln!(std::io::stderr(), "note: --no-crds also leaves out the webhooks, which the installed CRDs need")?;
+            return Ok(Vec::new());
+        }
+        let installation = Installation::new(program, self.options, self.definitions.clone())?;
+        self.definitions = webhooks.definitions(&installation)?;
+        let Some(image) = &self.options.image else {
+            writeln!(std::io::stderr(), "warning: without --image, the webhook server and its rules are left out")?;
+            return Ok(Vec::new());
+        };
+        let mut options = self.options.clone();
+        match options.arguments.iter_mut().rfind(|argument| *argument == "run") {
+            Some(command) => *command = "webhooks".into(),
+            None => options.arguments.push("webhooks".into()),
+        }
+        let server = Printer {
+            options: &options,
+            name: installation.name.clone(),
+            secret: self.secret.clone(),
+            definitions: Vec::new(),
+            address: (Ipv6Addr::UNSPECIFIED, WEBHOOK_PORT).into(),
+            shutdown_timeout: self.shutdown_timeout,
+        };
+        webhooks.objects(&installation, server.deployment(image, true))
     }
 
     fn own_namespace(&self) -> &str {
@@ -263,7 +337,7 @@ impl<'a> Printer<'a> {
         if !self.options.omits_user {
             container["securityContext"]["runAsUser"] = USER.into();
         }
-        let secret = format!("{}{SECRET_SUFFIX}", self.name);
+        let secret = &self.secret;
         let variable = |name| json!({"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": name}}});
         let mut variables = Vec::from_iter(self.options.variables.iter().map(variable));
         variables.extend(self.options.log_filter.iter().map(|filter| json!({"name": "RUST_LOG", "value": filter})));

@@ -12,13 +12,17 @@ mod manifests;
 #[cfg(feature = "main")]
 mod own_flags;
 #[cfg(feature = "main")]
+mod webhooks;
+#[cfg(feature = "main")]
 mod yaml;
 
 pub use heartbeat::heartbeat;
 #[cfg(feature = "main")]
 pub use invocation::{Invocation, NoFlags, Step};
 #[cfg(feature = "main")]
-pub use manifests::{ManifestOptions, crds, manifests};
+pub use manifests::{ManifestOptions, crds, crds_with, manifests};
+#[cfg(feature = "main")]
+pub use webhooks::{AnyWebhooks, Installation, ServeOptions, WEBHOOK_PORT};
 
 use crate::config::Config;
 use crate::error::Error;
@@ -59,6 +63,9 @@ pub struct Program {
     pub waived: Vec<Need>,
     /// The explorer runs a sharded controller whole.
     pub ignores_shards: bool,
+    /// Set by `informer-webhook`.
+    #[cfg(feature = "main")]
+    pub webhooks: Option<Arc<dyn AnyWebhooks>>,
     /// The command `crds` leaves out `Operator::setup`, which may need what only the operator's Pod has.
     skips_setup: bool,
     definitions: Vec<Result<Value, String>>,
@@ -111,6 +118,8 @@ impl Program {
             needed: Vec::new(),
             waived: Vec::new(),
             ignores_shards: false,
+            #[cfg(feature = "main")]
+            webhooks: None,
             skips_setup: false,
             definitions: Vec::new(),
         }

@@ -81,7 +81,7 @@ impl Drop for Server {
 
 /// Opens the listener. As in Go, `[::]` means every address of both families, whatever the system's default, and works
 /// without IPv6.
-fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     if address.ip() != Ipv6Addr::UNSPECIFIED {
         return TcpListener::bind(address);
     }

@@ -1,0 +1,79 @@
+//! What an operator's commands need of `informer-webhook`, and what they give it.
+
+use super::manifests::{ManifestOptions, account};
+use super::{Program, Watched};
+use crate::config::Config;
+use crate::manager::task::BoxError;
+use informer_core::operator::Need;
+use serde_json::Value;
+use std::any::Any;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+/// The port of the webhooks in a Pod.
+pub const WEBHOOK_PORT: u16 = 9443;
+
+/// An operator's webhooks.
+pub trait AnyWebhooks: Any + Send + Sync {
+    /// The permissions of their ServiceAccount.
+    fn needs(&self) -> &[Need];
+    /// The operator's CRDs, with their conversion.
+    fn definitions(&self, installation: &Installation) -> Result<Vec<Value>, BoxError>;
+    /// Their other objects. `deployment` is like the operator's, but has their name and command.
+    fn objects(&self, installation: &Installation, deployment: Value) -> Result<Vec<Value>, BoxError>;
+    /// Blocks until the server has stopped.
+    fn serve(&self, options: ServeOptions) -> Result<(), BoxError>;
+}
+
+/// Where the webhooks are installed.
+pub struct Installation {
+    /// The name of the server's objects.
+    pub name: String,
+    /// Where the operator runs.
+    pub namespace: Option<String>,
+    /// The operator's namespaces. `None` means all.
+    pub watched: Option<Vec<String>>,
+    /// The PEM certificates that the API server is to trust. `None` leaves them to cert-manager.
+    pub ca_bundle: Option<Vec<u8>>,
+    /// The operator's CRDs.
+    pub definitions: Vec<Value>,
+    /// The server's ServiceAccount, roles and bindings.
+    pub account: Vec<Value>,
+}
+
+/// The settings of the command `webhooks`.
+pub struct ServeOptions {
+    /// That of `--listen`.
+    pub address: Option<SocketAddr>,
+    /// That of `--cert-dir`.
+    pub certificate_folder: Option<PathBuf>,
+    /// Only functions that read from the API server need it.
+    pub config: Result<Config, BoxError>,
+    /// The operator's CRDs.
+    pub definitions: Vec<Value>,
+}
+
+impl Installation {
+    /// The installation of the webhooks of `program`.
+    ///
+    /// # Errors
+    ///
+    /// If a name or a need is invalid.
+    pub fn new(program: &Program, options: &ManifestOptions, definitions: Vec<Value>) -> Result<Self, BoxError> {
+        // The name of a Service has no dots.
+        let name = format!("{}-webhooks", program.name.replace('.', "-"));
+        let watched = match &program.namespaces {
+            Watched::All => None,
+            Watched::Own => Some(Vec::from_iter(options.namespace.clone())),
+            Watched::Named(names) => Some(names.clone()),
+        };
+        Ok(Installation {
+            account: account(program, options, &name, watched.as_deref())?,
+            name,
+            namespace: options.namespace.clone(),
+            watched,
+            ca_bundle: options.webhook_ca.clone(),
+            definitions,
+        })
+    }
+}

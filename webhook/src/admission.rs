@@ -1,0 +1,196 @@
+//! Runs the validators or mutators of one object.
+
+use crate::conversion::TypeName;
+use crate::merge::merge;
+use crate::review::{Context, Host, Review, User};
+use crate::server::{ADMISSION, runtime};
+use crate::{BoxError, Webhooks};
+use informer_core::Resource;
+use informer_core::object::DecodeError;
+use serde_json::Value;
+use serde_json::value::{RawValue, to_raw_value};
+use std::borrow::Cow;
+use std::sync::{Arc, Mutex};
+use tokio::time::Instant;
+
+/// The members of an object whose changes call no webhook.
+pub(crate) const UNCHECKED_MEMBERS: [&str; 4] = ["apiVersion", "kind", "metadata", "status"];
+
+pub(crate) type Function = Arc<dyn Fn(&Call<'_>) -> Result<Option<Change>, BoxError> + Send + Sync>;
+pub(crate) type Decode<T> = fn(&[u8], &Resource) -> Result<T, DecodeError>;
+
+/// One of the three entries that the API server calls.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stage {
+    Mutate,
+    MutatePods,
+    Validate,
+}
+
+/// A validator or mutator, without its type.
+#[derive(Clone)]
+pub(crate) struct Admission {
+    pub(crate) stage: Stage,
+    pub(crate) resource: Resource,
+    pub(crate) function: Function,
+}
+
+/// A typed object as JSON, before and after a mutator.
+pub(crate) struct Change {
+    pub(crate) before: Box<RawValue>,
+    pub(crate) after: Box<RawValue>,
+}
+
+/// An object as the API server has sent it.
+pub(crate) struct Subject<'a> {
+    pub(crate) name: &'a TypeName,
+    pub(crate) object: &'a RawValue,
+    pub(crate) old: Option<&'a RawValue>,
+}
+
+/// The input of one function, in the version of its type.
+pub(crate) struct Call<'a> {
+    admission: &'a Admission,
+    object: &'a RawValue,
+    old: Option<&'a RawValue>,
+    context: &'a Arc<Context>,
+}
+
+/// The result of [`Webhooks::admit`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Admitted {
+    /// The object after the mutators.
+    pub object: Value,
+    /// What the user would be shown.
+    pub warnings: Vec<String>,
+}
+
+impl Webhooks {
+    /// Runs the mutators and then the validators on `object`, for a test. `old` makes it an update.
+    ///
+    /// There is no cluster, so the CRD's defaults do not apply, the user's name is empty, and reads fail.
+    ///
+    /// # Errors
+    ///
+    /// The refusal. Also if no function has the object's kind.
+    pub fn admit(&self, object: &Value, old: Option<&Value>) -> Result<Admitted, BoxError> {
+        let name = TypeName::of(object);
+        if !self.admissions.iter().any(|admission| name.is_kind_of(&admission.resource)) {
+            return Err(format!("no validator or mutator has the kind {name}").into());
+        }
+        // A runtime cannot block the thread of an async test.
+        let result = std::thread::scope(|scope| scope.spawn(|| self.admit_here(&name, object, old)).join());
+        result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+
+    fn admit_here(&self, name: &TypeName, object: &Value, old: Option<&Value>) -> Result<Admitted, BoxError> {
+        let runtime = runtime()?;
+        let context = Arc::new(Context {
+            user: User::default(),
+            namespace: object["metadata"]["namespace"].as_str().unwrap_or_default().into(),
+            is_dry_run: false,
+            warnings: Mutex::default(),
+            host: Host {
+                runtime: runtime.handle().clone(),
+                deadline: Instant::now() + ADMISSION.function_timeout,
+                client: Arc::new(Err("`admit` has no cluster; test this function with `install`".into())),
+            },
+        });
+        let raw_old = old.map(to_raw_value).transpose()?;
+        let mut object = object.clone();
+        for stage in Stage::ALL {
+            if self.functions(stage, name).next().is_some() && self.is_called(stage, &object, old) {
+                let subject = Subject { name, object: &to_raw_value(&object)?, old: raw_old.as_deref() };
+                object = serde_json::from_str(self.run(stage, &subject, &context)?.get())?;
+            }
+        }
+        Ok(Admitted { object, warnings: context.take_warnings() })
+    }
+
+    /// Imitates the selector and the condition in the manifests.
+    fn is_called(&self, stage: Stage, object: &Value, old: Option<&Value>) -> bool {
+        match stage {
+            Stage::MutatePods => {
+                old.is_none()
+                    && self.pod_label.as_ref().is_some_and(|label| object["metadata"]["labels"][label] == "true")
+            }
+            Stage::Mutate | Stage::Validate => old.is_none_or(|old| {
+                let mut members = [object, old].into_iter().filter_map(Value::as_object).flat_map(|it| it.keys());
+                members.any(|member| !UNCHECKED_MEMBERS.contains(&member.as_str()) && object[member] != old[member])
+            }),
+        }
+    }
+
+    /// Runs the functions of one stage, and returns the object with their changes.
+    pub(crate) fn run<'a>(
+        &self,
+        stage: Stage,
+        subject: &Subject<'a>,
+        context: &Arc<Context>,
+    ) -> Result<Cow<'a, RawValue>, BoxError> {
+        if self.functions(stage, subject.name).next().is_none() {
+            // During an upgrade, the rules and the replicas differ.
+            context.warn(format!("this replica of the webhook has no function for {}", subject.name));
+        }
+        let mut object = Cow::Borrowed(subject.object);
+        for admission in self.functions(stage, subject.name) {
+            // The rules name every version, so that they fit the previous release's replicas and the next one's.
+            let sent = subject.name;
+            let typed = &TypeName { version: admission.resource.version.to_string(), ..sent.clone() };
+            let converted = self.convert_raw(&object, sent, typed)?;
+            let old = subject.old.map(|old| self.convert_raw(old, sent, typed)).transpose()?;
+            let change = (admission.function)(&Call { admission, object: &converted, old: old.as_deref(), context })?;
+            let Some(change) = change.filter(|change| change.before.get() != change.after.get()) else { continue };
+            let mut changed = merge(Some(&converted), Some(&change.before), &change.after)?;
+            if sent != typed {
+                let unchanged = self.convert_raw(&converted, typed, sent)?;
+                changed = merge(Some(&object), Some(&unchanged), &self.convert_raw(&changed, typed, sent)?)?;
+            }
+            object = Cow::Owned(changed);
+        }
+        Ok(object)
+    }
+
+    fn functions(&self, stage: Stage, name: &TypeName) -> impl Iterator<Item = &Admission> {
+        self.admissions.iter().filter(move |admission| admission.stage == stage && name.is_kind_of(&admission.resource))
+    }
+}
+
+impl Stage {
+    /// In the order in which the API server calls them.
+    pub(crate) const ALL: [Stage; 3] = [Stage::Mutate, Stage::MutatePods, Stage::Validate];
+
+    /// The path without its slash, and the start of the entry's name. Installed configurations have both.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Stage::Mutate => "mutate",
+            Stage::MutatePods => "mutate-pods",
+            Stage::Validate => "validate",
+        }
+    }
+}
+
+impl Call<'_> {
+    /// `None` if the function is skipped.
+    pub(crate) fn object<T>(&self, decode: Decode<T>) -> Result<Option<T>, BoxError> {
+        let Admission { stage, resource, .. } = self.admission;
+        match decode(self.object.get().as_bytes(), resource) {
+            Ok(object) => Ok(Some(object)),
+            Err(error) if *stage == Stage::Mutate => {
+                self.context
+                    .warn(format!("the mutator was skipped, because it cannot read this {}: {error}", resource.kind));
+                Ok(None)
+            }
+            Err(error) => Err(format!("the operator cannot read this {}: {error}", resource.kind).into()),
+        }
+    }
+
+    pub(crate) fn review<T>(&self, decode: Decode<T>) -> Review<T> {
+        let old = self.old.map(|old| decode(old.get().as_bytes(), &self.admission.resource));
+        if let Some(Err(error)) = &old {
+            self.context.warn(format!("the stored object cannot be read, so this is checked as a new one: {error}"));
+        }
+        Review { old: old.and_then(Result::ok), context: Arc::clone(self.context) }
+    }
+}

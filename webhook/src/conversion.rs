@@ -1,0 +1,204 @@
+//! Converts an object between the versions of its CRD, through the version of the operator's type.
+
+use crate::{BoxError, Webhooks};
+use informer_core::Resource;
+use serde::Deserialize;
+use serde_json::value::{RawValue, to_raw_value};
+use serde_json::{Map, Value};
+use std::borrow::Cow;
+use std::fmt;
+use std::sync::Arc;
+
+type Edit = Arc<dyn Fn(&mut Value) -> Result<(), BoxError> + Send + Sync>;
+
+/// The functions of one version.
+#[derive(Clone)]
+pub(crate) struct Converter {
+    /// The resource of the operator's type.
+    pub(crate) hub: Resource,
+    pub(crate) version: String,
+    pub(crate) up: Edit,
+    pub(crate) down: Edit,
+}
+
+/// The group, version and kind of an object.
+#[derive(Clone, Deserialize, PartialEq, Eq)]
+pub(crate) struct TypeName {
+    #[serde(default)]
+    pub(crate) group: String,
+    pub(crate) version: String,
+    pub(crate) kind: String,
+}
+
+/// A CustomResourceDefinition.
+#[derive(Clone, Copy)]
+pub(crate) struct Definition<'a>(pub(crate) &'a Value);
+
+/// One version of a CRD.
+pub(crate) struct Version<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) schema: &'a Value,
+}
+
+impl Webhooks {
+    pub(crate) fn converters_of(&self, group: &str, kind: &str) -> impl Iterator<Item = &Converter> {
+        self.converters.iter().filter(move |converter| converter.hub.group == group && converter.hub.kind == kind)
+    }
+
+    /// Converts `object` from its own version to `version`.
+    pub(crate) fn convert_to(&self, object: &mut Value, version: &str) -> Result<(), BoxError> {
+        let name = TypeName::of(object);
+        if name.version == version {
+            return Ok(());
+        }
+        let converters = || self.converters_of(&name.group, &name.kind);
+        // `None` for the version of the operator's type.
+        let converter = |version: &str| match converters().find(|converter| converter.version == version) {
+            None if !converters().any(|converter| converter.hub.version == version) => {
+                Err(format!("this replica of the webhook cannot convert the version {version:?} of {:?}", name.kind))
+            }
+            found => Ok(found),
+        };
+        let to = converter(version)?;
+        if let Some(from) = converter(&name.version)? {
+            (from.up)(object)?;
+            object["apiVersion"] = from.hub.api_version().into();
+        }
+        if let Some(to) = to {
+            (to.down)(object)?;
+            object["apiVersion"] = format!("{}/{version}", name.group).into();
+        }
+        Ok(())
+    }
+
+    pub(crate) fn convert_raw<'a>(
+        &self,
+        object: &'a RawValue,
+        from: &TypeName,
+        to: &TypeName,
+    ) -> Result<Cow<'a, RawValue>, BoxError> {
+        if from == to {
+            return Ok(Cow::Borrowed(object));
+        }
+        let mut object = serde_json::from_str(object.get())?;
+        self.convert_to(&mut object, &to.version)?;
+        Ok(Cow::Owned(to_raw_value(&object)?))
+    }
+
+    /// Adds converters that change nothing for each kind that has none, since the API server converts it that way.
+    pub(crate) fn with_plain_conversions(&self, definitions: &[Value]) -> Webhooks {
+        let mut complete = self.clone();
+        for hub in self.admissions.iter().map(|admission| &admission.resource) {
+            if complete.converters_of(&hub.group, &hub.kind).next().is_some() {
+                continue;
+            }
+            let versions = Definition::find(definitions, hub).into_iter().flat_map(Definition::versions);
+            complete.converters.extend(versions.filter(|version| version.name != hub.version).map(|version| {
+                Converter {
+                    hub: hub.clone(),
+                    version: version.name.into(),
+                    up: Arc::new(|_| Ok(())),
+                    down: Arc::new(|_| Ok(())),
+                }
+            }));
+        }
+        complete
+    }
+}
+
+/// Moves a member of an object to another place, for [`Webhooks::convert`]. It does nothing if the member is missing.
+///
+/// Both places are JSON pointers, which cannot go through a list. Missing parents are created, and those that become empty
+/// are removed, so that the opposite move restores the object.
+///
+/// ```
+/// use serde_json::json;
+///
+/// let mut queue = json!({"spec": {"subject": "orders"}});
+/// informer_webhook::move_field(&mut queue, "/spec/subject", "/spec/topic/name")?;
+/// assert_eq!(queue, json!({"spec": {"topic": {"name": "orders"}}}));
+/// # Ok::<(), informer_webhook::BoxError>(())
+/// ```
+///
+/// # Errors
+///
+/// If a pointer is invalid or goes through a list, or a parent of `to` is not an object.
+pub fn move_field(object: &mut Value, from: &str, to: &str) -> Result<(), BoxError> {
+    let destination = names(to)?;
+    let Some(value) = take(object, &names(from)?)? else { return Ok(()) };
+    let mut place = object;
+    for name in destination {
+        if place.is_null() {
+            *place = Map::new().into();
+        }
+        let members = place.as_object_mut().ok_or_else(|| format!("a parent of {to} is not an object"))?;
+        place = members.entry(name).or_insert(Value::Null);
+    }
+    *place = value;
+    Ok(())
+}
+
+fn names(pointer: &str) -> Result<Vec<String>, BoxError> {
+    let path =
+        pointer.strip_prefix('/').ok_or_else(|| format!("{pointer:?} is not a JSON pointer, such as /spec/size"))?;
+    Ok(path.split('/').map(|name| name.replace("~1", "/").replace("~0", "~")).collect())
+}
+
+fn take(object: &mut Value, path: &[String]) -> Result<Option<Value>, BoxError> {
+    if object.is_array() {
+        return Err("move_field cannot go through a list; call it on each element".into());
+    }
+    let (Some(members), [name, rest @ ..]) = (object.as_object_mut(), path) else { return Ok(None) };
+    if rest.is_empty() {
+        return Ok(members.remove(name));
+    }
+    let Some(parent) = members.get_mut(name) else { return Ok(None) };
+    let value = take(parent, rest)?;
+    if value.is_some() && parent.as_object().is_some_and(Map::is_empty) {
+        members.remove(name);
+    }
+    Ok(value)
+}
+
+impl TypeName {
+    pub(crate) fn of(object: &Value) -> Self {
+        let api_version = object["apiVersion"].as_str().unwrap_or_default();
+        let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+        TypeName {
+            group: group.into(),
+            version: version.into(),
+            kind: object["kind"].as_str().unwrap_or_default().into(),
+        }
+    }
+
+    pub(crate) fn is_kind_of(&self, resource: &Resource) -> bool {
+        self.group == resource.group && self.kind == resource.kind
+    }
+}
+
+impl fmt::Display for TypeName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?} of the group {:?}", self.kind, self.group)
+    }
+}
+
+impl<'a> Definition<'a> {
+    pub(crate) fn find(definitions: &'a [Value], resource: &Resource) -> Option<Self> {
+        definitions.iter().map(Definition).find(|it| it.group() == resource.group && it.kind() == resource.kind)
+    }
+
+    pub(crate) fn group(self) -> &'a str {
+        self.0["spec"]["group"].as_str().unwrap_or_default()
+    }
+
+    pub(crate) fn kind(self) -> &'a str {
+        self.0["spec"]["names"]["kind"].as_str().unwrap_or_default()
+    }
+
+    pub(crate) fn versions(self) -> impl Iterator<Item = Version<'a>> {
+        self.0["spec"]["versions"].as_array().into_iter().flatten().map(|version| Version {
+            name: version["name"].as_str().unwrap_or_default(),
+            schema: &version["schema"]["openAPIV3Schema"],
+        })
+    }
+}

@@ -1,0 +1,41 @@
+//! Admission and conversion webhooks for an `Operator` of any adapter.
+//!
+//! Collect your functions in [`Webhooks`], and pass that to [`WithWebhooks::webhooks`]. The operator's program then has the
+//! command `webhooks`, which serves them, and its command `manifests` prints a second Deployment that runs it. The page
+//! "Webhooks" of the adapter's manual says how to install and upgrade them.
+//!
+//! ```text
+//! server (TLS, limits) ─► pool (threads, timeout) ─► protocol ─► admission ─► your function ─► merge ─► JSON Patch
+//!                                                             └► conversion ─► your functions
+//! ```
+
+mod admission;
+mod body;
+mod certificate;
+mod conversion;
+mod extension;
+mod manifests;
+mod merge;
+mod pool;
+mod protocol;
+mod review;
+mod round_trips;
+mod server;
+#[cfg(feature = "testkit")]
+mod testkit;
+mod webhooks;
+
+pub use admission::Admitted;
+pub use conversion::move_field;
+pub use extension::WithWebhooks;
+pub use review::Review;
+#[cfg(feature = "testkit")]
+pub use testkit::{Installed, install};
+pub use webhooks::Webhooks;
+
+/// The error of a webhook's function. Its message is shown to the user whose request is refused.
+pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
+
+#[cfg(doctest)]
+#[doc = include_str!("../../docs/webhooks.md")]
+struct Manual;

@@ -1,0 +1,225 @@
+//! The objects that run and register the webhooks.
+
+use crate::admission::{Stage, UNCHECKED_MEMBERS};
+use crate::certificate::certificates;
+use crate::conversion::Definition;
+use crate::server::{CONVERSION, CONVERSION_PATH, DRAIN};
+use crate::{BoxError, Webhooks};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use informer_core::Resource;
+use informer_runtime::__private::{Installation, WEBHOOK_PORT};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+pub(crate) const CERTIFICATE_FOLDER: &str = "/etc/webhook-tls";
+
+/// With the value `webhook-server`, it selects what an installation applies first.
+const COMPONENT_LABEL: &str = "app.kubernetes.io/component";
+
+/// Builds the objects of one installation.
+pub(crate) struct Printer<'a> {
+    webhooks: &'a Webhooks,
+    installation: &'a Installation,
+    /// Where a test serves the webhooks, in place of the Service.
+    url: Option<&'a str>,
+}
+
+impl<'a> Printer<'a> {
+    pub(crate) fn new(
+        webhooks: &'a Webhooks,
+        installation: &'a Installation,
+        url: Option<&'a str>,
+    ) -> Result<Self, BoxError> {
+        if let Some(bundle) = &installation.ca_bundle
+            && (certificates(bundle).is_none() || String::from_utf8_lossy(bundle).contains("PRIVATE KEY"))
+        {
+            return Err("the file of --webhook-ca must have PEM certificates, and no private key".into());
+        }
+        let name = &installation.name;
+        if name.len() > 63 || !name.starts_with(|first: char| first.is_ascii_lowercase()) {
+            let rule = "the operator's name must start with a letter and have at most 54 characters";
+            return Err(format!("{name} cannot be the name of the webhooks' Service: {rule}").into());
+        }
+        Ok(Printer { webhooks, installation, url })
+    }
+
+    /// The CRDs, with their conversion.
+    pub(crate) fn definitions(&self) -> Result<Vec<Value>, BoxError> {
+        for converter in &self.webhooks.converters {
+            self.definition_of(&converter.hub)?;
+        }
+        let mut definitions = self.installation.definitions.clone();
+        for definition in &mut definitions {
+            if self.is_converted(Definition(definition))? {
+                let webhook =
+                    json!({"conversionReviewVersions": ["v1"], "clientConfig": self.client_config(CONVERSION_PATH)?});
+                definition["spec"]["conversion"] = json!({"strategy": "Webhook", "webhook": webhook});
+                self.request_injection(definition)?;
+            }
+        }
+        Ok(definitions)
+    }
+
+    /// The server, and then the configurations that call it. `deployment` is like the operator's, with the server's name.
+    pub(crate) fn objects(&self, deployment: Value) -> Result<Vec<Value>, BoxError> {
+        let name = &self.installation.name;
+        let metadata = &deployment["metadata"];
+        let object = |version: &str, kind: &str, spec: Value| json!({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec});
+        let mut objects = self.installation.account.clone();
+        if self.installation.ca_bundle.is_none() {
+            let host = format!("{name}.{}.svc", self.namespace()?);
+            let certificate = json!({
+                "secretName": self.secret_name(), "commonName": name, "dnsNames": [host], "issuerRef": {"name": name},
+            });
+            objects.push(object("cert-manager.io/v1", "Issuer", json!({"selfSigned": {}})));
+            objects.push(object("cert-manager.io/v1", "Certificate", certificate));
+        }
+        let port = json!({"name": "https", "port": 443, "targetPort": "https"});
+        objects.push(object("v1", "Service", json!({"selector": metadata["labels"], "ports": [port]})));
+        objects.push(self.deployment(deployment));
+        for object in &mut objects {
+            object["metadata"]["labels"][COMPONENT_LABEL] = "webhook-server".into();
+        }
+        objects.extend(self.configurations()?);
+        Ok(objects)
+    }
+
+    /// All three entries are always there: once cert-manager has injected a CA into one, an apply cannot remove it.
+    pub(crate) fn configurations(&self) -> Result<[Value; 2], BoxError> {
+        let configuration = |kind: &str, stages: &[Stage]| -> Result<Value, BoxError> {
+            let mut object = json!({
+                "apiVersion": "admissionregistration.k8s.io/v1", "kind": kind,
+                "metadata": {"name": self.cluster_name()?, "labels": {"app.kubernetes.io/name": self.installation.name}},
+                "webhooks": stages.iter().map(|stage| self.entry(*stage)).collect::<Result<Vec<_>, _>>()?,
+            });
+            self.request_injection(&mut object)?;
+            Ok(object)
+        };
+        Ok([
+            configuration("MutatingWebhookConfiguration", &[Stage::Mutate, Stage::MutatePods])?,
+            configuration("ValidatingWebhookConfiguration", &[Stage::Validate])?,
+        ])
+    }
+
+    fn deployment(&self, mut deployment: Value) -> Value {
+        let pod = &mut deployment["spec"]["template"]["spec"];
+        pod["terminationGracePeriodSeconds"] = ((DRAIN + CONVERSION.function_timeout).as_secs() + 5).into();
+        pod["volumes"] = json!([{"name": "tls", "secret": {"secretName": self.secret_name()}}]);
+        let container = &mut pod["containers"][0];
+        container["ports"] = json!([{"name": "https", "containerPort": WEBHOOK_PORT}]);
+        container["volumeMounts"] = json!([{"name": "tls", "mountPath": CERTIFICATE_FOLDER, "readOnly": true}]);
+        for (probe, path) in [("livenessProbe", "/healthz"), ("readinessProbe", "/readyz")] {
+            container[probe] =
+                json!({"httpGet": {"scheme": "HTTPS", "path": path, "port": "https"}, "timeoutSeconds": 5});
+        }
+        deployment
+    }
+
+    fn entry(&self, stage: Stage) -> Result<Value, BoxError> {
+        let mut entry = json!({
+            "name": format!("{}.{}", stage.name(), self.cluster_name()?), "clientConfig": self.client_config(stage.name())?,
+            "admissionReviewVersions": ["v1"], "sideEffects": "None", "failurePolicy": "Fail", "timeoutSeconds": 10, "rules": [],
+        });
+        let by_name =
+            |operator, names| json!({"key": "kubernetes.io/metadata.name", "operator": operator, "values": names});
+        let mut namespaces = Vec::from_iter(self.installation.watched.iter().map(|names| by_name("In", json!(names))));
+        match (stage, &self.webhooks.pod_label) {
+            (Stage::Mutate | Stage::Validate, _) => self.match_own_kinds(stage, &mut entry)?,
+            (Stage::MutatePods, Some(label)) => {
+                entry["rules"] = json!([{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}]);
+                entry["objectSelector"] = json!({"matchLabels": {label: "true"}});
+                // A server that is down must not refuse the Pods that would bring it back.
+                let own = self.url.is_none().then_some(self.namespace()?);
+                namespaces.push(by_name("NotIn", Value::from_iter(own.into_iter().chain(["kube-system"]))));
+            }
+            (Stage::MutatePods, None) => {}
+        }
+        if !namespaces.is_empty() {
+            entry["namespaceSelector"] = json!({"matchExpressions": namespaces});
+        }
+        Ok(entry)
+    }
+
+    /// Matches only the writes that change data, so that finalizers, labels and deletions work while the server is down.
+    fn match_own_kinds(&self, stage: Stage, entry: &mut Value) -> Result<(), BoxError> {
+        let mut rules = Vec::new();
+        let mut members = BTreeSet::from(["spec"]);
+        for admission in self.webhooks.admissions.iter().filter(|admission| admission.stage == stage) {
+            let definition = self.definition_of(&admission.resource)?;
+            let rule = json!({
+                "operations": ["CREATE", "UPDATE"], "apiGroups": [definition.group()], "resources": [admission.resource.plural],
+                "apiVersions": Vec::from_iter(definition.versions().map(|version| version.name)),
+            });
+            if !rules.contains(&rule) {
+                rules.push(rule);
+            }
+            let declared =
+                definition.versions().filter_map(|version| version.schema["properties"].as_object()).flatten();
+            members.extend(declared.map(|(name, _)| name.as_str()).filter(|name| !UNCHECKED_MEMBERS.contains(name)));
+        }
+        let mut expression = String::from("oldObject == null");
+        for member in members.into_iter().map(Value::from) {
+            expression += &format!(" || object[?{member}] != oldObject[?{member}]");
+        }
+        entry["rules"] = rules.into();
+        entry["matchConditions"] = json!([{"name": "changes-data", "expression": expression}]);
+        Ok(())
+    }
+
+    fn is_converted(&self, definition: Definition<'_>) -> Result<bool, BoxError> {
+        let converters = Vec::from_iter(self.webhooks.converters_of(definition.group(), definition.kind()));
+        let Some(first) = converters.first() else { return Ok(false) };
+        let is_known = |name: &str| name == first.hub.version || converters.iter().any(|it| it.version == name);
+        match definition.versions().find(|version| !is_known(version.name)) {
+            Some(version) => {
+                Err(format!("{} has no converter for {}; add Webhooks::convert", first.hub, version.name).into())
+            }
+            None => Ok(true),
+        }
+    }
+
+    fn definition_of(&self, resource: &Resource) -> Result<Definition<'a>, BoxError> {
+        let definition = Definition::find(&self.installation.definitions, resource);
+        definition.filter(|it| it.versions().any(|version| version.name == resource.version)).ok_or_else(|| {
+            format!("a webhook has {resource} {}, which is in none of the CRDs of Operator::crd", resource.version)
+                .into()
+        })
+    }
+
+    fn client_config(&self, path: &str) -> Result<Value, BoxError> {
+        let mut config = match self.url {
+            Some(url) => json!({"url": format!("{url}/{path}")}),
+            None => {
+                json!({"service": {"namespace": self.namespace()?, "name": self.installation.name, "path": format!("/{path}")}})
+            }
+        };
+        if let Some(bundle) = &self.installation.ca_bundle {
+            config["caBundle"] = BASE64_STANDARD.encode(bundle).into();
+        }
+        Ok(config)
+    }
+
+    fn request_injection(&self, object: &mut Value) -> Result<(), BoxError> {
+        if self.installation.ca_bundle.is_none() {
+            let certificate = format!("{}/{}", self.namespace()?, self.installation.name);
+            object["metadata"]["annotations"]["cert-manager.io/inject-ca-from"] = certificate.into();
+        }
+        Ok(())
+    }
+
+    fn namespace(&self) -> Result<&'a str, BoxError> {
+        Ok(self
+            .installation
+            .namespace
+            .as_deref()
+            .ok_or("the API server must know where the webhooks run; pass --namespace")?)
+    }
+
+    fn cluster_name(&self) -> Result<String, BoxError> {
+        Ok(format!("{}.{}", self.installation.name, self.namespace()?))
+    }
+
+    fn secret_name(&self) -> String {
+        format!("{}-tls", self.installation.name)
+    }
+}

@@ -1,0 +1,158 @@
+//! Reads an `AdmissionReview` or a `ConversionReview`, and writes its response.
+
+use crate::admission::{Stage, Subject};
+use crate::conversion::TypeName;
+use crate::review::{Context, Host, TimedOut, User};
+use crate::{BoxError, Webhooks, merge};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use hyper::StatusCode;
+use serde::{Deserialize, Serialize};
+use serde_json::value::{RawValue, to_raw_value};
+use serde_json::{Value, json};
+use std::borrow::Cow;
+use std::sync::{Arc, Mutex};
+
+/// The most levels of nesting in an object. serde_json builds no deeper value.
+const MAX_DEPTH: usize = 127;
+
+/// A request that gets no review. The API server shows the message, which quotes nothing of the request.
+#[derive(Debug)]
+pub(crate) struct Refusal {
+    pub(crate) status: StatusCode,
+    pub(crate) message: String,
+}
+
+#[derive(Deserialize)]
+struct Envelope<R> {
+    request: R,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct AdmissionRequest<'a> {
+    uid: String,
+    kind: TypeName,
+    #[serde(default)]
+    namespace: String,
+    #[serde(default)]
+    user_info: User,
+    #[serde(default)]
+    dry_run: bool,
+    #[serde(borrow)]
+    object: &'a RawValue,
+    #[serde(borrow)]
+    old_object: Option<&'a RawValue>,
+}
+
+#[derive(Deserialize)]
+struct ConversionRequest<'a> {
+    uid: String,
+    #[serde(rename = "desiredAPIVersion")]
+    desired_api_version: String,
+    #[serde(borrow)]
+    objects: Vec<&'a RawValue>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Reviewed<R> {
+    api_version: &'static str,
+    kind: &'static str,
+    response: R,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ConversionResponse {
+    uid: String,
+    result: Value,
+    converted_objects: Vec<Box<RawValue>>,
+}
+
+pub(crate) fn admit(webhooks: &Webhooks, stage: Stage, body: &[u8], host: Host) -> Result<Vec<u8>, Refusal> {
+    let request: AdmissionRequest<'_> = parse(body, "an AdmissionReview")?;
+    let context = Arc::new(Context {
+        user: request.user_info,
+        namespace: request.namespace,
+        is_dry_run: request.dry_run,
+        warnings: Mutex::default(),
+        host,
+    });
+    let subject = Subject { name: &request.kind, object: request.object, old: request.old_object };
+    let mut response = decide(webhooks, stage, &subject, &context).unwrap_or_else(|error| {
+        // Clients retry a 500, and take a 403 for a missing permission.
+        let is_transient = error.is::<TimedOut>() || error.is::<informer_tokio::Error>();
+        if is_transient {
+            tracing::warn!(path = stage.name(), "a function for {} has timed out, or its request has failed", subject.name);
+        }
+        json!({"allowed": false, "status": {"code": if is_transient { 500 } else { 400 }, "message": error.to_string()}})
+    });
+    response["uid"] = request.uid.into();
+    response["warnings"] = context.take_warnings().into();
+    encode(&Reviewed { api_version: "admission.k8s.io/v1", kind: "AdmissionReview", response })
+}
+
+fn decide(webhooks: &Webhooks, stage: Stage, subject: &Subject<'_>, context: &Arc<Context>) -> Result<Value, BoxError> {
+    if is_too_deep(subject.object) {
+        return Err(format!("the object has more than {MAX_DEPTH} levels of nesting").into());
+    }
+    let Cow::Owned(changed) = webhooks.run(stage, subject, context)? else { return Ok(json!({"allowed": true})) };
+    let patch = serde_json::to_vec(&merge::patch(subject.object, &changed)?)?;
+    Ok(json!({"allowed": true, "patchType": "JSONPatch", "patch": BASE64_STANDARD.encode(patch)}))
+}
+
+pub(crate) fn convert(webhooks: &Webhooks, body: &[u8]) -> Result<Vec<u8>, Refusal> {
+    let request: ConversionRequest<'_> = parse(body, "a ConversionReview")?;
+    let version = request.desired_api_version.rsplit('/').next().unwrap_or_default();
+    // One at a time, because a parsed object takes many times its size.
+    let converted = request.objects.iter().map(|object| -> Result<_, BoxError> {
+        let mut object: Value = serde_json::from_str(object.get())?;
+        let key = ["namespace", "name"].map(|part| object["metadata"][part].as_str().unwrap_or_default()).join("/");
+        webhooks.convert_to(&mut object, version).map_err(|error| format!("{key}: {error}"))?;
+        Ok(to_raw_value(&object)?)
+    });
+    let (result, converted_objects) = match converted.collect() {
+        Ok(objects) => (json!({"status": "Success"}), objects),
+        Err(error) => {
+            tracing::warn!("a conversion has failed; the API server reports the cause to its client");
+            (json!({"status": "Failure", "message": error.to_string()}), Vec::new())
+        }
+    };
+    let response = ConversionResponse { uid: request.uid, result, converted_objects };
+    encode(&Reviewed { api_version: "apiextensions.k8s.io/v1", kind: "ConversionReview", response })
+}
+
+fn parse<'a, R: Deserialize<'a>>(body: &'a [u8], expected: &str) -> Result<R, Refusal> {
+    // serde's message could quote a value.
+    serde_json::from_slice(body).map(|Envelope { request }| request).map_err(|error| {
+        let message = format!("the body is not {expected} (line {}, column {})", error.line(), error.column());
+        Refusal::new(StatusCode::BAD_REQUEST, message)
+    })
+}
+
+fn encode(response: &impl Serialize) -> Result<Vec<u8>, Refusal> {
+    serde_json::to_vec(response).map_err(|error| Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))
+}
+
+/// A type skips the members that it lacks, however deep they are. A converter could not read such an object later.
+fn is_too_deep(json: &RawValue) -> bool {
+    let mut depth = 0;
+    let mut is_in_string = false;
+    let mut bytes = json.get().bytes();
+    while let Some(byte) = bytes.next().filter(|_| depth <= MAX_DEPTH) {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_in_string = !is_in_string,
+            b'{' | b'[' if !is_in_string => depth += 1,
+            b'}' | b']' if !is_in_string => depth -= 1,
+            _ => {}
+        }
+    }
+    depth > MAX_DEPTH
+}
+
+impl Refusal {
+    pub(crate) fn new(status: StatusCode, message: impl Into<String>) -> Self {
+        Refusal { status, message: message.into() }
+    }
+}

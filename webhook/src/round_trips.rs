@@ -1,0 +1,108 @@
+//! Checks in a test that conversions lose no field.
+
+use crate::conversion::{Definition, TypeName, Version};
+use crate::{BoxError, Webhooks};
+use serde::Serialize;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// The members that the server keeps without a schema, in an object and in one that is embedded.
+const IMPLICIT_MEMBERS: [&str; 3] = ["apiVersion", "kind", "metadata"];
+
+impl Webhooks {
+    /// Converts each example to every other version of `crd` and back, for a test. An example is a whole object in any version.
+    ///
+    /// # Errors
+    ///
+    /// The message names the field if a version's schema would drop it, if it comes back changed, or if only some versions
+    /// have it and no example sets it. It is also an error if a converter requires a field.
+    pub fn check_round_trips(&self, crd: &impl Serialize, examples: &[Value]) -> Result<(), BoxError> {
+        let crd = serde_json::to_value(crd)?;
+        let versions = Vec::from_iter(Definition(&crd).versions());
+        if versions.len() < 2 || examples.is_empty() {
+            return Err("check_round_trips needs a CRD with two or more versions, and an example".into());
+        }
+        let fields = Vec::from_iter(versions.iter().map(|version| declared_fields(version.schema, "")));
+        for (version, own_fields) in versions.iter().zip(&fields) {
+            let mut covered = BTreeSet::new();
+            for (number, example) in (1..).zip(examples) {
+                let result = self.round_trip(example, version, &mut covered);
+                result.map_err(|error| format!("example {number}: {error}"))?;
+            }
+            let is_untested =
+                |field: &&String| !covered.contains(*field) && fields.iter().any(|it| !it.contains(*field));
+            if let Some(field) = own_fields.iter().find(is_untested) {
+                let version = version.name;
+                return Err(format!("only some versions have {field}, and no example sets it in {version}").into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the fields that `example` has in the version `via` to `covered`.
+    fn round_trip(&self, example: &Value, via: &Version<'_>, covered: &mut BTreeSet<String>) -> Result<(), BoxError> {
+        let own_version = TypeName::of(example).version;
+        let mut converted = example.clone();
+        self.convert_to(&mut converted, via.name)?;
+        if let Some(field) = find_dropped(&converted, via.schema, "", covered) {
+            return Err(format!("{field} is lost, because the schema of {} lacks it", via.name).into());
+        }
+        let mut returned = converted.clone();
+        self.convert_to(&mut returned, &own_version)?;
+        if let Some(difference) = json_patch::diff(example, &returned).first() {
+            let field = difference.path().as_str().trim_start_matches('/').replace('/', ".");
+            return Err(format!("{field} differs after a conversion to {} and back", via.name).into());
+        }
+        for (object, version) in [(example, via.name), (&converted, &own_version)] {
+            let bare = json!({"apiVersion": object["apiVersion"], "kind": object["kind"], "metadata": {}});
+            let mut with_spec = bare.clone();
+            with_spec["spec"] = json!({});
+            for mut part in [bare, with_spec] {
+                let result = self.convert_to(&mut part, version);
+                result.map_err(|error| format!("server-side apply converts objects without their fields: {error}"))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The paths of the fields of a schema, as in `spec.ports[].name`.
+fn declared_fields(schema: &Value, path: &str) -> BTreeSet<String> {
+    let mut fields = BTreeSet::new();
+    for (name, member) in schema["properties"].as_object().into_iter().flatten() {
+        if !is_implicit(schema, path, name) {
+            fields.extend(declared_fields(member, &join(path, name)));
+            fields.insert(join(path, name));
+        }
+    }
+    for element in [&schema["items"], &schema["additionalProperties"]].into_iter().filter(|it| it.is_object()) {
+        fields.extend(declared_fields(element, &format!("{path}[]")));
+    }
+    fields
+}
+
+/// The first field that the server would prune. Those before it are added to `kept`.
+fn find_dropped(value: &Value, schema: &Value, path: &str, kept: &mut BTreeSet<String>) -> Option<String> {
+    if let Some(elements) = value.as_array().filter(|_| schema["items"].is_object()) {
+        return elements.iter().find_map(|element| find_dropped(element, &schema["items"], &format!("{path}[]"), kept));
+    }
+    let mut members = value.as_object()?.iter().filter(|(name, it)| !it.is_null() && !is_implicit(schema, path, name));
+    members.find_map(|(name, member)| {
+        if let Some(declared) = schema["properties"].get(name) {
+            kept.insert(join(path, name));
+            find_dropped(member, declared, &join(path, name), kept)
+        } else if let Some(entry) = schema.get("additionalProperties") {
+            find_dropped(member, entry, &format!("{path}[]"), kept)
+        } else {
+            (schema["x-kubernetes-preserve-unknown-fields"] != true).then(|| join(path, name))
+        }
+    })
+}
+
+fn is_implicit(schema: &Value, path: &str, name: &str) -> bool {
+    (path.is_empty() || schema["x-kubernetes-embedded-resource"] == true) && IMPLICIT_MEMBERS.contains(&name)
+}
+
+fn join(path: &str, name: &str) -> String {
+    if path.is_empty() { name.into() } else { format!("{path}.{name}") }
+}

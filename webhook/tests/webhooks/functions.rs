@@ -1,0 +1,78 @@
+//! `admit` and `check_round_trips`.
+
+use crate::queues::{crd, webhooks};
+use crate::{Queue, pod, queue};
+use informer_webhook::{Review, Webhooks, move_field};
+use serde_json::json;
+
+#[test]
+fn mutator_keeps_unknown_fields_and_adds_no_zero_values_in_any_version() {
+    for (version, field) in [("v1", "topic"), ("v1beta1", "subject")] {
+        let mut object = queue(version, json!({field: "orders", "size": 1, "newer": [{"a": null}]}));
+        let admitted = webhooks().admit(&object, None).unwrap();
+        object["spec"]["retryTopic"] = "orders-retry".into();
+        assert_eq!((admitted.object, admitted.warnings), (object, Vec::new()));
+    }
+    let error = webhooks().admit(&queue("v3", json!({})), None).unwrap_err().to_string();
+    assert!(error.contains(r#"cannot convert the version "v3""#), "{error}");
+}
+
+#[test]
+fn only_a_pod_that_opts_in_gets_the_sidecar() {
+    let mut opted_in = pod("true");
+    opted_in["spec"]["containers"][0]["newer"] = 1.into();
+    let containers = webhooks().admit(&opted_in, None).unwrap().object["spec"]["containers"].take();
+    let sidecar = json!({"name": "queue-proxy", "image": "example.com/queue-proxy:1"});
+    assert_eq!(containers, json!([opted_in["spec"]["containers"][0], sidecar]));
+    assert_eq!(webhooks().admit(&pod("false"), None).unwrap().object, pod("false"));
+}
+
+#[test]
+fn undecodable_object_is_refused_without_its_value_and_can_be_repaired() {
+    let broken = queue("v1", json!({"topic": "t", "size": "secret"}));
+    let error = webhooks().admit(&broken, None).unwrap_err().to_string();
+    assert!(error.contains("spec.size") && !error.contains("secret"), "{error}");
+    let repaired = webhooks().admit(&queue("v1", json!({"topic": "t", "size": 1})), Some(&broken)).unwrap();
+    assert!(repaired.warnings[0].contains("the stored object cannot be read"));
+    let mut labelled = broken.clone();
+    labelled["metadata"]["labels"] = json!({"a": "b"});
+    assert_eq!(webhooks().admit(&labelled, Some(&broken)).unwrap().object, labelled);
+}
+
+#[tokio::test]
+async fn async_functions_run_in_order_before_the_validators() {
+    let append = |suffix| {
+        async move |queue: &mut Queue, _: &Review<Queue>| {
+            tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+            queue.spec.topic += suffix;
+            Ok(())
+        }
+    };
+    let validate = async |queue: &Queue, review: &Review<Queue>| {
+        review.warn(format_args!("{}\nseen", queue.spec.topic));
+        Ok(())
+    };
+    let webhooks = Webhooks::new().validate_async(validate).mutate_async(append("-1")).mutate_async(append("-2"));
+    assert_eq!(webhooks.admit(&queue("v1", json!({"topic": "t"})), None).unwrap().warnings, ["t-1-2 seen"]);
+}
+
+#[test]
+fn round_trip_names_the_field_that_is_lost_changed_or_untested() {
+    let example = [queue("v1", json!({"topic": "t", "size": 1}))];
+    webhooks().check_round_trips(&crd(), &example).unwrap();
+    let check =
+        |webhooks: Webhooks, examples: &[_]| webhooks.check_round_trips(&crd(), examples).unwrap_err().to_string();
+    let down = |object: &mut _| move_field(object, "/spec/topic", "/spec/subject");
+
+    let unmoved = Webhooks::new().convert::<Queue>("v1beta1", |_| Ok(()), |_| Ok(()));
+    assert_eq!(check(unmoved, &example), "example 1: spec.topic is lost, because the schema of v1beta1 lacks it");
+    let one_way = Webhooks::new().convert::<Queue>("v1beta1", |_| Ok(()), down);
+    assert_eq!(check(one_way, &example), "example 1: spec.subject differs after a conversion to v1beta1 and back");
+    let untested = check(webhooks(), &[queue("v1", json!({"size": 1}))]);
+    assert!(untested.starts_with("only some versions have spec."), "{untested}");
+    let strict = |object: &mut serde_json::Value| {
+        object["spec"].get("subject").ok_or("no subject")?;
+        move_field(object, "/spec/subject", "/spec/topic")
+    };
+    assert!(check(Webhooks::new().convert::<Queue>("v1beta1", strict, down), &example).contains("server-side apply"));
+}

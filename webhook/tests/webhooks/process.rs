@@ -1,0 +1,112 @@
+//! The command `webhooks`, under bad requests, new certificates and SIGTERM.
+
+use crate::{example, queue};
+use rustls::pki_types::CertificateDer;
+use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use serde_json::json;
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::path::Path;
+use std::sync::Arc;
+use tempfile::TempDir;
+use test_support::{Process, eventually};
+
+struct Served {
+    process: Process,
+    folder: TempDir,
+    address: String,
+    trusted: CertificateDer<'static>,
+}
+
+/// Writes a new certificate, and returns it with its key.
+fn issue(folder: &Path) -> (CertificateDer<'static>, String) {
+    let generated = rcgen::generate_simple_self_signed(["localhost".into()]).unwrap();
+    std::fs::write(folder.join("tls.crt"), generated.cert.pem()).unwrap();
+    (generated.cert.der().clone(), generated.signing_key.serialize_pem())
+}
+
+impl Served {
+    fn start() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let (trusted, key) = issue(folder.path());
+        std::fs::write(folder.path().join("tls.key"), key).unwrap();
+        let mut command = example("queues");
+        command
+            .args(["webhooks", "--listen", "127.0.0.1:0", "--kubeconfig", "/dev/null", "--cert-dir"])
+            .arg(folder.path());
+        let process = Process::spawn("webhooks".into(), command, folder.path().join("log"));
+        let address = eventually("the address", || {
+            let log = process.log();
+            let rest = log.split_once("serving webhooks on ").and_then(|(_, rest)| rest.split_once('\n'));
+            rest.map(|(address, _)| address.to_string()).ok_or(log)
+        });
+        Served { process, folder, address, trusted }
+    }
+
+    /// Returns what the server sends until it closes the connection.
+    fn send(&self, request: &str) -> String {
+        let mut roots = RootCertStore::empty();
+        roots.add(self.trusted.clone()).unwrap();
+        let builder = ClientConfig::builder_with_provider(informer_runtime::__private::default_crypto_provider());
+        let config = builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots);
+        let tls =
+            ClientConnection::new(Arc::new(config.with_no_client_auth()), "localhost".try_into().unwrap()).unwrap();
+        let mut stream = StreamOwned::new(tls, TcpStream::connect(&self.address).unwrap());
+        let mut response = String::new();
+        _ = stream.write_all(request.as_bytes()).and_then(|()| stream.read_to_string(&mut response));
+        response
+    }
+
+    fn post(&self, path: &str, body: &str) -> String {
+        self.send(&format!("POST {path} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len()))
+    }
+
+    fn admits(&self) -> bool {
+        self.post("/validate", &review("Queue")).contains(r#""allowed":true"#)
+    }
+}
+
+fn review(kind: &str) -> String {
+    let object = queue("v1", json!({"topic": "secret", "size": 1, "more": "HERE"}));
+    json!({"request": {"uid": "u", "kind": {"group": "example.com", "version": "v1", "kind": kind}, "object": object}})
+        .to_string()
+}
+
+#[test]
+fn bad_requests_are_refused_and_quote_no_value() {
+    let served = Served::start();
+    let deep = review("Queue").replace("\"HERE\"", &("[".repeat(100_000) + &"]".repeat(100_000)));
+    let conversion = json!({"request": {"uid": "u", "desiredAPIVersion": "example.com/v1", "objects": ["secret"]}});
+    for (response, expected) in [
+        (served.send("POST /validate HTTP/1.1\r\nContent-Length: 8000000\r\n\r\n"), "413 Payload Too Large"),
+        (served.send("POST /mutate HTTP/1.1\r\nContent-Length: 9\r\n\r\nsecret"), "408 Request Timeout"),
+        (served.post("/validate", &deep), "more than 127 levels"),
+        (served.post("/validate", r#"{"request": "secret"}"#), "400 Bad Request"),
+        (served.post("/convert", &conversion.to_string()), r#""status":"Failure""#),
+        (served.post("/secret", ""), "404 Not Found"),
+        (served.post("/validate", &review("Newer")), r#""allowed":true"#),
+    ] {
+        assert!(response.contains(expected) && !response.contains("secret"), "{response}");
+    }
+    assert!(served.admits() && !served.process.log().contains("secret"));
+}
+
+#[test]
+fn certificate_changes_only_with_its_key() {
+    let mut served = Served::start();
+    let (renewed, key) = issue(served.folder.path());
+    eventually("the warning", || served.process.log().contains("the last good certificate stays in use"));
+    assert!(served.admits());
+    std::fs::write(served.folder.path().join("tls.key"), key).unwrap();
+    served.trusted = renewed;
+    eventually("the new certificate", || served.admits());
+}
+
+#[test]
+fn server_closes_each_connection_after_sigterm_and_then_exits() {
+    let mut served = Served::start();
+    served.process.signal("TERM");
+    eventually("the signal", || served.process.log().contains("stopping in"));
+    assert!(served.send("GET /readyz HTTP/1.1\r\n\r\n").contains("connection: close") && served.admits());
+    assert!(served.process.child.wait().unwrap().success());
+}

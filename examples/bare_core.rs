@@ -2,7 +2,7 @@
 //! and reconciles the keys in the controller's queue.
 //!
 //! ```text
-//! cargo run --release --example bare_core
+//! cargo run --example bare_core
 //! ```
 
 use informer_core::controller::{Controller, ControllerConfig, Keys, Mapper, Verdict, itself};

@@ -1,8 +1,8 @@
 //! A controller on async-std: one ConfigMap for each Widget.
 //!
 //! ```text
-//! cargo run --release --example controller_async_std                        # a simulated API server, with restarts
-//! cargo run --release --example controller_async_std -- --kubeconfig FILE   # a real cluster, in a new namespace
+//! cargo run --example controller_async_std                        # a simulated API server, with restarts
+//! cargo run --example controller_async_std -- --kubeconfig FILE   # a real cluster, in a new namespace
 //! ```
 
 use async_std::task::{block_on, spawn_blocking};

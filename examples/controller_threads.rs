@@ -1,7 +1,7 @@
 //! A controller on plain threads: one ConfigMap for each Widget, with the same logic as `controller_tokio`.
 //!
 //! ```text
-//! cargo run --release --example controller_threads [-- --kubeconfig FILE]
+//! cargo run --example controller_threads [-- --kubeconfig FILE]
 //! ```
 
 use informer_blocking::{Client, ContextExt, Controller, End, Factory, InformerSpec};

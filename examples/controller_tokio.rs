@@ -1,8 +1,8 @@
 //! A controller on tokio: one ConfigMap for each Widget.
 //!
 //! ```text
-//! cargo run --release --example controller_tokio                        # a simulated API server, with restarts
-//! cargo run --release --example controller_tokio -- --kubeconfig FILE   # a real cluster, in a new namespace
+//! cargo run --example controller_tokio                        # a simulated API server, with restarts
+//! cargo run --example controller_tokio -- --kubeconfig FILE   # a real cluster, in a new namespace
 //! ```
 
 use informer_examples::reconcile::{ConfigMap, Widget, desired};

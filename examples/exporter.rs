@@ -1,69 +1,61 @@
 //! A Prometheus exporter of the Pod phases, restarts and requested resources of each namespace and node. It caches a
-//! projection of each Pod, and needs `list` and `watch` on Pods.
+//! projection of each Pod, and serves `/metrics`, `/healthz` and `/readyz`. `exporter/deploy.yaml` runs it in a Pod.
 //!
 //! ```text
 //! cargo run --example exporter                                             # prints one scrape of a simulated cluster
 //! cargo run --example exporter -- --kubeconfig FILE [--listen HOST:PORT]   # serves a real one, on 127.0.0.1:8080
+//! cargo run --example exporter -- --listen HOST:PORT                       # the default kubeconfig, or the Pod's service account
 //! ```
 
-#[path = "exporter/http.rs"]
-mod http;
+#[path = "exporter/gauges.rs"]
+mod gauges;
 #[path = "exporter/usage.rs"]
 mod usage;
 
+use gauges::Gauges;
 use informer_blocking::monitoring::MetricsCollector;
+use informer_blocking::objects::parse_quantity;
 use informer_blocking::prelude::*;
-use informer_blocking::prometheus_client::{encoding::text::encode, registry::Registry};
+use informer_blocking::prometheus_client::encoding::prometheus_text;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
+use std::net::ToSocketAddrs;
+use usage::PodUsage;
 
 type Failure = Box<dyn std::error::Error>;
 
-#[derive(serde::Deserialize)]
-struct PodUsage {
-    spec: usage::Spec,
-    status: usage::Status,
-}
+const SYNC_TIMEOUT: Duration = Duration::from_secs(300);
+
 projection!(PodUsage of Pod, without metadata);
-
-/// Fills the cache, and returns the function that renders a scrape.
-fn start(factory: &Factory) -> Result<impl Fn() -> String + use<>, Error> {
-    let pods = factory.informer::<PodUsage>();
-    let indexes = [pods.by_index("namespace"), pods.index("node", |pod| pod.spec.node_name.clone())];
-    let mut registry = Registry::default();
-    MetricsCollector::register(&mut registry).add_factory("", factory);
-    factory.start();
-    factory.synced(Duration::from_secs(300))?;
-
-    Ok(move || {
-        let mut page = String::new();
-        for index in &indexes {
-            let mut groups = usage::Groups::new();
-            for value in index.values() {
-                let pods = index.get(&value);
-                let totals = groups.entry(value).or_default();
-                for pod in pods.iter() {
-                    totals.add(&pod.spec, &pod.status);
-                }
-            }
-            page += &usage::render(index.name(), &groups);
-        }
-        encode(&mut page, &registry).expect("a String accepts every write");
-        page
-    })
-}
 
 fn main() -> Result<(), Failure> {
     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let arguments = Vec::from_iter(std::env::args().skip(1));
-    let (file, address) = match Vec::from_iter(arguments.iter().map(String::as_str))[..] {
-        [] => return simulate(),
-        ["--kubeconfig", file] => (file, "127.0.0.1:8080"),
-        ["--kubeconfig", file, "--listen", address] | ["--listen", address, "--kubeconfig", file] => (file, address),
-        _ => return Err("usage: exporter [--kubeconfig FILE [--listen HOST:PORT]]".into()),
-    };
-    let factory = Factory::new(Client::connect(Config::from_kubeconfig(file, None)?)?);
-    Ok(http::serve(address, start(&factory)?)?)
+    match Vec::from_iter(arguments.iter().map(String::as_str))[..] {
+        [] => simulate(),
+        ["--listen", address] => serve(Config::load_default()?, address),
+        ["--kubeconfig", file] => serve(Config::from_kubeconfig(file, None)?, "127.0.0.1:8080"),
+        ["--kubeconfig", file, "--listen", address] | ["--listen", address, "--kubeconfig", file] => {
+            serve(Config::from_kubeconfig(file, None)?, address)
+        }
+        _ => Err("usage: exporter [--kubeconfig FILE] [--listen HOST:PORT]".into()),
+    }
+}
+
+/// Runs until SIGTERM or SIGINT. A manager needs no controller to serve metrics and probes.
+fn serve(config: Config, address: &str) -> Result<(), Failure> {
+    let address = address.to_socket_addrs()?.next().ok_or("--listen names no address")?;
+    let gauges = Gauges::default();
+    let options = ManagerOptions::new().listen(address).registry(gauges.registry()).sync_timeout(SYNC_TIMEOUT);
+    let manager = Manager::new(Client::connect(config)?, options.without_freshness_wait())?;
+    gauges.read_from(&manager.factory().informer());
+    let address = manager.handle().local_addr().unwrap_or(address);
+    manager.add_task("announce", RunWhen::AfterSync, move |_| {
+        println!("listening on {address}");
+        Ok(())
+    });
+    manager.run()?;
+    Ok(())
 }
 
 fn simulate() -> Result<(), Failure> {
@@ -79,7 +71,15 @@ fn simulate() -> Result<(), Failure> {
         cluster.apply(&pod.to_string())?;
     }
     let factory = Factory::new(Client::connect(cluster.config())?);
-    let page = start(&factory)?();
+    let gauges = Gauges::default();
+    gauges.read_from(&factory.informer());
+    let mut registry = gauges.registry();
+    MetricsCollector::register(&mut registry).add_factory("", &factory);
+    factory.start();
+    factory.synced(SYNC_TIMEOUT)?;
+
+    let mut page = String::new();
+    prometheus_text::encode(&mut page, &registry)?;
     print!("{page}");
     assert!(page.contains("node_requested_cpu_cores{node=\"node-1\"} 2.25\n"));
     assert!(page.contains("namespace_container_restarts{namespace=\"shop\"} 3\n"));

@@ -1,6 +1,6 @@
 //! Explores seven buggy controllers and their fixes. Exits 0 only if every bug is found and every fix is clean.
 //!
-//! `cargo run --release --example find_bugs`
+//! `cargo run --example find_bugs`
 
 use informer_examples::bugs::CASES;
 use std::process::ExitCode;

@@ -4,7 +4,7 @@
 //! from those lines, and its handler receives the changes since then, including a deletion.
 //!
 //! ```text
-//! cargo run --release --example two_runs
+//! cargo run --example two_runs
 //! ```
 
 use informer_blocking::caching::Seen;

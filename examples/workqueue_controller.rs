@@ -2,7 +2,7 @@
 //! finish them.
 //!
 //! ```text
-//! cargo run --release --example workqueue_controller
+//! cargo run --example workqueue_controller
 //! ```
 
 use informer_blocking::Lookup;

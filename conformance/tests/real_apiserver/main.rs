@@ -22,6 +22,7 @@ mod definition;
 mod deletion;
 mod discovery;
 mod example;
+mod exporter;
 mod failover;
 mod filter;
 mod frozen;

@@ -48,9 +48,10 @@ pub(crate) fn controller_side(name: &str) -> Result<PathBuf, Unbuilt> {
     Ok(rust_with(&["informer-controller-sides"], &["--bin", name])?.join(name))
 }
 
-/// Builds a program of `peers/informers` and its twin on kube-runtime, and returns their paths.
-pub(crate) fn watch_sides(names: [&str; 2]) -> Result<[PathBuf; 2], Unbuilt> {
-    let arguments = ["--features", "peer-kube-runtime/tls", "--bin", names[0], "--bin", names[1]];
+/// Builds programs of `peers/informers` and their twins on kube-runtime, and returns their paths.
+pub(crate) fn watch_sides<const N: usize>(names: [&str; N]) -> Result<[PathBuf; N], Unbuilt> {
+    let mut arguments = vec!["--features", "peer-kube-runtime/tls"];
+    arguments.extend(names.iter().flat_map(|name| ["--bin", name]));
     let folder = rust_with(&["informer-watch-sides", "peer-kube-runtime"], &arguments)?;
     Ok(names.map(|name| folder.join(name)))
 }

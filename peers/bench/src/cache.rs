@@ -9,7 +9,7 @@
 
 use crate::build::{self, Unbuilt};
 use crate::report::{Better, Bound, Report, Row, Side};
-use crate::run::{Program, Server, once, warm};
+use crate::run::{Program, Server, once, shuffled, warm};
 use crate::side::Figures;
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -374,7 +374,7 @@ pub fn measure(programs: &Programs, size: Size) -> Result<Report, String> {
     let mut rounds = Vec::new();
     for round in 1..=size.rounds {
         let mut found = COLUMNS.map(|_| Figures::new());
-        for Job { column, program, args, pods } in jobs(programs, size, served.address) {
+        for Job { column, program, args, pods } in shuffled(jobs(programs, size, served.address)) {
             warm(pods);
             let began = Instant::now();
             let what = args[..args.len().min(2)].join(" ");

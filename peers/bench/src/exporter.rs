@@ -1,6 +1,6 @@
 //! `peers/run exporter`: the example `exporter` beside the same program on client-go and kube-runtime, on a real server.
 //!
-//! A side prints `listening on ADDRESS` once it has synced, and serves its figures there. The sides sync one after the other,
+//! A side prints `listening on ADDRESS` once it has synced, and serves its figures there. The sides sync in a random order,
 //! and then all receive the same updates. After each phase, their figures must be equal.
 
 use crate::build::{self, Unbuilt};
@@ -8,13 +8,16 @@ use crate::cluster::Cluster;
 use crate::process::{Process, Variant};
 use crate::report::Better::AtMost;
 use crate::report::{Bound, Report, Row, Side};
-use crate::run::{Program, once, warm};
+use crate::run::{Program, once, shuffled, warm};
+use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 const THREADS: &str = "ours, threads";
+const TOKIO: &str = "ours, tokio";
+const PAGES: &str = "ours, tokio, pages";
 const TUNED: &str = "client-go, tuned";
 const STRUCT: &str = "client-go, own struct";
 const CLIENT_GO: &str = "client-go";
@@ -70,7 +73,7 @@ pub fn rounds(args: &[&str]) -> Result<usize, String> {
 
 /// The built programs.
 pub struct Programs {
-    variants: [Variant; 7],
+    variants: [Variant; 8],
     pods: Program,
 }
 
@@ -84,7 +87,8 @@ pub fn build() -> Result<Programs, Unbuilt> {
     let go = build::go(CLIENT_GO, "client-go", "./cmd/exporter")?;
     let variants = [
         Variant { name: THREADS, file: ours.clone(), argument: "threads" },
-        Variant { name: "ours, tokio", file: ours, argument: "tokio" },
+        Variant { name: TOKIO, file: ours.clone(), argument: "tokio" },
+        Variant { name: PAGES, file: ours, argument: "pages" },
         Variant { name: CLIENT_GO, file: go.clone(), argument: "defaults" },
         Variant { name: TUNED, file: go.clone(), argument: "tuned" },
         Variant { name: STRUCT, file: go, argument: "struct" },
@@ -117,7 +121,8 @@ impl Programs {
     /// After the round, each updated Pod has restarted `round` times.
     fn round(&self, cluster: &Cluster, objects: usize, round: usize, sides: &mut [Side]) -> Result<(), String> {
         let mut exporters = Vec::new();
-        for (variant, side) in self.variants.iter().zip(&mut *sides) {
+        let (variants, mut sides): (Vec<_>, Vec<_>) = shuffled(self.variants.iter().zip(sides)).into_iter().unzip();
+        for (variant, side) in variants.into_iter().zip(&mut sides) {
             warm(objects / 2); // client-go's whole Pods take half of ours
             let began = Instant::now();
             let exporter = Exporter::start(variant, cluster)?;
@@ -195,7 +200,7 @@ fn compare(exporters: &[Exporter], pods: usize, restarts: usize) -> Result<(), S
             }
         }
         if figures != *expected.get_or_insert_with(|| figures.clone()) {
-            return Err(format!("the figures of {name} differ from those of {THREADS}"));
+            return Err(format!("the figures of {name} differ from those of another side"));
         }
     }
     Ok(())
@@ -215,13 +220,13 @@ impl Exporter {
         Ok(Exporter { process, address: address.into() })
     }
 
-    /// The lines about namespaces and nodes.
-    fn scrape(&self) -> io::Result<Vec<String>> {
+    /// The lines about namespaces and nodes, sorted, and with whole numbers written alike.
+    fn scrape(&self) -> io::Result<BTreeSet<String>> {
         let mut stream = TcpStream::connect(&self.address)?;
         stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
         let mut page = String::new();
         stream.read_to_string(&mut page)?;
         let figures = page.lines().filter(|line| line.starts_with("namespace_") || line.starts_with("node_"));
-        Ok(figures.map(String::from).collect())
+        Ok(figures.map(|line| line.trim_end_matches(".0").into()).collect())
     }
 }

@@ -12,7 +12,7 @@ use crate::build::{self, Unbuilt};
 use crate::cluster::Cluster;
 use crate::report::Better::{AtLeast, AtMost};
 use crate::report::{Bound, Report, Row, Side};
-use crate::run::{Program, Server, once_with, warm};
+use crate::run::{Program, Server, once_with, shuffled, warm};
 use crate::side::{Outcome, Task};
 use std::ffi::OsStr;
 use std::path::PathBuf;
@@ -201,7 +201,7 @@ fn measure(
     cluster: Option<&Cluster>,
 ) -> Result<Vec<Side>, String> {
     for round in 1..=rounds {
-        for column in &mut columns {
+        for column in shuffled(&mut columns) {
             eprintln!("round {round} of {rounds}: {}", column.side.name);
             warm(task.objects);
             column.run(task, cluster)?;

@@ -6,7 +6,7 @@ use crate::forms::CLUSTER;
 use crate::options::{pairs, positive};
 use crate::report::Better::AtMost;
 use crate::report::{Bound, Report, Row, Side};
-use crate::run::{Program, once_with};
+use crate::run::{Program, once_with, shuffled};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -93,7 +93,7 @@ pub fn measure(programs: &Programs, options: &Options) -> Result<Report, String>
         let mut columns = [(ours, "wait", Vec::new()), (floor, "no-wait", Vec::new())];
         for round in 1..=rounds {
             let pause_ms = PERIOD_MS + PERIOD_MS * round / rounds;
-            for (name, mode, handovers) in &mut columns {
+            for (name, mode, handovers) in shuffled(&mut columns) {
                 let program = Program { name, file: programs.handover.clone() };
                 let args = [pods.to_string(), pause_ms.to_string(), mode.to_string()];
                 let handover: Handover = once_with(&program, &args, &[(CLUSTER, cluster.dir.as_os_str())])?;

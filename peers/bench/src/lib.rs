@@ -12,6 +12,7 @@
 //! Tables, bounds and result files are defined once, in this crate. [`wire`] measures lists and watches, [`cache`]
 //! reads, indexes and event delivery, and [`queue`] the work queue and reconciles. [`operator`], [`fleet`], [`crowd`] and
 //! [`handover`] measure whole controllers on a real API server, and [`exporter`] and [`many`] programs that only watch.
+//! [`webhook`] measures an admission server.
 
 pub mod build;
 pub mod cache;
@@ -34,6 +35,7 @@ pub mod report;
 pub mod run;
 pub mod side;
 pub mod stall;
+pub mod webhook;
 pub mod wire;
 
 pub use report::{Bound, Report};

@@ -4,10 +4,11 @@
 //! built.
 
 use informer_peers::build::{Unbuilt, peers};
-use informer_peers::{Report, cache, crowd, exporter, fleet, forms, handover, many, operator, queue, wire};
+use informer_peers::{Report, cache, crowd, exporter, fleet, forms, handover, many, operator, queue, webhook, wire};
 use std::process::ExitCode;
 
 const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|real-large|scale|cache|queue|crowd|many [--quick]
+       peers/run webhook
        peers/run exporter [--rounds N]
        peers/run operator [--apps N] [--rounds N] [--only ours,update,apply,floor] [--ours FILE] [--secrets N] [--live FILE]
        peers/run fleet [--apps N] [--ours FILE]
@@ -38,6 +39,7 @@ fn run(args: &[&str]) -> u8 {
         ["queue"] => run_queue(queue::Size::WHOLE),
         ["queue", "--quick"] => run_queue(queue::Size::QUICK),
         ["crowd"] | ["crowd", "--quick"] => crowd::build().map(|built| built.measure(quick)),
+        ["webhook"] => webhook::build().map(|built| built.measure()),
         ["exporter", ..] => exporter::rounds(&args[1..]).map_or_else(misused, run_exporter),
         ["many"] | ["many", "--quick"] => many::build().map(|built| built.measure(quick)),
         ["operator", ..] => operator::Options::parse(&args[1..]).map_or_else(misused, run_operator),

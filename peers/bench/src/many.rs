@@ -12,7 +12,7 @@ use crate::cluster::Cluster;
 use crate::process::{Process, Variant};
 use crate::report::Better::AtMost;
 use crate::report::{Bound, Report, Row, Side};
-use crate::run::{Program, once};
+use crate::run::{Program, once, shuffled};
 use side::Reply;
 use std::thread::sleep;
 use std::time::Duration;
@@ -101,7 +101,7 @@ impl Programs {
             self.write(&cluster, size, EVENTS)?;
             sleep(SETTLE);
             let updated = report(&mut members)?;
-            for (at, (member, column)) in members.iter_mut().zip(&mut columns).enumerate() {
+            for (at, (member, column)) in shuffled(members.iter_mut().zip(&mut columns).enumerate()) {
                 let received = updated[at].updates - rested[at].updates;
                 if received != EVENTS {
                     return Err(format!("{} has received {received} of {EVENTS} updates", column.name));

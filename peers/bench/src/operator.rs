@@ -8,7 +8,7 @@ use crate::forms::CLUSTER;
 use crate::options::{pairs, positive};
 use crate::report::Better::AtMost;
 use crate::report::{Bound, Report, Row, Side};
-use crate::run::{Program, once_with};
+use crate::run::{Program, once_with, shuffled};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
@@ -194,7 +194,7 @@ pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<R
     let mut sides: Vec<_> =
         trials.iter().map(|(program, _)| Side { name: program.name, values: vec![Vec::new(); ROWS.len()] }).collect();
     for round in 1..=rounds {
-        for ((program, args), side) in trials.iter().zip(&mut sides) {
+        for ((program, args), side) in shuffled(trials.iter().zip(&mut sides)) {
             eprintln!("round {round} of {rounds}: {}", side.name);
             let cluster = Cluster::empty()?;
             let workers = WORKERS.to_string();

@@ -24,11 +24,14 @@ pub(crate) struct Process {
 
 impl Process {
     pub(crate) fn start(variant: &Variant, cluster: &Cluster) -> Result<Self, String> {
-        let mut command = Command::new(&variant.file);
-        command.arg(variant.argument).env(CLUSTER, &cluster.dir).stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut child = command.spawn().map_err(|error| format!("cannot start {}: {error}", variant.name))?;
+        Process::spawn(variant.name, Command::new(&variant.file).arg(variant.argument).env(CLUSTER, &cluster.dir))
+    }
+
+    pub(crate) fn spawn(name: &'static str, command: &mut Command) -> Result<Self, String> {
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = command.spawn().map_err(|error| format!("cannot start {name}: {error}"))?;
         let output = BufReader::new(child.stdout.take().expect("it is piped")).lines();
-        Ok(Process { name: variant.name, child, output })
+        Ok(Process { name, child, output })
     }
 
     pub(crate) fn write_line(&mut self, line: &str) -> Result<(), String> {

@@ -15,7 +15,7 @@ use crate::cache::Tiny;
 use crate::meter::{Memory, Meter};
 use crate::pace::mean_ns;
 use crate::report::{Better, Bound, Report, Row, Side};
-use crate::run::{Program, once};
+use crate::run::{Program, once, shuffled};
 use crate::side::Figures;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -121,7 +121,7 @@ pub fn measure(programs: &[Program], size: Size) -> Result<Report, String> {
         for (columns, job) in &jobs {
             let args: Vec<String> = job.split(' ').map(String::from).collect();
             for (program, found) in
-                programs.iter().zip(&mut found).filter(|(program, _)| columns.contains(&program.name))
+                shuffled(programs.iter().zip(&mut found).filter(|(program, _)| columns.contains(&program.name)))
             {
                 let began = Instant::now();
                 found[round].add(once(program, &args).map_err(|error| format!("job {job} of {error}"))?);

@@ -103,7 +103,14 @@ pub(crate) fn warm(objects: usize) {
     drop(std::hint::black_box(memory));
 }
 
-/// Runs all sides in the given order in each round, and returns an outcome per side and round.
+/// Returns the sides in a random order. In a fixed one, a server's garbage collection can hit the same side in each round.
+pub(crate) fn shuffled<T>(sides: impl IntoIterator<Item = T>) -> Vec<T> {
+    let mut sides = Vec::from_iter(sides);
+    fastrand::shuffle(&mut sides);
+    sides
+}
+
+/// Runs all sides in a random order in each round, and returns an outcome per side and round.
 ///
 /// # Errors
 ///
@@ -111,7 +118,7 @@ pub(crate) fn warm(objects: usize) {
 pub fn rounds(programs: &[Program], rounds: usize, task: &Task) -> Result<Vec<Vec<Outcome>>, String> {
     let mut outcomes = vec![Vec::new(); programs.len()];
     for round in 1..=rounds {
-        for (program, outcomes) in programs.iter().zip(&mut outcomes) {
+        for (program, outcomes) in shuffled(programs.iter().zip(&mut outcomes)) {
             warm(task.objects);
             let began = Instant::now();
             outcomes.push(once(program, &task.args())?);

@@ -8,7 +8,9 @@ macro_rules! cache {
     ($factory:ident, $($kind:ty),*) => {
         [$({
             let informer = $factory.informer::<$kind>();
-            informer.handle(|event| println!("EDITED LINE {}", event.key()));
+            informer.handle(|event| {
+                println!("EDITED LINE {}", event.key());
+            });
             let lister = informer.lister();
             Box::new(move || lister.list().len()) as Box<dyn Fn() -> usize>
         }),*]

@@ -3,12 +3,13 @@
 //! `cache` is the example `exporter` on kube-runtime, with the same small structs. `discard` is the floor: it receives the
 //! Pods as protobuf, and parses nothing.
 
-#[path = "../../../examples/exporter/http.rs"]
+#[path = "exporter_http.rs"]
 mod http;
 #[path = "../../../examples/exporter/usage.rs"]
 mod usage;
 
 use futures_util::{AsyncBufReadExt, StreamExt};
+use informer_core::wire::parse_quantity;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{ObjectMeta, WatchParams};
@@ -16,12 +17,26 @@ use kube::runtime::reflector::Store;
 use kube::runtime::{WatchStreamExt, reflector, watcher};
 use kube::{Api, Client};
 use serde::{Deserialize, Deserializer};
+use std::collections::BTreeMap;
 use std::sync::mpsc::{Sender, channel};
 
 const ADDRESS: &str = "127.0.0.1:0";
 
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "Fields")]
 struct PodUsage {
+    metadata: ObjectMeta,
+    usage: usage::PodUsage,
+}
+
+impl From<Fields> for PodUsage {
+    fn from(Fields { metadata, spec, status }: Fields) -> Self {
+        PodUsage { metadata, usage: usage::PodFields { spec, status }.into() }
+    }
+}
+
+#[derive(Deserialize)]
+struct Fields {
     #[serde(deserialize_with = "identity")]
     metadata: ObjectMeta,
     spec: usage::Spec,
@@ -85,16 +100,24 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
 /// kube's store has no indexes, so each scrape groups the Pods.
 fn page(pods: &Store<PodUsage>) -> String {
-    let mut namespaces = usage::Groups::new();
-    let mut nodes = usage::Groups::new();
+    let mut groups = BTreeMap::<(&str, String), usage::Totals>::new();
     for pod in pods.state() {
-        for (groups, name) in [(&mut namespaces, &pod.metadata.namespace), (&mut nodes, &pod.spec.node_name)] {
+        for (label, name) in [("namespace", &pod.metadata.namespace), ("node", &pod.usage.node)] {
             if let Some(name) = name {
-                groups.entry(name.clone()).or_default().add(&pod.spec, &pod.status);
+                groups.entry((label, name.clone())).or_default().add(&pod.usage);
             }
         }
     }
-    usage::render("namespace", &namespaces) + &usage::render("node", &nodes) + "# EOF\n"
+    let mut page = String::new();
+    for ((label, name), totals) in groups {
+        for (phase, count) in totals.phases {
+            page += &format!("{label}_pods{{{label}={name:?},phase=\"{phase:?}\"}} {count}\n");
+        }
+        page += &format!("{label}_container_restarts{{{label}={name:?}}} {}\n", totals.restarts);
+        page += &format!("{label}_requested_cpu_cores{{{label}={name:?}}} {}\n", totals.millicores as f64 / 1000.0);
+        page += &format!("{label}_requested_memory_bytes{{{label}={name:?}}} {}\n", totals.bytes);
+    }
+    page + "# EOF\n"
 }
 
 async fn discard(client: Client, synced: Sender<()>) {

@@ -2,9 +2,11 @@
 
 mod claims;
 mod deployment;
+mod exporter;
 mod kubelet;
 mod namespace;
 mod pods;
 mod postgres;
 mod restarts;
 mod rollouts;
+mod webhooks;

@@ -76,15 +76,13 @@ func usageOf(object any) usage {
 		return *object.(*usage)
 	}
 	u := usage{ObjectMeta: identity(pod), node: pod.Spec.NodeName, phase: pod.Status.Phase}
-	for _, status := range pod.Status.ContainerStatuses {
-		u.restarts += int64(status.RestartCount)
-	}
-	if u.phase != corev1.PodSucceeded && u.phase != corev1.PodFailed {
-		for _, container := range pod.Spec.Containers {
-			u.millicores += container.Resources.Requests.Cpu().MilliValue()
-			u.bytes += container.Resources.Requests.Memory().Value()
+	for _, statuses := range statusLists(pod) {
+		for i := range statuses {
+			u.restarts += int64(statuses[i].RestartCount)
 		}
 	}
+	u.millicores = amount(corev1.ResourceCPU).reserved(pod)
+	u.bytes = amount(corev1.ResourceMemory).reserved(pod)
 	return u
 }
 
@@ -96,13 +94,27 @@ func identity(pod *corev1.Pod) metav1.ObjectMeta {
 func trim(object any) (any, error) {
 	pod := object.(*corev1.Pod)
 	pod.ObjectMeta = identity(pod)
-	pod.Spec = corev1.PodSpec{NodeName: pod.Spec.NodeName, Containers: pod.Spec.Containers}
-	pod.Status = corev1.PodStatus{Phase: pod.Status.Phase, ContainerStatuses: pod.Status.ContainerStatuses}
-	for i, container := range pod.Spec.Containers {
-		pod.Spec.Containers[i] = corev1.Container{Resources: corev1.ResourceRequirements{Requests: container.Resources.Requests}}
+	if !isResizeRefused(pod) {
+		pod.Status.Conditions = nil
 	}
-	for i, status := range pod.Status.ContainerStatuses {
-		pod.Status.ContainerStatuses[i] = corev1.ContainerStatus{RestartCount: status.RestartCount}
+	spec, status := &pod.Spec, &pod.Status
+	*spec = corev1.PodSpec{NodeName: spec.NodeName, InitContainers: spec.InitContainers, Containers: spec.Containers, Resources: spec.Resources, Overhead: spec.Overhead}
+	*status = corev1.PodStatus{
+		Phase: status.Phase, Conditions: status.Conditions, Resources: status.Resources, AllocatedResources: status.AllocatedResources,
+		InitContainerStatuses: status.InitContainerStatuses, ContainerStatuses: status.ContainerStatuses, EphemeralContainerStatuses: status.EphemeralContainerStatuses,
+	}
+	for _, containers := range [...][]corev1.Container{spec.InitContainers, spec.Containers} {
+		for i, c := range containers {
+			containers[i] = corev1.Container{Name: c.Name, RestartPolicy: c.RestartPolicy, Resources: corev1.ResourceRequirements{Requests: c.Resources.Requests}}
+		}
+	}
+	for _, statuses := range statusLists(pod) {
+		for i, s := range statuses {
+			if s.Resources != nil {
+				s.Resources.Limits = nil
+			}
+			statuses[i] = corev1.ContainerStatus{Name: s.Name, RestartCount: s.RestartCount, Resources: s.Resources, AllocatedResources: s.AllocatedResources}
+		}
 	}
 	return pod, nil
 }

@@ -1,4 +1,4 @@
-//! Just enough HTTP for Prometheus: one request at a time, and the same page for every path.
+//! Just enough HTTP for the runner: one request at a time, and the same page for every path.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};

@@ -3,6 +3,7 @@
 use crate::admission::{Stage, UNCHECKED_MEMBERS};
 use crate::certificate::certificates;
 use crate::conversion::Definition;
+use crate::round_trips::declared_fields;
 use crate::server::{CONVERSION, CONVERSION_PATH, DRAIN};
 use crate::{BoxError, Webhooks};
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -10,6 +11,7 @@ use informer_core::Resource;
 use informer_runtime::__private::{Installation, WEBHOOK_PORT};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use std::io::Write;
 
 pub(crate) const CERTIFICATE_FOLDER: &str = "/etc/webhook-tls";
 
@@ -55,6 +57,10 @@ impl<'a> Printer<'a> {
                     json!({"conversionReviewVersions": ["v1"], "clientConfig": self.client_config(CONVERSION_PATH)?});
                 definition["spec"]["conversion"] = json!({"strategy": "Webhook", "webhook": webhook});
                 self.request_injection(definition)?;
+                if self.installation.ca_bundle.is_none() {
+                    let kind = Definition(definition).kind();
+                    writeln!(std::io::stderr(), "note: without --webhook-ca, reading a {kind} needs cert-manager")?;
+                }
             }
         }
         Ok(definitions)
@@ -168,7 +174,7 @@ impl<'a> Printer<'a> {
 
     fn is_converted(&self, definition: Definition<'_>) -> Result<bool, BoxError> {
         let converters = Vec::from_iter(self.webhooks.converters_of(definition.group(), definition.kind()));
-        let Some(first) = converters.first() else { return Ok(false) };
+        let Some(first) = converters.first() else { return check_without_conversion(definition).map(|()| false) };
         let is_known = |name: &str| name == first.hub.version || converters.iter().any(|it| it.version == name);
         match definition.versions().find(|version| !is_known(version.name)) {
             Some(version) => {
@@ -212,7 +218,7 @@ impl<'a> Printer<'a> {
             .installation
             .namespace
             .as_deref()
-            .ok_or("the API server must know where the webhooks run; pass --namespace")?)
+            .ok_or("the API server must know where the webhooks run; pass --namespace, and --webhook-ca unless you use cert-manager")?)
     }
 
     fn cluster_name(&self) -> Result<String, BoxError> {
@@ -222,4 +228,18 @@ impl<'a> Printer<'a> {
     fn secret_name(&self) -> String {
         format!("{}-tls", self.installation.name)
     }
+}
+
+/// Without a conversion, any write in one version erases the fields that this version lacks.
+fn check_without_conversion(definition: Definition<'_>) -> Result<(), BoxError> {
+    if !definition.0["spec"]["conversion"].is_null() {
+        return Ok(());
+    }
+    let fields = Vec::from_iter(definition.versions().map(|version| declared_fields(version.schema, "")));
+    let Some(field) = fields.iter().flatten().find(|field| fields.iter().any(|it| !it.contains(*field))) else {
+        return Ok(());
+    };
+    let fix = "add Webhooks::convert, or accept that by setting the CRD's spec.conversion.strategy to None";
+    Err(format!("only some versions of {} have {field}, so a write in another erases it; {fix}", definition.kind())
+        .into())
 }

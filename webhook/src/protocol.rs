@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 use std::borrow::Cow;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 
 /// The most levels of nesting in an object. serde_json builds no deeper value.
@@ -81,10 +82,13 @@ pub(crate) fn admit(webhooks: &Webhooks, stage: Stage, body: &[u8], host: Host) 
     let subject = Subject { name: &request.kind, object: request.object, old: request.old_object };
     let mut response = decide(webhooks, stage, &subject, &context).unwrap_or_else(|error| {
         // Clients retry a 500, and take a 403 for a missing permission.
-        let is_transient = error.is::<TimedOut>() || error.is::<informer_tokio::Error>();
-        if is_transient {
-            tracing::warn!(path = stage.name(), "a function for {} has timed out, or its request has failed", subject.name);
+        let failed_request = error.downcast_ref::<informer_tokio::Error>().map(informer_tokio::Error::kind);
+        if let Some(kind) = &failed_request {
+            tracing::warn!(path = stage.name(), "a request of a function for {} has failed: {kind:?}", subject.name);
+        } else if error.is::<TimedOut>() {
+            tracing::warn!(path = stage.name(), "a function for {} has timed out", subject.name);
         }
+        let is_transient = failed_request.is_some() || error.is::<TimedOut>();
         json!({"allowed": false, "status": {"code": if is_transient { 500 } else { 400 }, "message": error.to_string()}})
     });
     response["uid"] = request.uid.into();
@@ -108,15 +112,18 @@ pub(crate) fn convert(webhooks: &Webhooks, body: &[u8]) -> Result<Vec<u8>, Refus
     let converted = request.objects.iter().map(|object| -> Result<_, BoxError> {
         let mut object: Value = serde_json::from_str(object.get())?;
         let key = ["namespace", "name"].map(|part| object["metadata"][part].as_str().unwrap_or_default()).join("/");
-        webhooks.convert_to(&mut object, version).map_err(|error| format!("{key}: {error}"))?;
+        let name = TypeName::of(&object);
+        let result = catch_unwind(AssertUnwindSafe(|| webhooks.convert_to(&mut object, version)));
+        if let Err(error) = result.unwrap_or_else(|_| Err("the converter has panicked".into())) {
+            let from = &name.version;
+            tracing::warn!("cannot convert a {name} from {from:?} to {version:?}; a `kubectl get` shows the cause");
+            return Err(format!("{key}: {error}").into());
+        }
         Ok(to_raw_value(&object)?)
     });
     let (result, converted_objects) = match converted.collect() {
         Ok(objects) => (json!({"status": "Success"}), objects),
-        Err(error) => {
-            tracing::warn!("a conversion has failed; the API server reports the cause to its client");
-            (json!({"status": "Failure", "message": error.to_string()}), Vec::new())
-        }
+        Err(error) => (json!({"status": "Failure", "message": error.to_string()}), Vec::new()),
     };
     let response = ConversionResponse { uid: request.uid, result, converted_objects };
     encode(&Reviewed { api_version: "apiextensions.k8s.io/v1", kind: "ConversionReview", response })

@@ -47,7 +47,9 @@ fn exporter_has_the_sums_of_kubectl_and_passes_promtool() {
     command.env("KUBECONFIG", &kubeconfig).args(["--listen", "127.0.0.1:0"]);
     let exporter = Process::spawn("exporter".into(), command, folder.path().join("log"));
     let address = eventually("the address", || {
-        Some(exporter.log().split_once("\nlistening on ")?.1.split_once('\n')?.0.to_string())
+        let log = exporter.log();
+        let rest = log.split_once("listening on ").and_then(|(_, rest)| rest.split_once('\n'));
+        rest.map(|(address, _)| address.to_string()).ok_or(log)
     });
     let mut stream = TcpStream::connect(address).unwrap();
     stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();

@@ -11,7 +11,6 @@ use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::polling::REPORTED_REJECTIONS;
-use super::probing::RestoreCheck;
 use super::stream::StreamReader;
 use super::tuning::Tuning;
 use super::watching::Watching;
@@ -60,13 +59,13 @@ impl Reflector {
     pub(super) fn opening_head(&mut self, now: Time, mut opening: Opening, head: &Head) {
         match opening.exchange.head(now, head) {
             Some(Ok(body)) => {
+                let held_for =
+                    if self.reads_api_server() { now.since(opening.exchange.sent_at) } else { Duration::ZERO };
+                self.memory.schedule_restore_check(now, held_for);
                 if let Some(since) = self.memory.unopened_since.take() {
                     self.memory.exclude_from_quiet_period(now, since);
                 }
-                if let RestoreCheck::AfterOpening(delay) = self.memory.restore_check {
-                    self.memory.restore_check = RestoreCheck::At(now + delay);
-                }
-                if now.since(opening.exchange.sent_at) >= LATE_HEADERS && self.reads_api_server() {
+                if held_for >= LATE_HEADERS {
                     self.effects.push_back(Effect::WatchBuffered);
                 }
                 let reader = StreamReader::new(body, self.accept.watch_parser(head, self.config.limits));
@@ -114,6 +113,7 @@ impl Reflector {
         match opening.exchange.failure() {
             Some((status, retry_after)) => self.watch_rejected(now, &status, retry_after),
             None => {
+                self.memory.server_timed_out();
                 let delay = opening.exchange.delay_after_loss(now, &self.config.tuning);
                 let what = "the response to a watch";
                 let fault =

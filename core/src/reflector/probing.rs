@@ -34,18 +34,23 @@ use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec;
 
-/// How long the first watch after an outage may be silent before a probe. A restored server must be probed before it passes our
-/// version again, which takes about as long as the backup was old. The delay spares a starting server, and busy watches need no probe.
+/// An outage that is long enough for a restore. Its probe is due at once, because a restored server must be probed before new
+/// writes take it past our version again.
+const LONG_OUTAGE: Duration = Duration::from_secs(5);
+
+/// How long the first watch after a shorter outage may be silent before a probe. Busy watches then need none.
 const SILENCE_AFTER_OUTAGE: Duration = Duration::from_secs(15);
 
 /// How long a probe is postponed while the shared budget is used up. Jitter adds up to as much.
 const POSTPONED_FOR: Duration = Duration::from_secs(3);
 
-/// Whether a probe must show that the server still has our version. A restore causes a broken connection or a 5xx.
+/// Whether a probe must show that the server still has our version. A restore causes a broken connection, a 5xx or a late response.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum RestoreCheck {
     /// There was no such failure since the server last showed its version.
     Unneeded,
+    /// The server was down. The length of that outage decides when the probe is due.
+    AfterOutage,
     /// The probe is due this long after the next watch opens.
     AfterOpening(Duration),
     /// A watch has opened since, and the probe is due at this time, even if that watch ends first.
@@ -81,8 +86,13 @@ impl Probing {
 impl Memory {
     /// Records that a watch has got a 5xx, or no response.
     pub(super) fn server_failed(&mut self) {
-        self.restore_check = RestoreCheck::AfterOpening(SILENCE_AFTER_OUTAGE);
+        self.restore_check = RestoreCheck::AfterOutage;
         self.idle_timeout.server_failed();
+    }
+
+    /// Records that a watch has timed out. The server may be overloaded, so it gets no early probe.
+    pub(super) fn server_timed_out(&mut self) {
+        self.restore_check = RestoreCheck::AfterOpening(SILENCE_AFTER_OUTAGE);
     }
 
     /// Records that an open watch broke after `silence`.
@@ -91,6 +101,19 @@ impl Memory {
         // keep only 75 s of history.
         let delay = if silence >= SILENCE_AFTER_OUTAGE { Duration::ZERO } else { SILENCE_AFTER_OUTAGE };
         self.restore_check = RestoreCheck::AfterOpening(delay);
+    }
+
+    /// Schedules the probe, if one is needed, for a watch whose headers have arrived after `held_for`.
+    pub(super) fn schedule_restore_check(&mut self, now: Time, held_for: Duration) {
+        let was_long = self.unopened_since.is_some_and(|since| now.since(since) >= LONG_OUTAGE);
+        self.restore_check = match self.restore_check {
+            // A proxy that retries can hold a request for the whole outage.
+            _ if held_for >= LONG_OUTAGE => RestoreCheck::At(now),
+            RestoreCheck::AfterOutage if was_long => RestoreCheck::At(now),
+            RestoreCheck::AfterOutage => RestoreCheck::At(now + SILENCE_AFTER_OUTAGE),
+            RestoreCheck::AfterOpening(delay) => RestoreCheck::At(now + delay),
+            check @ (RestoreCheck::Unneeded | RestoreCheck::At(_)) => check,
+        };
     }
 
     /// Returns when to replace a silent watch that opened at `opened_at` with a probe, or `None` if there is no version

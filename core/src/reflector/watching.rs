@@ -7,7 +7,7 @@
 //!   │ broken: Backoff, then Opening; without the backoff if a proxy's idle timeout is the cause
 //!   │ silent for 150 s, or not ended in time: Opening on a fresh connection
 //!   │ suspended: Opening on a fresh connection, no sooner than 800 ms after the last request
-//!   │ no event or bookmark for 10 min, across reconnects, for 15 s after an outage, or for a backoff step after a failed probe: Probing
+//!   │ no event or bookmark for 10 min, across reconnects, for 1 to 15 s after an outage, or for a backoff step after a failed probe: Probing
 //!   │ a version below the cursor: applied and reported, Backoff, then a list of the newest state
 //!   │ a deletion below the cursor: applied, and the cursor stays, unless the cache has another version of the object
 //!   └ ERROR, something unreadable: Backoff, then a list (or Opening, for an internal error)

@@ -84,7 +84,7 @@ fn body_without_a_length_is_complete_only_after_close_notify() {
         let read = || block_on(client.api::<ConfigMap>().get(&Key::new("ns", "m")));
         assert_eq!(read().unwrap().text(), "whole");
         let error = read().unwrap_err().to_string();
-        assert!(error.contains("close_notify"), "{error}");
+        assert!(error.contains("closed the connection"), "{error}");
     });
 }
 

@@ -70,5 +70,6 @@ fn mistakes_name_their_fix() {
     let error = |webhooks| manifests(&operator().webhooks(webhooks), &options()).unwrap_err().to_string();
     let misspelled = Webhooks::new().convert::<Queue>("v1beta2", |_| Ok(()), |_| Ok(()));
     assert_eq!(error(misspelled), "queues.example.com has no converter for v1beta1; add Webhooks::convert");
-    assert!(error(Webhooks::new().validate(|_: &Secret, _: &Review<Secret>| Ok(()))).contains("none of the CRDs"));
+    assert!(error(Webhooks::new()).starts_with("only some versions of Queue have spec."));
+    assert!(error(webhooks().validate(|_: &Secret, _: &Review<Secret>| Ok(()))).contains("none of the CRDs"));
 }

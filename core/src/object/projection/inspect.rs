@@ -53,9 +53,19 @@ impl Inspector {
 
     /// True if the struct or enum at `path` reads both names into the same field or variant.
     pub(crate) fn is_alias(self, path: &[Step], one: &'static str, other: &'static str) -> bool {
-        let identify = |name| self.run(&[path, &[Step::Member(name)]].concat(), None).last_member.get();
+        let identify = |name| self.identify(path, name);
         // A hand-written visitor may read its keys as strings, which all look alike.
         identify(one) == identify(other) && identify(one) != identify("")
+    }
+
+    /// True if `name` is the variant with `#[serde(other)]` of the enum at `path`, which also has `sibling`.
+    pub(crate) fn is_catch_all(self, path: &[Step], name: &'static str, sibling: &'static str) -> bool {
+        let identify = |name| self.identify(path, name);
+        identify(name) == identify("") && identify(name) != identify(sibling)
+    }
+
+    fn identify(self, path: &[Step], name: &'static str) -> Option<u64> {
+        self.run(&[path, &[Step::Member(name)]].concat(), None).last_member.get()
     }
 
     /// The fields that the struct at `path` requires, as far as that can be found without running user code.

@@ -86,7 +86,12 @@ impl EmptyValue<'_> {
     /// Fails if user code would receive the value: as the visitor, or to convert its result to the field's type.
     fn check<'de, V: Visitor<'de>>(&self) -> Result<(), Stop> {
         let visitor = type_name::<V>().trim_start_matches('<');
-        let is_trusted = is_derived(visitor) || TRUSTED_CRATES.iter().any(|name| visitor.starts_with(name));
+        let is_trusted = if is_derived(visitor) {
+            // With `remote`, serde derives a function outside the trait, whose result goes to user code.
+            visitor.contains("::de::Deserialize")
+        } else {
+            TRUSTED_CRATES.iter().any(|name| visitor.starts_with(name))
+        };
         if is_trusted && type_name::<V::Value>() == self.field_type { Ok(()) } else { Err(Stop::Other) }
     }
 }

@@ -39,6 +39,16 @@ pub(super) struct Nulls {
     /// The member that is being read, if it is `null`.
     current: Cell<Option<FieldName>>,
     rejected: RefCell<SmallVec<[FieldName; 4]>>,
+    /// Set beside the error, which user code may turn into a default.
+    retry: Cell<Option<Retry>>,
+}
+
+/// How to decode an object again.
+#[derive(Clone, Copy)]
+pub(super) enum Retry {
+    WithoutNull,
+    /// A map has rejected a key, which JSON can also offer as a number.
+    ThroughJson,
 }
 
 /// A member of a message, and the struct that reads it.
@@ -48,16 +58,30 @@ struct FieldName {
     member: &'static str,
 }
 
-impl Nulls {
-    /// Call it after a failed attempt. Returns true if a `null` was the cause, which the next attempt then skips.
-    pub(super) fn reject_current(&self) -> bool {
-        let Some(field) = self.current.take() else { return false };
-        self.rejected.borrow_mut().push(field);
-        true
-    }
-}
-
 impl Mode {
+    /// Call it after each attempt, even one that has succeeded.
+    pub(super) fn take_retry(&self) -> Option<Retry> {
+        if let Mode::Projection(nulls) = self { nulls.retry.take() } else { None }
+    }
+
+    #[cold]
+    fn value_rejected(&self) {
+        if let Mode::Projection(nulls) = self {
+            let Some(field) = nulls.current.take() else { return };
+            nulls.rejected.borrow_mut().push(field);
+            nulls.retry.set(Some(Retry::WithoutNull));
+        }
+    }
+
+    #[cold]
+    fn key_rejected(&self, source: &MapInput<'_>) -> Invalid {
+        match (self, source) {
+            (Mode::Projection(nulls), MapInput::Map(_)) => nulls.retry.set(Some(Retry::ThroughJson)),
+            _ => self.value_rejected(),
+        }
+        Invalid
+    }
+
     /// Returns true if the type gets this `null` member.
     fn offers_null(&self, field: FieldName) -> bool {
         match self {
@@ -264,13 +288,20 @@ impl<'de> MapAccess<'de> for ObjectAccess<'de> {
 
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Invalid> {
         match self.next_key_text()? {
-            Some(key) => seed.deserialize(Key(&key)).map(Some),
+            Some(key) => match seed.deserialize(Key(&key)) {
+                Ok(key) => Ok(Some(key)),
+                Err(Invalid) => Err(self.mode.key_rejected(&self.source)),
+            },
             None => Ok(None),
         }
     }
 
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Invalid> {
-        seed.deserialize(Value { node: &self.value, mode: self.mode })
+        let value = seed.deserialize(Value { node: &self.value, mode: self.mode });
+        if let Err(Invalid) = value {
+            self.mode.value_rejected();
+        }
+        value
     }
 }
 

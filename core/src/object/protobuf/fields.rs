@@ -69,7 +69,9 @@ impl Walk {
         let is_known =
             |name: &str| message.has(name) || matches!(name, "apiVersion" | "kind") && message.has("metadata");
         for name in names.iter().filter(|name| !is_known(name)) {
-            if !names.iter().any(|other| is_known(other) && self.inspector.is_alias(&self.path, name, other)) {
+            let Walk { inspector, path, .. } = self;
+            let works = |known| inspector.is_alias(path, name, known) || inspector.is_catch_all(path, name, known);
+            if !names.iter().any(|other| is_known(other) && works(other)) {
                 self.report.unknown.push(UnknownField { prefix: self.prefix(), name, known: message.names() });
             }
         }

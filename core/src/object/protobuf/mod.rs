@@ -87,8 +87,10 @@ impl Schema {
         // Each further attempt skips one more of the type's fields.
         loop {
             let object = T::deserialize(Value { node: &Node::Root(self.0, bytes), mode: &mode }).ok();
-            if object.is_some() || !matches!(&mode, Mode::Projection(nulls) if nulls.reject_current()) {
-                return object;
+            match mode.take_retry() {
+                None => return object,
+                Some(de::Retry::ThroughJson) => return None,
+                Some(de::Retry::WithoutNull) => {}
             }
         }
     }

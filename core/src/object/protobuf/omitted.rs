@@ -9,7 +9,8 @@ use super::schema::{Empty, Field, Kind, Shape, Type};
 const NEVER_ZERO: &str = "generation timeoutSeconds periodSeconds successThreshold failureThreshold sizeBytes";
 
 const STRINGS: &str = "containerID currentRevision externalName generateName host hostIP hostname ip message nodeName \
-    nominatedNodeName note podCIDR podIP priorityClassName providerID reason subPath subdomain updateRevision value volumeName";
+    nominatedNodeName note podCIDR podIP priorityClassName providerID reason subPath subdomain updateRevision value volumeName \
+    workingDir";
 
 const COLLECTIONS: &str = "active addresses allocatable allocatedResources annotations args binaryData capacity command \
     conditions containerStatuses data env envFrom ephemeralContainerStatuses ephemeralContainers externalIPs finalizers hard \

@@ -111,6 +111,9 @@ fn event_or_clean_end_resets_the_count_of_internal_errors() {
     };
     let ended: fn(&mut World) = |world| {
         world.head(200);
+        world.sleep(1_000, "version probe");
+        world.send_response(200, &list("5", &[]));
+        world.head(200);
         world.pass(2_000);
         world.close();
         world.send_response(500, "");

@@ -33,7 +33,13 @@ fn every_restart_behind_a_proxy_converges_within_ten_seconds() {
             }
         };
         for version in 10..20 {
-            world.pass(uptime);
+            world.pass(uptime.min(1_000));
+            if world.phase() == Phase::Listing {
+                // The probe after a long outage.
+                world.send_response(200, &list(&version.to_string(), &[]));
+                world.head(200);
+            }
+            world.pass(uptime.saturating_sub(1_000));
             if graceful {
                 world.close()
             } else {

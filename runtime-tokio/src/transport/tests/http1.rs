@@ -156,7 +156,7 @@ async fn reset_within_a_body_is_a_sticky_error() {
     let mut connection = open(Box::new(ours));
     assert!(connection.send(&write(1)).await.is_ok());
     server.await.unwrap();
-    connection.socket.0 = Box::new(Reset { data: b"and more".to_vec(), was_reset: false });
+    connection.socket.stream = Box::new(Reset { data: b"and more".to_vec(), was_reset: false });
     for want in ["half", "and more"] {
         assert_eq!(connection.chunk().await.unwrap().unwrap(), want);
     }

@@ -157,8 +157,10 @@ fn every_shape_has_one_value_by_every_route(cluster: Cluster) {
 
 fn preloaded_projection_gains_a_new_field_without_an_update(cluster: Cluster) {
     cluster.apply(OBJECTS).unwrap();
-    for (schema, expected) in [(None, Some("10.1.2.3")), (Some("pods-1"), None)] {
-        let spec = || schema.map_or_else(spec::<WithAddress>, |name| spec().schema(name));
+    let plain: fn() -> InformerSpec<WithAddress> = spec;
+    for (spec, expected) in
+        [(plain, Some("10.1.2.3")), (|| spec().schema("pods-1"), None), (|| spec().transform(Ok), None)]
+    {
         let first_run: Factory = cluster.factory().unwrap();
         let pods = first_run.informer_with(spec());
         cluster.wait_idle(&first_run).unwrap();

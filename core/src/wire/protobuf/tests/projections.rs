@@ -128,3 +128,44 @@ fn enums_newtype_keys_and_nulls_decode_without_json_to_the_value_of_json() {
         assert_eq!((schema.deserialize_projection::<Projected>(&invalid), from_json(&invalid)), (None, None));
     }
 }
+
+#[test]
+fn code_around_a_remote_derive_gets_no_invented_value_and_a_catch_all_variant_passes() {
+    shapes! {
+        struct Projected { spec: Checked, status: Status }
+        #[serde(remote = "Self")]
+        struct Checked { node_name: String }
+        struct Status { container_statuses: Option<Vec<Container>> }
+        struct Container { state: State }
+        enum State { Running {}, Paused {}, #[serde(other)] Unknown }
+    }
+    impl<'de> Deserialize<'de> for Checked {
+        fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+            std::panic!("invented {:?}", Checked::deserialize(deserializer)?)
+        }
+    }
+    projection!(Projected of Pod, without metadata);
+    let report = report::<Projected>();
+    assert_eq!(report.omitted, ["spec.nodeName"]);
+    assert_eq!(Vec::from_iter(report.unknown.iter().map(|field| field.name)), ["paused"]);
+}
+
+#[test]
+fn field_that_swallows_errors_loses_no_value_to_a_null_or_a_numeric_key() {
+    fn lenient<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {
+        Ok(T::deserialize(deserializer).ok())
+    }
+    shapes! {
+        struct Keys { #[serde(deserialize_with = "lenient")] spec: Option<Spec> }
+        struct Spec { node_selector: BTreeMap<u16, String> }
+        struct Times { #[serde(deserialize_with = "lenient")] status: Option<Status> }
+        struct Status { conditions: Vec<Condition> }
+        struct Condition { #[serde(default)] last_probe_time: String }
+    }
+    projection!(Keys of Pod, without metadata);
+    projection!(Times of Pod, without metadata);
+    let schema = Keys::protobuf_schema(&PODS).unwrap();
+    let pod = [bytes(2, nested(7, &[bytes(1, "80"), bytes(2, "a")])), bytes(3, bytes(2, bytes(3, "")))].concat();
+    assert_eq!(Keys::decode_protobuf(&pod, schema, &PODS).unwrap().spec.unwrap().node_selector[&80], "a");
+    assert_eq!(Times::decode_protobuf(&pod, schema, &PODS).unwrap().status.unwrap().conditions.len(), 1);
+}

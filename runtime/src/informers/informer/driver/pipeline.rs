@@ -177,8 +177,9 @@ impl<T: Send + Sync + 'static> AnyPipeline for Pipeline<T> {
 
 impl<T: Send + Sync + 'static> Pipeline<T> {
     pub(super) fn new(spec: InformerSpec<T>, inner: Arc<Inner<T>>) -> Self {
-        let distrusts_preloaded =
-            spec.config.preloaded.is_some() && spec.schema.is_none() && projection_of(&spec.codec).is_some();
+        // A transform's result can hold what the server does not, such as the time of its first sight.
+        let caches_projection = projection_of(&spec.codec).is_some() && spec.transform.is_empty();
+        let distrusts_preloaded = spec.config.preloaded.is_some() && spec.schema.is_none() && caches_projection;
         let seed = inner.shared.fixed_seed.unwrap_or_else(random_seed);
         Pipeline {
             machine: Machine::new(spec.config, seed, inner.namespaces.clone()),

@@ -1,12 +1,11 @@
 //! The example `exporter` in a Pod, from its manifest. `peers/node/test` imports the image.
 
 use super::namespace::{Namespace, wait_for};
-use informer_tokio::objects::parse_quantity;
 use serde_json::json;
 
 #[test]
 #[ignore = "needs a real node"]
-fn exporter_runs_as_a_pod_and_agrees_with_kubectl() {
+fn exporter_runs_as_a_pod_and_agrees_with_the_quota() {
     let namespace = Namespace::new("exporter");
     let name = &namespace.name;
     namespace.apply(include_str!("../../../../examples/exporter/deploy.yaml").replace("monitoring", name));
@@ -21,10 +20,9 @@ fn exporter_runs_as_a_pod_and_agrees_with_kubectl() {
     namespace.kubectl("rollout status deployment/pod-exporter --timeout 5m");
     namespace.kubectl("wait --for=condition=Ready pods --all --timeout 5m");
 
-    let described = namespace.kubectl("describe node");
-    let rows = described.lines().filter(|line| line.trim_start().starts_with(name.as_str()));
-    let cores: f64 = rows.map(|row| parse_quantity(row.split_whitespace().nth(2).unwrap()).unwrap()).sum();
-    assert_eq!((cores * 1000.0).round(), 100.0);
+    // An older `kubectl describe node` ignores the request of a whole Pod.
+    namespace.kubectl("create quota all --hard requests.cpu=10k");
+    wait_for("the quota's sum", || namespace.kubectl("get quota all -o jsonpath={.status.used.*}") == "100m");
 
     // The node refuses this, so the scheduler still counts the old request.
     let resize = json!({"spec": {"containers": [{"name": "main", "resources": {"requests": {"cpu": "5000"}}}]}});

@@ -1,6 +1,6 @@
 //! The state `Opening`.
 
-use super::harness::{World, bookmark, error_event, status, too_large};
+use super::harness::{World, bookmark, error_event, list, status, too_large};
 use crate::informer::Input;
 use crate::reflector::{End, Phase};
 use core::time::Duration;

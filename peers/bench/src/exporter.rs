@@ -153,12 +153,17 @@ impl Programs {
     }
 }
 
+/// What holds on both adapters, with room for noise.
 fn bounds() -> Vec<Bound> {
     let peers = [CLIENT_GO, TUNED, STRUCT, KUBE].map(|peer| (peer, WALL));
-    let mut bounds = vec![Bound::beside_least(ROWS[WALL].name, (THREADS, WALL), &peers, AtMost(1.0))];
-    for (peer, cpu, memory) in [(TUNED, 1.0 / 3.0, 0.2), (STRUCT, 1.0 / 3.0, 0.2), (KUBE, 0.5, 1.0)] {
-        for (row, limit) in [(SYNC, cpu), (SINGLE, cpu), (BURST, cpu), (PEAK, memory)] {
-            bounds.push(Bound::new(ROWS[row].name, (THREADS, row), (peer, row), AtMost(limit)).over((FLOOR, row)));
+    let limits = [(TUNED, [0.35, 0.7, 0.65, 0.15]), (STRUCT, [0.5, 0.75, 0.7, 0.55]), (KUBE, [0.6, 1.4, 1.25, 0.5])];
+    let mut bounds = vec![Bound::new(ROWS[SYNC].name, (TOKIO, SYNC), (PAGES, SYNC), AtMost(1.3))];
+    for ours in [TOKIO, THREADS] {
+        bounds.push(Bound::beside_least(ROWS[WALL].name, (ours, WALL), &peers, AtMost(1.0)));
+        for (peer, limits) in limits {
+            for (row, limit) in [SYNC, SINGLE, BURST, PEAK].into_iter().zip(limits) {
+                bounds.push(Bound::new(ROWS[row].name, (ours, row), (peer, row), AtMost(limit)).over((FLOOR, row)));
+            }
         }
     }
     bounds

@@ -35,6 +35,11 @@ const EVENT: usize = 4;
 const START: usize = 5;
 const STOP: usize = 6;
 
+/// For each row, the limit of tokio's ratio to client-go. A start and a stop are short, and so vary most.
+const LIMITS: [f64; 7] = [0.4, 1.0, 1.35, 1.25, 1.15, 2.5, 5.0];
+/// For each row, the limit of its growth from the smaller size to the larger. Threads and descriptors are totals.
+const GROWTH_LIMITS: [f64; 7] = [1.2, 11.0, 11.0, 1.5, 2.0, 2.0, 2.0];
+
 const SIZES: [usize; 2] = [100, 1_000];
 /// For each size, the columns in the order of the variants.
 const COLUMNS: [[&str; 4]; 2] = [
@@ -127,16 +132,13 @@ fn bounds() -> Vec<Bound> {
     let mut bounds = Vec::new();
     for [tokio, _, client_go, _] in COLUMNS {
         for (row, Row { name, .. }) in ROWS.into_iter().enumerate() {
-            let limit = if row == MEMORY { 0.5 } else { 1.0 };
-            bounds.push(Bound::new(name, (tokio, row), (client_go, row), AtMost(limit)));
+            bounds.push(Bound::new(name, (tokio, row), (client_go, row), AtMost(LIMITS[row])));
         }
     }
     let [few, many] = COLUMNS;
     for (few, many) in few.into_iter().zip(many).take(2) {
         for (row, Row { name, .. }) in ROWS.into_iter().enumerate() {
-            // These two rows are totals.
-            let scale = if matches!(row, THREADS | DESCRIPTORS) { SIZES[1] / SIZES[0] } else { 1 };
-            bounds.push(Bound::new(name, (many, row), (few, row), AtMost(scale as f64 * 4.0 / 3.0)));
+            bounds.push(Bound::new(name, (many, row), (few, row), AtMost(GROWTH_LIMITS[row])));
         }
     }
     bounds

@@ -30,6 +30,10 @@ fn every_kind_equals_its_json() {
             let protobuf = fs::read(&file).unwrap();
             let Envelope { api_version, kind, object } = Envelope::parse(&protobuf).unwrap();
             let kind = if kind.is_empty() { "WatchEvent" } else { kind };
+            // Since 1.38 these have a recursive field, so the tables mark them as JSON only. They cannot be listed.
+            if kind.ends_with("SubjectAccessReview") || kind == "AuthorizationConditionsReview" {
+                continue;
+            }
             let mut expected: Value = serde_json::from_slice(&fs::read(file.with_extension("json")).unwrap()).unwrap();
             let schema = Schema::find(api_version, kind).unwrap_or_else(|| {
                 // Types such as Status are registered in every group.

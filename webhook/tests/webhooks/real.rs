@@ -37,8 +37,12 @@ async fn webhooks_admit_and_convert_and_their_outage_fails_only_changes_of_data(
     assert!(error.contains("failed calling webhook"), "{error}");
     cluster.apply(&pod("false").to_string()).unwrap();
     cluster.patch(OLD_QUEUES, "a", &json!({"metadata": {"finalizers": ["example.com/hold"]}})).unwrap();
-    cluster.delete(OLD_QUEUES, "a").unwrap();
-    cluster.patch(OLD_QUEUES, "a", &json!({"metadata": {"finalizers": null}})).unwrap();
+    // `Cluster::delete` would then look for garbage in the operator's version, which needs the converter.
+    let stored_version = Resource::namespaced("example.com", "v1beta1", "queues", "Queue");
+    let queues = Client::connect(cluster.config()).unwrap().api_of::<DynamicObject>(stored_version);
+    let key = Key::new("default", "a");
+    _ = queues.delete(&key, DeleteOptions::default()).await.unwrap();
+    queues.merge_patch(&key, &json!({"metadata": {"finalizers": null}})).await.unwrap();
     assert_eq!(cluster.get(OLD_QUEUES, "a").unwrap(), None);
 }
 

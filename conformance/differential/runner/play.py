@@ -18,6 +18,8 @@ from .tools import Side
 # Installing takes CPU time, while a history mostly waits.
 PARALLEL_INSTALLS = 6
 PARALLEL_HISTORIES = 64
+# On a slow machine, that many overload the server until the operators lose their Leases. A repeat must not fail alike.
+PARALLEL_REPEATS = 16
 
 
 @dataclass
@@ -66,6 +68,6 @@ def play(names: list[str], old: Side, new: Side, folder: Path, slowdown: int) ->
         with ThreadPoolExecutor(PARALLEL_INSTALLS) as pool:
             list(pool.map(Play.install, plays))
         cluster.start_controllers()
-        with ThreadPoolExecutor(PARALLEL_HISTORIES) as pool:
+        with ThreadPoolExecutor(PARALLEL_HISTORIES if slowdown == 1 else PARALLEL_REPEATS) as pool:
             list(pool.map(Play.run, plays))
         return pairs

@@ -13,7 +13,7 @@ use crate::shared::{Event, Inner, Message, RequestKey};
 use crate::transport::{Handle, Limits, Watcher, Wire};
 use informer_core::reflector::End;
 use informer_core::wire::Request;
-use informer_runtime::__private::linger;
+use informer_runtime::__private::linger::{self, Pacer};
 use informer_runtime::guard;
 use informer_runtime::informer::driver::Drive;
 use informer_runtime::informer::source::Source;
@@ -95,15 +95,14 @@ impl Reader {
             Limits { connect: deadline(Instant::now(), request.connect_within), response: None, cancellation: None };
         let mut incoming = transport.exchange(&outgoing, &limits, self)?;
         self.push(Event::Head(std::mem::take(&mut incoming.head)));
-        let mut received: usize = 0;
+        let mut pacer = Pacer::new(transport.config());
         loop {
             check_wanted(self.link.wait_for_room())?;
             let Some(chunk) = incoming.wire.chunk()? else { break };
-            received = received.saturating_add(chunk.len());
-            if received > linger::MIN_LIST_BYTES && chunk.len() < linger::CHUNK_BYTES && linger::is_allowed(&self.link)
-            {
-                self.merge_and_linger(chunk, &mut incoming.wire)?;
+            if pacer.should_merge(chunk.len()) && linger::is_allowed(&self.link) {
+                self.merge_and_linger(chunk, &mut incoming.wire, &mut pacer)?;
             } else {
+                pacer.count(chunk.len());
                 self.push(Event::Body(chunk));
             }
         }
@@ -117,12 +116,13 @@ impl Reader {
     }
 
     /// Sends `chunk` with what has arrived after it. Lingers if nothing is left to read.
-    fn merge_and_linger(&self, mut chunk: Vec<u8>, wire: &mut Wire) -> Result<(), Fault> {
+    fn merge_and_linger(&self, mut chunk: Vec<u8>, wire: &mut Wire, pacer: &mut Pacer) -> Result<(), Fault> {
         chunk.reserve_exact(linger::CHUNK_CAPACITY - chunk.len());
         let appended = wire.append_arrived(&mut chunk, linger::CHUNK_BYTES);
         let is_drained = chunk.len() < linger::CHUNK_BYTES;
+        pacer.count(chunk.len());
         self.push(Event::Body(chunk));
-        if is_drained {
+        if is_drained && pacer.take_delay() {
             std::thread::sleep(linger::DELAY);
         }
         appended

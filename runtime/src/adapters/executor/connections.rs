@@ -8,7 +8,7 @@ use crate::config::Config;
 use crate::error::Error;
 use crate::sync::Arc;
 use crate::transport::error::Fault;
-use crate::transport::linger;
+use crate::transport::linger::{self, Pacer};
 use crate::transport::request::Outgoing;
 use crate::transport::reuse::may_keep;
 use crate::transport::route::Route;
@@ -72,13 +72,13 @@ impl<C: Connections> Transport for C {
         });
         Box::pin(async move {
             let (mut body, is_watch) = start.await?;
-            let mut received: usize = 0;
+            let mut pacer = Pacer::new(self.route().config());
             while let Some(chunk) = C::chunk(&mut body).await {
                 let chunk = chunk?;
-                received = received.saturating_add(chunk.len());
-                if received > linger::MIN_LIST_BYTES && chunk.len() < linger::CHUNK_BYTES && sink.may_linger() {
-                    merge_and_linger::<C>(chunk, &mut body, sink).await?;
+                if pacer.should_merge(chunk.len()) && sink.may_linger() {
+                    merge_and_linger::<C>(chunk, &mut body, &mut pacer, sink).await?;
                 } else {
+                    pacer.count(chunk.len());
                     sink.chunk(chunk).await;
                 }
             }
@@ -102,14 +102,16 @@ impl<C: Connections> Transport for C {
 fn merge_and_linger<'a, C: Connections>(
     first: Bytes,
     body: &'a mut C::Body,
+    pacer: &'a mut Pacer,
     sink: &'a ResponseSink,
 ) -> BoxFuture<'a, Result<(), Fault>> {
     let mut merged = Vec::with_capacity(linger::CHUNK_CAPACITY);
     merged.extend_from_slice(&first);
     Box::pin(async move {
         let merging = poll_fn(|cx| Poll::Ready(poll_merge::<C>(cx, body, &mut merged))).await;
+        pacer.count(merged.len());
         sink.chunk(merged.into()).await;
-        if merging?.is_pending() {
+        if merging?.is_pending() && pacer.take_delay() {
             C::linger(body).await;
         }
         Ok(())

@@ -17,6 +17,7 @@ fn invalid_changes_are_refused_and_handled(cluster: Cluster) {
 }
 
 /// Each line has an object of [`object`], the start of the expected cause or `ok`, and merge patches. The verdict is about the last.
+/// Where Kubernetes versions differ, `or` separates their causes.
 const CASES: &str = include_str!("validation.txt");
 
 fn object(name: &str) -> Value {
@@ -62,7 +63,8 @@ fn each_patch_gets_its_verdict(cluster: &Cluster) {
             patch(preparation).expect(line);
         }
         let verdict = patch(last).map_or_else(|error| error.to_string(), |()| "ok".into());
-        if verdict != *expected && !(verdict.contains(" is invalid: ") && verdict.contains(&format!("{expected}:"))) {
+        let has_cause = expected.split(" or ").any(|cause| verdict.contains(&format!("{cause}:")));
+        if verdict != *expected && !(verdict.contains(" is invalid: ") && has_cause) {
             wrong.push(format!("{line}\n    {verdict:.600}"));
         }
     }

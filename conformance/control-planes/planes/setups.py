@@ -86,6 +86,8 @@ def haproxy_rolling_upgrade(site: Site) -> str:
     fleet.start_standbys()
     for server in [first, second]:
         server.stop("TERM")
+        # Longer than the clients' backoff. A restarted server has no history, so any client that resumes there must list.
+        time.sleep(10)
         server.start(programs.current_server())
         # haproxy uses it again after two health checks.
         time.sleep(6)

@@ -18,6 +18,8 @@ pub use crate::factory::waits::{CatchUpWait, SyncWait, Wait, block_on_wait};
 pub use crate::informer::condition::ConditionWait;
 pub use crate::informer::wakeups::WakerGuard;
 pub use crate::leader::host::{Host, Job};
+#[cfg(feature = "http-server")]
+pub use crate::manager::http::server::bind;
 pub use crate::manager::lifecycle::exploration::{AnyManager, Explored, OnExit, prepare_exploration};
 pub use crate::manager::lifecycle::needs::skip_check_requests;
 pub use crate::manager::task::{Task, TaskBody, TaskFactory};
@@ -31,7 +33,6 @@ pub use informer_core::__private::reconcile::Policy;
 pub use serde_json::Value as Json;
 #[cfg(feature = "main")]
 pub use {
-    crate::manager::http::server::bind,
     crate::program::{AnyWebhooks, Installation, ServeOptions, WEBHOOK_PORT},
     crate::program::{Invocation, ManifestOptions, NoFlags, Step, crds, crds_with, manifests},
     clap::Args,

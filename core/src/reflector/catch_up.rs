@@ -15,6 +15,7 @@
 
 use super::failure::{Fault, reason};
 use super::memory::Freshness;
+use super::probing::Attempt;
 use super::tuning::why;
 use super::{Effect, ListStrategy, Reflector, State};
 use crate::object::Version;
@@ -248,13 +249,13 @@ impl Reflector {
                     self.list_to_catch_up(now);
                 } else {
                     catch_up.step = RoundProgress::Probing;
-                    self.begin_probe(now);
+                    self.begin_probe(now, Attempt::Full);
                 }
             }
             RoundProgress::ProbeFailed => {
                 catch_up.in_progress = catch_up.requested;
                 catch_up.step = RoundProgress::Probing;
-                self.begin_probe(now);
+                self.begin_probe(now, Attempt::Full);
             }
             RoundProgress::Watching { from, until, .. }
                 if from.as_ref().is_none_or(|from| from.is_before(&self.memory.version)) =>

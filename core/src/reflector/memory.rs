@@ -60,6 +60,8 @@ pub(super) struct Memory {
     /// When the first of the consecutive watches that failed to open was sent.
     pub(super) unopened_since: Option<Time>,
     pub(super) restore_check: RestoreCheck,
+    /// `restore_check` follows a 5xx or a missing response, and not only broken watches.
+    pub(super) had_outage: bool,
     pub(super) probe_budget: Option<Arc<dyn SharedProbeBudget>>,
     pub(super) idle_timeout: IdleTimeout,
     /// The last streaming list stalled before its first object or inside one.
@@ -108,6 +110,7 @@ impl Memory {
             quiet_since: Time::ZERO,
             unopened_since: None,
             restore_check: RestoreCheck::Unneeded,
+            had_outage: false,
             probe_budget: None,
             idle_timeout: IdleTimeout::default(),
             may_be_buffered: false,
@@ -141,6 +144,7 @@ impl Memory {
         self.quiet_since = now;
         self.unopened_since = None;
         self.restore_check = RestoreCheck::Unneeded;
+        self.had_outage = false;
         self.probe_retry = None;
     }
 

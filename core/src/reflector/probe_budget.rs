@@ -1,7 +1,7 @@
 //! [`ProbeBudget`]: paces the version probes of all informers of a server after an outage.
 //!
 //! One broken HTTP/2 connection ends hundreds of watches. One informer that finds a restore makes all of them list, so few
-//! have to probe at once. The others keep watching, and most get a bookmark before their turn.
+//! have to probe at once. The others keep watching, for long enough to get a bookmark.
 
 use crate::object::Version;
 use crate::time::{Duration, Time};

@@ -15,6 +15,9 @@
 //! A probe is repeated, with its own backoff, until a response, an event, a bookmark or a list shows the server's version.
 //! The watch runs between the attempts, so that a server that refuses only lists still delivers its events.
 //!
+//! A probe cancels the watch, which restarts the minute until its first bookmark, and a busy kind keeps only 75 s of history.
+//! So a break without an outage gets one brief attempt. If that fails, the watch resumes at once and has time for a bookmark.
+//!
 //! Invariants: a probe changes nothing in the cache, and a failed probe leads to a list only while catching up. A newer
 //! version does not mean that we missed an event, because writes to other collections advance it too.
 
@@ -41,10 +44,13 @@ const LONG_OUTAGE: Duration = Duration::from_secs(5);
 /// How long the first watch after a shorter outage may be silent before a probe. Busy watches then need none.
 const SILENCE_AFTER_OUTAGE: Duration = Duration::from_secs(15);
 
-/// How long a probe is postponed while the shared budget is used up. Jitter adds up to as much.
-const POSTPONED_FOR: Duration = Duration::from_secs(3);
+/// How long a probe is postponed. A healthy watch gets a bookmark sooner, and then needs none.
+const POSTPONED_FOR: Duration = Duration::from_secs(70);
 
-/// Whether a probe must show that the server still has our version. A restore causes a broken connection, a 5xx or a late response.
+/// The timeout of an [`Attempt::Brief`].
+const BRIEF_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Whether a probe must show that the server still has our version. A restore causes a broken connection or a 5xx.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum RestoreCheck {
     /// There was no such failure since the server last showed its version.
@@ -53,14 +59,26 @@ pub(super) enum RestoreCheck {
     AfterOutage,
     /// The probe is due this long after the next watch opens.
     AfterOpening(Duration),
+    /// A brief probe has failed. The next is due [`POSTPONED_FOR`] after the next watch opens, however late that is.
+    Postponed,
     /// A watch has opened since, and the probe is due at this time, even if that watch ends first.
     At(Time),
+}
+
+/// How long a probe may take, and what follows its failure.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Attempt {
+    /// It has the timeouts of a list, and is repeated with backoff.
+    Full,
+    /// It has [`BRIEF_TIMEOUT`], and is postponed if it fails.
+    Brief,
 }
 
 /// A request for the server's newest version, and the parser of its response.
 pub(super) struct Probing {
     pub(super) exchange: Exchange,
     reader: Option<PageReader>,
+    attempt: Attempt,
 }
 
 /// The next attempt after probes that did not return the server's version.
@@ -74,8 +92,11 @@ pub(super) struct ProbeRetry {
 impl Probing {
     pub(super) fn deadline(&self, tuning: &Tuning) -> Deadline {
         // A server that ignores the limit may send a long list. No watch runs meanwhile, so bound the total time.
-        let at = self.exchange.sent_at + tuning.list_head.saturating_add(tuning.list_silence);
-        let whole = Deadline { at, why: why::END_OF_PROBE };
+        let timeout = match self.attempt {
+            Attempt::Full => tuning.list_head.saturating_add(tuning.list_silence),
+            Attempt::Brief => BRIEF_TIMEOUT,
+        };
+        let whole = Deadline { at: self.exchange.sent_at + timeout, why: why::END_OF_PROBE };
         match self.exchange.deadline(tuning, Some(tuning.list_silence)) {
             Some(part) if part.at <= whole.at => part,
             Some(_) | None => whole,
@@ -87,6 +108,7 @@ impl Memory {
     /// Records that a watch has got a 5xx, or no response.
     pub(super) fn server_failed(&mut self) {
         self.restore_check = RestoreCheck::AfterOutage;
+        self.had_outage = true;
         self.idle_timeout.server_failed();
     }
 
@@ -107,13 +129,26 @@ impl Memory {
     pub(super) fn schedule_restore_check(&mut self, now: Time, held_for: Duration) {
         let was_long = self.unopened_since.is_some_and(|since| now.since(since) >= LONG_OUTAGE);
         self.restore_check = match self.restore_check {
-            // A proxy that retries can hold a request for the whole outage.
-            _ if held_for >= LONG_OUTAGE => RestoreCheck::At(now),
+            // A proxy that retries can hold a request for the whole outage. Late headers alone are only a busy server.
+            RestoreCheck::AfterOutage | RestoreCheck::AfterOpening(_) if held_for >= LONG_OUTAGE => {
+                RestoreCheck::At(now)
+            }
             RestoreCheck::AfterOutage if was_long => RestoreCheck::At(now),
             RestoreCheck::AfterOutage => RestoreCheck::At(now + SILENCE_AFTER_OUTAGE),
             RestoreCheck::AfterOpening(delay) => RestoreCheck::At(now + delay),
+            RestoreCheck::Postponed => RestoreCheck::At(now + POSTPONED_FOR),
             check @ (RestoreCheck::Unneeded | RestoreCheck::At(_)) => check,
         };
+    }
+
+    fn is_restore_check_due(&self, now: Time) -> bool {
+        matches!(self.restore_check, RestoreCheck::At(at) if at <= now)
+    }
+
+    /// Chooses the attempt for a probe that replaces the watch which opened at `opened_at`.
+    pub(super) fn probe_attempt(&self, now: Time, opened_at: Time) -> Attempt {
+        let follows_lone_break = self.is_restore_check_due(now) && !self.had_outage && self.probe_retry.is_none();
+        if follows_lone_break && now.since(opened_at) < POSTPONED_FOR { Attempt::Brief } else { Attempt::Full }
     }
 
     /// Returns when to replace a silent watch that opened at `opened_at` with a probe, or `None` if there is no version
@@ -142,15 +177,15 @@ impl Reflector {
     /// Postpones a due probe after an outage if other informers have used up the budget. Returns true if it did.
     pub(super) fn postpone_probe(&mut self, now: Time) -> bool {
         let memory = &mut self.memory;
-        let is_due = matches!(memory.restore_check, RestoreCheck::At(at) if at <= now);
+        let is_due = memory.is_restore_check_due(now);
         if !is_due || memory.probe_budget.as_ref().is_none_or(|budget| budget.try_start(now, &memory.version)) {
             return false;
         }
-        memory.restore_check = RestoreCheck::At(now + POSTPONED_FOR + self.rng.span(POSTPONED_FOR));
+        memory.restore_check = RestoreCheck::At(now + POSTPONED_FOR);
         true
     }
 
-    pub(super) fn begin_probe(&mut self, now: Time) {
+    pub(super) fn begin_probe(&mut self, now: Time, attempt: Attempt) {
         let mut query = vec![("limit", "1".to_string())];
         query.extend(Freshness::Latest.query());
         // With a selector, the server scans until it finds a match, which may be the whole collection.
@@ -160,7 +195,7 @@ impl Reflector {
             self.send_without_selectors(now, Verb::List, query)
         };
         let exchange = Exchange::new(id, now, self.config.tuning.list_head);
-        self.enter(Phase::Listing, State::Probing(Probing { exchange, reader: None }));
+        self.enter(Phase::Listing, State::Probing(Probing { exchange, reader: None, attempt }));
     }
 
     pub(super) fn probing_head(&mut self, now: Time, mut probing: Probing, head: &Head) {
@@ -192,13 +227,13 @@ impl Reflector {
     /// Handles the end of a probe's response, which gives the server's version or a failure.
     pub(super) fn probing_end(&mut self, now: Time, probing: Probing, end: &End) {
         if let Some((status, retry_after)) = probing.exchange.failure() {
-            self.probing_rejected(now, &status, retry_after);
+            self.probing_rejected(now, probing.attempt, &status, retry_after);
             return;
         }
         let fault = match end {
             End::Unsent { reason, message } => Fault::new(reason, message),
             End::Refused(text) => {
-                self.probing_failed(now, Fault::new(reason::REFUSED, text), Delay::Refused);
+                self.probing_failed(now, probing.attempt, Fault::new(reason::REFUSED, text), Delay::Refused);
                 return;
             }
             End::Broken(text) => Fault::new(reason::RESET, text),
@@ -206,33 +241,46 @@ impl Reflector {
                 Some(Ok(end)) => match foreign_list(&self.config.resource, &end) {
                     Some(text) => Fault::new(reason::UNDECODABLE, text),
                     None => {
-                        self.probed(now, end.version);
+                        self.probed(now, probing.attempt, end.version);
                         return;
                     }
                 },
                 Some(Err(error)) => {
-                    self.probing_unreadable(now, &error);
+                    self.probing_unreadable(now, probing.attempt, &error);
                     return;
                 }
                 None => Fault::new(reason::RESET, "the connection ended before the response headers"),
             },
         };
-        self.probing_failed(now, fault, Delay::Step);
+        self.probing_failed(now, probing.attempt, fault, Delay::Step);
     }
 
     pub(super) fn probing_timed_out(&mut self, now: Time, probing: Probing) {
         self.effects.push_back(Effect::Cancel(probing.exchange.id));
         match probing.exchange.failure() {
-            Some((status, retry_after)) => self.probing_rejected(now, &status, retry_after),
-            None => self.probing_failed(now, Fault::timeout("the response to a version probe"), Delay::Step),
+            Some((status, retry_after)) => self.probing_rejected(now, probing.attempt, &status, retry_after),
+            // A busy server may take longer, so this is no failure, and no reason for a new connection.
+            None if probing.attempt == Attempt::Brief => {
+                self.memory.restore_check = RestoreCheck::Postponed;
+                self.begin_watch(now);
+            }
+            None => self.probing_failed(
+                now,
+                probing.attempt,
+                Fault::timeout("the response to a version probe"),
+                Delay::Step,
+            ),
         }
     }
 
     /// Compares the server's `newest` version with ours.
-    fn probed(&mut self, now: Time, newest: Version) {
+    fn probed(&mut self, now: Time, attempt: Attempt, newest: Version) {
         // If our own version is not a number, no response can ever be compared with it.
         if self.memory.version.is_decimal() && (newest.is_unset() || !newest.is_decimal()) {
-            self.repeat_probe(now, now, self.config.tuning.backoff_cap);
+            match attempt {
+                Attempt::Full => self.repeat_probe(now, now, self.config.tuning.backoff_cap),
+                Attempt::Brief => self.memory.restore_check = RestoreCheck::Postponed,
+            }
             self.begin_watch(now);
             return;
         }
@@ -257,29 +305,35 @@ impl Reflector {
     /// Cancels a probe whose body is not a valid list.
     fn probing_broken(&mut self, now: Time, probing: &Probing, error: &WireError) {
         self.effects.push_back(Effect::Cancel(probing.exchange.id));
-        self.probing_unreadable(now, error);
+        self.probing_unreadable(now, probing.attempt, error);
     }
 
-    fn probing_unreadable(&mut self, now: Time, error: &WireError) {
+    fn probing_unreadable(&mut self, now: Time, attempt: Attempt, error: &WireError) {
         if let WireError::Status(status) = error {
-            self.probing_rejected(now, status, status.retry_after);
+            self.probing_rejected(now, attempt, status, status.retry_after);
             return;
         }
-        self.probing_failed(now, Fault::wire(error), Delay::Step);
+        self.probing_failed(now, attempt, Fault::wire(error), Delay::Step);
     }
 
-    fn probing_rejected(&mut self, now: Time, status: &Status, retry_after: Option<Duration>) {
+    fn probing_rejected(&mut self, now: Time, attempt: Attempt, status: &Status, retry_after: Option<Duration>) {
         // Permission can depend on a selector, as with `resourceNames` in a role or a node's access to its own pods.
         let has_selectors = self.config.label_selector.is_some() || self.config.field_selector.is_some();
         if status.code == 403 && has_selectors && !self.memory.probe_with_selectors {
             self.memory.probe_with_selectors = true;
-            self.begin_probe(now);
+            self.begin_probe(now, attempt);
             return;
         }
-        self.probing_failed(now, Fault::status(status), retry_after.map_or(Delay::Step, Delay::RetryAfter));
+        self.probing_failed(now, attempt, Fault::status(status), retry_after.map_or(Delay::Step, Delay::RetryAfter));
     }
 
-    fn probing_failed(&mut self, now: Time, fault: Fault, delay: Delay) {
+    fn probing_failed(&mut self, now: Time, attempt: Attempt, fault: Fault, delay: Delay) {
+        if attempt == Attempt::Brief {
+            // The server had accepted the watch, whose version could expire during a list's `Retry-After`.
+            self.memory.restore_check = RestoreCheck::Postponed;
+            self.fail(now, Phase::Listing, fault, Delay::None, Next::Watch);
+            return;
+        }
         let tuning = &self.config.tuning;
         // A role may grant only `watch`. The watches between the attempts must then get long enough for a bookmark.
         let max_step =

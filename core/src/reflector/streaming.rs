@@ -5,7 +5,7 @@
 //!   │ connection refused, 429, Retry-After: Backoff, then retry
 //!   │ 410 or version too large: retry immediately, once, for the newest state
 //!   │ ended before the marker: Backoff, then retry; after three tries, paged lists permanently
-//!   │ version too large, although none was requested: paged lists, permanently
+//!   │ version too large, although none was requested: paged lists, permanently, and first of the newest state
 //!   │ no initial object for 15 s, or 400, 405, 406, 415, 422: paged lists, immediately and permanently
 //!   └ anything else: a paged list immediately; the next list streams again
 //! ```
@@ -293,8 +293,10 @@ impl Reflector {
         if status.is_expired() || status.is_too_large_version() {
             let tried_latest = streaming.freshness == Freshness::Latest || self.memory.version.is_unset();
             if tried_latest && status.is_too_large_version() && streaming.may_fall_back {
-                // The store reports its progress too late for the server's watch cache. A paged list does not depend on that.
+                // The store reports its progress too late for the server's watch cache. A consistent paged list
+                // then reads the store, whereas one at version 0 would come from that stale cache.
                 self.memory.streaming_disabled = true;
+                self.memory.needs_latest = true;
                 self.discard();
                 let delay = if matches!(delay, Delay::RetryAfter(_)) { delay } else { Delay::None };
                 self.fail(now, Phase::Streaming, fault.routine(), delay, Next::List);

@@ -61,8 +61,8 @@ pub struct Tuning {
     /// After this long without an event or bookmark, across reconnects, a one-object list checks the server's version.
     /// This detects a server restored from a backup, which accepts a watch from a future version and stays silent. A
     /// newly opened watch first gets `short_watch` to deliver something. After a broken connection or a 5xx, the probe
-    /// comes within 15 s, unless many informers of the factory need one. One that fails is repeated with backoff.
-    /// `Duration::MAX` disables it. Default: 10 minutes.
+    /// comes within 15 s, unless many informers of the factory need one. One that fails is repeated with backoff, or
+    /// after 70 s if only a connection broke. `Duration::MAX` disables it. Default: 10 minutes.
     pub version_probe: Duration,
     /// If the wall clock gains this much on the monotonic clock, the machine was suspended and the watch is reopened.
     /// Default: 5 s, more than a usual clock correction.

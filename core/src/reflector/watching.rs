@@ -245,7 +245,7 @@ impl Reflector {
             is_probe_due && (self.memory.restore_check != RestoreCheck::Unneeded || self.memory.probe_retry.is_some());
         self.memory.fresh_connection |= !is_early_probe;
         if is_probe_due {
-            self.begin_probe(now);
+            self.begin_probe(now, self.memory.probe_attempt(now, watching.exchange.opened_at));
             return;
         }
         let tuning = &self.config.tuning;

@@ -104,7 +104,8 @@ fn restore_is_probed_although_watches_are_shorter_than_the_delay() {
     world.sleep(3_000, "version probe");
 }
 
-struct Budget(Mutex<ProbeBudget>);
+#[derive(Default)]
+pub(super) struct Budget(Mutex<ProbeBudget>);
 
 impl SharedProbeBudget for Budget {
     fn try_start(&self, now: Time, cursor: &Version) -> bool {
@@ -114,7 +115,7 @@ impl SharedProbeBudget for Budget {
 
 #[test]
 fn thousand_informers_share_a_probe_budget_and_the_newest_cursor_does_not_wait() {
-    let budget = Arc::new(Budget(Mutex::default()));
+    let budget = Arc::new(Budget::default());
     let mut worlds = Vec::new();
     for seed in 0..1000 {
         let mut world = World::with(config(ListStrategy::Paged), seed);
@@ -132,16 +133,18 @@ fn thousand_informers_share_a_probe_budget_and_the_newest_cursor_does_not_wait()
     worlds.retain(|world| world.phase() == Phase::Watching);
     assert_eq!(worlds.len(), 979);
     for world in &mut worlds {
-        world.pass(11_000);
+        world.sleep(70_000, "version probe");
     }
     worlds.retain(|world| world.phase() == Phase::Watching);
-    assert_eq!(worlds.len(), 969, "one more each second");
+    assert_eq!(worlds.len(), 959, "the others have had time for a bookmark");
 }
 
 #[test]
 fn forbidden_probe_leaves_the_watch_time_for_a_bookmark() {
     let mut world = World::watching();
     world.broken();
+    world.wake();
+    world.refused();
     let mut watched = Duration::ZERO;
     for _ in 0..9 {
         world.wake();

@@ -8,6 +8,7 @@ mod flow;
 mod harness;
 mod health;
 mod listing;
+mod model;
 mod opening;
 mod optional;
 mod pace;

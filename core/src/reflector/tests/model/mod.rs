@@ -1,0 +1,54 @@
+//! Runs real informers against a model of kube-apiserver in virtual time, to check the reflector's rules together.
+//!
+//! ```text
+//! history ──► server ──► informers ──┐
+//!                └─────► plain ──────┴──► oracles, apart from their exceptions
+//! ```
+//!
+//! `MODEL_SEEDS=START..END` selects the random histories. A failure prints its troubles and one informer's requests.
+
+mod cases;
+mod exceptions;
+mod history;
+mod informers;
+mod oracles;
+mod plain;
+mod server;
+mod trace;
+
+use core::ops::Range;
+use history::History;
+use std::collections::BTreeMap;
+use std::prelude::rust_2024::*;
+use std::println;
+
+fn seeds() -> Range<u64> {
+    let Ok(range) = std::env::var("MODEL_SEEDS") else { return 0..40 };
+    let (start, end) = range.split_once("..").expect("MODEL_SEEDS is START..END");
+    start.parse().unwrap()..end.parse().unwrap()
+}
+
+#[test]
+fn random_histories_do_no_harm() {
+    let mut failed = Vec::new();
+    let mut excused = BTreeMap::<_, Vec<u64>>::new();
+    for seed in seeds() {
+        let history = History::random(seed);
+        let traces = informers::run(&history);
+        for finding in oracles::check(&history, &traces) {
+            let Some(exception) = exceptions::find(&history, &finding, &traces[finding.namespace]) else {
+                println!("seed {seed}: {finding:?}\n{history}{}", traces[finding.namespace]);
+                failed.push(seed);
+                break;
+            };
+            let seeds = excused.entry(exception).or_default();
+            if seeds.last() != Some(&seed) {
+                seeds.push(seed);
+            }
+        }
+    }
+    for (exception, seeds) in excused {
+        println!("{exception:?} in {} histories: {seeds:?}", seeds.len());
+    }
+    assert_eq!(failed, [0_u64; 0], "these seeds fail");
+}

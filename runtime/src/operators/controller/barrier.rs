@@ -48,13 +48,21 @@ pub(crate) struct Barrier {
     round: Round,
     since: Time,
     reported: bool,
-    /// The caches of other clusters that the leader tasks wait for, from the first call of `holds_tasks` on.
-    slow_members: Option<Vec<Weak<dyn AnyCache>>>,
+    /// The caches of the factory's own cluster that were skipped for a 503.
+    unavailable: Vec<Weak<dyn AnyCache>>,
+    /// The caches that the leader tasks wait for, from the first call of `holds_tasks` on.
+    awaited_by_tasks: Option<Vec<Weak<dyn AnyCache>>>,
 }
 
 impl Barrier {
     pub(crate) fn new(factory: &FactoryCore, round: Round) -> Self {
-        Barrier { round, since: factory.clock().now(), reported: false, slow_members: None }
+        Barrier {
+            round,
+            since: factory.clock().now(),
+            reported: false,
+            unavailable: Vec::new(),
+            awaited_by_tasks: None,
+        }
     }
 
     /// Releases the controllers if the caches have caught up. Call it until the factory [is fresh](FactoryCore::is_fresh).
@@ -91,7 +99,10 @@ impl Barrier {
             if !is_plan
                 && caches.iter().all(|cache| is_down(cache) || self.lag(cache, factory, limits.timeout).is_none())
             {
-                caches.retain(|cache| !(is_down(cache) && self.skip_if_behind(cache, factory)));
+                let (skipped, others): (Vec<_>, Vec<_>) =
+                    caches.into_iter().partition(|cache| is_down(cache) && self.skip_if_behind(cache, factory));
+                self.unavailable = skipped.iter().map(Arc::downgrade).collect();
+                caches = others;
             }
         }
         let behind: Vec<_> = caches.iter().filter_map(|cache| self.lag(cache, factory, limits.timeout)).collect();
@@ -107,10 +118,10 @@ impl Barrier {
         Ok(())
     }
 
-    /// True while a skipped cache of another cluster is only slow. Unlike a reconcile, a task that reads it too early is not
-    /// cancelled. Call it once the factory is fresh.
+    /// True while a skipped cache of another cluster is only slow, or one that was skipped for a 503 is behind. Unlike a
+    /// reconcile, a task that reads it too early is not cancelled. Call it once the factory is fresh.
     pub(crate) fn holds_tasks(&mut self, factory: &FactoryCore, timeout: Duration) -> bool {
-        if self.slow_members.as_ref().is_some_and(Vec::is_empty) {
+        if self.awaited_by_tasks.as_ref().is_some_and(Vec::is_empty) {
             return false;
         }
         let server = factory.config().server.to_string();
@@ -119,8 +130,9 @@ impl Barrier {
             controller.add_source_caches(&mut slow);
         }
         slow.retain(|cache| *cache.shared().server != *server && is_slow(&**cache, timeout));
+        slow.extend(self.unavailable.iter().filter_map(Weak::upgrade).filter(|cache| may_catch_up(&**cache)));
         // A failing cache looks slow again during each retry.
-        if let Some(earlier) = &self.slow_members {
+        if let Some(earlier) = &self.awaited_by_tasks {
             slow.retain(|cache| earlier.iter().any(|it| it.ptr_eq(&Arc::downgrade(cache))));
         }
         let warn = |finding: &str| {
@@ -132,10 +144,10 @@ impl Barrier {
         if factory.clock().now().since(self.since) >= timeout {
             warn("sync_timeout has passed, so the leader tasks start without this cache");
             slow.clear();
-        } else if self.slow_members.is_none() {
+        } else if self.awaited_by_tasks.is_none() {
             warn("the leader tasks wait for this cache, for sync_timeout at most");
         }
-        self.slow_members = Some(slow.iter().map(Arc::downgrade).collect());
+        self.awaited_by_tasks = Some(slow.iter().map(Arc::downgrade).collect());
         !slow.is_empty()
     }
 
@@ -177,10 +189,15 @@ impl Barrier {
 
 /// True if a skipped cache is likely to catch up. One that keeps failing is not, and a task may be there to remove its cluster.
 fn is_slow(cache: &dyn AnyCache, sync_timeout: Duration) -> bool {
+    let is_failing = cache.status().cannot_sync() || cache.has_failed_for(skip_after(sync_timeout));
+    may_catch_up(cache) && !is_failing
+}
+
+/// True if the cache was skipped, is still behind, and runs.
+fn may_catch_up(cache: &dyn AnyCache) -> bool {
     let status = cache.status();
     let is_running = status.started.load(Ordering::Acquire) && !status.stopped.load(Ordering::Acquire);
-    let is_failing = status.cannot_sync() || cache.has_failed_for(skip_after(sync_timeout));
-    status.freshness.is_skipped() && is_running && !is_failing
+    status.freshness.is_skipped() && is_running
 }
 
 /// The code with which the cache's first list has failed, if that means that its CRD (404) or its permission (403) is missing.

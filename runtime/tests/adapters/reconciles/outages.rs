@@ -330,6 +330,45 @@ fn failover_skips_a_synced_cache_that_gets_503_unless_it_is_a_source() {
 }
 
 #[test]
+fn leader_task_waits_for_a_cache_that_was_skipped_for_503_and_for_no_other() {
+    let fail_over = |code: u16, recovers: bool| {
+        with_cluster(move |cluster| {
+            cluster.site("a", "10.0.0.1");
+            cluster.steal_lease();
+            let manager = cluster.observed_manager(elected().sync_timeout(Duration::from_secs(8)));
+            let maps = manager.factory().informer_with::<ConfigMap>(super::super::fast_retries());
+            let running =
+                Controller::new(manager.factory().informer::<Site>()).start(|_, _| reconcile!(Ok(Outcome::done())));
+            let (sender, counts) = mpsc::channel();
+            manager.add_leader_task("sweeper", move |_| {
+                _ = sender.send(maps.lister().len());
+                reconcile!(Ok(()))
+            });
+            let (handle, run) = spawn_run(manager);
+            until(|| handle.is_ready());
+            cluster.inject(Fault::fail(code).method("GET").resource("configmaps").always());
+            cluster.set_holder("");
+            until(|| running.counts().done > 0);
+            if recovers {
+                until(|| cluster.reported("the leader tasks wait") == 1);
+                cluster.child("a", "");
+                cluster.clear_faults();
+            }
+            assert_eq!(counts.recv_timeout(Duration::from_secs(60)), Ok(usize::from(recovers)));
+            assert_eq!(cluster.reported("the leader tasks wait"), usize::from(code == 503));
+            assert_eq!(cluster.reported("sync_timeout has passed"), usize::from(code == 503 && !recovers));
+            handle.stop();
+            run.join().unwrap().unwrap();
+        });
+    };
+    std::thread::scope(|scope| {
+        for (code, recovers) in [(503, true), (503, false), (404, false)] {
+            scope.spawn(move || fail_over(code, recovers));
+        }
+    });
+}
+
+#[test]
 fn independent_controllers_run_while_another_lacks_its_kind() {
     for (sharded, code) in [(false, 403), (false, 404), (true, 403)] {
         with_cluster(|cluster| {

@@ -103,8 +103,11 @@ impl SharedApply {
     }
 
     fn patch(&self, machine: &mut Machine<'_>, format: PatchFormat, body: Value, state: State) -> State {
-        let purpose =
-            if matches!(state, State::Probing(_) | State::Checking(_)) { Purpose::Probe } else { Purpose::Write };
+        let purpose = match state {
+            State::Probing(_) => Purpose::Probe,
+            State::Checking(_) => Purpose::Addition,
+            State::Applying | State::Repairing | State::Abandoning(_) | State::Warning => Purpose::Write,
+        };
         machine.send_for_child(&self.id, ApplyRequest::Patch { format, purpose, body }, state)
     }
 

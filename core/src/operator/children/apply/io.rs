@@ -83,6 +83,8 @@ pub enum Purpose {
     Rehearsal,
     /// As a dry run that ignores unknown fields.
     Probe,
+    /// As a [`Probe`](Self::Probe) by a field manager that owns nothing, so that an apply removes no field.
+    Addition,
 }
 
 /// The response to an [`ApplyRequest`].

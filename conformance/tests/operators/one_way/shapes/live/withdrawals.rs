@@ -9,13 +9,19 @@ struct Engines {
     site: Site,
     owner: Endpoint,
     group: String,
+    /// The required fields of the spec.
+    required: &'static [&'static str],
 }
 
 impl Engines {
     fn new(namespace: &str) -> Self {
+        Engines::requiring(namespace, &[])
+    }
+
+    fn requiring(namespace: &str, required: &'static [&'static str]) -> Self {
         let site = Site::live(namespace);
         let owner = Endpoint(Config::from_kubeconfig(site.cluster.kubeconfig().unwrap(), None).unwrap());
-        let engines = Engines { site, owner, group: format!("{namespace}.example.com") };
+        let engines = Engines { site, owner, group: format!("{namespace}.example.com"), required };
         engines.serve(&["v1", "v1beta1"]);
         engines
     }
@@ -26,7 +32,8 @@ impl Engines {
         let pools = json!({"type": "array", "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"], "items": pool});
         let size = json!({"type": "integer", "minimum": 0, "x-kubernetes-validations": [{"rule": "self < 10"}]});
         let fields = json!({"podLabels": labels, "pools": pools, "size": size});
-        let schema = json!({"type": "object", "properties": {"spec": {"type": "object", "properties": fields}}});
+        let spec = json!({"type": "object", "properties": fields, "required": self.required});
+        let schema = json!({"type": "object", "properties": {"spec": spec}});
         let version = |name: &&str| json!({"name": name, "served": true, "storage": *name == "v1", "schema": {"openAPIV3Schema": schema}});
         let mut crd = claims::engine_crd();
         crd["metadata"]["name"] = format!("engines.{}", self.group).into();
@@ -41,8 +48,12 @@ impl Engines {
             let engines = dbs.related(InformerSpec::<DynamicObject>::of(resource.clone()));
             let version = resource.api_version();
             let reconciler = dbs.manages(&engines).reconcile(move |db, cx| {
-                let fields = engine(&version, db.key().name(), &db.spec["share"]);
+                let fields = engine(&version, db.spec["on"].as_str().unwrap_or(db.key().name()), &db.spec["share"]);
+                let child = engine(&version, db.key().name(), &db.spec["own"]);
                 async move {
+                    if child["spec"].is_object() {
+                        cx.apply_child(&db, Child::new(child)).await?;
+                    }
                     if fields["spec"].is_object() {
                         cx.apply_child(&db, Child::new(fields).shared()).await?;
                     }
@@ -134,6 +145,23 @@ fn only_key_of_the_owners_empty_map_stays_if_a_stated_field_is_invalid() {
         engines.site.await_ready("kept", cause);
         assert_eq!(engines.owner.must("GET", &engines.path("kept"), "")["spec"], before);
     }
+}
+
+#[test]
+#[ignore = "needs a live cluster"]
+fn only_key_of_a_map_in_our_own_child_moves() {
+    let engines = Engines::requiring("moved", &["size"]);
+    let _running = engines.run("v1");
+    engines.site.create("host", json!({"own": {"size": 1, "podLabels": {}}}));
+    engines.site.await_ready("host", "True Ready");
+    let pools = json!([{"name": "p", "labels": {"k": "v"}}]);
+    for fields in [json!({"podLabels": {"k": "v"}}), json!({"pools": pools})] {
+        engines.site.create("guest", json!({"on": "host", "share": fields}));
+        engines.site.await_ready("guest", "True Ready");
+    }
+    let stored = engines.owner.must("GET", &engines.path("host"), "");
+    assert_eq!(stored["spec"], json!({"size": 1, "podLabels": {}, "pools": pools}));
+    assert!(!stored.to_string().contains("dry-run"));
 }
 
 #[test]

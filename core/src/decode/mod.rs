@@ -13,6 +13,7 @@ pub(crate) mod codec;
 pub(crate) mod filter;
 pub(crate) mod job;
 mod managed_fields;
+mod nulls;
 pub(crate) mod parent;
 pub(crate) mod projection;
 mod salvage;

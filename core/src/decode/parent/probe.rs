@@ -5,6 +5,7 @@
 
 use alloc::format;
 use alloc::string::{String, ToString};
+use core::any::type_name;
 use core::{fmt, iter, slice};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{
@@ -29,6 +30,10 @@ pub struct Misfit {
     pub(crate) pointer: String,
     /// Makes an empty list or map, if the type has expected one in place of a `null`.
     pub(crate) empty_collection: Option<fn() -> Value>,
+    /// Bit n is set if segment n of the pointer is a key of a map, whose values all have one type.
+    pub(crate) map_keys: u64,
+    /// The name of the member does not fit, whatever its value.
+    is_name: bool,
     pub(super) unknown_variant: Option<String>,
     /// What was expected in place of `unknown_variant`.
     pub(super) variants: Names,
@@ -47,8 +52,17 @@ impl Misfit {
     }
 
     /// True if it is the value at this pointer, or a part of that.
-    pub(super) fn is_within(&self, root: &str) -> bool {
+    pub(crate) fn is_within(&self, root: &str) -> bool {
         self.pointer.strip_prefix(root).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    }
+
+    /// A struct with `flatten` or a hand-written visitor reads a map too, so only the type's name shows a real one.
+    fn of_map(mut self, value: &Value, type_name: &str) -> Self {
+        let name = type_name.split_once('<').and_then(|(path, _)| path.rsplit("::").next());
+        if matches!(name, Some("BTreeMap" | "HashMap" | "IndexMap")) && !self.pointer.is_empty() && !self.is_name {
+            self.map_keys |= 1;
+        }
+        self.of_collection(value, || json!({}))
     }
 
     fn of_collection(self, value: &Value, empty: fn() -> Value) -> Self {
@@ -57,12 +71,14 @@ impl Misfit {
 
     fn inside(mut self, name: &str) -> Self {
         self.pointer.insert_str(0, &segment(name));
+        self.map_keys <<= 1;
         self.status_fields = self.fields.take().filter(|_| name == "status");
         self
     }
 }
 
-fn segment(name: &str) -> String {
+/// The name as a segment of a JSON pointer, with its leading slash.
+pub(crate) fn segment(name: &str) -> String {
     format!("/{}", name.replace('~', "~0").replace('/', "~1"))
 }
 
@@ -115,7 +131,7 @@ impl<'de> Deserializer<'de> for Node<'de> {
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
         let value = self.0;
-        self.deserialize_any(visitor).map_err(|misfit| misfit.of_collection(value, || json!({})))
+        self.deserialize_any(visitor).map_err(|misfit| misfit.of_map(value, type_name::<V::Value>()))
     }
 
     fn deserialize_struct<V: Visitor<'de>>(self, _: &str, fields: Names, visitor: V) -> Result<V::Value, Misfit> {
@@ -170,7 +186,7 @@ impl<'de> MapAccess<'de> for Members<'de> {
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Misfit> {
         let Some((name, _)) = self.0.peek() else { return Ok(None) };
-        seed.deserialize(Name(name)).map(Some).map_err(|_| Misfit::default().inside(name))
+        seed.deserialize(Name(name)).map(Some).map_err(|_| Misfit { is_name: true, ..Misfit::default() }.inside(name))
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Misfit> {

@@ -1,16 +1,19 @@
 //! Warns about the fields of a projection that its built-in kind lacks, or often omits.
 
 use informer_core::__private::projection::{FieldReport, Projection, UnknownField};
-use informer_core::Resource;
+use informer_core::informer::registry::Scope;
+use informer_core::selector::{FieldSelector, LabelSelector};
 
 /// The similarity, from 0 to 1, from which a known name is suggested.
 const MIN_SIMILARITY: f64 = 0.7;
 
 /// Registers the type of a new informer as a projection, and returns a warning if its fields look wrong.
-pub(super) fn check(projection: Option<Projection>, resource: &Resource) -> Option<String> {
+pub(super) fn check(projection: Option<Projection>, scope: &Scope) -> Option<String> {
+    let resource = &scope.resource;
     crate::api::projection::remember(projection);
     let name = projection?.name();
-    let FieldReport { unknown, omitted, unnamed } = projection?.check_fields(resource);
+    let FieldReport { unknown, mut omitted, unnamed } = projection?.check_fields(resource);
+    omitted.retain(|path| !selectors_require(scope, path));
     if let Some(path) = unnamed {
         crate::observe::tracing::projection_uses_json(name, if path.is_empty() { "the object" } else { &path });
     }
@@ -32,6 +35,20 @@ pub(super) fn check(projection: Option<Projection>, resource: &Resource) -> Opti
         ));
     }
     (!problems.is_empty()).then(|| format!("the projection {name} {}", problems.join(". It also ")))
+}
+
+/// True if the selectors match only objects that have the field at `path`.
+fn selectors_require(scope: &Scope, path: &str) -> bool {
+    if path == "metadata.labels" {
+        let labels = scope.label_selector.as_ref().and_then(|text| text.parse::<LabelSelector>().ok());
+        return labels.is_some_and(|labels| !labels.matches_labels(|_| None));
+    }
+    let fields: FieldSelector = scope.field_selector.as_ref().and_then(|text| text.parse().ok()).unwrap_or_default();
+    // The server compares an omitted field as the zero value of its type.
+    let is_zero = |value: &str| matches!(value, "" | "0" | "false");
+    fields
+        .requirements()
+        .any(|required| required.field() == path && required.is_equality() != is_zero(required.value()))
 }
 
 fn describe(UnknownField { prefix, name, known }: &UnknownField) -> String {

@@ -191,3 +191,45 @@ fn unknown_fields_of_a_projection_get_one_warning() {
     let fields = ": colour, spec.min_ready_seconds (did you mean minReadySeconds?). ";
     assert!(matches!(&warnings[..], [only] if only.contains(fields)), "{warnings:?}");
 }
+
+#[test]
+#[allow(dead_code, reason = "only the names of the fields matter")]
+fn required_field_gets_no_warning_if_a_selector_requires_it_too() {
+    #[derive(Deserialize)]
+    struct Placed {
+        metadata: Labelled,
+        spec: Spec,
+    }
+    #[derive(Deserialize)]
+    struct Labelled {
+        labels: std::collections::BTreeMap<String, String>,
+    }
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Spec {
+        node_name: String,
+        host_network: bool,
+    }
+    projection!(Placed of k8s_openapi::api::core::v1::Pod, without metadata);
+
+    let (sender, warnings) = mpsc::channel();
+    let observer = move |observed: &Observed<'_>| _ = sender.send(observed.to_string());
+    let cluster = Cluster::simulated().unwrap();
+    let client = Client::connect(cluster.config()).unwrap();
+    let factory = Factory::with_options(client, FactoryOptions::observed(Arc::new(observer)));
+    for (labels, fields, expected) in [
+        ("app=web", "spec.nodeName=a,spec.hostNetwork=true", None),
+        ("app", "spec.nodeName!=,spec.hostNetwork!=false", None),
+        ("app!=web", "spec.nodeName=a", Some("metadata.labels, spec.hostNetwork")),
+        ("app", "spec.nodeName=,spec.hostNetwork=false", Some("spec.nodeName, spec.hostNetwork")),
+        ("app", "spec.nodeName!=a,spec.hostNetwork!=true", Some("spec.nodeName, spec.hostNetwork")),
+    ] {
+        factory.informer_with(
+            InformerSpec::<Placed>::new().labels(&labels.parse().unwrap()).fields(&fields.parse().unwrap()),
+        );
+        let warning = warnings.try_recv().ok();
+        let named =
+            warning.as_deref().map(|text| text.split_once("or false: ").unwrap().1.split_once(". Such").unwrap().0);
+        assert_eq!(named, expected, "{labels} {fields}");
+    }
+}

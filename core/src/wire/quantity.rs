@@ -60,6 +60,9 @@ pub fn canonical_quantity(text: &str, decimals: u32) -> Option<String> {
     let (number, suffix) = split(text)?;
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
+    if keeps_spelling(whole, fraction, suffix, decimals) {
+        return Some(text.into());
+    }
     let sign = if digits < 0 { "-" } else { "" };
     let (digits, power) = match suffix {
         Suffix::Decimal(power) | Suffix::Exponent(power) => (digits.unsigned_abs(), power),
@@ -84,6 +87,21 @@ pub fn canonical_quantity(text: &str, decimals: u32) -> Option<String> {
     } else {
         format!("{sign}{number}{}", DECIMAL_SUFFIXES[power])
     })
+}
+
+/// True if the server's parser takes the quantity for canonical, and no rounding follows. `1.125` and `1E3` pass that test too.
+fn keeps_spelling(whole: &str, fraction: &str, suffix: Suffix, decimals: u32) -> bool {
+    let whole = whole.trim_start_matches(['+', '-']).trim_start_matches('0');
+    let Ok(digits) = format!("{whole}{fraction}").parse::<u64>() else { return false };
+    // The limits on the length are those of the parser's 64-bit arithmetic.
+    match suffix {
+        Suffix::Decimal(power) | Suffix::Exponent(power) => {
+            let scale = i64::from(power) - fraction.len() as i64;
+            let is_exact = whole.len() + fraction.len() <= 18 && scale >= -i64::from(decimals);
+            is_exact && !whole.is_empty() && scale % 3 == 0 && digits % 1000 != 0
+        }
+        Suffix::Binary(power) => fraction.is_empty() && whole.len() + 3 * power as usize <= 14 && digits % 8 != 0,
+    }
 }
 
 fn split(text: &str) -> Option<(&str, Suffix)> {

@@ -33,7 +33,9 @@ apiVersion: v1
 kind: ResourceQuota
 metadata: {name: a}
 spec:
-  hard: {cpu: 0.5, memory: 1.5Gi, pods: 1000, requests.cpu: 1u, limits.cpu: 2000m, requests.memory: '10e5', limits.memory: 0.5Ki}
+  hard: {cpu: 0.5, memory: 1.5Gi, pods: 1000, requests.cpu: 1u, limits.cpu: 2000m, requests.memory: '10e5', limits.memory: 0.5Ki,
+    requests.storage: '1.125', services: '1E3', secrets: '+03Ki', configmaps: '+8Ki', resourcequotas: '1.500k',
+    ephemeral-storage: '0.125', requests.ephemeral-storage: '1.000125', limits.ephemeral-storage: '1.000'}
 ";
 
 /// Defines types with serde's traits and camelCase names.
@@ -151,6 +153,8 @@ fn every_shape_has_one_value_by_every_route(cluster: Cluster) {
     let hard = json!({
         "cpu": "500m", "memory": "1536Mi", "pods": "1k", "requests.cpu": "1m", "limits.cpu": "2",
         "requests.memory": "1e6", "limits.memory": "512",
+        "requests.storage": "1.125", "services": "1E3", "secrets": "+03Ki", "configmaps": "8Ki", "resourcequotas": "1.500k",
+        "ephemeral-storage": "125m", "requests.ephemeral-storage": "1001m", "limits.ephemeral-storage": "1",
     });
     check_routes::<Quota>(&cluster, json!({"spec": {"hard": hard}}));
 }

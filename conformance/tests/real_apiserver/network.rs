@@ -239,3 +239,35 @@ fn slow_silently_dead_connection_is_detected_with_the_default_timeouts() {
     settle(&proxy, &watchers, &churn, &cluster);
     watchers.into_iter().for_each(Watcher::stop);
 }
+
+#[test]
+#[ignore = "needs a real API server, and is slow"]
+fn slow_one_cut_makes_no_quiet_informer_of_a_busy_kind_list() {
+    use informer_blocking::{Client, Factory};
+
+    let cluster = cluster();
+    let maps = Collection::new(&cluster, &CONFIG_MAPS, &cluster.namespace("busy"), map_template());
+    let mut churn = Churn { maps, alive: BTreeSet::new(), rng: Rng::new(1), changes: 0 };
+    let mut write_for = |seconds| {
+        let began = Instant::now();
+        while began.elapsed() < Duration::from_secs(seconds) {
+            churn.step();
+            sleep(MS(1_000));
+        }
+    };
+    let proxy = Proxy::to(cluster.address());
+    let factory = Factory::new(Client::connect(cluster.config_through(&proxy)).unwrap());
+    for number in 0..120 {
+        factory.informer_with(InformerSpec::<ConfigMap>::new().namespace(&format!("quiet-{number}")));
+    }
+    factory.start();
+    factory.synced(Duration::from_secs(60)).unwrap();
+    // At this rate, the watch cache's 100 events cover little more than 75 s. The cut comes shortly before the first bookmark.
+    write_for(50);
+    proxy.cut();
+    write_for(90);
+    let health = factory.health();
+    assert!(health.is_healthy(), "{health}");
+    assert!(proxy.accepted() >= 240, "each watch was cut");
+    assert_eq!(health.informers.iter().map(|informer| informer.lists).sum::<u64>(), 120);
+}

@@ -21,7 +21,7 @@ use alloc::string::ToString;
 use alloc::vec;
 
 /// The server sends a watch's headers at once, or after at most 15 s in a priority queue.
-const LATE_HEADERS: Duration = Duration::from_secs(20);
+pub(super) const LATE_HEADERS: Duration = Duration::from_secs(20);
 
 /// A watch request that has no response headers yet.
 pub(super) struct Opening {

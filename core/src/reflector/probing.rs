@@ -26,6 +26,7 @@ use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::listing::{PageReader, foreign_list};
 use super::memory::{Freshness, Memory};
+use super::opening::LATE_HEADERS;
 use super::probe_budget::SharedProbeBudget;
 use super::tuning::{Tuning, why};
 use super::{Effect, End, Phase, Reflector, State};
@@ -62,7 +63,7 @@ pub(super) enum RestoreCheck {
     /// A brief probe has failed. The next is due [`POSTPONED_FOR`] after the next watch opens, however late that is.
     Postponed,
     /// A watch has opened since, and the probe is due at this time, even if that watch ends first.
-    At(Time),
+    At(Time, Attempt),
 }
 
 /// How long a probe may take, and what follows its failure.
@@ -128,27 +129,26 @@ impl Memory {
     /// Schedules the probe, if one is needed, for a watch whose headers have arrived after `held_for`.
     pub(super) fn schedule_restore_check(&mut self, now: Time, held_for: Duration) {
         let was_long = self.unopened_since.is_some_and(|since| now.since(since) >= LONG_OUTAGE);
+        let is_lone_break = !self.had_outage && held_for < LATE_HEADERS && self.probe_retry.is_none();
+        let attempt = if is_lone_break { Attempt::Brief } else { Attempt::Full };
+        let after = |delay| RestoreCheck::At(now + delay, attempt);
         self.restore_check = match self.restore_check {
             // A proxy that retries can hold a request for the whole outage. Late headers alone are only a busy server.
             RestoreCheck::AfterOutage | RestoreCheck::AfterOpening(_) if held_for >= LONG_OUTAGE => {
-                RestoreCheck::At(now)
+                after(Duration::ZERO)
             }
-            RestoreCheck::AfterOutage if was_long => RestoreCheck::At(now),
-            RestoreCheck::AfterOutage => RestoreCheck::At(now + SILENCE_AFTER_OUTAGE),
-            RestoreCheck::AfterOpening(delay) => RestoreCheck::At(now + delay),
-            RestoreCheck::Postponed => RestoreCheck::At(now + POSTPONED_FOR),
-            check @ (RestoreCheck::Unneeded | RestoreCheck::At(_)) => check,
+            RestoreCheck::AfterOutage if was_long => after(Duration::ZERO),
+            RestoreCheck::AfterOutage => after(SILENCE_AFTER_OUTAGE),
+            RestoreCheck::AfterOpening(delay) => after(delay),
+            RestoreCheck::Postponed => RestoreCheck::At(now + POSTPONED_FOR, Attempt::Full),
+            check @ (RestoreCheck::Unneeded | RestoreCheck::At(..)) => check,
         };
     }
 
-    fn is_restore_check_due(&self, now: Time) -> bool {
-        matches!(self.restore_check, RestoreCheck::At(at) if at <= now)
-    }
-
-    /// Chooses the attempt for a probe that replaces the watch which opened at `opened_at`.
-    pub(super) fn probe_attempt(&self, now: Time, opened_at: Time) -> Attempt {
-        let follows_lone_break = self.is_restore_check_due(now) && !self.had_outage && self.probe_retry.is_none();
-        if follows_lone_break && now.since(opened_at) < POSTPONED_FOR { Attempt::Brief } else { Attempt::Full }
+    /// Returns the attempt of the restore check, if that is due.
+    pub(super) fn due_attempt(&self, now: Time) -> Option<Attempt> {
+        let RestoreCheck::At(at, attempt) = self.restore_check else { return None };
+        (at <= now).then_some(attempt)
     }
 
     /// Returns when to replace a silent watch that opened at `opened_at` with a probe, or `None` if there is no version
@@ -157,7 +157,7 @@ impl Memory {
     pub(super) fn probe_at(&self, tuning: &Tuning, opened_at: Time) -> Option<Time> {
         let mut due = self.quiet_since + tuning.version_probe;
         if tuning.version_probe != Duration::MAX {
-            if let RestoreCheck::At(at) = self.restore_check {
+            if let RestoreCheck::At(at, _) = self.restore_check {
                 due = due.min(at);
             }
             if let Some(retry) = self.probe_retry {
@@ -177,11 +177,11 @@ impl Reflector {
     /// Postpones a due probe after an outage if other informers have used up the budget. Returns true if it did.
     pub(super) fn postpone_probe(&mut self, now: Time) -> bool {
         let memory = &mut self.memory;
-        let is_due = memory.is_restore_check_due(now);
+        let is_due = memory.due_attempt(now).is_some();
         if !is_due || memory.probe_budget.as_ref().is_none_or(|budget| budget.try_start(now, &memory.version)) {
             return false;
         }
-        memory.restore_check = RestoreCheck::At(now + POSTPONED_FOR);
+        memory.restore_check = RestoreCheck::At(now + POSTPONED_FOR, Attempt::Full);
         true
     }
 

@@ -18,7 +18,7 @@ use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::idle_timeout::Break;
 use super::memory::Memory;
-use super::probing::RestoreCheck;
+use super::probing::{Attempt, RestoreCheck};
 use super::stream::{Piece, StreamReader};
 use super::tuning::{Tuning, why};
 use super::{Effect, End, ItemSource, Phase, Reflector, State, unreadable};
@@ -245,7 +245,7 @@ impl Reflector {
             is_probe_due && (self.memory.restore_check != RestoreCheck::Unneeded || self.memory.probe_retry.is_some());
         self.memory.fresh_connection |= !is_early_probe;
         if is_probe_due {
-            self.begin_probe(now, self.memory.probe_attempt(now, watching.exchange.opened_at));
+            self.begin_probe(now, self.memory.due_attempt(now).unwrap_or(Attempt::Full));
             return;
         }
         let tuning = &self.config.tuning;

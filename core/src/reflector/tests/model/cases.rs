@@ -105,11 +105,15 @@ fn restore_is_found_by_the_second_probe_if_the_first_fails() {
     for trouble in [(period(90, 30), throttled_lists(1)), (ALWAYS, SLOW_LISTS)] {
         assert!(seconds_to_find_restore(1, 0, Down::Refused, &[trouble]) < 100);
     }
+    let short_watches = (ALWAYS, Trouble::IdleCuts(30 * SECOND));
+    assert!(seconds_to_find_restore(1, 0, Down::Refused, &[short_watches, (period(90, 900), SLOW_LISTS)]) < 120);
 }
 
 #[test]
 fn probe_after_an_outage_is_repeated_soon_even_after_another_break() {
     let throttle = (period(90, 32), throttled_lists(1));
-    assert!(seconds_to_find_restore(1, 10, Down::Refused, core::slice::from_ref(&throttle)) < 50);
+    for meanwhile in [Down::Refused, Down::Held] {
+        assert!(seconds_to_find_restore(1, 25, meanwhile, core::slice::from_ref(&throttle)) < 50, "{meanwhile:?}");
+    }
     assert!(seconds_to_find_restore(1, 2, Down::Refused, &[throttle, (period(104, 0), CUT)]) < 50);
 }

@@ -1,7 +1,10 @@
 //! [`Search`]: finds the rejected `null` members of a struct with `flatten`, or of a tagged or untagged enum.
 //!
 //! serde buffers such a container, and does not say which member it has rejected. So the search removes all nulls, and puts
-//! back those of one member at a time. A path is a JSON pointer from the container, in which index 0 stands for all elements.
+//! back those inside one object or list at a time, which may be a `Value`. A null directly beside a rejected one stays removed
+//! unless it is required: a flattened `Option` would swallow its error, and become `None`.
+//!
+//! A path is a JSON pointer from the container, in which index 0 stands for all elements.
 
 use crate::decode::parent::{Misfit, Probe, segment};
 use alloc::collections::{BTreeSet, VecDeque};
@@ -10,45 +13,51 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
 
-/// How often one object is deserialized to put nulls back. The nulls that were not tried stay removed.
-const MAX_TRIALS: usize = 100;
-
-/// Up to this many trials, each element of a list or map has its own search, because it may be another variant.
-const SEPARATE_TRIALS: usize = 40;
+/// How often one search deserializes the object, and after how many such trials no further search begins.
+const MAX_TRIALS: usize = 32;
 
 /// The searches in one object.
 pub(super) struct Search {
     probe: Probe,
     trials: usize,
-    /// The last search has tried each null that it removed.
-    was_complete: bool,
+    /// The paths that were put back, with a trailing slash for all nulls inside. They replace the trials once those are used up.
+    restored: BTreeSet<String>,
 }
 
 impl Search {
     pub(super) fn new(probe: Probe) -> Self {
-        Search { probe, trials: 0, was_complete: false }
+        Search { probe, trials: 0, restored: BTreeSet::new() }
     }
 
-    /// True if the last result is to be used for the other elements too. A search in each would take quadratic time.
-    pub(super) fn applies_to_other_elements(&self) -> bool {
-        self.was_complete && self.trials > SEPARATE_TRIALS
-    }
-
-    /// Removes the rejected nulls from the container at `pointer`, and returns their paths.
-    pub(super) fn remove_rejected(&mut self, object: &mut Value, pointer: &str) -> BTreeSet<String> {
+    /// Removes the rejected nulls from the container at `pointer`. Returns true if there was one.
+    pub(super) fn remove_rejected(&mut self, object: &mut Value, pointer: &str) -> bool {
         let original = object.pointer_mut(pointer).map(Value::take).unwrap_or_default();
         let mut removed = BTreeSet::new();
         let emptied = copy_without(&original, "", &mut |path| {
-            removed.insert(path.into());
+            removed.insert(String::from(path));
             true
         });
         let mut container = Container { object, pointer, original };
         container.set(emptied);
-        self.was_complete = self.trials < MAX_TRIALS;
-        if self.was_complete && self.restore_required(&mut container, &mut removed) {
+        if removed.len() < 2 {
+            return !removed.is_empty();
+        }
+        if self.trials >= MAX_TRIALS {
+            removed.retain(|path| !self.was_restored(path));
+            // Otherwise this is another variant, which rejects one of them.
+            if !removed.is_empty() {
+                container.remove(&removed);
+            }
+            return true;
+        }
+        if self.restore_required(&mut container, &mut removed) {
             self.restore_accepted(&mut container, &mut removed);
         }
-        removed
+        !removed.is_empty()
+    }
+
+    fn was_restored(&self, path: &str) -> bool {
+        self.restored.contains(path) || path.match_indices('/').any(|(at, _)| self.restored.contains(&path[..=at]))
     }
 
     /// Puts back each null whose field is reported as missing, as a `Value` is. Returns true if the container then fits.
@@ -64,28 +73,24 @@ impl Search {
             if removed.len() == count {
                 return false;
             }
+            self.restored.insert(missing.into());
             container.remove(removed);
         }
         true
     }
 
-    /// Puts back the nulls that the type accepts. It splits each rejected group by its next segment, the outermost first.
+    /// Puts back the nulls inside each member that accepts them all. It tries the outermost members first.
     fn restore_accepted(&mut self, container: &mut Container<'_>, removed: &mut BTreeSet<String>) {
-        if removed.len() < 2 {
-            return;
-        }
         let paths = Vec::from_iter(removed.iter().cloned());
-        let mut rejected = VecDeque::from([(&paths[..], 1)]);
-        while let Some((group, depth)) = rejected.pop_front() {
-            let parts = Vec::from_iter(group.chunk_by(|a, b| a.split('/').nth(depth) == b.split('/').nth(depth)));
-            if self.trials + parts.len() > MAX_TRIALS {
-                self.was_complete = false;
-                continue;
-            }
-            for part in parts {
-                let is_restored = part.len() < group.len() && self.restore(container, removed, part);
-                if !is_restored && part.len() > 1 {
-                    rejected.push_back((part, depth + 1));
+        let last_trial = self.trials + MAX_TRIALS;
+        let mut rejected = VecDeque::from([(&paths[..], "/")]);
+        while let Some((group, parent)) = rejected.pop_front() {
+            for part in group.chunk_by(|a, b| member_of(parent, a) == member_of(parent, b)) {
+                let Some(member) = member_of(parent, &part[0]) else { continue };
+                if part.len() < group.len() && self.trials < last_trial && self.restore(container, removed, part) {
+                    self.restored.insert(member.into());
+                } else {
+                    rejected.push_back((part, member));
                 }
             }
         }
@@ -109,6 +114,11 @@ impl Search {
         self.trials += 1;
         (self.probe)(container.object).err().filter(|misfit| misfit.is_within(container.pointer))
     }
+}
+
+/// The member of `parent` that contains the null at `path`, both with a trailing slash. `None` if the null is that member.
+fn member_of<'a>(parent: &str, path: &'a str) -> Option<&'a str> {
+    path[parent.len()..].find('/').map(|at| &path[..=parent.len() + at])
 }
 
 /// A buffered value in its object.
@@ -141,6 +151,9 @@ fn copy_without(value: &Value, path: &str, is_removed: &mut dyn FnMut(&str) -> b
         }
         Value::Object(members) => {
             let kept = members.iter().filter_map(|(name, member)| {
+                if matches!(member, Value::Bool(_) | Value::Number(_) | Value::String(_)) {
+                    return Some((name.clone(), member.clone()));
+                }
                 let path = format!("{path}{}", segment(name));
                 let is_kept = !(member.is_null() && is_removed(&path));
                 is_kept.then(|| (name.clone(), copy_without(member, &path, is_removed)))

@@ -1,4 +1,4 @@
-//! Removes the `null` members that a projection rejects, and keeps the others.
+//! Removes the `null` members that a projection rejects.
 
 mod buffered;
 #[cfg(test)]
@@ -7,12 +7,11 @@ mod tests;
 use super::parent::{Misfit, Probe};
 use crate::object::json::decode_json;
 use crate::object::{Resource, Schema};
-use alloc::format;
 use alloc::string::{String, ToString};
 use buffered::Search;
 use serde_json::Value;
 
-/// Each edit deserializes the object again. It covers the same field in all elements of a list or map.
+/// Each edit deserializes the object again. It covers the same field in all elements of a list or map, or one buffered value.
 const MAX_EDITS: usize = 1_000;
 
 /// Replaces or removes the `null` members that the type rejects. Returns `None` if there are none.
@@ -27,15 +26,7 @@ pub(super) fn without_rejected_nulls(json: &[u8], resource: &Resource, probe: Pr
         let replacement = empty_collection.filter(|_| is_built_in).map(|empty| empty());
         let has_changed = match object.pointer(&pointer) {
             Some(Value::Null) => replace_nulls(&mut object, &pointer, map_keys, replacement.as_ref()),
-            Some(_) => {
-                let removed = search.remove_rejected(&mut object, &pointer);
-                if search.applies_to_other_elements() {
-                    for path in &removed {
-                        replace_nulls(&mut object, &format!("{pointer}{path}"), map_keys, None);
-                    }
-                }
-                !removed.is_empty()
-            }
+            Some(_) => search.remove_rejected(&mut object, &pointer),
             None => false,
         };
         if !has_changed {

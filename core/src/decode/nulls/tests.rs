@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use std::collections::{BTreeMap, HashMap};
 use std::vec::Vec;
+use std::{format, vec};
 
 const WIDGETS: Resource = Resource::namespaced("example.com", "v1", "widgets", "Widget");
 
@@ -63,29 +64,71 @@ fn null_under_a_rejected_key_leaves_the_other_entries() {
 
 #[test]
 fn flatten_keeps_the_nulls_of_a_value() {
-    for value in [json!({"text": null, "list": [{"a": null}, null]}), Value::Null, large_map(Value::Null)] {
-        let (edited, _) = edit::<Flattened>(json!({"text": null, "free": value, "inner": value, "unread": value}));
-        assert_eq!(edited, json!({"free": value, "inner": value, "unread": value}));
+    for value in [json!({"text": null, "list": [{"a": null}, null]}), large_map(Value::Null)] {
+        let (edited, _) = edit::<Flattened>(json!({"text": null, "free": value, "inner": value}));
+        assert_eq!(edited, json!({"free": value, "inner": value}));
     }
+    assert_eq!(edit::<Flattened>(json!({"text": null, "free": null})).0, json!({"free": null}));
+}
+
+#[test]
+fn flatten_keeps_the_nulls_of_a_value_in_each_of_many_elements() {
+    let kept = Vec::from_iter((0..100).map(|n| json!({"free": null, "inner": {format!("key-{n}"): null}})));
+    let mut elements = kept.clone();
+    for element in &mut elements {
+        element["text"] = Value::Null;
+    }
+    let (edited, passes) = edit::<Vec<Flattened>>(json!(elements));
+    assert_eq!(edited, json!(kept));
+    assert!(passes < 150, "{passes}");
+}
+
+#[test]
+fn flattened_option_stays_set_beside_a_rejected_null() {
+    #[derive(Deserialize)]
+    struct Route {
+        #[serde(flatten)]
+        note: Note,
+        #[serde(flatten)]
+        tls: Option<Tls>,
+    }
+    #[derive(Deserialize)]
+    struct Tls {
+        secret: String,
+        #[serde(default)]
+        hosts: Vec<String>,
+    }
+
+    let (edited, _) = edit::<Route>(json!({"text": null, "secret": "s", "hosts": null}));
+    assert!(Route::deserialize(edited).unwrap().tls.is_some());
 }
 
 #[test]
 fn null_that_one_variant_rejects_stays_in_another() {
-    let (edited, _) = edit::<Vec<Tagged>>(json!([{"type": "Note", "text": null}, {"type": "Any", "text": null}]));
-    assert_eq!(edited, json!([{"type": "Note"}, {"type": "Any", "text": null}]));
+    #[derive(Deserialize)]
+    #[serde(tag = "kind", content = "spec")]
+    enum Adjacent {
+        Note(Note),
+        Any(Value),
+    }
+
+    let mut elements = vec![json!({"type": "Note", "text": null, "inner": {"a": null}}); 50];
+    elements.push(json!({"type": "Any", "text": null}));
+    assert_eq!(edit::<Vec<Tagged>>(json!(elements)).0[50], elements[50]);
+    let entries = json!({"a": {"kind": "Note", "spec": {"text": null}}, "b": {"kind": "Any", "spec": {"text": null}}});
+    assert_eq!(edit::<BTreeMap<String, Adjacent>>(entries.clone()).0["b"], entries["b"]);
 }
 
 #[test]
-fn nulls_in_many_buffered_entries_take_a_bounded_number_of_passes() {
+fn nulls_in_a_large_flattened_map_take_few_passes() {
     #[derive(Deserialize)]
     struct Entries {
         #[serde(flatten)]
-        entries: BTreeMap<String, Note>,
+        entries: BTreeMap<String, String>,
+        free: Value,
     }
 
-    let entries = large_map(json!({"text": null, "free": {"a": null}}));
-    let (edited, passes) = edit::<BTreeMap<String, Flattened>>(entries);
-    assert_eq!(edited, large_map(json!({"free": {"a": null}})));
-    assert!(passes < 100, "{passes}");
-    assert_eq!(edit::<Entries>(large_map(json!({"text": null}))), (large_map(json!({})), 3));
+    let mut document = large_map(Value::Null);
+    document["free"] = json!({"a": null});
+    assert_eq!(edit::<Entries>(document), (json!({"free": {"a": null}}), 4));
 }

@@ -32,8 +32,8 @@ pub struct Misfit {
     pub(crate) empty_collection: Option<fn() -> Value>,
     /// Bit n is set if segment n of the pointer is a key of a map, whose values all have one type.
     pub(crate) map_keys: u64,
-    /// The name of the member does not fit, whatever its value.
-    is_name: bool,
+    /// It depends on a key or on the tag of an enum, so it says nothing about the other entries of a map.
+    is_specific: bool,
     pub(super) unknown_variant: Option<String>,
     /// What was expected in place of `unknown_variant`.
     pub(super) variants: Names,
@@ -59,10 +59,15 @@ impl Misfit {
     /// A struct with `flatten` or a hand-written visitor reads a map too, so only the type's name shows a real one.
     fn of_map(mut self, value: &Value, type_name: &str) -> Self {
         let name = type_name.split_once('<').and_then(|(path, _)| path.rsplit("::").next());
-        if matches!(name, Some("BTreeMap" | "HashMap" | "IndexMap")) && !self.pointer.is_empty() && !self.is_name {
+        if matches!(name, Some("BTreeMap" | "HashMap" | "IndexMap")) && !self.pointer.is_empty() && !self.is_specific {
             self.map_keys |= 1;
         }
         self.of_collection(value, || json!({}))
+    }
+
+    fn specific_if(mut self, is_specific: bool) -> Self {
+        self.is_specific |= is_specific;
+        self
     }
 
     fn of_collection(self, value: &Value, empty: fn() -> Value) -> Self {
@@ -186,12 +191,13 @@ impl<'de> MapAccess<'de> for Members<'de> {
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Misfit> {
         let Some((name, _)) = self.0.peek() else { return Ok(None) };
-        seed.deserialize(Name(name)).map(Some).map_err(|_| Misfit { is_name: true, ..Misfit::default() }.inside(name))
+        seed.deserialize(Name(name)).map(Some).map_err(|_| Misfit::default().specific_if(true).inside(name))
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Misfit> {
         let (name, value) = self.0.next().ok_or_else(Misfit::default)?;
-        seed.deserialize(Node(value)).map_err(|misfit| misfit.inside(name))
+        // A seed with state selects the type, as for the content of an adjacently tagged enum.
+        seed.deserialize(Node(value)).map_err(|misfit| misfit.specific_if(size_of::<S>() > 0).inside(name))
     }
 }
 

@@ -16,7 +16,8 @@ use inspect::Inspector;
 /// required ones that the server omits when they are empty.
 ///
 /// A `null` that a field rejects counts as absent, or as empty for a list or map of a built-in kind. The fields `apiVersion`
-/// and `kind` are always set.
+/// and `kind` are always set. In a struct with `flatten`, or a tagged or untagged enum, the nulls directly beside a rejected
+/// one count as absent too. One object can have 1,000 such structs or enums with a rejected `null`.
 ///
 /// | Form | The struct's field `metadata` |
 /// |---|---|

@@ -23,9 +23,6 @@ use serde_json::Value;
 /// The response that stands for an object which is gone.
 const GONE: &[u8] = b"null";
 
-/// A field manager that sends only dry runs, and so owns no field.
-const DRY_RUN_MANAGER: &str = "informer-dry-run";
-
 /// Users' log filters name this released target.
 const LOG_TARGET: &str = "informer_runtime::operator::session";
 
@@ -122,7 +119,7 @@ impl Sender<'_> {
                     Purpose::Rehearsal => self.dry_run(resource, strict),
                     Purpose::Probe => self.dry_run(resource, Some(FieldValidation::Ignore)),
                     Purpose::Addition => {
-                        let mut verbs = Verbs::new(resource.clone(), DRY_RUN_MANAGER);
+                        let mut verbs = Verbs::new(resource.clone(), &self.parent.repair_manager());
                         verbs.force = true;
                         verbs.dry_run = true;
                         verbs.field_validation = Some(FieldValidation::Ignore);

@@ -83,7 +83,7 @@ pub enum Purpose {
     Rehearsal,
     /// As a dry run that ignores unknown fields.
     Probe,
-    /// As a [`Probe`](Self::Probe) by a field manager that owns nothing, so that an apply removes no field.
+    /// As a [`Probe`](Self::Probe) by the `repair_manager`. That has never applied a field, so its apply removes none.
     Addition,
 }
 

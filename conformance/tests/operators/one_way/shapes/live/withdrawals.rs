@@ -161,7 +161,7 @@ fn only_key_of_a_map_in_our_own_child_moves() {
     }
     let stored = engines.owner.must("GET", &engines.path("host"), "");
     assert_eq!(stored["spec"], json!({"size": 1, "podLabels": {}, "pools": pools}));
-    assert!(!stored.to_string().contains("dry-run"));
+    assert!(!stored.to_string().contains("-repair"), "a dry run stores no field manager");
 }
 
 #[test]

@@ -60,9 +60,6 @@ pub fn canonical_quantity(text: &str, decimals: u32) -> Option<String> {
     let (number, suffix) = split(text)?;
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
-    if keeps_spelling(whole, fraction, suffix, decimals) {
-        return Some(text.into());
-    }
     let sign = if digits < 0 { "-" } else { "" };
     let (digits, power) = match suffix {
         Suffix::Decimal(power) | Suffix::Exponent(power) => (digits.unsigned_abs(), power),
@@ -73,6 +70,9 @@ pub fn canonical_quantity(text: &str, decimals: u32) -> Option<String> {
     let nanos = if shift < 0 { digits.div_ceil(factor) } else { digits.checked_mul(factor)? };
     let nanos = nanos.checked_next_multiple_of(10_u128.pow(NANO.unsigned_abs() - decimals))?;
     let unit = 10_u128.pow(NANO.unsigned_abs());
+    if keeps_spelling(whole, fraction, suffix, decimals) {
+        return Some(text.into());
+    }
     if nanos == 0 {
         return Some("0".into());
     }

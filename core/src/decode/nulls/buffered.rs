@@ -1,17 +1,17 @@
 //! [`Search`]: finds the rejected `null` members of a struct with `flatten`, or of a tagged or untagged enum.
 //!
 //! serde buffers such a container, and does not say which member it has rejected. So the search removes all nulls, and puts
-//! back those inside one object or list at a time, which may be a `Value`. A null directly beside a rejected one stays removed
-//! unless it is required: a flattened `Option` would swallow its error, and become `None`.
+//! back those inside each `Value`. That the type fits with a null is not enough: a flattened `Option` or an untagged enum
+//! swallows the error, and becomes `None` or another variant.
 //!
 //! A path is a JSON pointer from the container, in which index 0 stands for all elements.
 
-use crate::decode::parent::{Misfit, Probe, segment};
+use crate::decode::parent::{MARKER, Misfit, Probe, segment};
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 
 /// How often one search deserializes the object, and after how many such trials no further search begins.
 const MAX_TRIALS: usize = 32;
@@ -51,7 +51,7 @@ impl Search {
             return true;
         }
         if self.restore_required(&mut container, &mut removed) {
-            self.restore_accepted(&mut container, &mut removed);
+            self.restore_values(&mut container, &mut removed);
         }
         !removed.is_empty()
     }
@@ -79,22 +79,38 @@ impl Search {
         true
     }
 
-    /// Puts back the nulls inside each member that accepts them all. It tries the outermost members first.
-    fn restore_accepted(&mut self, container: &mut Container<'_>, removed: &mut BTreeSet<String>) {
+    /// Puts back the nulls inside each member that is a `Value`. It tries the outermost members first.
+    fn restore_values(&mut self, container: &mut Container<'_>, removed: &mut BTreeSet<String>) {
         let paths = Vec::from_iter(removed.iter().cloned());
         let last_trial = self.trials + MAX_TRIALS;
-        let mut rejected = VecDeque::from([(&paths[..], "/")]);
-        while let Some((group, parent)) = rejected.pop_front() {
+        let mut groups = VecDeque::from([(&paths[..], "/")]);
+        while let Some((group, parent)) = groups.pop_front() {
             for part in group.chunk_by(|a, b| member_of(parent, a) == member_of(parent, b)) {
                 let Some(member) = member_of(parent, &part[0]) else { continue };
-                if part.len() < group.len() && self.trials < last_trial && self.restore(container, removed, part) {
+                if self.trials >= last_trial {
+                    return;
+                }
+                if self.is_value(container, member) && self.restore(container, removed, part) {
                     self.restored.insert(member.into());
                 } else {
-                    rejected.push_back((part, member));
+                    groups.push_back((part, member));
                 }
             }
         }
-        container.remove(removed);
+    }
+
+    /// True if the type reads an unknown member of the object at `path` in depth, and does not swallow an error from there.
+    fn is_value(&mut self, container: &mut Container<'_>, path: &str) -> bool {
+        let mut is_object = false;
+        container.edit(path, &mut |members| {
+            is_object = true;
+            members.insert(MARKER.into(), json!([{MARKER: [MARKER]}]));
+        });
+        let is_value = is_object && self.trial(container).is_some_and(|misfit| misfit.is_marker);
+        container.edit(path, &mut |members| {
+            members.remove(MARKER);
+        });
+        is_value
     }
 
     /// Takes `paths` out of `removed`, if the container fits with those nulls. Returns true if it does.
@@ -106,6 +122,7 @@ impl Search {
         let fits = self.trial(container).is_none();
         if !fits {
             removed.extend(paths.iter().cloned());
+            container.remove(removed);
         }
         fits
     }
@@ -135,10 +152,34 @@ impl Container<'_> {
         self.set(copy_without(&self.original, "", &mut |path| paths.contains(path)));
     }
 
+    /// Edits each object at `path`, which has a trailing slash.
+    fn edit(&mut self, path: &str, edit: &mut dyn FnMut(&mut Map<String, Value>)) {
+        if let Some(place) = self.object.pointer_mut(self.pointer) {
+            edit_objects(place, path, edit);
+        }
+    }
+
     fn set(&mut self, value: Value) {
         if let Some(place) = self.object.pointer_mut(self.pointer) {
             *place = value;
         }
+    }
+}
+
+fn edit_objects(value: &mut Value, path: &str, edit: &mut dyn FnMut(&mut Map<String, Value>)) {
+    let Some(length) = path[1..].find('/') else {
+        if let Value::Object(members) = value {
+            edit(members);
+        }
+        return;
+    };
+    let (first, rest) = path.split_at(length + 1);
+    if let Value::Array(elements) = value {
+        for element in elements {
+            edit_objects(element, rest, edit);
+        }
+    } else if let Some(member) = value.pointer_mut(first) {
+        edit_objects(member, rest, edit);
     }
 }
 

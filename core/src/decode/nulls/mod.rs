@@ -11,8 +11,9 @@ use alloc::string::{String, ToString};
 use buffered::Search;
 use serde_json::Value;
 
-/// Each edit deserializes the object again. It covers the same field in all elements of a list or map, or one buffered value.
-const MAX_EDITS: usize = 1_000;
+/// Each edit deserializes the object again. It covers the same field in all elements of a list or map, but a buffered value
+/// takes one or two of its own.
+const MAX_EDITS: usize = 2_000;
 
 /// Replaces or removes the `null` members that the type rejects. Returns `None` if there are none.
 pub(super) fn without_rejected_nulls(json: &[u8], resource: &Resource, probe: Probe) -> Option<String> {

@@ -64,7 +64,8 @@ fn null_under_a_rejected_key_leaves_the_other_entries() {
 
 #[test]
 fn flatten_keeps_the_nulls_of_a_value() {
-    for value in [json!({"text": null, "list": [{"a": null}, null]}), large_map(Value::Null)] {
+    for value in [json!({"text": null, "list": [{"a": null}, null]}), json!([1, {"a/b": null}]), large_map(Value::Null)]
+    {
         let (edited, _) = edit::<Flattened>(json!({"text": null, "free": value, "inner": value}));
         assert_eq!(edited, json!({"free": value, "inner": value}));
     }
@@ -84,23 +85,31 @@ fn flatten_keeps_the_nulls_of_a_value_in_each_of_many_elements() {
 }
 
 #[test]
-fn flattened_option_stays_set_beside_a_rejected_null() {
+fn type_that_swallows_errors_gets_no_null_back() {
     #[derive(Deserialize)]
     struct Route {
         #[serde(flatten)]
         note: Note,
         #[serde(flatten)]
-        tls: Option<Tls>,
+        secure: Option<Secure>,
+        backend: Backend,
     }
     #[derive(Deserialize)]
-    struct Tls {
-        secret: String,
+    struct Secure {
         #[serde(default)]
         hosts: Vec<String>,
+        tls: Note,
+    }
+    #[derive(Deserialize)]
+    #[serde(untagged)]
+    enum Backend {
+        Known(Note),
+        Other(Value),
     }
 
-    let (edited, _) = edit::<Route>(json!({"text": null, "secret": "s", "hosts": null}));
-    assert!(Route::deserialize(edited).unwrap().tls.is_some());
+    let (edited, _) =
+        edit::<Route>(json!({"text": null, "hosts": null, "tls": {"text": null}, "backend": {"text": null}}));
+    assert!(matches!(Route::deserialize(edited), Ok(Route { secure: Some(_), backend: Backend::Known(_), .. })));
 }
 
 #[test]
@@ -130,5 +139,5 @@ fn nulls_in_a_large_flattened_map_take_few_passes() {
 
     let mut document = large_map(Value::Null);
     document["free"] = json!({"a": null});
-    assert_eq!(edit::<Entries>(document), (json!({"free": {"a": null}}), 4));
+    assert_eq!(edit::<Entries>(document), (json!({"free": {"a": null}}), 5));
 }

@@ -13,7 +13,7 @@ mod probe;
 #[cfg(test)]
 mod tests;
 
-pub(super) use probe::{Misfit, segment};
+pub(super) use probe::{MARKER, Misfit, segment};
 pub use probe::{Probe, probe};
 
 use crate::object::json::decode_json;

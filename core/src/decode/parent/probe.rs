@@ -9,11 +9,15 @@ use core::any::type_name;
 use core::{fmt, iter, slice};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{
-    DeserializeOwned, DeserializeSeed, Deserializer, Error, IntoDeserializer, MapAccess, SeqAccess, Visitor,
+    DeserializeOwned, DeserializeSeed, Deserializer, Error, Expected, IntoDeserializer, MapAccess, SeqAccess,
+    Unexpected, Visitor,
 };
 use serde_json::{Number, Value, json, map};
 
 type Names = &'static [&'static str];
+
+/// A string that a probe passes on as bytes, which even a `Value` rejects. It shows whether a place is read, and its errors kept.
+pub(crate) const MARKER: &str = "\0informer marker";
 
 /// The function `probe` of one type.
 pub type Probe = fn(&Value) -> Result<(), Misfit>;
@@ -34,6 +38,8 @@ pub struct Misfit {
     pub(crate) map_keys: u64,
     /// It depends on a key or on the tag of an enum, so it says nothing about the other entries of a map.
     is_specific: bool,
+    /// The value is a [`MARKER`].
+    pub(crate) is_marker: bool,
     pub(super) unknown_variant: Option<String>,
     /// What was expected in place of `unknown_variant`.
     pub(super) variants: Names,
@@ -92,6 +98,10 @@ impl Error for Misfit {
         Misfit::default()
     }
 
+    fn invalid_type(found: Unexpected<'_>, _: &dyn Expected) -> Self {
+        Misfit { is_marker: matches!(found, Unexpected::Bytes(_)), ..Misfit::default() }
+    }
+
     fn missing_field(name: &'static str) -> Self {
         Misfit::default().inside(name)
     }
@@ -119,6 +129,7 @@ impl<'de> Deserializer<'de> for Node<'de> {
             Value::Null => visitor.visit_unit(),
             Value::Bool(flag) => visitor.visit_bool(*flag),
             Value::Number(number) => number.deserialize_any(visitor).map_err(Misfit::custom),
+            Value::String(text) if text == MARKER => visitor.visit_bytes(&[]),
             Value::String(text) => visitor.visit_borrowed_str(text),
             Value::Array(items) => visitor.visit_seq(Items(items.iter().enumerate())),
             Value::Object(members) => visitor.visit_map(Members(members.iter().peekable())),

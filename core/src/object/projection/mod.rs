@@ -16,8 +16,9 @@ use inspect::Inspector;
 /// required ones that the server omits when they are empty.
 ///
 /// A `null` that a field rejects counts as absent, or as empty for a list or map of a built-in kind. The fields `apiVersion`
-/// and `kind` are always set. In a struct with `flatten`, or a tagged or untagged enum, the nulls directly beside a rejected
-/// one count as absent too. One object can have 1,000 such structs or enums with a rejected `null`.
+/// and `kind` are always set. In a struct with `flatten`, or a tagged or untagged enum, the other nulls then count as absent
+/// too, except inside a `serde_json::Value`, which is looked for in about 15 members. One object can have 1,000 such structs
+/// or enums with a rejected `null`.
 ///
 /// | Form | The struct's field `metadata` |
 /// |---|---|

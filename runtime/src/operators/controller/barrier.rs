@@ -130,7 +130,8 @@ impl Barrier {
             controller.add_source_caches(&mut slow);
         }
         slow.retain(|cache| *cache.shared().server != *server && is_slow(&**cache, timeout));
-        slow.extend(self.unavailable.iter().filter_map(Weak::upgrade).filter(|cache| may_catch_up(&**cache)));
+        let unavailable = self.unavailable.iter().filter_map(Weak::upgrade);
+        slow.extend(unavailable.filter(|cache| may_catch_up(&**cache) && !cache.status().is_unserved()));
         // A failing cache looks slow again during each retry.
         if let Some(earlier) = &self.awaited_by_tasks {
             slow.retain(|cache| earlier.iter().any(|it| it.ptr_eq(&Arc::downgrade(cache))));

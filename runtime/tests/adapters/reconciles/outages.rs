@@ -331,7 +331,7 @@ fn failover_skips_a_synced_cache_that_gets_503_unless_it_is_a_source() {
 
 #[test]
 fn leader_task_waits_for_a_cache_that_was_skipped_for_503_and_for_no_other() {
-    let fail_over = |code: u16, recovers: bool| {
+    let fail_over = |code: u16, later_code: u16| {
         with_cluster(move |cluster| {
             cluster.site("a", "10.0.0.1");
             cluster.steal_lease();
@@ -349,21 +349,26 @@ fn leader_task_waits_for_a_cache_that_was_skipped_for_503_and_for_no_other() {
             cluster.inject(Fault::fail(code).method("GET").resource("configmaps").always());
             cluster.set_holder("");
             until(|| running.counts().done > 0);
-            if recovers {
+            if later_code != code {
                 until(|| cluster.reported("the leader tasks wait") == 1);
                 cluster.child("a", "");
-                cluster.clear_faults();
+                cluster.served.with(|server, _| {
+                    server.clear_faults();
+                    if later_code != 200 {
+                        server.inject(Fault::fail(later_code).method("GET").resource("configmaps").always());
+                    }
+                });
             }
-            assert_eq!(counts.recv_timeout(Duration::from_secs(60)), Ok(usize::from(recovers)));
+            assert_eq!(counts.recv_timeout(Duration::from_secs(60)), Ok(usize::from(later_code == 200)));
             assert_eq!(cluster.reported("the leader tasks wait"), usize::from(code == 503));
-            assert_eq!(cluster.reported("sync_timeout has passed"), usize::from(code == 503 && !recovers));
+            assert_eq!(cluster.reported("sync_timeout has passed"), usize::from(later_code == 503));
             handle.stop();
             run.join().unwrap().unwrap();
         });
     };
     std::thread::scope(|scope| {
-        for (code, recovers) in [(503, true), (503, false), (404, false)] {
-            scope.spawn(move || fail_over(code, recovers));
+        for (code, later_code) in [(503, 200), (503, 503), (503, 404), (404, 404)] {
+            scope.spawn(move || fail_over(code, later_code));
         }
     });
 }

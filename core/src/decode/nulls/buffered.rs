@@ -13,20 +13,21 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::{Map, Value, json};
 
-/// How often one search deserializes the object, and after how many such trials no further search begins.
+/// How often one search deserializes the object. The nulls that it has not tried stay removed.
 const MAX_TRIALS: usize = 32;
+
+/// No search begins after this many trials in one object. An earlier result cannot be reused, because the type may differ.
+const MAX_TRIALS_PER_OBJECT: usize = 150;
 
 /// The searches in one object.
 pub(super) struct Search {
     probe: Probe,
     trials: usize,
-    /// The paths that were put back, with a trailing slash for all nulls inside. They replace the trials once those are used up.
-    restored: BTreeSet<String>,
 }
 
 impl Search {
     pub(super) fn new(probe: Probe) -> Self {
-        Search { probe, trials: 0, restored: BTreeSet::new() }
+        Search { probe, trials: 0 }
     }
 
     /// Removes the rejected nulls from the container at `pointer`. Returns true if there was one.
@@ -39,25 +40,11 @@ impl Search {
         });
         let mut container = Container { object, pointer, original };
         container.set(emptied);
-        if removed.len() < 2 {
-            return !removed.is_empty();
-        }
-        if self.trials >= MAX_TRIALS {
-            removed.retain(|path| !self.was_restored(path));
-            // Otherwise this is another variant, which rejects one of them.
-            if !removed.is_empty() {
-                container.remove(&removed);
-            }
-            return true;
-        }
-        if self.restore_required(&mut container, &mut removed) {
+        let may_search = removed.len() > 1 && self.trials < MAX_TRIALS_PER_OBJECT;
+        if may_search && self.restore_required(&mut container, &mut removed) {
             self.restore_values(&mut container, &mut removed);
         }
         !removed.is_empty()
-    }
-
-    fn was_restored(&self, path: &str) -> bool {
-        self.restored.contains(path) || path.match_indices('/').any(|(at, _)| self.restored.contains(&path[..=at]))
     }
 
     /// Puts back each null whose field is reported as missing, as a `Value` is. Returns true if the container then fits.
@@ -73,7 +60,6 @@ impl Search {
             if removed.len() == count {
                 return false;
             }
-            self.restored.insert(missing.into());
             container.remove(removed);
         }
         true
@@ -90,9 +76,8 @@ impl Search {
                 if self.trials >= last_trial {
                     return;
                 }
-                if self.is_value(container, member) && self.restore(container, removed, part) {
-                    self.restored.insert(member.into());
-                } else {
+                let is_restored = self.is_value(container, member) && self.restore(container, removed, part);
+                if !is_restored {
                     groups.push_back((part, member));
                 }
             }

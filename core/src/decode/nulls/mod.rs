@@ -12,7 +12,7 @@ use buffered::Search;
 use serde_json::Value;
 
 /// Each edit deserializes the object again. It covers the same field in all elements of a list or map, but a buffered value
-/// takes one or two of its own.
+/// takes one of its own.
 const MAX_EDITS: usize = 2_000;
 
 /// Replaces or removes the `null` members that the type rejects. Returns `None` if there are none.

@@ -73,15 +73,11 @@ fn flatten_keeps_the_nulls_of_a_value() {
 }
 
 #[test]
-fn flatten_keeps_the_nulls_of_a_value_in_each_of_many_elements() {
-    let kept = Vec::from_iter((0..100).map(|n| json!({"free": null, "inner": {format!("key-{n}"): null}})));
-    let mut elements = kept.clone();
-    for element in &mut elements {
-        element["text"] = Value::Null;
-    }
-    let (edited, passes) = edit::<Vec<Flattened>>(json!(elements));
-    assert_eq!(edited, json!(kept));
-    assert!(passes < 150, "{passes}");
+fn flatten_keeps_the_nulls_of_a_value_in_50_elements_and_then_stops_searching() {
+    let (edited, passes) = edit::<Vec<Flattened>>(json!(vec![json!({"text": null, "free": {"a": null}}); 100]));
+    assert_eq!(edited[49], json!({"free": {"a": null}}));
+    assert_eq!(edited[50], json!({"free": {}}));
+    assert_eq!(passes, 101 + 150);
 }
 
 #[test]

@@ -17,8 +17,8 @@ use inspect::Inspector;
 ///
 /// A `null` that a field rejects counts as absent, or as empty for a list or map of a built-in kind. The fields `apiVersion`
 /// and `kind` are always set. In a struct with `flatten`, or a tagged or untagged enum, the other nulls then count as absent
-/// too, except inside a `serde_json::Value`, which is looked for in about 15 members. One object can have 1,000 such structs
-/// or enums with a rejected `null`.
+/// too, except inside a member that is read as a `serde_json::Value`, or flattens one. About 15 such members are found in one
+/// struct, and 50 in one object. Each such struct or enum costs another pass over the object, which can have 2,000 of them.
 ///
 /// | Form | The struct's field `metadata` |
 /// |---|---|

@@ -82,7 +82,8 @@ def haproxy_idle(site: Site, timeout: int, writes_per_second: float) -> str:
 def haproxy_rolling_upgrade(site: Site) -> str:
     first = Server(site, name="first", program=programs.older_server())
     second = Server(site, name="second", store=first.store_port, keys=first.folder, program=programs.older_server())
-    fleet = Fleet(site, first, proxies.haproxy(site, [first, second], 50))
+    # An idle cut during a slow restart would move a watch to the restarted server.
+    fleet = Fleet(site, first, proxies.haproxy(site, [first, second], 600))
     fleet.start_standbys()
     for server in [first, second]:
         server.stop("TERM")

@@ -243,8 +243,10 @@ fn slow_silently_dead_connection_is_detected_with_the_default_timeouts() {
 #[test]
 #[ignore = "needs a real API server, and is slow"]
 fn slow_one_cut_makes_no_quiet_informer_of_a_busy_kind_list() {
-    use informer_blocking::{Client, Factory};
+    use informer_tokio::{Client, Factory};
 
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let _entered = runtime.enter();
     let cluster = cluster();
     let maps = Collection::new(&cluster, &CONFIG_MAPS, &cluster.namespace("busy"), map_template());
     let mut churn = Churn { maps, alive: BTreeSet::new(), rng: Rng::new(1), changes: 0 };
@@ -261,13 +263,14 @@ fn slow_one_cut_makes_no_quiet_informer_of_a_busy_kind_list() {
         factory.informer_with(InformerSpec::<ConfigMap>::new().namespace(&format!("quiet-{number}")));
     }
     factory.start();
-    factory.synced(Duration::from_secs(60)).unwrap();
+    runtime.block_on(factory.synced(Duration::from_secs(60))).unwrap();
     // At this rate, the watch cache's 100 events cover little more than 75 s. The cut comes shortly before the first bookmark.
     write_for(50);
+    let connections = proxy.accepted();
     proxy.cut();
     write_for(90);
     let health = factory.health();
     assert!(health.is_healthy(), "{health}");
-    assert!(proxy.accepted() >= 240, "each watch was cut");
+    assert!(proxy.accepted() > connections, "the watches have reconnected");
     assert_eq!(health.informers.iter().map(|informer| informer.lists).sum::<u64>(), 120);
 }

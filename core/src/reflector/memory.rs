@@ -29,6 +29,8 @@ pub(super) struct Memory {
     pub(super) echoed: bool,
     /// `ListStrategy::Auto` uses only paged lists from now on.
     pub(super) streaming_disabled: bool,
+    /// A streaming list that accepted gzip has stalled or was unreadable, so later ones do not accept it.
+    pub(super) compression_failed: bool,
     /// The server paged a list that a watch cache would have sent whole, so it reads this resource from storage.
     pub(super) uncached: bool,
     /// Replaces the configured page size after a response that was too large for the server's timeout, until a list succeeds.
@@ -94,6 +96,7 @@ impl Memory {
             has_found_rollback: false,
             echoed: false,
             streaming_disabled: false,
+            compression_failed: false,
             uncached: false,
             reduced_page_size: None,
             unversioned: false,

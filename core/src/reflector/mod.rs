@@ -45,6 +45,7 @@ pub(crate) mod awaiting_install;
 mod backoff;
 mod catch_up;
 mod checking;
+mod compression;
 mod config;
 mod exchange;
 pub(crate) mod failure;
@@ -521,6 +522,7 @@ impl Reflector {
         self.requests += 1;
         self.memory.last_sent = now;
         let id = RequestId(self.requests);
+        let accept_encoding = self.accept_encoding(verb, &query);
         let config = &self.config;
         self.effects.push_back(Effect::Send(Request {
             id,
@@ -528,8 +530,7 @@ impl Reflector {
             path,
             query,
             accept: if verb == Verb::Get { "application/json" } else { self.accept.header(verb) },
-            // Compression would delay a watch's events, but saves most of a list's bytes.
-            accept_encoding: if verb == Verb::List { "gzip" } else { "identity" },
+            accept_encoding,
             fresh_connection: core::mem::take(&mut self.memory.fresh_connection),
             refresh_credentials: core::mem::take(&mut self.memory.refresh_credentials),
             connect_within: config.tuning.connect,

@@ -1,7 +1,8 @@
 //! The state `Streaming`: a watch that first sends the whole state, followed by a bookmark as its end marker.
 //!
 //! ```text
-//! sent ──200──► initial events ──end marker──► Watching (on the same stream)
+//! sent ──200──► initial events ──end marker──► Watching (on the same stream), or Opening after a compressed one
+//!   │ silent for 3 s inside its first gzip member: retry immediately, and permanently without gzip
 //!   │ connection refused, 429, Retry-After: Backoff, then retry
 //!   │ 410 or version too large: retry immediately, once, for the newest state
 //!   │ ended before the marker: Backoff, then retry; after three tries, paged lists permanently
@@ -13,6 +14,7 @@
 //! [`ListStrategy::Streaming`] never falls back to a paged list. It backs off and retries instead.
 
 use super::backoff::{Delay, Next};
+use super::compression::{MAX_AGE_FOR_NEW_WATCH, MAX_SILENCE_IN_FIRST_MEMBER};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::initial_events::InitialEvents;
@@ -24,7 +26,7 @@ use super::watching::Watching;
 use super::{Effect, End, ItemSource, ListStrategy, Phase, Reflector, State, unreadable};
 use crate::object::Version;
 use crate::time::{Deadline, Duration, Time};
-use crate::wire::{Control, Head, Status, Verb};
+use crate::wire::{Body, Control, Head, Status, Verb};
 use alloc::format;
 use alloc::string::ToString;
 use alloc::vec;
@@ -37,15 +39,30 @@ pub(super) struct Streaming {
     reader: Option<StreamReader>,
     /// A paged list may take over.
     may_fall_back: bool,
+    accepts_gzip: bool,
     initial_events: InitialEvents,
     meter: Meter,
 }
 
 impl Streaming {
     pub(super) fn deadline(&self, tuning: &Tuning) -> Option<Deadline> {
-        let exchange = self.exchange.deadline(tuning, Some(tuning.list_silence))?;
+        let mut silence = tuning.list_silence;
+        if self.may_wait_in_compressor() {
+            silence = silence.min(MAX_SILENCE_IN_FIRST_MEMBER);
+        }
+        let exchange = self.exchange.deadline(tuning, Some(silence))?;
         let stall = Deadline { at: self.exchange.last_object + tuning.streaming_stall, why: why::SILENCE };
         Deadline::sooner(Some(exchange), self.can_stall().then_some(stall))
+    }
+
+    /// The body, if it is compressed at our request. Another request would not help with one that is compressed anyway.
+    fn compressed_body(&self) -> Option<&Body> {
+        self.reader.as_ref().map(StreamReader::body).filter(|body| self.accepts_gzip && body.is_compressed())
+    }
+
+    /// True if the rest of the list may be in the buffer of a proxy that compresses it.
+    fn may_wait_in_compressor(&self) -> bool {
+        self.compressed_body().is_some_and(Body::is_in_first_member)
     }
 
     fn can_stall(&self) -> bool {
@@ -106,6 +123,7 @@ impl Reflector {
             freshness,
             reader: None,
             may_fall_back,
+            accepts_gzip: self.compresses_streams(),
             initial_events: InitialEvents::default(),
             meter: Meter::new(now),
         };
@@ -152,8 +170,16 @@ impl Reflector {
                     self.emit_items(streaming.attempt, ItemSource::List, batch);
                 }
                 Piece::Control(Control::Bookmark { version, initial_events_end: true }) => {
+                    let needs_plain_watch = streaming.compressed_body().is_some()
+                        && now.since(streaming.exchange.sent_at) <= MAX_AGE_FOR_NEW_WATCH;
                     let Some(watching) = self.end_marker_received(now, streaming, version) else { return };
-                    self.watching_pieces(now, watching, pieces);
+                    if needs_plain_watch {
+                        // It receives the events after the marker again.
+                        self.effects.push_back(Effect::Cancel(watching.exchange.id));
+                        self.begin_watch(now);
+                    } else {
+                        self.watching_pieces(now, watching, pieces);
+                    }
                     return;
                 }
                 // An ordinary bookmark does not mean that the list is complete.
@@ -175,6 +201,8 @@ impl Reflector {
                     return;
                 }
                 Piece::Broken(error) => {
+                    // A proxy may also drop or keep `content-encoding` wrongly.
+                    self.memory.compression_failed = true;
                     self.abort_streaming(now, &streaming, Fault::wire(&error));
                     return;
                 }
@@ -262,6 +290,17 @@ impl Reflector {
         self.effects.push_back(Effect::Cancel(streaming.exchange.id));
         if let Some((status, retry_after)) = streaming.exchange.failure() {
             self.streaming_rejected(now, &streaming, &status, retry_after.map_or(Delay::Step, Delay::RetryAfter));
+        } else if streaming.may_wait_in_compressor() {
+            self.memory.compression_failed = true;
+            self.discard();
+            let text = "the compressed list has stalled, as it does if a proxy buffers it; requesting it without gzip";
+            self.fail(
+                now,
+                Phase::Streaming,
+                Fault::new(reason::NO_END_MARKER, text).routine(),
+                Delay::None,
+                Next::List,
+            );
         } else if streaming.can_stall() {
             // The cause may also be a dead connection.
             self.memory.fresh_connection = true;

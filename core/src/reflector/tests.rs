@@ -4,6 +4,7 @@
 
 mod catch_up;
 mod clock;
+mod compression;
 mod flow;
 mod harness;
 mod health;

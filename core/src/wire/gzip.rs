@@ -102,7 +102,7 @@ enum Part {
 /// Decompresses a body of one or more gzip members.
 pub struct Gunzip {
     part: Part,
-    is_first: bool,
+    pub(super) is_first: bool,
     flags: u8,
     /// Little-endian bytes that are being collected: a length, a checksum, a trailer.
     collected: u64,

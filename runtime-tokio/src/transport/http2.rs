@@ -41,8 +41,8 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-/// The flow-control window of a stream. It holds a page or two of a list, so a distant server does not wait for us.
-const STREAM_WINDOW: u32 = 1024 * 1024;
+/// The flow-control window of a stream. A list arrives at no more than one window for each round trip. Go has the same size.
+const STREAM_WINDOW: u32 = 4 * 1024 * 1024;
 
 /// Our limit of streams per connection. Servers allow about a hundred. A higher limit would only raise the bound on
 /// unread data, `MAX_STREAMS` × `STREAM_WINDOW`.
@@ -412,7 +412,7 @@ mod tests {
     async fn unread_bodies_do_not_block_other_streams() {
         let (ours, theirs) = duplex(PIPE);
         serve(theirs, |mut stream| async move {
-            send(&mut stream, 16 * STREAM_WINDOW as usize).await;
+            send(&mut stream, 4 * STREAM_WINDOW as usize).await;
             let _ = stream.send_data(Bytes::new(), true);
         });
         let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
@@ -421,7 +421,7 @@ mod tests {
             unread.push(fetch(&connection, &format!("/unread/{number}")).await);
         }
         let mut read = fetch(&connection, "/read").await;
-        assert_eq!(body_len(&mut read).await, 16 * STREAM_WINDOW as usize);
+        assert_eq!(body_len(&mut read).await, 4 * STREAM_WINDOW as usize);
     }
 
     #[tokio::test]

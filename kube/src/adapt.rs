@@ -8,6 +8,7 @@
 /// | Item | Replaces |
 /// |---|---|
 /// | `spec::<K>()` | `watcher(Api::<K>::all(..), ..)` with a reflector. Pass it to `factory.informer_with` |
+/// | `protobuf_spec::<K>()` | The same, but a built-in kind is read as protobuf, which is faster. It needs the feature `protobuf` of `informer-tokio` |
 /// | `metadata_spec::<K>()` | `metadata_watcher`. The objects are `PartialObjectMeta<K>` |
 /// | `Store<K>`, from `Store::new(&informer)` | `reflector::Store<K>`, with `get`, `state`, `find`, `state_filter`, `state_filter_selector`, `len` and `is_empty`. A unit test builds one with `Store::default()` or `Store::from_iter(objects)` |
 /// | The trait `WatchesKube`, with `watches_kube(&informer, f)` and `watches_kube_when` | kube's `watches`. `f` must return references to the controller's kind |
@@ -97,6 +98,16 @@ macro_rules! adapt_kube {
             K: $crate::__private::DeserializeOwned + Send + Sync + 'static,
         {
             $crate::__private::InformerSpec::of(resource::<K>())
+        }
+
+        /// Like `spec`, but a built-in kind is read as protobuf.
+        #[allow(dead_code, unreachable_pub)]
+        pub fn protobuf_spec<K>() -> $crate::__private::InformerSpec<$crate::KubeObject<K>>
+        where
+            K: kube::Resource<DynamicType = (), Scope: 'static>,
+            K: $crate::__private::DeserializeOwned + Send + Sync + 'static,
+        {
+            $crate::__private::protobuf_spec(resource::<K>())
         }
 
         /// Describes an informer of the metadata of all objects of `K`.

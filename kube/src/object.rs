@@ -1,7 +1,7 @@
 //! [`KubeObject`]: the cached form of a type from any version of kube.
 
-use informer_tokio::objects::{DecodeError, Foreign, LossyObjectMeta};
-use informer_tokio::{Object, Resource};
+use informer_tokio::objects::{DecodeError, Foreign, ForeignProtobuf, LossyObjectMeta};
+use informer_tokio::{InformerSpec, Object, Resource};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use std::fmt;
@@ -65,4 +65,9 @@ impl<K, const METADATA_ONLY: bool> fmt::Debug for KubeObject<K, METADATA_ONLY> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
+}
+
+/// Describes an informer that requests protobuf.
+pub fn protobuf_spec<K: DeserializeOwned + Send + Sync + 'static>(resource: Resource) -> InformerSpec<KubeObject<K>> {
+    InformerSpec::<ForeignProtobuf<K>>::of(resource).transform(|object| Ok(KubeObject(object.into())))
 }

@@ -1,5 +1,9 @@
 //! [`Foreign`]: caches a serde type that does not implement [`Object`].
 
+mod protobuf;
+
+pub use protobuf::ForeignProtobuf;
+
 use super::{DecodeError, LossyObjectMeta, Object, Resource, json, repair_utf8};
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -12,6 +16,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 ///
 /// It dereferences to the `K`. Name the resource where the informer is created: `factory.informer_of::<Foreign<K>>(resource)`.
 /// The informer requests JSON, and keeps a second copy of the [common metadata](LossyObjectMeta) for predicates and mappers.
+/// For a built-in kind, [`ForeignProtobuf`] is faster.
 ///
 /// ```
 /// use informer_core::object::{Foreign, Object, Resource};

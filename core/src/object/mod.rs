@@ -53,7 +53,7 @@ mod tail;
 pub use condition::{Condition, StatusCondition};
 pub(crate) use content_hash::ContentHash;
 pub use dynamic::DynamicObject;
-pub use foreign::Foreign;
+pub use foreign::{Foreign, ForeignProtobuf};
 pub use identity::{Key, KeyError, KeyRef, Uid, UidRef, Version, VersionRef};
 pub(crate) use identity::{PLACEHOLDER_PREFIX, same_incarnation, stored_version};
 pub(crate) use json::repair_utf8;
@@ -90,7 +90,8 @@ use triomphe::ThinArc;
     note = "for your own struct with a field `metadata: Metadata`, add `impl_object!({Self}, Resource::namespaced(group, version, \
             plural, kind));`. `DynamicObject` holds any kind",
     note = "for a struct with some of the fields of a kind such as `Pod`, add `projection!({Self} of Pod);`",
-    note = "for a type of another major version of kube or k8s-openapi, use `informer_kube::adapt_kube!` or `informer_of::<Foreign<{Self}>>(resource)`"
+    note = "for a type of another major version of kube or k8s-openapi, use `informer_kube::adapt_kube!` or `informer_of::<Foreign<{Self}>>(resource)`, \
+            and name the resource in a projection: `projection!(Name, resource);`"
 )]
 pub trait Object: DeserializeOwned + Send + Sync + 'static {
     /// The type of the object's `metadata`: [`Metadata`], [`LossyObjectMeta`], or `k8s-openapi`'s `ObjectMeta`.

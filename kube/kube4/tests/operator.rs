@@ -80,7 +80,7 @@ async fn reconciler_client_and_types_of_kube_4_work() -> Result<(), Box<dyn std:
     assert!(refused.to_string().contains("does not hold the Lease"), "{refused}");
 
     let widgets = manager.factory().informer_with(cached::spec::<Widget>());
-    let maps = manager.factory().informer_with(cached::spec::<ConfigMap>());
+    let maps = manager.factory().informer_with(cached::protobuf_spec::<ConfigMap>());
     let running = Controller::new(widgets.clone()).owns(&maps).read_own_writes(Duration::from_secs(3_600)).start_kube(
         reconcile,
         |_, error, _| panic!("{error}"),

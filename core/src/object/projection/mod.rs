@@ -49,6 +49,22 @@ use inspect::Inspector;
 /// # Ok::<(), informer_core::object::DecodeError>(())
 /// ```
 ///
+/// # Without the kind's type
+///
+/// Each form also takes a [`Resource`](crate::Resource) in place of `of Pod`, so a program needs no `k8s-openapi`, or can use
+/// any version of it. **Turn on the feature `protobuf`.** Without it, informers read JSON, and no field names are checked.
+///
+/// ```
+/// # use informer_core::{Object, Resource, projection};
+/// const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
+///
+/// #[derive(serde::Deserialize)]
+/// struct PodKey {}
+/// projection!(PodKey, PODS, without metadata);
+///
+/// assert_eq!(PodKey::resource(), PODS);
+/// ```
+///
 /// # Writes
 ///
 /// Writing a projection back would erase the fields that it lacks. The client therefore refuses it as the body of an update,
@@ -78,21 +94,38 @@ macro_rules! projection {
         $crate::projection!($projection of $kind, $crate::LossyObjectMeta);
     };
     ($projection:ident of $kind:ty, without metadata $(,)?) => {
+        $crate::projection!(@implement $projection, [of $kind], without metadata);
+    };
+    ($projection:ident of $kind:ty, $metadata:ty $(,)?) => {
+        $crate::projection!(@implement $projection, [of $kind], $metadata);
+    };
+    ($projection:ident, $resource:expr $(,)?) => {
+        $crate::projection!($projection, $resource, $crate::LossyObjectMeta);
+    };
+    ($projection:ident, $resource:expr, without metadata $(,)?) => {
+        $crate::projection!(@implement $projection, [resource $resource], without metadata);
+    };
+    ($projection:ident, $resource:expr, $metadata:ty $(,)?) => {
+        $crate::projection!(@implement $projection, [resource $resource], $metadata);
+    };
+    (@implement $projection:ident, $kind:tt, without metadata) => {
         impl $crate::Object for $projection {
             type Meta = $crate::__private::projection::NoMetadata<Self>;
 
-            $crate::projection!(@inherit $kind);
+            $crate::projection!(@kind $kind);
+            $crate::projection!(@decode);
 
             fn metadata(&self) -> &Self::Meta {
                 &$crate::__private::projection::NoMetadata(::core::marker::PhantomData)
             }
         }
     };
-    ($projection:ident of $kind:ty, $metadata:ty $(,)?) => {
+    (@implement $projection:ident, $kind:tt, $metadata:ty) => {
         impl $crate::Object for $projection {
             type Meta = $metadata;
 
-            $crate::projection!(@inherit $kind);
+            $crate::projection!(@kind $kind);
+            $crate::projection!(@decode);
 
             fn metadata(&self) -> &$metadata {
                 let _ = &$crate::__private::projection::AddTheFieldMetadataOrDeclareWithoutMetadata(self).metadata;
@@ -100,15 +133,28 @@ macro_rules! projection {
             }
         }
     };
-    (@inherit $kind:ty) => {
+    (@kind [of $kind:ty]) => {
         const PROTOBUF: bool = <$kind as $crate::Object>::PROTOBUF;
-        const PROJECTION: ::core::option::Option<$crate::__private::projection::Projection> =
-            ::core::option::Option::Some($crate::__private::projection::Projection::of::<Self>());
 
         fn resource() -> $crate::Resource {
             const { ::core::assert!(!<$kind as $crate::Object>::DYNAMIC, "a projection needs a kind with a fixed resource") };
             <$kind as $crate::Object>::resource()
         }
+
+        fn is_metadata_only() -> bool {
+            <$kind as $crate::Object>::is_metadata_only()
+        }
+    };
+    (@kind [resource $resource:expr]) => {
+        const PROTOBUF: bool = true;
+
+        fn resource() -> $crate::Resource {
+            $resource
+        }
+    };
+    (@decode) => {
+        const PROJECTION: ::core::option::Option<$crate::__private::projection::Projection> =
+            ::core::option::Option::Some($crate::__private::projection::Projection::of::<Self>());
 
         fn decode(json: &[u8], resource: &$crate::Resource) -> ::core::result::Result<Self, $crate::object::DecodeError> {
             $crate::__private::projection::decode(json, resource)
@@ -124,10 +170,6 @@ macro_rules! projection {
             resource: &$crate::Resource,
         ) -> ::core::result::Result<Self, $crate::object::DecodeError> {
             $crate::__private::projection::decode_protobuf(bytes, schema, resource)
-        }
-
-        fn is_metadata_only() -> bool {
-            <$kind as $crate::Object>::is_metadata_only()
         }
     };
 }

@@ -5,7 +5,11 @@
 //! cargo run --example exporter                                             # prints one scrape of a simulated cluster
 //! cargo run --example exporter -- --kubeconfig FILE [--listen HOST:PORT]   # serves a real one, on 127.0.0.1:8080
 //! cargo run --example exporter -- --listen HOST:PORT                       # the default kubeconfig, or the Pod's service account
+//! cargo run --example exporter -- --listen HOST:PORT --shard 0/4           # a quarter of the Pods
 //! ```
+//!
+//! Each Pod is in one shard, so the shards' gauges add up, as in `sum by (node, phase) (node_pods)`. That holds while every
+//! shard is scraped once: not while one restarts, or their number changes.
 
 #[path = "exporter/gauges.rs"]
 mod gauges;
@@ -25,30 +29,38 @@ use usage::PodUsage;
 type Failure = Box<dyn std::error::Error>;
 
 const SYNC_TIMEOUT: Duration = Duration::from_secs(300);
+const USAGE: &str = "usage: exporter [--kubeconfig FILE] [--listen HOST:PORT] [--shard INDEX/COUNT]";
 
 projection!(PodUsage of Pod, without metadata);
 
 fn main() -> Result<(), Failure> {
     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let arguments = Vec::from_iter(std::env::args().skip(1));
-    match Vec::from_iter(arguments.iter().map(String::as_str))[..] {
-        [] => simulate(),
-        ["--listen", address] => serve(Config::load_default()?, address),
-        ["--kubeconfig", file] => serve(Config::from_kubeconfig(file, None)?, "127.0.0.1:8080"),
-        ["--kubeconfig", file, "--listen", address] | ["--listen", address, "--kubeconfig", file] => {
-            serve(Config::from_kubeconfig(file, None)?, address)
-        }
-        _ => Err("usage: exporter [--kubeconfig FILE] [--listen HOST:PORT]".into()),
+    if arguments.is_empty() {
+        return simulate();
     }
+    let mut kubeconfig = None;
+    let mut address = "127.0.0.1:8080";
+    let mut pods = InformerSpec::new();
+    for option in Vec::from_iter(arguments.iter().map(String::as_str)).chunks(2) {
+        match *option {
+            ["--kubeconfig", file] => kubeconfig = Some(file),
+            ["--listen", value] => address = value,
+            ["--shard", value] => pods = pods.shard(value.parse()?),
+            _ => return Err(USAGE.into()),
+        }
+    }
+    let config = kubeconfig.map_or_else(Config::load_default, |file| Config::from_kubeconfig(file, None))?;
+    serve(config, address, pods)
 }
 
 /// Runs until SIGTERM or SIGINT. A manager needs no controller to serve metrics and probes.
-fn serve(config: Config, address: &str) -> Result<(), Failure> {
+fn serve(config: Config, address: &str, pods: InformerSpec<PodUsage>) -> Result<(), Failure> {
     let address = address.to_socket_addrs()?.next().ok_or("--listen names no address")?;
     let gauges = Gauges::default();
     let options = ManagerOptions::new().listen(address).registry(gauges.registry()).sync_timeout(SYNC_TIMEOUT);
     let manager = Manager::new(Client::connect(config)?, options.without_freshness_wait())?;
-    gauges.read_from(&manager.factory().informer());
+    gauges.read_from(&manager.factory().informer_with(pods));
     let address = manager.handle().local_addr().unwrap_or(address);
     manager.add_task("announce", RunWhen::AfterSync, move |_| {
         println!("listening on {address}");

@@ -6,12 +6,32 @@ use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::path::Path;
 use std::process::Command;
 use test_support::{Process, build_programs, eventually};
 
 fn container(name: &str, cpu: &str, restart_policy: Option<&str>) -> Value {
     let resources = json!({"requests": {"cpu": cpu, "memory": "100Mi"}});
     json!({"name": name, "image": "unused", "resources": resources, "restartPolicy": restart_policy})
+}
+
+/// Runs the exporter until it has served one page.
+fn scrape(kubeconfig: &Path, arguments: &[&str]) -> String {
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = Command::new(build_programs(&["--example", "exporter"]).join("examples/exporter"));
+    command.env("KUBECONFIG", kubeconfig).args(["--listen", "127.0.0.1:0"]).args(arguments);
+    let exporter = Process::spawn("exporter".into(), command, folder.path().join("log"));
+    let address = eventually("the address", || {
+        let log = exporter.log();
+        let rest = log.split_once("listening on ").and_then(|(_, rest)| rest.split_once('\n'));
+        rest.map(|(address, _)| address.to_string()).ok_or(log)
+    });
+    let mut stream = TcpStream::connect(address).unwrap();
+    stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    assert!(!exporter.log().contains("WARN"), "{}", exporter.log());
+    response.split_once("\r\n\r\n").unwrap().1.into()
 }
 
 #[test]
@@ -43,22 +63,13 @@ fn exporter_has_the_sums_of_kubectl_and_passes_promtool() {
 
     let folder = tempfile::tempdir().unwrap();
     let kubeconfig = cluster.kubeconfig().unwrap();
-    let mut command = Command::new(build_programs(&["--example", "exporter"]).join("examples/exporter"));
-    command.env("KUBECONFIG", &kubeconfig).args(["--listen", "127.0.0.1:0"]);
-    let exporter = Process::spawn("exporter".into(), command, folder.path().join("log"));
-    let address = eventually("the address", || {
-        let log = exporter.log();
-        let rest = log.split_once("listening on ").and_then(|(_, rest)| rest.split_once('\n'));
-        rest.map(|(address, _)| address.to_string()).ok_or(log)
-    });
-    let mut stream = TcpStream::connect(address).unwrap();
-    stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
-    let mut response = String::new();
-    stream.read_to_string(&mut response).unwrap();
-    let page = response.split_once("\r\n\r\n").unwrap().1;
+    let page = scrape(&kubeconfig, &[]);
+    let shards = ["0/2", "1/2"].map(|shard| scrape(&kubeconfig, &["--shard", shard]));
     let gauge = |metric: &str, node: &str| {
         let series = format!("node_{metric}{{node=\"{node}\"}} ");
-        page.lines().find_map(|line| line.strip_prefix(&series)).unwrap().parse::<f64>().unwrap()
+        let value = |page: &String| page.lines().find_map(|line| line.strip_prefix(&series)?.parse::<f64>().ok());
+        assert_eq!(Some(shards.iter().filter_map(value).sum()), value(&page), "the shards add up");
+        value(&page).unwrap()
     };
 
     for (node, _, cores) in cases {
@@ -72,7 +83,6 @@ fn exporter_has_the_sums_of_kubectl_and_passes_promtool() {
         assert_eq!(Some(gauge("requested_memory_bytes", node)), total("memory"), "{node}");
     }
     assert_eq!(gauge("container_restarts", "sidecar"), 5.0);
-    assert!(!exporter.log().contains("WARN"), "{}", exporter.log());
 
     let file = folder.path().join("page");
     fs::write(&file, page).unwrap();

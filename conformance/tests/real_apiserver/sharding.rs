@@ -1,5 +1,7 @@
 //! Three processes share sharded controllers while one is killed and one shuts down.
 
+mod plain;
+
 use crate::harness::{Cluster, cluster, eventually};
 use informer_blocking::prelude::*;
 use informer_blocking::{Compact, ListStrategy, itself};
@@ -169,4 +171,5 @@ fn check_failover_with_gate(run: &str, is_on: bool) {
         KillOnDrop(&cluster)
     });
     check_failover(&cluster, run, is_on);
+    plain::check_partition(&cluster, run);
 }

@@ -40,7 +40,5 @@ mod syntax;
 pub use error::{Expected, LabelError, LabelPart, MatchesNothing, SelectorError, SelectorProblem};
 pub use field::{FieldRequirement, FieldSelector};
 pub use label::{LabelSelector, LabelTest, Requirement};
-#[doc(hidden)]
-pub use shard::Shard;
-pub use shard::ShardBy;
+pub use shard::{Shard, ShardBy, ShardError};
 pub use syntax::is_subdomain;

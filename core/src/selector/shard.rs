@@ -4,9 +4,10 @@ use crate::rng::Rng;
 use alloc::format;
 use alloc::string::String;
 use core::fmt;
+use core::str::FromStr;
 
 /// What decides the shard of an object. See the example on `Sharding`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum ShardBy {
     /// The namespace and the name. Objects spread evenly, but the API server cannot filter them.
@@ -32,8 +33,16 @@ impl fmt::Display for ShardBy {
     }
 }
 
-/// One shard of a collection. The hashes must never change, because replicas of different versions share Leases.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// One shard of a collection, for `InformerSpec::shard`.
+///
+/// ```
+/// use informer_core::selector::Shard;
+///
+/// assert_eq!("3/4".parse(), Shard::new(3, 4));
+/// assert!(Shard::new(4, 4).is_err());
+/// ```
+// The hashes must never change, because replicas of different versions share Leases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Shard {
     by: ShardBy,
     index: u16,
@@ -41,6 +50,24 @@ pub struct Shard {
 }
 
 impl Shard {
+    /// Shard number `index` of `count`, counted from 0. The [UID](ShardBy::Uid) decides which objects it has.
+    ///
+    /// # Errors
+    ///
+    /// Unless `index` is below `count`.
+    pub fn new(index: u16, count: u16) -> Result<Shard, ShardError> {
+        if index >= count {
+            return Err(ShardError(format!("{index}/{count}")));
+        }
+        Ok(Shard { by: ShardBy::Uid, index, count })
+    }
+
+    /// Sets what decides the shard of an object. All shards of a collection need the same.
+    #[must_use]
+    pub fn by(self, by: ShardBy) -> Shard {
+        Shard { by, ..self }
+    }
+
     /// The `count` shards of a collection. Every object is in exactly one.
     pub fn all(by: ShardBy, count: u16) -> impl Iterator<Item = Shard> {
         (0..count).map(move |index| Shard { by, index, count })
@@ -75,6 +102,31 @@ impl fmt::Display for Shard {
         write!(f, "shard-{}", self.index)
     }
 }
+
+/// Parses `INDEX/COUNT`, as in `0/4`.
+impl FromStr for Shard {
+    type Err = ShardError;
+
+    fn from_str(text: &str) -> Result<Shard, ShardError> {
+        let numbers = text.split_once('/').and_then(|(index, count)| index.parse().ok().zip(count.parse().ok()));
+        let (index, count) = numbers.ok_or_else(|| ShardError(text.into()))?;
+        Shard::new(index, count)
+    }
+}
+
+/// An invalid index or count of a [`Shard`].
+#[derive(Clone, PartialEq, Eq)]
+pub struct ShardError(String);
+
+impl fmt::Display for ShardError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "invalid shard {:?}: expected INDEX/COUNT, as in 0/4 to 3/4, with a count of at most 65535", self.0)
+    }
+}
+
+crate::debug_is_display!(ShardError);
+
+impl core::error::Error for ShardError {}
 
 /// The 64-bit FNV-1a hash, which the API server uses.
 fn fnv1a(parts: &[&str]) -> u64 {

@@ -57,7 +57,7 @@ pub mod caching {
     pub use informer_core::lister::overlay::OverlayError;
     pub use informer_core::lister::{Objects, TokenError};
     pub use informer_core::reflector::{ListStrategy, Tuning};
-    pub use informer_core::selector::SelectorError;
+    pub use informer_core::selector::{SelectorError, Shard, ShardError};
     pub use informer_core::store::checkpoint::{Saved, SavedError};
     pub use informer_core::store::{IndexError, IndexValue, IndexValues, Seen, Snapshot, Store, Undecodable};
     pub use informer_core::wire::Limits;
@@ -95,9 +95,9 @@ pub mod objects {
     pub use crate::api::set_condition;
     pub use informer_core::controller::IntoChild;
     pub use informer_core::object::{
-        AsObject, DecodeError, Foreign, Identity, KeyError, KeyRef, LossyObjectMeta, ManagedFields, OwnerError,
-        OwnerRef, OwnerReference, OwnersMut, ParseResourceError, StatusCondition, StringMap, Uid, UidRef, Version,
-        VersionRef, controller_reference, set_controller_reference, set_owner_reference,
+        AsObject, DecodeError, Foreign, ForeignProtobuf, Identity, KeyError, KeyRef, LossyObjectMeta, ManagedFields,
+        OwnerError, OwnerRef, OwnerReference, OwnersMut, ParseResourceError, StatusCondition, StringMap, Uid, UidRef,
+        Version, VersionRef, controller_reference, set_controller_reference, set_owner_reference,
     };
     pub use informer_core::wire::parse_quantity;
 }

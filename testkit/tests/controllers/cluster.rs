@@ -21,6 +21,7 @@ macro_rules! on_both_servers {
 
 mod check;
 mod fixtures;
+mod informer_shards;
 mod manager;
 mod outage;
 mod plan;

@@ -101,6 +101,11 @@ pub(crate) fn projection_uses_json(projection: &str, place: &str) {
     });
 }
 
+/// Warns about a projection that is read from compact objects, which have no observer.
+pub(crate) fn projection_is_suspect(message: std::fmt::Arguments<'_>) {
+    catching_panic(|| tracing::warn!(target: TARGET, "{message}"));
+}
+
 /// Which [routine](Failure::is_routine) failures a factory has logged. They describe the cluster, so one line of each is enough.
 #[derive(Default)]
 pub(crate) struct RoutineFailures {

@@ -1,6 +1,7 @@
 //! [`Compact`]: an object that is cached as compressed bytes and decoded on demand.
 
 mod packed;
+mod reader;
 #[cfg(test)]
 mod tests;
 
@@ -8,6 +9,7 @@ use informer_core::__private::projection::Projection;
 use informer_core::object::{DecodeError, Schema};
 use informer_core::{LossyObjectMeta, Object, Resource};
 use packed::Packed;
+use reader::Reader;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
@@ -16,7 +18,7 @@ use std::marker::PhantomData;
 /// A `T` that is stored as compressed bytes, for very large caches: `factory.informer::<Compact<Pod>>()`.
 ///
 /// The metadata is always available, so selectors, predicates and owner mappings decode nothing.
-/// [`unpack`](Self::unpack) decodes the whole object. It works for any [`Object`], including custom resources.
+/// [`unpack`](Self::unpack) decodes the whole object, and [`read`](Self::read) a few fields. It works for any [`Object`], including custom resources.
 ///
 /// ```
 /// # use informer_core::{DynamicObject, Object};
@@ -54,6 +56,44 @@ impl<T: Object> Compact<T> {
     pub fn unpack(&self) -> T {
         decode_as(&self.packed.bytes(), self.packed.schema(), self.packed.resource())
             .expect("the object was validated when it was received")
+    }
+
+    /// Decodes only the fields of the [projection](informer_core::projection) `P`, for indexes and scans. It is fastest
+    /// if the informer reads protobuf, and `P` is declared `without metadata`.
+    ///
+    /// ```
+    /// # use informer_runtime::exports as informer_tokio;
+    /// use informer_tokio::{Compact, DynamicObject, Object, Resource, projection};
+    ///
+    /// #[derive(serde::Deserialize)]
+    /// struct PodPhase {
+    ///     status: Status,
+    /// }
+    /// #[derive(serde::Deserialize)]
+    /// struct Status {
+    ///     phase: String,
+    /// }
+    /// projection!(PodPhase, Resource::namespaced("", "v1", "pods", "Pod"), without metadata);
+    ///
+    /// let json = br#"{"metadata": {}, "status": {"phase": "Running"}}"#;
+    /// let pod = Compact::<DynamicObject>::decode(json, &PodPhase::resource())?;
+    /// assert_eq!(pod.read::<PodPhase>()?.status.phase, "Running");
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// - `P` is of another kind or version, or this object does not fit it.
+    /// - `P` has a field that its built-in kind is not known to have. If the object has arrived as JSON, that is only a
+    ///   warning, because the server may be newer than this library.
+    ///
+    /// The first error of each projection is also logged, because an index cannot return it.
+    pub fn read<P: Object>(&self) -> Result<P, DecodeError> {
+        const { assert!(P::PROJECTION.is_some(), "declare the type that is read with projection!") };
+        let reader = Reader::of::<P>();
+        let checked = reader.check(&self.packed, T::is_metadata_only());
+        let read = checked.and_then(|()| decode_as(&self.packed.bytes(), self.packed.schema(), &reader.resource));
+        read.map_err(|error| reader.report(&self.metadata, &error))
     }
 
     fn pack(bytes: &[u8], schema: Option<Schema>, resource: &Resource) -> Result<Self, DecodeError> {

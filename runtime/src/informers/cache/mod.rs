@@ -9,5 +9,6 @@ pub mod mutation_detector;
 pub mod own_writes;
 mod page_views;
 pub mod pages;
+pub(crate) mod projection;
 #[doc(hidden)]
 pub mod store;

@@ -2,7 +2,6 @@
 
 pub(crate) mod halted;
 mod options;
-mod projection;
 mod refcount;
 pub(crate) mod registry;
 pub(crate) mod save;

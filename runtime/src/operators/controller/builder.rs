@@ -49,6 +49,7 @@ struct PlannedRollout<T> {
 impl<T: Object> ControllerBuilder<T> {
     /// A controller for the objects in `primary`.
     pub fn new(primary: InformerHandle<T>) -> Self {
+        settings::refuse_chosen_shard(&*primary.0);
         let settings = Settings::new(primary.resource());
         ControllerBuilder { primary, predicates: Vec::new(), only: None, rollout: None, settings }
     }

@@ -1,7 +1,9 @@
 //! One projection has one value, by every route on both servers.
 
+use informer_blocking::Compact;
 use informer_blocking::caching::ListStrategy;
 use informer_blocking::monitoring::Observed;
+use informer_blocking::objects::ForeignProtobuf;
 use informer_blocking::prelude::*;
 use informer_testkit::Cluster;
 use k8s_openapi::api::core::v1::{Event, Pod, ResourceQuota};
@@ -70,7 +72,7 @@ shapes! {
     struct Address { #[serde(rename = "podIP")] pod_ip: Option<String> }
 }
 projection!(Typed of Pod, Metadata);
-projection!(Slice of EndpointSlice, without metadata);
+projection!(Slice, EndpointSlice::resource(), without metadata);
 projection!(Times of Event, without metadata);
 projection!(Flattened of Event, without metadata);
 projection!(Quota of ResourceQuota, without metadata);
@@ -82,6 +84,11 @@ fn never() -> String {
 
 fn spec<P: Object>() -> InformerSpec<P> {
     InformerSpec::new().namespace("default")
+}
+
+/// Keeps all bytes of any kind, with one informer type for all of them.
+fn compact<P: Object>() -> InformerSpec<Compact<ForeignProtobuf<Empty>>> {
+    InformerSpec::of(P::resource()).namespace("default")
 }
 
 /// Checks the value without its metadata, and that no route warns.
@@ -96,6 +103,14 @@ fn check_routes<P: Object + Serialize>(cluster: &Cluster, expected: Value) {
     let api = client.api::<P>();
     check("get", &api.get(&key).unwrap());
     check("list", &api.list("default", &ListOptions::default()).unwrap().items[0]);
+
+    for (route, informer) in [("compact", compact::<P>()), ("json-compact", compact::<P>().json_only())] {
+        let factory = Factory::new(client.clone());
+        let informer = factory.informer_with(informer);
+        factory.start();
+        factory.synced(Duration::from_secs(60)).unwrap();
+        check(route, &informer.lister().get(&key).unwrap().read().unwrap());
+    }
 
     let paged = || spec().strategy(ListStrategy::Paged);
     let specs = [

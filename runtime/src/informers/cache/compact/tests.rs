@@ -82,3 +82,59 @@ fn serde_round_trip_keeps_the_whole_object() {
     assert_eq!(secret.api_version_and_kind(), ("v1".into(), "Secret".into()));
     assert!(secret.is_same(&secret.clone()) && !format!("{secret:?}").contains("c2VjcmV0"));
 }
+
+#[cfg(feature = "protobuf")]
+mod read {
+    use super::*;
+    use informer_core::{MetadataOnly, projection};
+
+    const PODS: Resource = Resource::namespaced("", "v1", "pods", "Pod");
+    const JSON: &[u8] = br#"{"metadata":{"name":"a"},"spec":{"nodeName":"n"}}"#;
+    const PROTOBUF: &[u8] = b"\x0a\x03\x0a\x01a\x12\x03\x52\x01n";
+
+    #[derive(Debug, Deserialize)]
+    struct Placement {
+        metadata: LossyObjectMeta,
+        spec: Option<Spec>,
+    }
+    #[derive(Debug, Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Spec {
+        node_name: String,
+    }
+    projection!(Placement, PODS);
+
+    #[derive(Debug, Deserialize)]
+    struct Misspelled {
+        specs: Option<Spec>,
+    }
+    projection!(Misspelled, PODS, without metadata);
+
+    fn from_protobuf() -> Compact<DynamicObject> {
+        Compact::decode_protobuf(PROTOBUF, Placement::protobuf_schema(&PODS).unwrap(), &PODS).unwrap()
+    }
+
+    #[test]
+    fn protobuf_json_and_saved_state_give_one_value() {
+        for pod in [from_protobuf(), Compact::decode(JSON, &PODS).unwrap(), serde_json::from_slice(JSON).unwrap()] {
+            assert_eq!(pod.read::<Placement>().unwrap().spec.unwrap().node_name, "n");
+        }
+    }
+
+    #[test]
+    fn unknown_field_is_an_error_unless_json_could_have_it() {
+        let error = from_protobuf().read::<Misspelled>().unwrap_err().to_string();
+        assert!(error.contains("Misspelled from a: Pod is not known to have specs (did you mean spec?)"), "{error}");
+        let newer = Compact::<DynamicObject>::decode(br#"{"metadata":{},"specs":{"nodeName":"n"}}"#, &PODS).unwrap();
+        assert!(newer.read::<Misspelled>().unwrap().specs.is_some());
+    }
+
+    #[test]
+    fn another_kind_and_a_cache_of_metadata_are_errors() {
+        let node = Compact::<DynamicObject>::decode(JSON, &Resource::cluster("", "v1", "nodes", "Node")).unwrap();
+        let error = node.read::<Placement>().unwrap_err().to_string();
+        assert!(error.ends_with("it is a projection of v1 pods, not of v1 nodes"), "{error}");
+        let partial = Compact::<MetadataOnly<Placement>>::decode(br#"{"metadata":{"name":"a"}}"#, &PODS).unwrap();
+        assert!(partial.read::<Placement>().unwrap_err().to_string().ends_with("the cache has only metadata"));
+    }
+}

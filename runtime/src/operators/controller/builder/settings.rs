@@ -88,6 +88,16 @@ pub(super) struct PlannedSource {
 
 type Attach = Box<dyn FnOnce(Sink) -> (SourceHandler, Box<dyn HandlerLoop>) + Send>;
 
+/// Panics for an informer with `InformerSpec::shard`.
+pub(super) fn refuse_chosen_shard(cache: &dyn AnyCache) {
+    assert!(
+        cache.scope().shard.is_none(),
+        "a controller cannot use the informer of {}, because the objects of other shards would look deleted; remove \
+         InformerSpec::shard, and divide the work with Manager::sharded or Operator::sharded",
+        cache.status().subject
+    );
+}
+
 impl Settings {
     /// The defaults for a controller of `resource`.
     pub(super) fn new(resource: &Resource) -> Self {
@@ -100,6 +110,7 @@ impl Settings {
         informer: &InformerHandle<U>,
         attach: impl FnOnce(&InformerHandle<U>, Sink) -> Attached + Send + 'static,
     ) {
+        refuse_chosen_shard(&*informer.0);
         self.sources.push(PlannedSource::new(informer, attach));
     }
 

@@ -8,7 +8,7 @@ use informer_core::selector::{FieldSelector, LabelSelector};
 const MIN_SIMILARITY: f64 = 0.7;
 
 /// Registers the type of a new informer as a projection, and returns a warning if its fields look wrong.
-pub(super) fn check(projection: Option<Projection>, scope: &Scope) -> Option<String> {
+pub(crate) fn check(projection: Option<Projection>, scope: &Scope) -> Option<String> {
     let resource = &scope.resource;
     crate::api::projection::remember(projection);
     let name = projection?.name();
@@ -51,7 +51,7 @@ fn selectors_require(scope: &Scope, path: &str) -> bool {
         .any(|required| required.field() == path && required.is_equality() != is_zero(required.value()))
 }
 
-fn describe(UnknownField { prefix, name, known }: &UnknownField) -> String {
+pub(super) fn describe(UnknownField { prefix, name, known }: &UnknownField) -> String {
     match likely_name(name, known) {
         Some(likely) => format!("{prefix}{name} (did you mean {likely}?)"),
         None => format!("{prefix}{name}"),

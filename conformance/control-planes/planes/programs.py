@@ -23,7 +23,7 @@ def install() -> None:
     if not KINE.exists():
         sqlite = "CGO_CFLAGS=-O0 -DSQLITE_ENABLE_DBSTAT_VTAB"
         output("env", f"GOBIN={KINE.parent}", sqlite, "go", "install", "-trimpath", f"github.com/k3s-io/kine@{KINE_VERSION}")
-    output("env", "CGO_ENABLED=0", "go", "build", "-C", "peers/client-go", "-trimpath", "-o", FOLLOWER, "./cmd/follower")
+    output("env", "CGO_ENABLED=0", "GOTOOLCHAIN=auto", "go", "build", "-C", "peers/client-go", "-trimpath", "-o", FOLLOWER, "./cmd/follower")
     output("cargo", "build", "-q", *tools.PACKAGES, "--example", REPLICA.name, "--example", LAUNCHER.name)
 
 

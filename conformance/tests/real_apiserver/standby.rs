@@ -109,6 +109,7 @@ fn store_pods(cluster: &Cluster) {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("client-go-pods");
     let mut go = Command::new("go");
     go.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../peers/client-go")).env("CGO_ENABLED", "0");
+    go.env("GOTOOLCHAIN", "auto");
     go.args(["build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-o"]).arg(&program).arg("./cmd/pods");
     assert!(go.status().expect("Go is not in PATH").success(), "the Pod generator does not build");
     let etcd = format!("http://{}", cluster.etcd().0.server.authority());

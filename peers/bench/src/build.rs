@@ -29,15 +29,6 @@ impl std::fmt::Display for Unbuilt {
 
 /// Builds packages of the `peers` workspace and returns the output folder. They are built in one call, so that all
 /// sides use the same build of each dependency, with the same features.
-///
-/// # Errors
-///
-/// If cargo fails.
-pub fn rust(packages: &[&str]) -> Result<PathBuf, Unbuilt> {
-    rust_with(packages, &[])
-}
-
-/// Like [`rust`], with more arguments for cargo.
 pub(crate) fn rust_with(packages: &[&str], arguments: &[&str]) -> Result<PathBuf, Unbuilt> {
     let packages = packages.iter().flat_map(|package| ["-p", package]);
     cargo("the Rust sides", &peers(), "release", &packages.chain(arguments.iter().copied()).collect::<Vec<_>>())
@@ -50,8 +41,7 @@ pub(crate) fn controller_side(name: &str) -> Result<PathBuf, Unbuilt> {
 
 /// Builds programs of `peers/informers` and their twins on kube-runtime, and returns their paths.
 pub(crate) fn watch_sides<const N: usize>(names: [&str; N]) -> Result<[PathBuf; N], Unbuilt> {
-    let mut arguments = vec!["--features", "peer-kube-runtime/tls"];
-    arguments.extend(names.iter().flat_map(|name| ["--bin", name]));
+    let arguments = Vec::from_iter(names.iter().flat_map(|name| ["--bin", name]));
     let folder = rust_with(&["informer-watch-sides", "peer-kube-runtime"], &arguments)?;
     Ok(names.map(|name| folder.join(name)))
 }
@@ -75,14 +65,14 @@ fn cargo(what: &str, workspace: &Path, profile: &str, arguments: &[&str]) -> Res
 ///
 /// # Errors
 ///
-/// If there is no Go, or it is too old, or the build fails.
+/// If there is no Go, or the build fails.
 pub fn go(peer: &str, module: &str, of: &str) -> Result<PathBuf, Unbuilt> {
     let folder = peers().join(module);
     let program = folder.join("bin").join(Path::new(of).file_name().unwrap_or(peer.as_ref()));
     let mut go = Command::new("go");
     go.args(["build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-o"]).arg(&program).arg(of);
-    // Makes an older Go fail instead of downloading a newer one.
-    go.env("GOTOOLCHAIN", "local").env("GOWORK", "off").env("CGO_ENABLED", "0").current_dir(&folder);
+    // An older Go downloads the toolchain that the module names.
+    go.env("GOTOOLCHAIN", "auto").env("GOWORK", "off").env("CGO_ENABLED", "0").current_dir(&folder);
     run(peer, &mut go)?;
     Ok(program)
 }

@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 
 const THREADS: &str = "ours, threads";
 const TOKIO: &str = "ours, tokio";
+const SHARED: &str = "ours, tokio, beside four informers";
 const PAGES: &str = "ours, tokio, pages";
 const TUNED: &str = "client-go, tuned";
 const STRUCT: &str = "client-go, own struct";
@@ -73,7 +74,7 @@ pub fn rounds(args: &[&str]) -> Result<usize, String> {
 
 /// The built programs.
 pub struct Programs {
-    variants: [Variant; 8],
+    variants: [Variant; 9],
     pods: Program,
 }
 
@@ -88,6 +89,7 @@ pub fn build() -> Result<Programs, Unbuilt> {
     let variants = [
         Variant { name: THREADS, file: ours.clone(), argument: "threads" },
         Variant { name: TOKIO, file: ours.clone(), argument: "tokio" },
+        Variant { name: SHARED, file: ours.clone(), argument: "shared" },
         Variant { name: PAGES, file: ours, argument: "pages" },
         Variant { name: CLIENT_GO, file: go.clone(), argument: "defaults" },
         Variant { name: TUNED, file: go.clone(), argument: "tuned" },
@@ -192,7 +194,7 @@ fn settle(exporters: &[Exporter], pods: usize, restarts: usize) -> Result<Vec<f6
 }
 
 /// Checks that all sides serve the same figures, with these totals.
-fn compare(exporters: &[Exporter], pods: usize, restarts: usize) -> Result<(), String> {
+pub(crate) fn compare(exporters: &[Exporter], pods: usize, restarts: usize) -> Result<(), String> {
     let mut expected = None;
     for exporter in exporters.iter().filter(|exporter| exporter.process.name != FLOOR) {
         let name = exporter.process.name;
@@ -212,13 +214,13 @@ fn compare(exporters: &[Exporter], pods: usize, restarts: usize) -> Result<(), S
 }
 
 /// A side that has synced.
-struct Exporter {
-    process: Process,
+pub(crate) struct Exporter {
+    pub(crate) process: Process,
     address: String,
 }
 
 impl Exporter {
-    fn start(variant: &Variant, cluster: &Cluster) -> Result<Self, String> {
+    pub(crate) fn start(variant: &Variant, cluster: &Cluster) -> Result<Self, String> {
         let mut process = Process::start(variant, cluster)?;
         let line = process.read_line()?;
         let address = line.strip_prefix("listening on ").ok_or_else(|| format!("{} says {line:?}", variant.name))?;

@@ -1,7 +1,7 @@
 //! Benchmarks of this library against its peers: the runner, and the code that the measured programs share.
 //!
 //! ```text
-//! peers/run ─► builds all sides ─► rounds: served ◄─ loopback ─► a side ─► one line of JSON ─► medians ─► bounds
+//! peers/run ─► builds all sides ─► rounds: server ◄─ loopback ─► a side ─► one line of JSON ─► medians ─► bounds
 //! ```
 //!
 //! A *side* is a program that runs one job and prints one line, an [`Outcome`]. Sides run as separate processes, one at
@@ -9,8 +9,8 @@
 //! medians, so that a slow phase of the machine affects all of them. A [`Bound`] is a limit on the ratio of two sides
 //! of one run, or on a number of bytes or objects. One bound is an absolute time.
 //!
-//! Tables, bounds and result files are defined once, in this crate. [`wire`] measures lists and watches, [`cache`]
-//! reads, indexes and event delivery, and [`queue`] the work queue and reconciles. [`operator`], [`fleet`], [`crowd`] and
+//! Tables, bounds and result files are defined once, in this crate. [`cache`] measures the store and the work queue, and
+//! [`forms`] and [`link`] a first sync. [`operator`], [`fleet`], [`crowd`] and
 //! [`handover`] measure whole controllers on a real API server, and [`exporter`] and [`many`] programs that only watch.
 //! [`webhook`] measures an admission server.
 
@@ -22,21 +22,18 @@ pub mod exporter;
 pub mod fleet;
 pub mod forms;
 pub mod handover;
-pub mod heap;
-pub mod latency;
+pub mod link;
 pub mod many;
 pub mod meter;
 pub mod operator;
 mod options;
-pub mod pace;
 mod process;
 pub mod queue;
+mod relay;
 pub mod report;
 pub mod run;
 pub mod side;
-pub mod stall;
 pub mod webhook;
-pub mod wire;
 
 pub use report::{Bound, Report};
 pub use side::{Figures, Outcome, Task};

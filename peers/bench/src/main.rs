@@ -4,11 +4,11 @@
 //! built.
 
 use informer_peers::build::{Unbuilt, peers};
-use informer_peers::{Report, cache, crowd, exporter, fleet, forms, handover, many, operator, queue, webhook, wire};
+use informer_peers::{Report, cache, crowd, exporter, fleet, forms, handover, link, many, operator, webhook};
 use std::process::ExitCode;
 
-const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|real-large|scale|cache|queue|crowd|many [--quick]
-       peers/run webhook
+const USAGE: &str = "usage: peers/run real-large|crowd|many [--quick]
+       peers/run cache|link|webhook
        peers/run exporter [--rounds N]
        peers/run operator [--apps N] [--rounds N] [--only ours,update,apply,floor] [--ours FILE] [--secrets N] [--live FILE]
        peers/run fleet [--apps N] [--ours FILE]
@@ -17,27 +17,16 @@ const USAGE: &str = "usage: peers/run wire|wire-protobuf|real|real-large|scale|c
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
-    let code = run(&args);
-    // `wire` has two tables, with different Pods and peers.
-    let second =
-        matches!((&args[..], code), (["wire", ..], 0 | 1)).then(|| run(&[&["wire-protobuf"], &args[1..]].concat()));
-    code.max(second.unwrap_or(0)).into()
+    run(&args).into()
 }
 
 /// Runs one measurement, and returns the exit code.
 fn run(args: &[&str]) -> u8 {
     let quick = args.len() > 1;
     let measured = match args[..] {
-        ["wire-protobuf"] | ["wire-protobuf", "--quick"] => forms::build().map(|built| built.replayed(quick)),
-        ["real"] | ["real", "--quick"] => forms::build().map(|built| built.real(quick)),
-        ["real-large"] | ["real-large", "--quick"] => forms::build().map(|built| built.real_large(quick)),
-        ["scale"] | ["scale", "--quick"] => forms::build().map(|built| built.scale(quick)),
-        ["wire"] => run_wire(wire::Size::WHOLE),
-        ["wire", "--quick"] => run_wire(wire::Size::QUICK),
-        ["cache"] => run_cache(cache::Size::WHOLE),
-        ["cache", "--quick"] => run_cache(cache::Size::QUICK),
-        ["queue"] => run_queue(queue::Size::WHOLE),
-        ["queue", "--quick"] => run_queue(queue::Size::QUICK),
+        ["real-large"] | ["real-large", "--quick"] => forms::build().map(|built| built.measure(quick)),
+        ["cache"] => cache::build().map(|built| cache::measure(&built)),
+        ["link"] => link::build().map(|built| built.measure()),
         ["crowd"] | ["crowd", "--quick"] => crowd::build().map(|built| built.measure(quick)),
         ["webhook"] => webhook::build().map(|built| built.measure()),
         ["exporter", ..] => exporter::rounds(&args[1..]).map_or_else(misused, run_exporter),
@@ -92,18 +81,4 @@ fn run_fleet(options: fleet::Options) -> Result<Result<Report, String>, Unbuilt>
 
 fn run_handover(options: handover::Options) -> Result<Result<Report, String>, Unbuilt> {
     Ok(handover::measure(&handover::build()?, &options))
-}
-
-fn run_wire(size: wire::Size) -> Result<Result<Report, String>, Unbuilt> {
-    let (server, sides) = wire::build()?;
-    Ok(wire::measure(&server, &sides, size))
-}
-
-fn run_cache(size: cache::Size) -> Result<Result<Report, String>, Unbuilt> {
-    let programs = cache::build()?;
-    Ok(cache::measure(&programs, size))
-}
-
-fn run_queue(size: queue::Size) -> Result<Result<Report, String>, Unbuilt> {
-    Ok(queue::measure(&queue::build()?, size))
 }

@@ -81,15 +81,6 @@ impl Memory {
         let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok().filter(|it| it.contains("VmHWM:"))?;
         Some(Memory { peak_mib: field(&status, "VmHWM:"), settled_mib: field(&status, "VmRSS:") })
     }
-
-    /// Resets the peak RSS to the current RSS.
-    ///
-    /// # Panics
-    ///
-    /// If the kernel does not support or allow that.
-    pub fn forget_peak() {
-        std::fs::write("/proc/self/clear_refs", "5").expect("Linux lets a process forget its own peak");
-    }
 }
 
 /// The available memory of this machine, in bytes.
@@ -131,16 +122,6 @@ mod tests {
         let after = Memory::now();
         assert!(during.settled_mib - before.settled_mib > 60.0, "{before:?} {during:?}");
         assert!(after.peak_mib - before.settled_mib > 60.0, "{before:?} {after:?}");
-    }
-
-    #[test]
-    fn a_peak_is_forgotten_on_request() {
-        let _alone = alone();
-        drop(std::hint::black_box(vec![1_u8; 256 << 20]));
-        let before = Memory::now();
-        Memory::forget_peak();
-        let after = Memory::now();
-        assert!(before.peak_mib - after.peak_mib > 100.0, "{before:?} {after:?}");
     }
 
     #[test]

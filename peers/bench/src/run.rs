@@ -1,14 +1,10 @@
 //! Runs sides: one after another, in rounds, against a server that is not measured.
 
 use crate::meter::available;
-use crate::side::{Outcome, Task};
 use serde::de::DeserializeOwned;
 use std::ffi::OsStr;
-use std::io::{BufRead, BufReader};
-use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::Instant;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
 
 /// The memory that a side needs per object: a Pod of 6.9 KB takes 42 to 50 KB.
 const MEMORY_PER_OBJECT: usize = 50 * 1024;
@@ -22,47 +18,6 @@ pub struct Program {
     pub name: &'static str,
     /// The path of the executable.
     pub file: PathBuf,
-}
-
-/// A running server of prepared responses. It exits when this is dropped or this process dies.
-#[derive(Debug)]
-pub struct Server {
-    child: Child,
-    /// Where it listens.
-    pub address: SocketAddr,
-    /// The total size of all objects, in bytes.
-    pub bytes: u64,
-}
-
-impl Server {
-    /// Starts the server, and waits until it has prepared its responses.
-    ///
-    /// # Errors
-    ///
-    /// If it cannot be started or ends before it listens.
-    pub fn start(file: &Path, objects: usize, events: usize) -> Result<Self, String> {
-        let mut command = Command::new(file);
-        command.args([objects.to_string(), events.to_string()]).stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut child = command.spawn().map_err(|error| format!("{} cannot be started: {error}", file.display()))?;
-        let mut line = String::new();
-        let output = child.stdout.take().ok_or("a server without output")?;
-        BufReader::new(output).read_line(&mut line).map_err(|error| format!("the server says nothing: {error}"))?;
-        let words: Vec<&str> = line.split_whitespace().collect();
-        let read = match words[..] {
-            ["listening", address, bytes] => address.parse().ok().zip(bytes.parse().ok()),
-            _ => None,
-        };
-        let (address, bytes) = read.ok_or_else(|| format!("the server does not listen, it says {line:?}"))?;
-        Ok(Server { child, address, bytes })
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        // The server may have exited already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 /// Runs one side once.
@@ -110,27 +65,12 @@ pub(crate) fn shuffled<T>(sides: impl IntoIterator<Item = T>) -> Vec<T> {
     sides
 }
 
-/// Runs all sides in a random order in each round, and returns an outcome per side and round.
-///
-/// # Errors
-///
-/// As [`once`]. One failure invalidates the whole run.
-pub fn rounds(programs: &[Program], rounds: usize, task: &Task) -> Result<Vec<Vec<Outcome>>, String> {
-    let mut outcomes = vec![Vec::new(); programs.len()];
-    for round in 1..=rounds {
-        for (program, outcomes) in shuffled(programs.iter().zip(&mut outcomes)) {
-            warm(task.objects);
-            let began = Instant::now();
-            outcomes.push(once(program, &task.args())?);
-            eprintln!("round {round} of {rounds}: {} in {:.1} s", program.name, began.elapsed().as_secs_f64());
-        }
-    }
-    Ok(outcomes)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::side::{Outcome, Task};
+    use std::net::SocketAddr;
+    use std::path::Path;
 
     fn shell(script: &str) -> Result<Outcome, String> {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
@@ -138,7 +78,7 @@ mod tests {
     }
 
     const TASK: Task =
-        Task { server: SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 1), objects: 7, events: 3 };
+        Task { server: SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 1), objects: 7 };
 
     #[test]
     fn a_side_that_prints_its_outcome_is_read() {

@@ -3,76 +3,41 @@
 use crate::meter::{Memory, Meter};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Error, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// The pause between a side's sync and the reading of its memory, which lets deferred frees finish.
 pub const REST: Duration = Duration::from_millis(500);
 
-/// What a side has to do: sync all objects, rest, then take events.
+/// What a side has to do: sync all objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Task {
     /// The server's address.
     pub server: SocketAddr,
     /// The number of objects. A sync that finds fewer is invalid.
     pub objects: usize,
-    /// The number of events to request; 0 for none.
-    pub events: usize,
 }
 
 impl Task {
-    /// Reads the arguments of this process: `SERVER OBJECTS EVENTS`.
+    /// Reads the arguments of this process: `SERVER OBJECTS`.
     ///
     /// # Panics
     ///
     /// If they are missing. Start sides with `peers/run`.
     pub fn from_args() -> Self {
-        Task::parse(std::env::args().skip(1)).expect("usage: SIDE HOST:PORT OBJECTS EVENTS")
+        Task::parse(std::env::args().skip(1)).expect("usage: SIDE HOST:PORT OBJECTS")
     }
 
     fn parse(mut args: impl Iterator<Item = String>) -> Option<Self> {
         let server = args.next()?.parse().ok()?;
         let objects = args.next()?.parse().ok()?;
-        let events = args.next()?.parse().ok()?;
-        args.next().is_none().then_some(Task { server, objects, events })
+        args.next().is_none().then_some(Task { server, objects })
     }
 
     /// The arguments that [`from_args`](Self::from_args) reads.
-    pub fn args(&self) -> [String; 3] {
-        [self.server.to_string(), self.objects.to_string(), self.events.to_string()]
+    pub fn args(&self) -> [String; 2] {
+        [self.server.to_string(), self.objects.to_string()]
     }
-
-    /// The URL of the server.
-    pub fn url(&self) -> String {
-        format!("http://{}", self.server)
-    }
-
-    /// Makes the server send the events on the open watch. Returns once it has started.
-    ///
-    /// # Errors
-    ///
-    /// If the server has no watch open, or fewer events.
-    pub fn trigger(&self) -> Result<(), Error> {
-        post(self.server, &format!("/events?count={}", self.events))
-    }
-}
-
-/// Makes the server end the open watch with 410 Gone, so that its client lists again.
-///
-/// # Errors
-///
-/// If the server has no watch open.
-pub fn expire(server: SocketAddr) -> Result<(), Error> {
-    post(server, "/expire")
-}
-
-fn post(server: SocketAddr, target: &str) -> Result<(), Error> {
-    let mut socket = TcpStream::connect(server)?;
-    write!(socket, "POST {target} HTTP/1.1\r\nHost: {server}\r\n\r\n")?;
-    let mut line = String::new();
-    BufReader::new(socket).read_line(&mut line)?;
-    if line.starts_with("HTTP/1.1 200 ") { Ok(()) } else { Err(Error::other(line.trim_end().to_string())) }
 }
 
 /// The results of a `peers/run cache` job, by row id.
@@ -101,20 +66,6 @@ impl Figures {
         self.0.get(row).copied()
     }
 
-    /// The ids of the measured rows.
-    pub fn rows(&self) -> impl Iterator<Item = &str> {
-        self.0.keys().map(String::as_str)
-    }
-
-    /// Adds all of `other`.
-    ///
-    /// # Panics
-    ///
-    /// As [`set`](Self::set).
-    pub fn add(&mut self, other: Figures) {
-        other.0.into_iter().for_each(|(row, value)| self.set(row, value));
-    }
-
     /// Prints them and ends the process at once, as [`Outcome::print_and_exit`].
     ///
     /// # Panics
@@ -136,9 +87,6 @@ pub struct Outcome {
     /// The memory after the sync.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory: Option<Memory>,
-    /// From the trigger until the handler has seen the last event.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub events: Option<Work>,
     /// Getting objects from the cache by key and reading a field of each.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reads: Option<Work>,
@@ -194,10 +142,10 @@ mod tests {
 
     #[test]
     fn a_task_reads_the_arguments_that_it_writes() {
-        let task = Task { server: "127.0.0.1:80".parse().unwrap(), objects: 7, events: 0 };
+        let task = Task { server: "127.0.0.1:80".parse().unwrap(), objects: 7 };
         assert_eq!(Task::parse(task.args().into_iter()), Some(task));
-        assert_eq!(Task::parse(["127.0.0.1:80", "7"].map(String::from).into_iter()), None);
-        assert_eq!(Task::parse(["127.0.0.1:80", "7", "1", "x"].map(String::from).into_iter()), None);
+        assert_eq!(Task::parse(["127.0.0.1:80"].map(String::from).into_iter()), None);
+        assert_eq!(Task::parse(["127.0.0.1:80", "7", "x"].map(String::from).into_iter()), None);
     }
 
     #[test]
@@ -206,10 +154,7 @@ mod tests {
         figures.set("get", 100.5);
         let line = serde_json::to_string(&figures).unwrap();
         assert_eq!(line, r#"{"get":100.5}"#);
-        let mut all: Figures = serde_json::from_str(r#"{"put":2}"#).unwrap();
-        all.add(figures);
-        assert_eq!((all.get("get"), all.get("put"), all.get("none")), (Some(100.5), Some(2.0), None));
-        assert_eq!(all.rows().collect::<Vec<_>>(), ["get", "put"]);
+        assert_eq!((figures.get("get"), figures.get("none")), (Some(100.5), None));
     }
 
     #[test]

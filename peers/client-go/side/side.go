@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Patience is how long to wait for a sync, and for all events.
+// Patience is how long to wait for a sync.
 const Patience = 10 * time.Minute
 
 // Rest is how long a side rests after its sync, before its memory is read.
@@ -70,13 +70,6 @@ func MemoryNow() *Memory {
 		return 0
 	}
 	return &Memory{field("VmHWM:"), field("VmRSS:")}
-}
-
-// ForgetPeak makes the peak begin anew.
-func ForgetPeak() {
-	if err := os.WriteFile("/proc/self/clear_refs", []byte("5"), 0); err != nil {
-		log.Fatalf("a process may forget its own peak: %v", err)
-	}
 }
 
 // Number reads an argument.

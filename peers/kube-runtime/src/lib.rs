@@ -1,4 +1,3 @@
 //! Code shared by the kube-runtime programs.
 
 pub mod cluster;
-pub mod tiny;

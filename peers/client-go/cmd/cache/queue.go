@@ -1,13 +1,11 @@
 package main
 
-// The jobs of `peers/run queue`, which peers/bench/src/queue.rs describes.
+// The jobs `queue` and `reconcile`.
 
 import (
 	"log"
 	"runtime"
-	"runtime/debug"
 	"sync"
-	"time"
 
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/tools/cache"
@@ -47,44 +45,6 @@ func cycle(calls, waiting int) float64 {
 	return run(calls)
 }
 
-// Resident memory without garbage.
-func residentMiB() float64 {
-	debug.FreeOSMemory()
-	return side.MemoryNow().SettledMiB
-}
-
-func delayed(found figures, count int) {
-	keys := make([]string, count)
-	for n := range keys {
-		keys[n] = keyOf(n)
-	}
-	schedule := func(earliest time.Duration) keyQueue {
-		queue := newQueue()
-		for n, key := range keys {
-			queue.AddAfter(key, earliest+time.Duration(n*stride%1_000_000)*time.Microsecond)
-		}
-		return queue
-	}
-	before := residentMiB()
-	meter := side.Start()
-	queue := schedule(time.Hour)
-	queue.AddAfter("last", time.Millisecond)
-	if take(queue) != "last" {
-		log.Fatal("a key came an hour early")
-	}
-	found["delayed-add"] = meter.Wall().Seconds() * 1e3
-	found["delayed-memory"] = residentMiB() - before
-	queue.ShutDown()
-	runtime.GC()
-
-	meter = side.Start()
-	queue = schedule(time.Millisecond)
-	for range count {
-		take(queue)
-	}
-	found["delayed-cpu"] = meter.CPU().Seconds() * 1e3
-}
-
 func reconcile(found figures, objects int) {
 	const workers = 2
 	f, queue := newFed(0), newQueue()
@@ -122,6 +82,5 @@ func reconcile(found figures, objects int) {
 		f.events <- event
 	}
 	all.Wait()
-	found["reconcile-rate"] = float64(objects) / meter.Wall().Seconds()
-	found["reconcile-cpu"] = meter.CPU().Seconds() * 1e6 / float64(objects)
+	found["reconcile"] = meter.CPU().Seconds() * 1e6 / float64(objects)
 }

@@ -1,6 +1,5 @@
 // Command pods provides varied Pods for benchmarks.
 //
-//	pods OBJECTS EVENTS                      serves them in protobuf and JSON; started and controlled like peers/served
 //	pods load ETCD-URL OBJECTS small|large   writes them into the etcd of peers/apiserver, and prints their mean size
 //	pods restart ETCD-URL OBJECTS FIRST COUNT RESTARTS AT-ONCE PER-SECOND
 //	                                         sets the restarts of some of the large Pods there
@@ -28,15 +27,13 @@ func main() {
 		side.Print(nil)
 	case len(args) == 5 && args[0] == "review":
 		sendReviews(args[1], args[2], args[3], side.Number(args[4]))
-	case len(args) == 2:
-		serve(newCluster(side.Number(args[0]), false), side.Number(args[1]))
 	case len(args) == 4 && args[0] == "load" && (args[3] == "small" || args[3] == "large"):
 		load(newCluster(side.Number(args[2]), args[3] == "large"), args[1])
 	case len(args) == 8 && args[0] == "restart":
 		n := func(at int) int { return side.Number(args[at]) }
 		stream{first: n(3), count: n(4), restarts: n(5), atOnce: n(6), perSecond: n(7)}.write(newCluster(n(2), true), args[1])
 	default:
-		log.Fatal("usage: pods OBJECTS EVENTS | pods load ETCD-URL OBJECTS small|large | pods restart ETCD-URL OBJECTS FIRST COUNT RESTARTS AT-ONCE PER-SECOND | pods certificate FOLDER | pods review ADDRESS FOLDER PATH COUNT")
+		log.Fatal("usage: pods load ETCD-URL OBJECTS small|large | pods restart ETCD-URL OBJECTS FIRST COUNT RESTARTS AT-ONCE PER-SECOND | pods certificate FOLDER | pods review ADDRESS FOLDER PATH COUNT")
 	}
 }
 

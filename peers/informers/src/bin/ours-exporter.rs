@@ -1,6 +1,6 @@
-//! Our side of `peers/run exporter`: the example `exporter` on either adapter. Usage: `ours-exporter threads|tokio|pages`.
+//! Our side of `peers/run exporter`: the example `exporter` on either adapter. Usage: `ours-exporter threads|tokio|shared|pages`.
 //!
-//! `pages` is `tokio` without a streaming list.
+//! `pages` is `tokio` without a streaming list. `shared` also watches four empty namespaces on the same connection.
 
 #[path = "../../../../examples/exporter/gauges.rs"]
 mod gauges;
@@ -24,9 +24,10 @@ fn main() -> Result<(), Failure> {
     let config = Config::from_kubeconfig(informer_peers::forms::kubeconfig().ok_or("no cluster")?, None)?;
     match std::env::args().nth(1).as_deref() {
         Some("threads") => on_threads(config),
-        Some("tokio") => on_tokio(config, InformerSpec::new()),
-        Some("pages") => on_tokio(config, InformerSpec::new().strategy(ListStrategy::Paged)),
-        _ => Err("usage: ours-exporter threads|tokio|pages".into()),
+        Some("tokio") => on_tokio(config, InformerSpec::new(), 0),
+        Some("shared") => on_tokio(config, InformerSpec::new(), 4),
+        Some("pages") => on_tokio(config, InformerSpec::new().strategy(ListStrategy::Paged), 0),
+        _ => Err("usage: ours-exporter threads|tokio|shared|pages".into()),
     }
 }
 
@@ -49,10 +50,13 @@ fn on_threads(config: Config) -> Result<(), Failure> {
 }
 
 #[tokio::main]
-async fn on_tokio(config: Config, pods: InformerSpec<PodUsage>) -> Result<(), Failure> {
+async fn on_tokio(config: Config, pods: InformerSpec<PodUsage>, others: usize) -> Result<(), Failure> {
     let gauges = Gauges::default();
     let manager = informer_tokio::Manager::new(informer_tokio::Client::connect(config)?, options(&gauges))?;
     gauges.read_from(&manager.factory().informer_with(pods));
+    for other in 0..others {
+        manager.factory().informer_with(InformerSpec::<PodUsage>::new().namespace(&format!("empty-{other}")));
+    }
     let address = manager.handle().local_addr().ok_or("no address")?;
     manager.add_task("announce", RunWhen::AfterSync, move |_| async move {
         println!("listening on {address}");

@@ -1,14 +1,11 @@
-// Command wire is client-go as a side of a measurement: a typed shared informer of Pods with one handler.
-// It uses JSON unless PEERS_FORM is set, drops managedFields if that is "lean", and uses the real server if PEERS_CLUSTER
-// is set (peers/bench/src/forms.rs).
+// Command real is client-go's side of `peers/run real-large`: a typed shared informer of Pods with one handler.
+// It drops managedFields if PEERS_FORM is "lean" (peers/bench/src/forms.rs).
 //
-// It is told HOST:PORT OBJECTS EVENTS and prints one line of JSON, as every side does (peers/bench/src/side.rs).
+// It takes HOST:PORT OBJECTS, and prints one line of JSON (peers/bench/src/side.rs).
 package main
 
 import (
-	"fmt"
 	"log"
-	"net/http"
 	"os"
 	"time"
 
@@ -30,7 +27,6 @@ type work struct {
 type outcome struct {
 	Sync   *work        `json:"sync,omitempty"`
 	Memory *side.Memory `json:"memory,omitempty"`
-	Events *work        `json:"events,omitempty"`
 }
 
 func done(m side.Meter, count int) *work {
@@ -40,20 +36,9 @@ func done(m side.Meter, count int) *work {
 }
 
 func config(server string) *rest.Config {
-	if dir := os.Getenv("PEERS_CLUSTER"); dir != "" {
-		tls := rest.TLSClientConfig{CAFile: dir + "/pki/ca.crt"}
-		return &rest.Config{Host: "https://" + server, BearerTokenFile: dir + "/pki/token", TLSClientConfig: tls}
-	}
-	if os.Getenv("PEERS_FORM") != "" {
-		return &rest.Config{Host: "http://" + server}
-	}
-	// One whole list, which is twice as fast in client-go as a streaming list when both are JSON.
-	os.Setenv("KUBE_FEATURE_WatchListClient", "false")
-	return &rest.Config{
-		Host:          "http://" + server,
-		QPS:           -1, // no limit of the client's own
-		ContentConfig: rest.ContentConfig{ContentType: "application/json", AcceptContentTypes: "application/json"},
-	}
+	dir := os.Getenv("PEERS_CLUSTER")
+	tls := rest.TLSClientConfig{CAFile: dir + "/pki/ca.crt"}
+	return &rest.Config{Host: "https://" + server, BearerTokenFile: dir + "/pki/token", TLSClientConfig: tls}
 }
 
 func dropManagedFields(object any) (any, error) {
@@ -62,15 +47,12 @@ func dropManagedFields(object any) (any, error) {
 }
 
 func main() {
-	if len(os.Args) != 4 {
-		log.Fatal("usage: wire HOST:PORT OBJECTS EVENTS")
+	if len(os.Args) != 3 {
+		log.Fatal("usage: real HOST:PORT OBJECTS")
 	}
-	server, objects, events := os.Args[1], side.Number(os.Args[2]), side.Number(os.Args[3])
+	server, objects := os.Args[1], side.Number(os.Args[2])
 
 	var result outcome
-	seen := make(chan struct{})
-	updates := 0
-
 	m := side.Start()
 	client, err := kubernetes.NewForConfig(config(server))
 	if err != nil {
@@ -84,12 +66,6 @@ func main() {
 	}
 	handler, err := pods.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc: func(object any) { _ = object.(*corev1.Pod) },
-		UpdateFunc: func(_, object any) {
-			_ = object.(*corev1.Pod)
-			if updates++; updates == events {
-				close(seen)
-			}
-		},
 	})
 	if err != nil {
 		log.Fatalf("handler: %v", err)
@@ -109,19 +85,5 @@ func main() {
 	}
 	time.Sleep(side.Rest)
 	result.Memory = side.MemoryNow()
-
-	if events > 0 {
-		m = side.Start()
-		answer, err := http.Post(fmt.Sprintf("http://%s/events?count=%d", server, events), "", nil)
-		if err != nil || answer.StatusCode != http.StatusOK {
-			log.Fatalf("no events: %v %v", answer, err)
-		}
-		select {
-		case <-seen:
-		case <-time.After(side.Patience):
-			log.Fatal("not all events came")
-		}
-		result.Events = done(m, events)
-	}
 	side.Print(result)
 }

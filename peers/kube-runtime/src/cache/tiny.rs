@@ -6,7 +6,7 @@ use kube::api::ObjectMeta;
 use kube::runtime::reflector::ObjectRef;
 
 /// Object `n` at `version`.
-pub fn object(n: usize, version: usize) -> ConfigMap {
+pub(crate) fn object(n: usize, version: usize) -> ConfigMap {
     let labels = [(Tiny::PART, Tiny::part(n)), (Tiny::BLOCK, Tiny::block(n))];
     let metadata = ObjectMeta {
         name: Some(Tiny::name(n)),
@@ -20,6 +20,6 @@ pub fn object(n: usize, version: usize) -> ConfigMap {
 }
 
 /// The key of object `n`.
-pub fn key(n: usize) -> ObjectRef<ConfigMap> {
+pub(crate) fn key(n: usize) -> ObjectRef<ConfigMap> {
     ObjectRef::new(&Tiny::name(n)).within(&Tiny::namespace(n))
 }

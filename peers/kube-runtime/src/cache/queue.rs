@@ -1,15 +1,15 @@
-//! kube-runtime's scheduler and controller in the jobs of `peers/run queue`.
+//! kube-runtime's scheduler and controller in the jobs `queue` and `reconcile`.
 
+use crate::tiny::object;
 use futures_util::stream::{self, LocalBoxStream};
 use futures_util::{FutureExt, StreamExt};
 use informer_peers::meter::Meter;
-use informer_peers::queue::{Queue, WORKERS, cycle, delayed, reconciles};
+use informer_peers::queue::{Queue, WORKERS, reconciles};
 use informer_peers::side::Figures;
 use kube::runtime::controller::{Action, Config, Controller};
 use kube::runtime::scheduler::{ScheduleRequest, scheduler};
 use kube::runtime::watcher::Event;
 use kube::runtime::{WatchStreamExt, reflector};
-use peer_kube_runtime::tiny::object;
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -17,25 +17,9 @@ use std::future::ready;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::Poll;
-use std::time::Duration;
 use tokio::time::Instant;
 
-fn main() {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
-    let _entered = runtime.enter();
-    let args: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = args.iter().map(String::as_str).collect();
-    let number = |word: &str| word.parse().expect("a number");
-    let figures = match words[..] {
-        ["cycle", calls, waiting] => cycle::<Scheduler>(number(calls), number(waiting)),
-        ["delayed", keys] => delayed(number(keys), Scheduler::add_after),
-        ["reconcile", objects] => reconcile(number(objects)),
-        _ => panic!("usage: kube-runtime-queue cycle CALLS WAITING | delayed KEYS | reconcile OBJECTS"),
-    };
-    figures.print_and_exit()
-}
-
-struct Scheduler {
+pub(crate) struct Scheduler {
     requests: Rc<RefCell<VecDeque<ScheduleRequest<Arc<str>>>>>,
     due: LocalBoxStream<'static, Arc<str>>,
     /// A key scheduled for "now" would wait for the timer's next millisecond.
@@ -55,12 +39,6 @@ impl Default for Scheduler {
     }
 }
 
-impl Scheduler {
-    fn add_after(&mut self, message: Arc<str>, delay: Duration) {
-        self.requests.borrow_mut().push_back(ScheduleRequest { message, run_at: Instant::now() + delay });
-    }
-}
-
 impl Queue for Scheduler {
     fn add(&mut self, message: Arc<str>) {
         self.requests.borrow_mut().push_back(ScheduleRequest { message, run_at: self.past });
@@ -69,13 +47,11 @@ impl Queue for Scheduler {
     fn take(&mut self) -> Arc<str> {
         let key = self.due.next().now_or_never();
         let key = key.unwrap_or_else(|| tokio::runtime::Handle::current().block_on(self.due.next()));
-        // The buffer of requests is not the scheduler's memory.
-        self.requests.borrow_mut().shrink_to(16);
         key.expect("the stream does not end")
     }
 }
 
-fn reconcile(objects: usize) -> Figures {
+pub(crate) fn reconcile(objects: usize) -> Figures {
     let (reader, writer) = reflector::store();
     let (count, wait) = reconciles(objects);
     let added = (0..objects).map(|n| Event::Apply(object(n, 2 + n)));

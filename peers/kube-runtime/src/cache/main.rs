@@ -1,0 +1,18 @@
+//! kube-runtime's side of `peers/run cache`. `informer_peers::cache` describes its jobs.
+
+mod queue;
+mod store;
+mod tiny;
+
+use informer_peers::cache::Job;
+
+fn main() {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
+    let _entered = runtime.enter();
+    let figures = match Job::from_args() {
+        (Job::Store, objects) => store::measure(objects),
+        (Job::Queue, keys) => informer_peers::queue::cycle::<queue::Scheduler>(keys),
+        (Job::Reconcile, objects) => queue::reconcile(objects),
+    };
+    figures.print_and_exit()
+}

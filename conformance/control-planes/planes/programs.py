@@ -28,6 +28,8 @@ def install() -> None:
 
 
 def current_server() -> Path:
+    if other := os.environ.get("INFORMER_APISERVER_BINARY"):
+        return Path(other)
     return Path(output("peers/apiserver/build", "--where").removeprefix("bin ")) / "kube-apiserver"
 
 

@@ -94,7 +94,8 @@ def haproxy_rolling_upgrade(site: Site) -> str:
         time.sleep(6)
         fleet.create(f"after-{server.folder.name}")
         fleet.converge()
-    return finish(fleet, max_lists=1, max_warnings=None)
+    # Each of the two restarts can break a watch, its retry and a request for the Lease.
+    return finish(fleet, max_lists=1, max_warnings=6)
 
 
 def nginx_buffering(site: Site, listen: str) -> str:
@@ -114,6 +115,13 @@ def nginx_without_buffering(site: Site) -> str:
     # Three of nginx's read timeouts.
     write_elsewhere(server, 19, 10)
     return finish(fleet, max_lists=1)
+
+
+def nginx_with_gzip(site: Site, buffering: str, max_lists: int) -> str:
+    server = Server(site)
+    fleet = Fleet(site, server, proxies.nginx_with_gzip(site, server, buffering))
+    fleet.start_standbys()
+    return finish(fleet, max_lists)
 
 
 def aggregated(site: Site, deviation: Deviation, max_lists: int) -> str:
@@ -153,6 +161,8 @@ SETUPS: dict[str, Setup] = {
     "aggregated-last-version": partial(aggregated, deviation=Deviation.LAST_VERSION, max_lists=2),
     "nginx-buffering": partial(nginx_buffering, listen=""),
     "nginx-buffering-http2": partial(nginx_buffering, listen="http2"),
+    "nginx-gzip-buffering": partial(nginx_with_gzip, buffering="on", max_lists=2),
+    "nginx-gzip": partial(nginx_with_gzip, buffering="off", max_lists=1),
     "haproxy-rolling-upgrade": haproxy_rolling_upgrade,
     "kine-restored": kine_restored_behind_kubectl_proxy,
     "kine-late-progress": store_with_late_progress,

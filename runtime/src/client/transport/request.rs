@@ -235,6 +235,15 @@ mod tests {
     }
 
     #[test]
+    fn disable_compression_applies_to_streaming_lists() {
+        let list = Request { accept_encoding: "gzip", ..watch() };
+        let mut config = Config::from_url("http://a").unwrap();
+        assert_eq!(Outgoing::request(&config, &list).unwrap().head.headers()[ACCEPT_ENCODING], "gzip");
+        config.disable_compression = true;
+        assert_eq!(Outgoing::request(&config, &list).unwrap().head.headers()[ACCEPT_ENCODING], "identity");
+    }
+
+    #[test]
     fn fresh_connection_is_required_if_suspect_or_certificate_rejected() {
         let bare = Config::from_url("https://a").unwrap();
         let known = bare.clone().with_client_certificate("cert", "key");

@@ -26,6 +26,8 @@ fn root() -> PathBuf {
 
 fn modules(root: &Path) -> io::Result<String> {
     let readme = fs::read_to_string(root.join("README.md"))?;
+    // In a release, its links are absolute, for crates.io.
+    let readme = readme.replace(concat!("](", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/"), "](");
     let section = readme.split("\n## ").find(|section| section.starts_with("Manual"));
     let tables = section.and_then(|section| Some(&section[section.find('|')?..]));
     let tables = tables.ok_or_else(|| io::Error::other("README.md has no tables under the heading Manual"))?;

@@ -4,7 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
-  # These two run `.ci/run --long`.
+  # These two also run each part of `.ci/run --long`.
   schedule:
     - cron: "17 3 * * 1"
   workflow_dispatch:
@@ -13,9 +13,16 @@ permissions:
 jobs:
   checks:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 360 || 90 }}
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        # The empty name is the default run.
+        part: >-
+          ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
+          && '["", "builds", "models", "peers", "packages", "releases", "live", "slow", "planes", "soak", "1.30", "1.37", "1.38"]' || '[""]') }}
     env:
-      MODE: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--long' || '' }}
+      PART: ${{ matrix.part }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -40,4 +47,4 @@ jobs:
           # The builds of a long run would push those of the default run out of the cache.
           save-if: ${{ github.event_name == 'push' }}
       # These runners have cgroup v2, so the steps for a real node are reported as skipped.
-      - run: .ci/run "$MODE"
+      - run: .ci/run ${PART:+--long "$PART"}

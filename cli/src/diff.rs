@@ -1,31 +1,61 @@
 //! Finds the fields that an update changed.
 
+use crate::terminal::print_message;
+use informer_core::{DynamicObject, Obj};
 use serde::Serialize;
 use serde_json::Value;
+use std::borrow::Cow;
 use std::fmt;
 
 /// Fields that change with nearly every write.
 const IGNORED: [&str; 2] = ["metadata.resourceVersion", "metadata.managedFields"];
+
+/// The annotation in which `kubectl apply` keeps a copy of the whole manifest.
+pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+/// Printed in place of a value that is left out.
+pub(crate) const HIDDEN: &str = "(hidden)";
 
 /// One field that was added (no `old`), removed (no `new`) or changed.
 #[derive(Serialize)]
 pub(crate) struct Change<'a> {
     path: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    old: Option<&'a Value>,
+    old: Option<Cow<'a, Value>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    new: Option<&'a Value>,
+    new: Option<Cow<'a, Value>>,
+}
+
+impl Change<'_> {
+    /// Leaves out the value of [`LAST_APPLIED`]. In a Secret, it also has the data that did not change.
+    pub(crate) fn hide_last_applied(&mut self) {
+        const ANNOTATIONS: &str = "metadata.annotations";
+        for value in [&mut self.old, &mut self.new].into_iter().flatten() {
+            if self.path == field_path(ANNOTATIONS, LAST_APPLIED) {
+                *value = Cow::Owned(HIDDEN.into());
+            } else if self.path == ANNOTATIONS && value.get(LAST_APPLIED).is_some() {
+                value.to_mut()[LAST_APPLIED] = HIDDEN.into();
+            }
+        }
+    }
 }
 
 impl fmt::Display for Change<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match (self.old, self.new) {
+        match (&self.old, &self.new) {
             (Some(old), Some(new)) => write!(f, "~ {}: {old} -> {new}", self.path),
             (Some(old), None) => write!(f, "- {}: {old}", self.path),
             (None, Some(new)) => write!(f, "+ {}: {new}", self.path),
             (None, None) => Ok(()),
         }
     }
+}
+
+/// The object as JSON, with `apiVersion` and `kind` even if it came from a list that omits them.
+pub(crate) fn content(object: &Obj<DynamicObject>) -> Option<Value> {
+    serde_json::to_value(&**object)
+        .inspect_err(|error| print_message(format_args!("informer: cannot print {object:?}: {error}")))
+        .ok()
 }
 
 /// Compares two states of an object. Array elements are compared by position.
@@ -48,11 +78,11 @@ fn compare<'a>(path: String, old: Option<&'a Value>, new: Option<&'a Value>, cha
                 compare(format!("{path}[{index}]"), old.get(index), new.get(index), changes);
             }
         }
-        _ => changes.push(Change { path, old, new }),
+        _ => changes.push(Change { path, old: old.map(Cow::Borrowed), new: new.map(Cow::Borrowed) }),
     }
 }
 
-fn field_path(parent: &str, name: &str) -> String {
+pub(crate) fn field_path(parent: &str, name: &str) -> String {
     if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte)) {
         format!("{parent}[{}]", Value::from(name))
     } else if parent.is_empty() {

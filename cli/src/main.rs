@@ -3,12 +3,15 @@
 //! The command watches a cluster, serves a simulated one, and plays conformance scenarios.
 #![forbid(unsafe_code)]
 
+mod changes;
 mod diff;
 mod output;
 mod pipe;
 mod resolve;
+mod running;
 mod scenario;
 mod serve;
+mod target;
 mod terminal;
 mod watch;
 
@@ -26,11 +29,12 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Watch a resource and print every add, update and delete
+    /// Watch resources, and print who changed what
     ///
     /// Failed requests are reported and retried. Ctrl-C prints a summary of the cache and exits; SIGUSR1 prints it and
     /// continues.
-    Watch(watch::Options),
+    #[command(after_help = watch::EXAMPLES)]
+    Watch(Box<watch::Options>),
     /// Serve a simulated API server on loopback, until Ctrl-C
     Serve(serve::Options),
     /// Play a scenario file, print its outcome, and compare it with what the file expects
@@ -54,7 +58,7 @@ mod exit {
 
 fn main() -> ExitCode {
     let outcome = match Arguments::parse().command {
-        Command::Watch(options) => watch::run(options),
+        Command::Watch(options) => watch::run(&options),
         Command::Serve(options) => serve::run(options),
         Command::Scenario(options) => scenario::run(&options),
     };

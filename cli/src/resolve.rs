@@ -5,7 +5,7 @@ use crate::{StartError, print_message};
 use informer_blocking::connection::HttpVersion;
 use informer_blocking::{Client, Config};
 use informer_core::Resource;
-use std::sync::mpsc::{Receiver, Sender};
+use std::sync::mpsc::{self, Receiver, Sender, SyncSender};
 use std::thread;
 use std::time::Duration;
 
@@ -25,21 +25,50 @@ pub(crate) fn resolve(
     if let Ok(resource) = name.parse() {
         return Ok(Some(resource));
     }
-    if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte)) {
-        return Err(
-            format!("invalid resource name {name:?}: give one resource, such as pods or deployments.apps").into()
-        );
-    }
-    let client = Client::connect(config.clone().with_http_version(HttpVersion::Http1))?.timeout(TIMEOUT);
+    let client = connect(config)?;
     let name = name.to_owned();
     thread::spawn(move || drop(wake.send(Wake::Resolved(discover(&client, &name)))));
     loop {
         match woken.recv() {
             Ok(Wake::Resolved(result)) => return Ok(Some(result?)),
-            Ok(Wake::Store) => {}
+            Ok(Wake::Store | Wake::Corrected { .. }) => {}
             Ok(Wake::Stop | Wake::Failed(_)) | Err(_) => return Ok(None),
         }
     }
+}
+
+/// Checks a name such as `deployment.v1.apps`, which was taken for a namespaced plural so that it needs no discovery.
+///
+/// Send the message of each 403 and 404 to the returned channel. If discovery knows the name as another resource, the watch
+/// at `index` is corrected. Otherwise the message, if there is one, is printed.
+pub(crate) fn correct_on_refusal(
+    assumed: Resource,
+    index: usize,
+    config: &Config,
+    wake: Sender<Wake>,
+) -> Result<SyncSender<Option<String>>, StartError> {
+    /// How many refusals may wait for a slow discovery.
+    const BACKLOG: usize = 4;
+    let client = connect(config)?;
+    let name = format!("{}.{}.{}", assumed.plural, assumed.version, assumed.group);
+    let (refused, refusals) = mpsc::sync_channel(BACKLOG);
+    thread::spawn(move || {
+        for message in refusals {
+            let found = client.discover().ok().and_then(|all| Some(all.resolve(&name).ok()?.resource.clone()));
+            if let Some(resource) = found.filter(|found| found.plural != assumed.plural || !found.namespaced) {
+                _ = wake.send(Wake::Corrected { index, resource });
+                return;
+            }
+            if let Some(message) = message {
+                print_message(format_args!("informer: {message}"));
+            }
+        }
+    });
+    Ok(refused)
+}
+
+fn connect(config: &Config) -> Result<Client, StartError> {
+    Ok(Client::connect(config.clone().with_http_version(HttpVersion::Http1))?.timeout(TIMEOUT))
 }
 
 /// Finds `name` through discovery, and keeps trying if it may be a custom resource that is not installed yet.

@@ -22,3 +22,22 @@ pub(crate) fn show_progress(text: &str) {
         *width = text.len();
     }
 }
+
+/// True if standard error goes into the same pipe or file as standard output, as after `2>&1`.
+#[cfg(unix)]
+pub(crate) fn is_merged_with_stdout() -> bool {
+    use std::os::fd::{AsFd, BorrowedFd};
+    use std::os::unix::fs::MetadataExt;
+
+    let identity = |stream: BorrowedFd<'_>| {
+        let metadata = std::fs::File::from(stream.try_clone_to_owned().ok()?).metadata().ok()?;
+        Some((metadata.dev(), metadata.ino()))
+    };
+    !io::stderr().is_terminal() && identity(io::stderr().as_fd()) == identity(io::stdout().as_fd())
+}
+
+/// This system cannot tell.
+#[cfg(not(unix))]
+pub(crate) fn is_merged_with_stdout() -> bool {
+    false
+}

@@ -1,37 +1,49 @@
-//! `informer watch`: runs one informer and prints its events.
+//! `informer watch`: runs an informer for each resource, and prints their events.
 
-use crate::output::{Details, Form, Output, Wake};
-use crate::resolve::resolve;
+use crate::output::{Details, Form, Output, Sink, Wake};
+use crate::resolve::{correct_on_refusal, resolve};
+use crate::running::{Running, Runtime, RuntimeName};
+use crate::target::{self, Target};
 use crate::{StartError, exit, pipe, print_message};
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
-use informer_core::listener::Notification;
+use informer_core::DynamicObject;
 use informer_core::reflector::ListStrategy;
 use informer_core::selector::{FieldSelector, LabelSelector};
-use informer_core::{DynamicObject, Resource};
 use informer_runtime::Config;
 use informer_runtime::cache::lister::Lister;
-use informer_runtime::config::HttpVersion;
-use informer_runtime::factory::FactoryOptions;
-use informer_runtime::handler::{HandlerOptions, Registration};
+use informer_runtime::config::{HttpVersion, Impersonation};
 use informer_runtime::informer::InformerSpec;
 use signal_hook::consts::{SIGINT, SIGTERM, SIGUSR1};
 use signal_hook::iterator::Signals;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::mpsc::{self, Sender};
+use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread;
 use std::time::Duration;
 
-/// How long to wait for the informer to stop before exiting anyway.
+/// How long to wait for the informers to stop before exiting anyway.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long to wait for the last line to be written. Otherwise a reader that has stopped reading would block the exit.
 const LAST_LINE_TIMEOUT: Duration = Duration::from_secs(2);
 
+pub(crate) const EXAMPLES: &str = "Examples:
+  informer watch deploy/web -n shop -o changes   # who changes which field
+  informer watch deploy,rs,po -l app=web
+  informer watch sites.example.com -o json --objects";
+
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Resource to watch, named as in kubectl: pods, deploy, ConfigMap, widgets.example.com, widgets.v1.example.com
+    /// What to watch, as in kubectl: pods, deploy/web, deploy,rs,po, widgets.example.com, widgets.v1.example.com
     resource: String,
+    /// Names of objects, or more of the form RESOURCE/NAME
+    names: Vec<String>,
+    /// Output format
+    #[arg(long, short = 'o', value_enum, default_value = "table")]
+    output: Form,
+    #[command(flatten)]
+    details: Details,
     /// URL of the API server, as in http://127.0.0.1:8001 or unix:/run/api.sock
     #[arg(long, conflicts_with = "kubeconfig")]
     server: Option<String>,
@@ -44,6 +56,15 @@ pub(crate) struct Options {
     /// Bearer token
     #[arg(long)]
     token: Option<String>,
+    /// User to impersonate, as in system:serviceaccount:shop:operator
+    #[arg(long = "as", value_name = "USER", value_parser = NonEmptyStringValueParser::new())]
+    as_user: Option<String>,
+    /// Group to impersonate; can be repeated
+    #[arg(long, value_name = "GROUP", requires = "as_user")]
+    as_group: Vec<String>,
+    /// UID to impersonate
+    #[arg(long, value_name = "UID", requires = "as_user")]
+    as_uid: Option<String>,
     /// Do not check the server's certificate
     #[arg(long)]
     insecure: bool,
@@ -68,27 +89,12 @@ pub(crate) struct Options {
     /// Number of handlers that print each event, named h0, h1, …
     #[arg(long, default_value_t = 1)]
     handlers: usize,
-    /// Output format
-    #[arg(long, short = 'o', value_enum, default_value = "table")]
-    output: Form,
-    #[command(flatten)]
-    details: Details,
     /// Print every cached object again at this interval, in seconds; 0 disables it
     #[arg(long, default_value_t = 0)]
     resync: u64,
     /// How to read the initial state
     #[arg(long, value_enum, default_value = "auto")]
     list: Strategy,
-}
-
-#[derive(Clone, Copy, ValueEnum)]
-enum RuntimeName {
-    /// Tasks; HTTP/1.1 and HTTP/2.
-    Tokio,
-    /// Tasks on smol; HTTP/1.1.
-    Smol,
-    /// Threads, no async code; HTTP/1.1.
-    Blocking,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -135,6 +141,12 @@ impl Options {
         if let Some(token) = &self.token {
             config = config.with_token(token.clone());
         }
+        if let Some(user) = &self.as_user {
+            let mut impersonation = Impersonation::new(user);
+            impersonation.groups.clone_from(&self.as_group);
+            impersonation.uid.clone_from(&self.as_uid);
+            config = config.with_impersonation(impersonation);
+        }
         // Report an invalid token or a missing token file before any request.
         config.authorization(false)?;
         Ok(if self.insecure { config.insecure(true) } else { config })
@@ -142,8 +154,7 @@ impl Options {
 
     fn selection(&self) -> Result<Selection<'_>, StartError> {
         let namespace = self.namespace.as_deref().filter(|namespace| !namespace.is_empty() && !self.all_namespaces);
-        let fits = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-        if let Some(invalid) = namespace.filter(|namespace| !namespace.bytes().all(fits)) {
+        if let Some(invalid) = namespace.filter(|namespace| !is_namespace(namespace)) {
             return Err(format!("invalid namespace {invalid:?}: use only lower-case letters, digits and '-'").into());
         }
         let labels = self.selector.as_deref().map(str::parse).transpose()?;
@@ -151,18 +162,18 @@ impl Options {
         Ok(Selection { namespace, labels, fields })
     }
 
-    fn spec(&self, resource: Resource, selection: &Selection<'_>) -> Result<InformerSpec<DynamicObject>, StartError> {
-        let mut spec = InformerSpec::of(resource.clone());
+    fn spec(&self, target: &Target, selection: &Selection<'_>) -> Result<InformerSpec<DynamicObject>, StartError> {
+        let mut spec = InformerSpec::of(target.resource.clone());
         spec = spec.resync(Duration::from_secs(self.resync)).strategy(match self.list {
             Strategy::Auto => ListStrategy::Auto,
             Strategy::Streaming => ListStrategy::Streaming,
             Strategy::Paged => ListStrategy::Paged,
         });
-        if let Some(namespace) = selection.namespace {
-            if !resource.namespaced {
-                return Err(format!("{resource} are cluster-scoped: omit --namespace").into());
-            }
+        if let Some(namespace) = selection.namespace.filter(|_| target.resource.namespaced) {
             spec = spec.namespace(namespace);
+        }
+        if let Some(name) = &target.name {
+            spec = spec.fields(&FieldSelector::eq("metadata.name", name)?);
         }
         if let Some(labels) = &selection.labels {
             spec = spec.labels(labels);
@@ -174,99 +185,47 @@ impl Options {
     }
 }
 
-/// A running informer on any of the runtimes.
-enum Running {
-    Tokio(tokio::runtime::Runtime, informer_tokio::Factory, informer_tokio::Informer<DynamicObject>),
-    Smol(informer_smol::Factory, informer_smol::Informer<DynamicObject>),
-    Blocking(informer_blocking::Factory, informer_blocking::Informer<DynamicObject>),
+fn is_namespace(name: &str) -> bool {
+    name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
 }
 
-impl Running {
-    fn new(
-        options: &Options,
-        config: Config,
-        spec: InformerSpec<DynamicObject>,
-        observed: FactoryOptions,
-    ) -> Result<Self, StartError> {
-        Ok(match options.runtime {
-            RuntimeName::Tokio => {
-                let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-                let guard = runtime.enter();
-                let client = informer_tokio::Client::connect(config)?;
-                let factory = informer_tokio::Factory::with_options(client, observed);
-                let informer = factory.try_informer(spec)?;
-                drop(guard);
-                Running::Tokio(runtime, factory, informer)
-            }
-            RuntimeName::Smol => {
-                let client = informer_smol::Client::connect(config)?;
-                let factory = informer_smol::Factory::with_options(client, observed);
-                let informer = factory.try_informer(spec)?;
-                Running::Smol(factory, informer)
-            }
-            RuntimeName::Blocking => {
-                let client = informer_blocking::Client::connect(config)?;
-                let factory = informer_blocking::Factory::with_options(client, observed);
-                let informer = factory.try_informer(spec)?;
-                Running::Blocking(factory, informer)
-            }
-        })
-    }
+/// What the watches of one command share.
+struct Shared<'a> {
+    options: &'a Options,
+    selection: Selection<'a>,
+    config: Config,
+    runtime: Runtime,
+    sink: Arc<Sink>,
+}
 
-    fn handle(&self, name: &str, output: Arc<Output>) -> Registration {
-        let mut options = HandlerOptions::named(name);
-        let who = name.to_string();
-        let on_synced = Arc::clone(&output);
-        let named = who.clone();
-        options.on_synced = Some(Arc::new(move || on_synced.synced(&named)));
-        let handler = move |notification: &Notification<_>| output.event(&who, notification);
-        match self {
-            Running::Tokio(runtime, _, informer) => {
-                let _guard = runtime.enter();
-                informer.handle_with(options, handler)
-            }
-            Running::Smol(_, informer) => informer.handle_with(options, handler),
-            Running::Blocking(_, informer) => informer.handle_with(options, handler),
-        }
-    }
+/// One informer and its output.
+struct Watch {
+    running: Running,
+    output: Arc<Output>,
+}
 
-    fn lister(&self) -> Lister<DynamicObject> {
-        match self {
-            Running::Tokio(_, _, informer) => informer.lister(),
-            Running::Smol(_, informer) => informer.lister(),
-            Running::Blocking(_, informer) => informer.lister(),
+impl Shared<'_> {
+    /// Sets up the watch at `index`, without starting it.
+    fn watch(&self, index: usize, target: Target) -> Result<Watch, StartError> {
+        let spec = self.options.spec(&target, &self.selection)?;
+        let may_narrow = target.resource.namespaced && self.selection.namespace.is_none();
+        let has_context = self.options.server.is_none() && is_namespace(&self.config.namespace);
+        let suggested_namespace = (may_narrow && has_context).then(|| self.config.namespace.clone());
+        let is_assumed = target.resource.kind.is_empty();
+        let refusals = is_assumed
+            .then(|| correct_on_refusal(target.resource.clone(), index, &self.config, self.sink.wake.clone()))
+            .transpose()?;
+        let output = Arc::new(Output { sink: Arc::clone(&self.sink), target, suggested_namespace, refusals });
+        let running = self.runtime.informer(spec, Arc::clone(&output))?;
+        for number in 0..self.options.handlers {
+            running.handle(&format!("h{number}"), Arc::clone(&output));
         }
-    }
-
-    fn start(&self) {
-        match self {
-            Running::Tokio(runtime, factory, _) => {
-                let _guard = runtime.enter();
-                factory.start();
-            }
-            Running::Smol(factory, _) => factory.start(),
-            Running::Blocking(factory, _) => factory.start(),
-        }
-    }
-
-    fn stop(self) {
-        let stopped = match self {
-            Running::Tokio(runtime, factory, _) => {
-                let stopped = runtime.block_on(factory.stop(STOP_TIMEOUT));
-                runtime.shutdown_timeout(Duration::ZERO);
-                stopped
-            }
-            Running::Smol(factory, _) => smol::block_on(factory.stop(STOP_TIMEOUT)),
-            Running::Blocking(factory, _) => factory.stop(STOP_TIMEOUT),
-        };
-        if let Err(error) = stopped {
-            print_message(format_args!("informer: {error}"));
-        }
+        Ok(Watch { running, output })
     }
 }
 
 /// Watches until a signal arrives or standard output closes, and returns the exit code.
-pub(crate) fn run(options: Options) -> Result<u8, StartError> {
+pub(crate) fn run(options: &Options) -> Result<u8, StartError> {
     let (wake, woken) = mpsc::channel();
     let mut signals = Signals::new([SIGINT, SIGTERM, SIGUSR1])?;
     let on_signal = wake.clone();
@@ -277,56 +236,88 @@ pub(crate) fn run(options: Options) -> Result<u8, StartError> {
     });
     let on_gone = wake.clone();
     pipe::when_closed(move || drop(on_gone.send(Wake::Stop)));
+    options.details.check(options.output)?;
     let config = options.config()?;
     let selection = options.selection()?;
-    let Some(resource) = resolve(&options.resource, &config, wake.clone(), &woken)? else { return Ok(exit::DONE) };
-    let spec = options.spec(resource, &selection)?;
-    let output = Arc::new(Output::new(options.output, options.details, wake));
-    let observer = Arc::clone(&output);
-    let running = Running::new(
-        &options,
-        config,
-        spec,
-        FactoryOptions::observed(Arc::new(move |observed| observer.observed(observed))),
-    )?;
-    output.header();
-    for number in 0..options.handlers {
-        running.handle(&format!("h{number}"), Arc::clone(&output));
-    }
-    let lister = running.lister();
-    running.start();
-    // Print on a separate thread, so that a stalled reader cannot block the stop.
-    let (printer, stores) = mpsc::channel::<Sender<()>>();
-    thread::spawn(move || {
-        for printed in stores {
-            output.store(&lister);
-            let _ = printed.send(());
+    let mut targets = Vec::new();
+    for wanted in target::parse(&options.resource, &options.names)? {
+        let Some(resource) = resolve(wanted.resource, &config, wake.clone(), &woken)? else { return Ok(exit::DONE) };
+        let target = Target { resource, name: wanted.name.map(str::to_owned) };
+        if !targets.contains(&target) {
+            targets.push(target);
         }
-    });
-    let print = || {
-        let (printed, is_printed) = mpsc::channel();
-        // The send cannot fail, because the thread runs until this channel closes.
-        let _ = printer.send(printed);
-        is_printed
-    };
+    }
+    if selection.namespace.is_some() && targets.iter().all(|target| !target.resource.namespaced) {
+        return Err(format!("{} are cluster-scoped: omit --namespace", targets[0].resource).into());
+    }
+    let sink = Arc::new(Sink::new(options.output, options.details, &targets, wake));
+    let runtime = Runtime::new(options.runtime, config.clone())?;
+    follow(Shared { options, selection, config, runtime, sink }, targets, &woken)
+}
+
+/// Runs the watches until the command is stopped, and returns the exit code.
+fn follow(shared: Shared<'_>, targets: Vec<Target>, woken: &Receiver<Wake>) -> Result<u8, StartError> {
+    let watches = targets.into_iter().enumerate().map(|(index, target)| shared.watch(index, target));
+    let mut watches = watches.collect::<Result<Vec<_>, _>>()?;
+    shared.sink.header();
+    for watch in &watches {
+        watch.running.start();
+    }
+    let print_stores = store_printer();
     let failed = loop {
         match woken.recv() {
-            Ok(Wake::Store) => drop(print()),
+            Ok(Wake::Store) => drop(print_stores(&watches)),
             Ok(Wake::Resolved(_)) => {}
+            Ok(Wake::Corrected { index, resource }) => {
+                let watch = &mut watches[index];
+                watch.running.stop(STOP_TIMEOUT);
+                *watch = shared.watch(index, Target { resource, name: watch.output.target.name.clone() })?;
+                watch.running.start();
+            }
             Ok(Wake::Stop) | Err(_) => break None,
             Ok(Wake::Failed(error)) => break Some(error),
         }
     };
-    running.stop();
+    thread::scope(|scope| {
+        for watch in &watches {
+            scope.spawn(|| watch.running.stop(STOP_TIMEOUT));
+        }
+    });
+    shared.runtime.shut_down();
     if let Some(error) = failed {
         print_message(format_args!("informer: standard output: {error}"));
         return Ok(exit::LOST);
     }
-    if print().recv_timeout(LAST_LINE_TIMEOUT).is_err() {
+    if print_stores(&watches).recv_timeout(LAST_LINE_TIMEOUT).is_err() {
         print_message(format_args!(
             "informer: standard output: nobody read it for {LAST_LINE_TIMEOUT:?}; the last lines are lost"
         ));
         return Ok(exit::LOST);
     }
     Ok(exit::DONE)
+}
+
+/// Returns a function that prints the caches on a separate thread, so that a stalled reader cannot block the stop. The
+/// function's result receives a message when they are printed.
+fn store_printer() -> impl Fn(&[Watch]) -> Receiver<()> {
+    struct Job {
+        stores: Vec<(Arc<Output>, Lister<DynamicObject>)>,
+        printed: Sender<()>,
+    }
+    let (printer, jobs) = mpsc::channel();
+    thread::spawn(move || {
+        for Job { stores, printed } in jobs {
+            for (output, lister) in stores {
+                output.store(&lister);
+            }
+            let _ = printed.send(());
+        }
+    });
+    move |watches| {
+        let (printed, is_printed) = mpsc::channel();
+        let stores = watches.iter().map(|watch| (Arc::clone(&watch.output), watch.running.lister())).collect();
+        // The send cannot fail, because the thread runs until this channel closes.
+        let _ = printer.send(Job { stores, printed });
+        is_printed
+    }
 }

@@ -1,6 +1,7 @@
 //! The command as a shell sees it: exit codes, first lines, and the form of each line.
 #![cfg(unix)]
 
+mod changes;
 mod environment;
 mod kubectl;
 

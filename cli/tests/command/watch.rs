@@ -93,7 +93,11 @@ fn unusable_names_are_explained() {
         ("sites.exmaple.com", "did you mean sites.example.com?"),
         ("gadgets", "not installed"),
         ("reviews", "cannot be listed"),
-        ("sites/a", "invalid resource name"),
+        ("sites,", "invalid resource name"),
+        ("sites,pods/a", "invalid resource name"),
+        ("sites/", "invalid object name"),
+        ("sites/a/b", "invalid object name"),
+        (&["pods"; 33].join(","), "the limit is 32"),
     ] {
         let (code, out, error) = finished(&["watch", name, "--server", &url]);
         assert!(code == Some(2) && out.is_empty() && error.contains(expected), "{name}: {error}");

@@ -1,0 +1,129 @@
+//! `informer watch` on a cluster: writers, Secrets, kubectl's forms of arguments, and denied requests.
+
+use super::{Running, informer};
+use informer_testkit::Cluster;
+use serde_json::json;
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use test_support::http::Endpoint;
+
+const SECRETS: &str = "/api/v1/namespaces/default/secrets";
+
+fn watch(kubeconfig: &Path, arguments: &str) -> Command {
+    let mut command = informer(&["watch"]);
+    command
+        .args(arguments.split(' '))
+        .env("KUBECONFIG", kubeconfig)
+        .env_remove("NO_COLOR")
+        .env_remove("CLICOLOR_FORCE");
+    command
+}
+
+fn start(command: &mut Command) -> Running {
+    let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
+    Running { lines: BufReader::new(child.stdout.take().unwrap()).lines(), child }
+}
+
+/// The output up to the first line that contains `text`.
+fn read_until(watch: &mut Running, text: &str) -> String {
+    let mut output = String::new();
+    while !output.contains(text) {
+        output += &(watch.line() + "\n");
+    }
+    output
+}
+
+#[test]
+fn changes_on_the_simulator() {
+    let folder = tempfile::tempdir().unwrap();
+    let kubeconfig = folder.path().join("config");
+    let mut served = Running::start(&["serve", "--write-kubeconfig", kubeconfig.to_str().unwrap()]);
+    served.line();
+    secrets_are_hidden_and_writers_named(&kubeconfig);
+    kubectl_forms_sync(&kubeconfig);
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn changes_on_a_real_server() {
+    let cluster = Cluster::real().unwrap();
+    let kubeconfig = cluster.kubeconfig().unwrap();
+    secrets_are_hidden_and_writers_named(&kubeconfig);
+    kubectl_forms_sync(&kubeconfig);
+    denial_is_explained_but_not_among_json_records(&kubeconfig);
+}
+
+fn secrets_are_hidden_and_writers_named(kubeconfig: &Path) {
+    let server = Endpoint(informer_runtime::Config::from_kubeconfig(kubeconfig, None).unwrap());
+    let mut secret = json!({"metadata": {"name": "db"}, "data": {"pin": "b2xk"}});
+    server.must("POST", SECRETS, &secret.to_string());
+    let view = || watch(kubeconfig, "secret/db -ochanges");
+    let mut watches = [
+        (start(&mut watch(kubeconfig, "secret/db --diff")), "synced"),
+        (start(&mut watch(kubeconfig, "secret db --diff -ojson")), "synced"),
+        (start(view().env("CLICOLOR_FORCE", "1").env("NO_COLOR", "1")), "watching secrets/db: 1 object"),
+        (start(view().env("CLICOLOR_FORCE", "1").arg("--show-secrets")), "watching"),
+    ];
+    for (watch, ready) in &mut watches {
+        read_until(watch, ready);
+    }
+    server.must("POST", SECRETS, r#"{"metadata": {"name": "unrelated"}}"#);
+    secret["data"]["pin"] = "bmV3".into();
+    for team in ["a", "b"] {
+        secret["metadata"]["labels"]["team"] = team.into();
+        secret["metadata"]["annotations"]["kubectl.kubernetes.io/last-applied-configuration"] =
+            format!("hunter2 {team}").into();
+        server.must("PUT", &format!("{SECRETS}/db?fieldManager=team-{team}"), &secret.to_string());
+    }
+    server.must("DELETE", &format!("{SECRETS}/db"), "");
+
+    let outputs = watches.map(|(mut watch, _)| read_until(&mut watch, "delete"));
+    for output in &outputs {
+        assert!(
+            output.contains("labels.team") && !output.contains("hunter2") && !output.contains("unrelated"),
+            "{output}"
+        );
+    }
+    let [table, _, hidden, shown] = outputs;
+    assert!(table.contains(r#"~ data.pin: "b2xk" -> "bmV3""#), "{table}");
+    assert!(shown.contains("\u{1b}[32m\"bmV3\""), "{shown}");
+    let mut fields: Vec<_> = hidden.lines().filter_map(|line| line.strip_prefix("  ")).collect();
+    fields.sort_unstable();
+    let expected = [
+        r#"+ metadata.labels.team: "a" by team-a"#,
+        "~ data.pin: (hidden) by team-a",
+        r#"~ metadata.labels.team: "a" -> "b" by team-b"#,
+    ];
+    assert_eq!(fields, expected);
+}
+
+fn kubectl_forms_sync(kubeconfig: &Path) {
+    for (arguments, expected) in [
+        ("deployment.v1.apps,rs.v1.apps", ["deployments.apps", "replicasets.apps"]),
+        ("po,pods,node.v1 -n default --runtime smol", ["nodes", "pods"]),
+        ("deploy.v1.apps/a svc/b --runtime blocking", ["deployments.apps/a", "services/b"]),
+    ] {
+        let mut watch = start(watch(kubeconfig, arguments).arg("-ojson"));
+        let records = std::iter::repeat_with(|| watch.json()).filter(|record| record["type"] == "synced");
+        let mut synced: Vec<_> =
+            records.take(2).map(|record| record["resource"].as_str().unwrap().to_owned()).collect();
+        synced.sort_unstable();
+        assert_eq!(synced, expected);
+    }
+}
+
+fn denial_is_explained_but_not_among_json_records(kubeconfig: &Path) {
+    let command = || watch(kubeconfig, "deployment.v1.apps -ojson --as ann");
+    let mut denied = start(command().stderr(Stdio::piped()));
+    let message = BufReader::new(denied.child.stderr.take().unwrap()).lines().next().unwrap().unwrap();
+    assert!(message.contains(r#"User "ann" cannot watch resource "deployments""#), "{message}");
+    assert!(message.ends_with("pass -n default"), "{message}");
+    read_until(&mut start(command().args(["--as-group", "system:masters"])), "synced");
+
+    let (reader, writer) = std::io::pipe().unwrap();
+    let child = command().stdout(writer.try_clone().unwrap()).stderr(writer).spawn().unwrap();
+    let mut merged = Running { child, lines: BufReader::new(std::os::fd::OwnedFd::from(reader).into()).lines() };
+    // `json` fails on any other line.
+    while merged.json()["repeats"] != 1 {}
+}

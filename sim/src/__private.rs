@@ -24,7 +24,8 @@ pub fn stored_resources(server: &Server) -> impl Iterator<Item = &Resource> {
     server.stored_resources()
 }
 
-/// Takes the warnings of the requests made through `Server::call`, oldest first and without duplicates.
+/// Takes the warnings of the requests made through `Server::call`, and those about any client's Pod templates and CEL
+/// rules, oldest first and without duplicates.
 pub fn take_warnings(server: &mut Server) -> Vec<String> {
     server.take_call_warnings()
 }
@@ -32,4 +33,14 @@ pub fn take_warnings(server: &mut Server) -> Vec<String> {
 /// The reads, conditional writes and warnings of the server's clients.
 pub fn client_log(server: &mut Server) -> &mut ClientLog {
     server.client_log()
+}
+
+/// From now on, new objects need an active Namespace, and deleting one deletes its contents.
+pub fn enable_namespace_lifecycle(server: &mut Server) {
+    server.enable_namespace_lifecycle();
+}
+
+/// True after [`enable_namespace_lifecycle`].
+pub fn has_namespace_lifecycle(server: &Server) -> bool {
+    server.has_namespace_lifecycle()
 }

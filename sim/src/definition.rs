@@ -4,13 +4,17 @@ pub(crate) mod fields;
 pub(crate) mod validate;
 
 use crate::object::Draft;
-use crate::schema::structural::has_cel_rules;
+use crate::schema::structural::{cel_rules, patterns};
 use crate::schema::{self, items, text};
 use crate::shape::{OtherNames, ScalePaths, Shape};
 use crate::status::{Named, Status};
 use informer_core::Resource;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// The most patterns, and the most CEL rules, that the warnings about one CRD quote.
+const MAX_QUOTED: usize = 8;
 
 /// The part of a CRD that the server acts on.
 #[derive(Debug)]
@@ -58,15 +62,27 @@ impl Definition {
             shape.names = OtherNames::deserialize(&spec["names"]).map_err(malformed)?;
             shape.scale = Option::<ScalePaths>::deserialize(&version["subresources"]["scale"]).map_err(malformed)?;
             shape.declared = Some(schema::of_object(version["schema"].get("openAPIV3Schema")));
+            shape.has_cel_rules = !cel_rules(&version["schema"]["openAPIV3Schema"]).is_empty();
             shape.needs_webhook = has_webhook && version["storage"] != true;
             let status_subresource = !version["subresources"]["status"].is_null();
             versions.push(Version { resource, shape, status_subresource, served: version["served"] == true });
         }
         let advice = "test on a real API server (in informer-testkit, set INFORMER_TEST_SERVER=real)";
         let mut warnings = Vec::new();
-        if used.iter().any(|version| has_cel_rules(&version["schema"]["openAPIV3Schema"])) {
+        let schemas = || used.iter().map(|version| &version["schema"]["openAPIV3Schema"]);
+        let patterns: BTreeSet<&str> = schemas().flat_map(patterns).collect();
+        for pattern in patterns.into_iter().filter(|it| schema::pattern::compile(it).is_none()).take(MAX_QUOTED) {
+            warnings
+                .push(format!("{name} has the pattern `{pattern:.200}`, which informer-sim cannot check; {advice}"));
+        }
+        #[cfg(feature = "cel")]
+        for rule in schema::cel::unparsed(schemas().flat_map(cel_rules).collect()).iter().take(MAX_QUOTED) {
+            warnings.push(format!("{name} has the CEL rule `{rule:.200}`, which informer-sim cannot parse; {advice}"));
+        }
+        if !cfg!(feature = "cel") && versions.iter().any(|version| version.shape.has_cel_rules) {
             warnings.push(format!(
-                "{name} has CEL rules (x-kubernetes-validations), which informer-sim does not check; {advice}"
+                "{name} has CEL rules (x-kubernetes-validations), which informer-sim does not check; {advice}, \
+                 or enable the feature `cel`"
             ));
         }
         if versions.iter().any(|version| version.shape.needs_webhook) {

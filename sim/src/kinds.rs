@@ -6,6 +6,7 @@ pub(crate) mod autoscaler;
 mod exclusive;
 mod immutable;
 pub(crate) mod status;
+pub(crate) mod template;
 
 use crate::schema::normalize::fill_defaults;
 use crate::schema::{Schema, items, take, text};
@@ -48,7 +49,8 @@ pub(crate) fn selectable_fields(kind: &str) -> Vec<String> {
     parts.chain(fields.split_whitespace().map(str::to_owned)).collect()
 }
 
-/// Fills in the defaults of Deployments, Services, Secrets and Namespaces, and the zeros of every status.
+/// Fills in the defaults of Deployments, Services, Secrets and Namespaces, the `replicas` of other workloads, and the
+/// zeros of every status.
 pub(crate) fn set_defaults(kind: &str, object: &mut Value, schema: Schema<'_>) {
     if matches!(kind, "apps.Deployment" | "core.Service" | "core.Secret") {
         fill_defaults(object, schema);
@@ -61,6 +63,11 @@ pub(crate) fn set_defaults(kind: &str, object: &mut Value, schema: Schema<'_>) {
                 default(strategy, "rollingUpdate", json!({"maxUnavailable": "25%", "maxSurge": "25%"}));
             }
             default_pull_policies(object, "/spec/template/spec");
+        }
+        "apps.StatefulSet" | "apps.ReplicaSet" | "core.ReplicationController" => {
+            if let Some(spec) = object.get_mut("spec") {
+                default(spec, "replicas", 1.into());
+            }
         }
         "core.Service" => {
             for port in items_mut(object, "/spec/ports") {
@@ -162,6 +169,14 @@ pub(crate) fn validate(kind: &str, new: &Value, old: Option<&Value>, schema: Sch
             if let Some(seconds @ ..=0) = new["spec"]["leaseDurationSeconds"].as_i64() {
                 causes.push(Cause::invalid("spec.leaseDurationSeconds", seconds, "must be greater than 0"));
             }
+        }
+        // The names of its Jobs have 11 more characters, and must fit a label.
+        ("batch.CronJob", None) if text(&new["metadata"]["name"]).len() > 52 => {
+            causes.push(Cause::invalid(
+                "metadata.name",
+                &new["metadata"]["name"],
+                "must be no more than 52 characters",
+            ));
         }
         ("events.Event", _) => validate_event(new, old.is_none(), &mut causes),
         _ => {}

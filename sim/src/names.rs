@@ -31,7 +31,7 @@ const LABEL_MAX: usize = 63;
 pub(crate) enum NameRule {
     /// A DNS subdomain, as for most resources.
     Subdomain,
-    /// A single DNS label, as for namespaces and Services.
+    /// A single DNS label, as for namespaces, Services and StatefulSets.
     Label,
     /// Any valid path segment, as for roles and role bindings.
     PathSegment,

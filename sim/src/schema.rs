@@ -1,11 +1,17 @@
 //! OpenAPI schemas of built-in and custom resources. They decide how objects are pruned, defaulted, validated and merged.
 
 pub(crate) mod builtin;
+#[cfg(feature = "cel")]
+pub(crate) mod cel;
 pub(crate) mod check;
 pub(crate) mod normalize;
+pub(crate) mod pattern;
 pub(crate) mod structural;
 
 use serde_json::{Value, json};
+
+/// The only fields of the metadata that a CRD can restrict, and that its CEL rules can read.
+const NAME_FIELDS: [&str; 2] = ["name", "generateName"];
 
 /// One node of an OpenAPI v3 schema without references. `null` stands for a value that no schema describes.
 #[derive(Clone, Copy, Debug)]
@@ -74,6 +80,12 @@ pub(crate) fn of_object(declared: Option<&Value>) -> Value {
     schema["properties"]["kind"] = json!({"type": "string"});
     schema["properties"]["metadata"] = builtin::expand("meta.ObjectMeta");
     schema["properties"]["metadata"][builtin::ALWAYS] = true.into();
+    for name in NAME_FIELDS {
+        let restrictions = declared.and_then(|it| it["properties"]["metadata"]["properties"][name].as_object());
+        for (keyword, value) in restrictions.into_iter().flatten() {
+            schema["properties"]["metadata"]["properties"][name][keyword] = value.clone();
+        }
+    }
     schema
 }
 
@@ -94,6 +106,6 @@ pub(crate) fn take(object: &mut Value, name: &str) -> Option<Value> {
     Some(value)
 }
 
-fn join(path: &str, name: &str) -> String {
+pub(crate) fn join(path: &str, name: &str) -> String {
     if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
 }

@@ -19,6 +19,7 @@ mod discovery;
 mod faults;
 mod garbage;
 mod inspect;
+mod namespaces;
 pub(crate) mod observe;
 mod patch;
 mod prepare;
@@ -119,11 +120,13 @@ pub struct Server {
     client_log: client_log::ClientLog,
     observation: observe::Observation,
     collector: Option<garbage::Collector>,
+    /// The table of Namespaces, if their life cycle is simulated.
+    namespaces: Option<usize>,
     /// The request being handled is a dry run, so `store` and `remove` change nothing.
     dry_run: bool,
     /// Warnings for the response to the request being handled.
     warnings: Vec<String>,
-    /// The warnings of [`Server::call`] that have not been taken yet.
+    /// The warnings for the test kit that have not been taken yet.
     call_warnings: Vec<String>,
 }
 
@@ -197,6 +200,7 @@ impl Server {
             client_log: Default::default(),
             observation: Default::default(),
             collector: None,
+            namespaces: None,
             dry_run: false,
             warnings: Vec::new(),
             call_warnings: Vec::new(),
@@ -449,6 +453,7 @@ impl Server {
     /// Runs the garbage collector, then retries the requests whose awaited version has been reached.
     fn settle(&mut self) {
         self.write_as(observe::Author::GarbageCollector, Server::collect_garbage);
+        self.write_as(observe::Author::GarbageCollector, Server::empty_namespaces);
         let reached: Vec<CallId> = self
             .waiting
             .iter()

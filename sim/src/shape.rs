@@ -23,6 +23,7 @@ pub(crate) struct Shape {
     pub(crate) scale: Option<ScalePaths>,
     /// The schema from the CRD, with type and metadata added.
     pub(crate) declared: Option<Value>,
+    pub(crate) has_cel_rules: bool,
     /// This version of a custom resource would have to be converted by a webhook, so requests for it fail.
     pub(crate) needs_webhook: bool,
     known: Option<&'static Builtin>,
@@ -70,6 +71,7 @@ impl Shape {
                 label_selector_path: ".spec.selector".into(),
             }),
             declared: None,
+            has_cel_rules: false,
             needs_webhook: false,
             known,
             builtin,

@@ -57,7 +57,7 @@ impl Rules {
             ("apiregistration.k8s.io", "apiservices")
             | ("certificates.k8s.io", "certificatesigningrequests")
             | ("networking.k8s.io", "ipaddresses") => NameRule::PathSegment,
-            ("", "namespaces" | "services") => NameRule::Label,
+            ("", "namespaces" | "services") | ("apps", "statefulsets") => NameRule::Label,
             _ => NameRule::Subdomain,
         };
         // These groups use only the generic validation. The others add the stricter rules of the core group.

@@ -1,6 +1,6 @@
-//! Validates a value against a schema. CEL rules are not evaluated.
+//! Validates a value against a schema, without its CEL rules.
 
-use super::{Schema, items, join};
+use super::{NAME_FIELDS, Schema, items, join, pattern};
 use crate::status::Cause;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use regex_lite::Regex;
@@ -49,6 +49,16 @@ pub(crate) fn check(value: &Value, old: Option<&Value>, schema: Schema<'_>, path
             }
             let missing = schema.texts("required").filter(|name| !fields.contains_key(*name));
             causes.extend(missing.map(|name| Cause::missing(join(path, name))));
+        }
+    }
+}
+
+/// Adds the violations of what a CRD declares for `metadata.name` and `generateName`, which [`check`] skips.
+pub(crate) fn check_names(object: &Value, old: Option<&Value>, schema: Schema<'_>, causes: &mut Vec<Cause>) {
+    for field in NAME_FIELDS {
+        if let Some(name) = object["metadata"].get(field) {
+            let old = old.map(|old| &old["metadata"][field]);
+            check(name, old, schema.field("metadata").field(field), &join("metadata", field), causes);
         }
     }
 }
@@ -124,8 +134,8 @@ fn check_string(text: &str, schema: Schema<'_>, path: &str, causes: &mut Vec<Cau
     if let Some(most) = schema.0["maxLength"].as_u64().filter(|&most| length() > most) {
         causes.push(Cause::too_long(path.to_owned(), most as usize));
     }
-    let pattern = schema.0["pattern"].as_str().and_then(|pattern| Regex::new(pattern).ok());
-    if let Some(pattern) = pattern.filter(|pattern| !pattern.is_match(text)) {
+    let violated = schema.0["pattern"].as_str().filter(|it| pattern::compile(it).is_some_and(|it| !it.is_match(text)));
+    if let Some(pattern) = violated {
         causes.push(should(path, format_args!("{text:?}"), format!("match '{pattern}'")));
     }
     match schema.text("format") {

@@ -17,7 +17,7 @@ const INT_OR_STRING: &str = "x-kubernetes-int-or-string";
 const LIST_TYPE: &str = "x-kubernetes-list-type";
 const LIST_KEYS: &str = "x-kubernetes-list-map-keys";
 const MAP_TYPE: &str = "x-kubernetes-map-type";
-const RULES: &str = "x-kubernetes-validations";
+pub(super) const RULES: &str = "x-kubernetes-validations";
 const ADDITIONAL: &str = "additionalProperties";
 
 const TYPES: [&str; 6] = ["array", "boolean", "integer", "number", "object", "string"];
@@ -79,9 +79,17 @@ pub(crate) fn validate(root: &Value, path: &str, status: bool) -> Vec<Cause> {
     causes
 }
 
-/// True if a schema has a CEL rule anywhere.
-pub(crate) fn has_cel_rules(root: &Value) -> bool {
-    Node { schema: Schema(root), path: String::new() }.with_descendants().iter().any(|node| node.has(RULES))
+/// The text of each CEL rule in a schema.
+pub(crate) fn cel_rules(root: &Value) -> Vec<&str> {
+    let nodes = Node { schema: Schema(root), path: String::new() }.with_descendants();
+    nodes.iter().flat_map(|node| items(&node.schema.0[RULES])).map(|rule| text(&rule["rule"])).collect()
+}
+
+/// Each `pattern` in a schema.
+pub(crate) fn patterns(root: &Value) -> Vec<&str> {
+    let root = Node { schema: Schema(root), path: String::new() };
+    let nodes = expand(vec![root], |node| [node.nested(), node.children()].concat());
+    nodes.iter().filter_map(|node| node.schema.0["pattern"].as_str()).collect()
 }
 
 /// A schema and its path in the CRD.

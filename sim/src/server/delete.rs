@@ -84,7 +84,7 @@ pub(super) enum Deleted {
 
 impl DeleteOptions {
     /// The options for [`Server::delete`]: only finalizers other than the garbage collector's delay the removal.
-    fn immediate() -> Self {
+    pub(super) fn immediate() -> Self {
         DeleteOptions { immediate: true, dependents: Some(Dependents::Background), ..DeleteOptions::default() }
     }
 
@@ -259,7 +259,7 @@ impl Server {
             None
         };
         self.set_gc_finalizers(at, &mut draft, options.dependents);
-        let has_finalizers = !draft.finalizers.is_empty();
+        let has_finalizers = !draft.finalizers.is_empty() || self.must_be_emptied(at);
         if graceful.is_none() {
             if !has_finalizers {
                 self.remove(at, old);

@@ -129,7 +129,7 @@ impl Server {
         let Some(owner) = self.object_at(place).filter(|_| !blocked) else { return };
         let mut draft = draft(&owner);
         draft.finalizers.retain(|name| name != finalizer);
-        if draft.finalizers.is_empty() && draft.grace.unwrap_or(0) == 0 {
+        if draft.finalizers.is_empty() && draft.grace.unwrap_or(0) == 0 && !self.must_be_emptied(place.0) {
             self.remove(place.0, &owner);
         } else {
             self.store(place.0, &draft);
@@ -164,7 +164,7 @@ impl Server {
     }
 }
 
-fn draft(object: &StoredObject) -> Draft<'_> {
+pub(super) fn draft(object: &StoredObject) -> Draft<'_> {
     Draft::read(object.json()).expect("stored objects are JSON")
 }
 

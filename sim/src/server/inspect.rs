@@ -25,10 +25,15 @@ impl Server {
 
     /// Keeps the warnings of a write that has no HTTP response.
     pub(super) fn keep_warnings(&mut self) {
-        for warning in self.warnings.drain(..) {
-            if self.call_warnings.len() < MAX_CALL_WARNINGS && !self.call_warnings.contains(&warning) {
-                self.call_warnings.push(warning);
-            }
+        for warning in std::mem::take(&mut self.warnings) {
+            self.keep_warning(warning);
+        }
+    }
+
+    /// Keeps a warning for the test kit to print.
+    pub(super) fn keep_warning(&mut self, warning: String) {
+        if self.call_warnings.len() < MAX_CALL_WARNINGS && !self.call_warnings.contains(&warning) {
+            self.call_warnings.push(warning);
         }
     }
 

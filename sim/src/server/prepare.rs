@@ -9,7 +9,7 @@ use crate::message::HttpRequest;
 use crate::object::{Draft, StoredObject};
 use crate::patch::fields::Changes;
 use crate::patch::managers::{Manager, Managers};
-use crate::schema::check::check;
+use crate::schema::check::{check, check_names};
 use crate::schema::normalize::{fill_defaults, prune, rewrite_quantities};
 use crate::schema::{Schema, take};
 use crate::status::{Cause, Named, Status};
@@ -142,7 +142,7 @@ impl Server {
             "core.Namespace" => kinds::complete_namespace(&mut new, old),
             _ => {}
         }
-        self.validate(target, &new, old)?;
+        let doubts = self.validate(target, &new, old)?;
 
         // Timestamps of managers alone do not make a new version.
         let unchanged = old == Some(&new) && managers.same_owners(&Managers::decode(&old_managed));
@@ -154,6 +154,12 @@ impl Server {
         let text = draft.finish(shape, 0).json().to_owned();
         // `managedFields` nests deeper than the object; an object that cannot be parsed again could never be updated.
         parse(text.as_bytes())?;
+        // A `Warning` header would become a finding of the explorer, and so fail a test.
+        if !self.dry_run {
+            for doubt in doubts.into_iter().take(MAX_WARNINGS) {
+                self.keep_warning(doubt);
+            }
+        }
         Ok(text)
     }
 
@@ -218,11 +224,21 @@ impl Server {
         Ok(())
     }
 
-    fn validate(&self, target: &Target, new: &Value, old: Option<&Value>) -> Result<(), Status> {
+    /// Returns warnings for the author of a test, about what is accepted here and may not be in a cluster.
+    fn validate(&self, target: &Target, new: &Value, old: Option<&Value>) -> Result<Vec<String>, Status> {
         let shape = &self.tables[target.table].shape;
         let mut causes = Vec::new();
         check(new, old, shape.schema(), "", &mut causes);
-        if !shape.custom {
+        let mut doubts = Vec::new();
+        if shape.custom {
+            check_names(new, old, shape.schema(), &mut causes);
+            #[cfg(feature = "cel")]
+            if shape.has_cel_rules && causes.is_empty() {
+                let verdict = crate::schema::cel::check(new, old, shape.schema());
+                causes = verdict.causes;
+                doubts.extend(verdict.unchecked.iter().map(|why| format!("{}: {why}", shape.kind)));
+            }
+        } else {
             if let Some(why) = causes.iter().find_map(Cause::type_error) {
                 return Err(self.undecodable(target, why));
             }
@@ -231,8 +247,17 @@ impl Server {
             } else {
                 kinds::validate(shape.builtin_name(), new, old, shape.schema())
             };
+            if old.is_none_or(|old| old["spec"] != new["spec"]) {
+                for mistake in kinds::template::mistakes(shape.builtin_name(), new, shape.schema()) {
+                    let Target { namespace, name, .. } = target;
+                    doubts.push(format!(
+                        "a cluster would create no Pod for {} {namespace}/{name}: {mistake}",
+                        shape.kind
+                    ));
+                }
+            }
         }
-        if causes.is_empty() { Ok(()) } else { Err(Status::invalid(&self.by_kind(target), causes)) }
+        if causes.is_empty() { Ok(doubts) } else { Err(Status::invalid(&self.by_kind(target), causes)) }
     }
 
     fn undecodable(&self, target: &Target, why: &str) -> Status {

@@ -135,6 +135,7 @@ impl Server {
         if draft.name.is_empty() && !draft.generate_name.is_empty() {
             self.generate_name(target, &mut draft);
         }
+        self.check_namespace(&Target { name: draft.name.clone(), ..target.clone() })?;
         let text = self.prepare(target, &draft, None, options)?;
         let mut text = self.insert(target, self.read_draft(target, &text)?)?.json().to_owned();
         if self.dry_run {
@@ -321,7 +322,8 @@ impl Server {
             let counts = shape.generations && !same;
             draft.generation = before.generation.map(|generation| generation.saturating_add(counts.into()));
         }
-        if before.is_terminating() && before.grace.unwrap_or(0) == 0 && draft.finalizers.is_empty() {
+        let is_held = !draft.finalizers.is_empty() || self.must_be_emptied(target.table);
+        if before.is_terminating() && before.grace.unwrap_or(0) == 0 && !is_held {
             let last_state = Arc::new(draft.finish(shape, old.version()));
             self.remove(target.table, old);
             return Ok(last_state);

@@ -57,6 +57,7 @@ fn an_invalid_crd_update_changes_nothing() {
 }
 
 #[test]
+#[cfg_attr(feature = "cel", ignore = "the feature evaluates the rules")]
 fn cel_rules_give_one_warning() {
     let rule = json!({"type": "string", "x-kubernetes-validations": [{"rule": "self != ''"}]});
     let spec = json!({"type": "object", "properties": {"a": rule, "b": {"type": "array", "items": rule}}});

@@ -10,7 +10,7 @@ use crate::state::{self, Fields};
 use informer_core::{Escaped, Resource};
 use informer_runtime::Config;
 use informer_runtime::testing::AnyFactory;
-use informer_sim::__private::{ClientWarning, client_log};
+use informer_sim::__private::{ClientWarning, client_log, enable_namespace_lifecycle};
 use informer_sim::{Fault, Served, Server, StoredObject};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -176,6 +176,21 @@ impl Cluster {
         self
     }
 
+    /// Makes the simulator treat namespaces as a [real cluster](Self::real) with kube-controller-manager does. Call it before
+    /// the first fixture. It changes nothing on a real server.
+    ///
+    /// | On the simulator | By default | After this call |
+    /// |---|---|---|
+    /// | a fixture is in a namespace that does not exist | no Namespace is created | the Namespace is created |
+    /// | a client creates an object in a missing or terminating namespace | it is accepted | 404 or 403 |
+    /// | a Namespace is deleted | its contents stay | they are deleted, and it is `Terminating` until they are gone |
+    pub fn enable_namespace_lifecycle(&self) {
+        if let Backend::Simulated(_) = self.backend {
+            self.server(enable_namespace_lifecycle);
+        }
+        self.script().add(Change::EnableNamespaceLifecycle);
+    }
+
     /// Returns a clone whose [`config`](Self::config) and [`factory`](Self::factory) have the token and the default
     /// namespace of a ServiceAccount, as in a Pod. [Apply](Self::apply) the account and its RBAC rules first. The other
     /// methods still act as an administrator.
@@ -307,6 +322,7 @@ impl Cluster {
 
     /// Applies YAML or JSON documents, as `kubectl apply --server-side --force-conflicts` does. CRDs and Namespaces go
     /// first, a namespace need not exist, and a `status` is applied too. It returns when new CRDs are served.
+    /// On the simulator, a missing Namespace is created only after [`enable_namespace_lifecycle`](Self::enable_namespace_lifecycle).
     ///
     /// The text may have 64 MiB and 128 levels of nesting.
     ///
@@ -364,6 +380,7 @@ impl Cluster {
     /// Deletes an object with background propagation and no grace period. Finalizers still hold it.
     ///
     /// It returns when the dependents, or the contents of a Namespace, have been deleted too, unless finalizers hold them.
+    /// The simulator empties a Namespace only after [`enable_namespace_lifecycle`](Self::enable_namespace_lifecycle).
     ///
     /// See the example on [`Cluster`].
     ///
@@ -436,6 +453,15 @@ impl Cluster {
         match &self.backend {
             Backend::Simulated(_) => self.server(|server| client_log(server).take_warnings()),
             Backend::Real(real) => real.gateway.take_warnings(),
+        }
+    }
+
+    /// Prints the simulator's warnings about what clients have written.
+    pub(crate) fn print_warnings(&self) {
+        if let Backend::Simulated(_) = self.backend {
+            for warning in self.server(informer_sim::__private::take_warnings) {
+                warn_once(warning);
+            }
         }
     }
 

@@ -11,6 +11,7 @@ use crate::error::Error;
 use crate::operator::check_declared;
 use crate::panics;
 use crate::real::Activity;
+use crate::unblock::unblock;
 use informer_core::Resource;
 use informer_core::time::Time;
 use informer_runtime::__private::{failing_keys, is_sharded};
@@ -19,8 +20,7 @@ use informer_runtime::factory::FactoryCore;
 use informer_runtime::testing::{self, AnyFactory, Probe, Progress};
 use informer_sim::Server;
 use observer::Observer;
-use std::sync::{Arc, Mutex, OnceLock};
-use std::task::{Poll, Waker};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 const BETWEEN_CHECKS: Duration = Duration::from_millis(1);
@@ -93,22 +93,9 @@ impl Cluster {
     /// As `wait_idle`.
     pub async fn idle(&self, factory: &impl AnyFactory) -> Result<Idle, Error> {
         start(factory)?;
-        let shared = Arc::new((OnceLock::new(), Mutex::new(Waker::noop().clone())));
-        let (cluster, factory, waiter) = (self.clone(), factory.clone(), Arc::downgrade(&shared));
-        std::thread::spawn(move || {
-            let result = cluster.wait(factory.core(), || waiter.strong_count() == 0);
-            drop((cluster, factory));
-            if let Some(shared) = waiter.upgrade() {
-                _ = shared.0.set(result);
-                let waker = shared.1.lock().expect("cloning a waker does not panic").clone();
-                waker.wake();
-            }
-        });
-        std::future::poll_fn(|cx| {
-            shared.1.lock().expect("cloning a waker does not panic").clone_from(cx.waker());
-            shared.0.get().cloned().map_or(Poll::Pending, Poll::Ready)
-        })
-        .await
+        let cluster = self.clone();
+        let factory = factory.clone();
+        unblock(move |is_dropped| cluster.wait(factory.core(), is_dropped)).await
     }
 
     /// Waits until the controllers on the simulator are idle, or until `give_up` returns true. It does not wait for a
@@ -169,6 +156,15 @@ struct Wait<'a> {
     since: Instant,
     /// When the wait began on the factory's clock, if it includes the start of a manager.
     manager_since: Option<Time>,
+}
+
+/// Warnings matter most when the wait fails.
+impl Drop for Wait<'_> {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            self.cluster.print_warnings();
+        }
+    }
 }
 
 /// The controllers with their numbers of reconciles, and the watched resources.

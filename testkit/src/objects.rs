@@ -4,10 +4,13 @@ use crate::cluster::parse;
 use crate::error::Error;
 use crate::fixtures::Fixture;
 use informer_core::{Key, Resource};
+use informer_sim::__private::has_namespace_lifecycle;
 use informer_sim::{HttpRequest, Server};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::fmt::Display;
+
+const NAMESPACES: Resource = Resource::cluster("", "v1", "namespaces", "Namespace");
 
 /// An error response. The code is 0 if there was no response.
 pub(crate) struct Refusal {
@@ -54,7 +57,19 @@ impl Objects for Server {
     }
 
     fn remove(&mut self, resource: &Resource, key: &Key) -> Result<bool, Error> {
+        if has_namespace_lifecycle(self) && *resource == NAMESPACES && self.get(resource, key).is_some() {
+            // Unlike `delete`, a request is refused for the system's namespaces.
+            let result = self.write(HttpRequest::new("DELETE", &path(resource, key)));
+            return result.map(|()| true).map_err(|refusal| Error::Setup(refusal.message));
+        }
         Ok(self.delete(resource, key).is_some())
+    }
+
+    fn prepare_namespace(&mut self, name: &str) -> Result<(), Error> {
+        if !has_namespace_lifecycle(self) || self.get(&NAMESPACES, &Key::new("", name)).is_some() {
+            return Ok(());
+        }
+        apply_object(self, &json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::cluster::{Backend, Cluster};
 use crate::error::Error;
+use crate::unblock::unblock;
 use informer_runtime::__private::{AnyManager, AnyOperator, skip_check_requests};
 use informer_runtime::factory::FactoryCore;
 use informer_runtime::manager::{ManagerError, ManagerHandle, StopReason};
@@ -10,6 +11,8 @@ use serde_json::Value;
 use std::fmt;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
+
+type Exit = mpsc::Receiver<Result<StopReason, ManagerError>>;
 
 /// One replica of an operator, from [`Cluster::run`]. Dropping it begins its shutdown.
 ///
@@ -22,7 +25,8 @@ pub struct RunningOperator<F> {
     handle: ManagerHandle,
     /// `AnyFactory::core`, which `Drop` cannot name.
     core_of: fn(&F) -> &FactoryCore,
-    exit: mpsc::Receiver<Result<StopReason, ManagerError>>,
+    /// Taken by the stop.
+    exit: Option<Exit>,
     timeout: Duration,
 }
 
@@ -58,7 +62,7 @@ impl Cluster {
         let (sender, exit) = mpsc::channel();
         host.start_informers();
         manager.run_on(&host, Box::new(move |result| _ = sender.send(result)));
-        Ok(RunningOperator { factory, _host: host, handle, core_of: F::core, exit, timeout: self.timeout })
+        Ok(RunningOperator { factory, _host: host, handle, core_of: F::core, exit: Some(exit), timeout: self.timeout })
     }
 }
 
@@ -68,18 +72,39 @@ impl<F> RunningOperator<F> {
         &self.factory
     }
 
-    /// Shuts it down gracefully, and blocks until it has released its Lease. On an async runtime, other threads must run the tasks.
+    /// Shuts it down gracefully, and blocks until it has released its Lease.
+    ///
+    /// On an async runtime, use [`stop_async`](Self::stop_async) unless other threads run the tasks.
     ///
     /// # Errors
     ///
     /// If it has sent a request that it has not declared, its manager has failed, or it does not stop within the cluster's [timeout](Cluster::timeout).
-    pub fn stop(self) -> Result<(), Error> {
+    pub fn stop(mut self) -> Result<(), Error> {
+        let what = "stopping the operator; stop() blocks its thread, so in an async test use stop_async().await";
+        await_exit(&self.begin_stop()?, self.timeout, what)
+    }
+
+    /// [`stop`](Self::stop) for async tests, on any executor.
+    ///
+    /// # Errors
+    ///
+    /// As `stop`.
+    pub async fn stop_async(mut self) -> Result<(), Error> {
+        let exit = self.begin_stop()?;
+        let timeout = self.timeout;
+        unblock(move |_| await_exit(&exit, timeout, "stopping the operator")).await
+    }
+
+    fn begin_stop(&mut self) -> Result<Exit, Error> {
         check_declared((self.core_of)(&self.factory))?;
         self.handle.stop();
-        let result =
-            self.exit.recv_timeout(self.timeout).map_err(|_| Error::Timeout("stopping the operator".into()))?;
-        result.map(drop).map_err(|error| Error::setup("the operator has failed", error))
+        Ok(self.exit.take().expect("a stop consumes the operator"))
     }
+}
+
+fn await_exit(exit: &Exit, timeout: Duration, what: &str) -> Result<(), Error> {
+    let result = exit.recv_timeout(timeout).map_err(|_| Error::Timeout(what.into()))?;
+    result.map(drop).map_err(|error| Error::setup("the operator has failed", error))
 }
 
 impl<F> Drop for RunningOperator<F> {

@@ -249,7 +249,8 @@ fn assets() -> Result<PathBuf, Error> {
     if !cfg!(unix) {
         return Err(Error::Setup("that needs a Unix system".into()));
     }
-    let fix = "set it to a folder with etcd and kube-apiserver, as `setup-envtest use -p path` prints";
+    let fix = "set it to a folder with etcd and kube-apiserver, such as $HOME/k8s/bin after \
+               `micromamba create -p $HOME/k8s -c conda-forge etcd kubernetes-server`";
     let folder = std::env::var_os("KUBEBUILDER_ASSETS").and_then(|folder| std::path::absolute(folder).ok());
     let folder = folder.ok_or_else(|| Error::Setup(format!("KUBEBUILDER_ASSETS is not set; {fix}")))?;
     match [Program::Etcd, Program::ApiServer].into_iter().find(|program| !folder.join(program.name()).is_file()) {

@@ -24,6 +24,7 @@ pub(crate) enum Change {
     Apply(Vec<Fixture>),
     Patch { resource: String, name: String, patch: Value },
     Delete { resource: String, name: String },
+    EnableNamespaceLifecycle,
 }
 
 impl Script {
@@ -53,6 +54,10 @@ impl Change {
             Change::Apply(fixtures) => cluster.apply_fixtures(fixtures.clone()),
             Change::Patch { resource, name, patch } => cluster.patch(resource, name, patch),
             Change::Delete { resource, name } => cluster.delete(resource, name),
+            Change::EnableNamespaceLifecycle => {
+                cluster.enable_namespace_lifecycle();
+                Ok(())
+            }
         }
     }
 }
@@ -68,6 +73,7 @@ impl fmt::Display for Change {
             },
             Change::Patch { resource, name, .. } => write!(f, "patch {resource} {name}"),
             Change::Delete { resource, name } => write!(f, "delete {resource} {name}"),
+            Change::EnableNamespaceLifecycle => f.write_str("enable the life cycle of namespaces"),
         }
     }
 }

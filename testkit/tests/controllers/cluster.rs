@@ -19,15 +19,20 @@ macro_rules! on_both_servers {
     };
 }
 
+mod admission;
+#[cfg(feature = "cel")]
+mod cel;
 mod check;
 mod fixtures;
 mod informer_shards;
 mod manager;
+mod namespaces;
 mod outage;
 mod plan;
 mod projection;
 mod projection_routes;
 mod readiness;
+mod stop;
 mod validation;
 
 use crate::types::ConfigMap;

@@ -14,13 +14,14 @@ on_both_servers!(invalid_changes_are_refused_and_handled);
 fn invalid_changes_are_refused_and_handled(cluster: Cluster) {
     a_job_is_recreated_and_a_strategy_is_repaired(&cluster);
     each_patch_gets_its_verdict(&cluster);
+    super::admission::check(&cluster);
 }
 
 /// Each line has an object of [`object`], the start of the expected cause or `ok`, and merge patches. The verdict is about the last.
 /// Where Kubernetes versions differ, `or` separates their causes.
 const CASES: &str = include_str!("validation.txt");
 
-fn object(name: &str) -> Value {
+pub(super) fn object(name: &str) -> Value {
     let labels = json!({"app": "a"});
     let pod = json!({"containers": [{"name": "a", "image": "a:1"}]});
     let workload =

@@ -68,8 +68,13 @@ impl View<'_> {
     /// A line with the number of objects in the cache.
     pub(crate) fn summary(&self, verb: &str, count: usize) -> String {
         let noun = if count == 1 { "object" } else { "objects" };
+        self.status(&format!("{verb} {}: {count} {noun}", self.target))
+    }
+
+    /// A line about the watch itself.
+    pub(crate) fn status(&self, text: &str) -> String {
         let mut page = Page::new(self.has_colour);
-        page.line(0, &[now(), Span::new(PLAIN, format_args!("{verb} {}: {count} {noun}", self.target))]);
+        page.line(0, &[now(), Span::new(PLAIN, text)]);
         page.finish()
     }
 
@@ -85,14 +90,15 @@ impl View<'_> {
         let previous = Ownership::of(before);
         let current = Ownership::of(after);
         for change in changes.iter().take(MAX_LINES) {
-            self.field(page, change, by(&current.writers(change, &previous)));
+            let writer = by(&current.writers(change, &previous));
+            self.field(page, change, writer.unwrap_or_else(|| Span::new(DIM, "(no owner)")));
         }
         if changes.len() > MAX_LINES {
             page.line(2, &[Span::new(DIM, format_args!("and {} more fields", changes.len() - MAX_LINES))]);
         }
     }
 
-    fn field(&self, page: &mut Page, change: &Change<'_>, writer: Option<Span>) {
+    fn field(&self, page: &mut Page, change: &Change<'_>, writer: Span) {
         let (style, sign) = match change.edit {
             Edit::Added(_) => (NEW, '+'),
             Edit::Removed(_) => (OLD, '-'),
@@ -118,7 +124,7 @@ impl View<'_> {
                 spans.extend([Span::new(OLD, old), Span::new(PLAIN, "->"), Span::new(NEW, new)]);
             }
         }
-        spans.extend(writer);
+        spans.push(writer);
         page.line(2, &spans);
         for text::Line { tag, number, text } in lines.iter().take(MAX_LINES) {
             let style = if *tag == ChangeTag::Delete { OLD } else { NEW };

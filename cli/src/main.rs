@@ -29,7 +29,7 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Watch resources, and print who changed what
+    /// Watch resources, and print their events, or with `-o changes` who changed what
     ///
     /// Failed requests are reported and retried. Ctrl-C prints a summary of the cache and exits; SIGUSR1 prints it and
     /// continues.

@@ -16,6 +16,7 @@ use informer_runtime::observe::Observed;
 use serde_json::{Map, Value, json};
 use std::fmt::Display;
 use std::io::{self, BufWriter, Stdout, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, SyncSender};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
@@ -124,6 +125,8 @@ pub(crate) struct Output {
     pub(crate) suggested_namespace: Option<String>,
     /// Takes each 403 and 404 if the resource's name may be their cause.
     pub(crate) refusals: Option<SyncSender<Option<String>>>,
+    /// A failure has been printed since the watch was last open.
+    pub(crate) has_failed: AtomicBool,
 }
 
 impl Output {
@@ -196,6 +199,9 @@ impl Output {
             Form::Table => self.status_row(&format!("{at:>9}  {handler:<4} synced")),
             Form::Json => self.json(json!({"atMs": at, "type": "synced", "handler": handler})),
         }
+        if self.sink.form != Form::Json && self.target.name.is_some() && lister.is_empty() {
+            print_message(format_args!("informer: {} does not exist yet; waiting for it", self.target));
+        }
     }
 
     #[allow(clippy::wildcard_enum_match_arm)] // what has no line of its own is not printed
@@ -234,6 +240,10 @@ impl Output {
         if self.sink.form == Form::Json {
             self.json(json!({"type": "phase", "atMs": self.sink.at_ms(), "phase": phase.to_string()}));
         }
+        if self.sink.form == Form::Changes && phase == Phase::Watching && self.has_failed.swap(false, Ordering::Relaxed)
+        {
+            self.sink.line(&self.view().status(&format!("reconnected to {}", self.target)));
+        }
     }
 
     fn failure(&self, failure: &Failure) {
@@ -245,6 +255,7 @@ impl Output {
             }));
         }
         let message = self.message_for(failure);
+        self.has_failed.fetch_or(message.is_some(), Ordering::Relaxed);
         if let (Some(refusals), 403 | 404) = (&self.refusals, failure.code) {
             // The send fails if the name has been corrected, or if earlier refusals still wait to be printed.
             let _ = refusals.try_send(message);
@@ -271,7 +282,10 @@ impl Output {
         let version = lister.version();
         let snapshot = lister.snapshot();
         if self.sink.form == Form::Changes {
-            self.sink.line(&self.view().summary("cached", snapshot.len()));
+            self.sink.line(&match version.is_empty() {
+                true => self.view().status(&format!("no list of {} was complete", self.target)),
+                false => self.view().summary("cached", snapshot.len()),
+            });
             return;
         }
         if self.sink.form == Form::Table {

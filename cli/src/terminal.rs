@@ -23,7 +23,7 @@ pub(crate) fn show_progress(text: &str) {
     }
 }
 
-/// True if standard error goes into the same pipe or file as standard output, as after `2>&1`.
+/// True if standard error goes into the same place as standard output, as after `2>&1` or under `ssh -t`.
 #[cfg(unix)]
 pub(crate) fn is_merged_with_stdout() -> bool {
     use std::os::fd::{AsFd, BorrowedFd};
@@ -33,7 +33,7 @@ pub(crate) fn is_merged_with_stdout() -> bool {
         let metadata = std::fs::File::from(stream.try_clone_to_owned().ok()?).metadata().ok()?;
         Some((metadata.dev(), metadata.ino()))
     };
-    !io::stderr().is_terminal() && identity(io::stderr().as_fd()) == identity(io::stdout().as_fd())
+    identity(io::stderr().as_fd()) == identity(io::stdout().as_fd())
 }
 
 /// This system cannot tell.

@@ -215,7 +215,13 @@ impl Shared<'_> {
         let refusals = is_assumed
             .then(|| correct_on_refusal(target.resource.clone(), index, &self.config, self.sink.wake.clone()))
             .transpose()?;
-        let output = Arc::new(Output { sink: Arc::clone(&self.sink), target, suggested_namespace, refusals });
+        let output = Arc::new(Output {
+            sink: Arc::clone(&self.sink),
+            target,
+            suggested_namespace,
+            refusals,
+            has_failed: false.into(),
+        });
         let running = self.runtime.informer(spec, Arc::clone(&output))?;
         for number in 0..self.options.handlers {
             running.handle(&format!("h{number}"), Arc::clone(&output));

@@ -24,7 +24,7 @@ fn inserted_item_is_one_change_by_its_owner() {
         owned(json!({"env": env}), owners)
     };
     assert_eq!(lines(&object("ABC"), &object("XABC")), [r#"  + env[X]: {"name":"X"} by b"#]);
-    assert_eq!(lines(&object("ABC"), &object("BAC")), ["  ~ env: reordered"]);
+    assert_eq!(lines(&object("ABC"), &object("BAC")), ["  ~ env: reordered (no owner)"]);
 }
 
 #[test]
@@ -32,14 +32,20 @@ fn removal_has_a_writer_only_in_an_atomic_value() {
     let before = json!({"args": [1, 2, 3], "data": {"x": 1}});
     let before = owned(before, json!({"a": {"f:args": {}, "f:data": {".": {}, "f:x": {}}}}));
     let after = owned(json!({"args": [2, 3], "data": {}}), json!({"a": {"f:data": {}}, "b": {"f:args": {}}}));
-    assert_eq!(lines(&before, &after), ["  - args[0]: 1 by b", "  - data.x: 1"]);
+    assert_eq!(lines(&before, &after), ["  - args[0]: 1 by b", "  - data.x: 1 (no owner)"]);
+}
+
+#[test]
+fn owner_of_an_empty_spec_is_not_blamed_for_scaling() {
+    let object = |replicas| owned(json!({"spec": {"replicas": replicas}}), json!({"gitops": {"f:spec": {}}}));
+    assert_eq!(lines(&object(1), &object(4)), ["  ~ spec.replicas: 1 -> 4 (no owner)"]);
 }
 
 #[test]
 fn edited_line_is_printed_alone() {
     let text: String = (1..=200).map(|number| format!("key{number} = on\n")).collect();
     let edited = text.replace("key77 = on", "key77 = off");
-    let expected = ["  ~ file:", "    - 77: key77 = on", "    + 77: key77 = off"];
+    let expected = ["  ~ file: (no owner)", "    - 77: key77 = on", "    + 77: key77 = off"];
     assert_eq!(lines(&json!({"file": text}), &json!({"file": edited})), expected);
 
     let [old, new] = [&text, &edited].map(|text| json!({"file": text.replace('\n', ";").replace(' ', "")}));

@@ -16,7 +16,7 @@ use serde_json::json;
 #[derive(CustomResource, Clone, Debug, Deserialize, Serialize, JsonSchema)]
 #[kube(group = "example.com", version = "v1", kind = "Queue", namespaced, status = "ParentStatus")]
 #[serde(rename_all = "camelCase")]
-struct QueueSpec {
+pub(crate) struct QueueSpec {
     topic: String,
     retry_topic: Option<String>,
     size: i32,
@@ -68,7 +68,7 @@ fn validate(queue: &Queue, review: &Review<Queue>) -> Result<(), BoxError> {
     Ok(())
 }
 
-fn add_sidecar(pod: &mut Pod, _: &Review<Pod>) -> Result<(), BoxError> {
+pub(crate) fn add_sidecar(pod: &mut Pod, _: &Review<Pod>) -> Result<(), BoxError> {
     let containers = &mut pod.spec.get_or_insert_default().containers;
     // A copy of a Pod has the sidecar already.
     if containers.iter().all(|container| container.name != "queue-proxy") {
@@ -78,7 +78,7 @@ fn add_sidecar(pod: &mut Pod, _: &Review<Pod>) -> Result<(), BoxError> {
     Ok(())
 }
 
-async fn reconcile(queue: Obj<Queue>, cx: Context<Queue>) -> Result<End, ReconcileError> {
+pub(crate) async fn reconcile(queue: Obj<Queue>, cx: Context<Queue>) -> Result<End, ReconcileError> {
     let data = json!({"topic": queue.spec.topic, "size": queue.spec.size.to_string()});
     let settings =
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": queue.key().name()}, "data": data});

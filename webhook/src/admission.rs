@@ -1,6 +1,6 @@
 //! Runs the validators or mutators of one object.
 
-use crate::conversion::TypeName;
+use crate::conversion::{Definition, TypeName, catching_panics};
 use crate::merge::merge;
 use crate::review::{Context, Host, Review, User};
 use crate::server::{ADMISSION, runtime};
@@ -17,6 +17,7 @@ use tokio::time::Instant;
 pub(crate) const UNCHECKED_MEMBERS: [&str; 4] = ["apiVersion", "kind", "metadata", "status"];
 
 pub(crate) type Function = Arc<dyn Fn(&Call<'_>) -> Result<Option<Change>, BoxError> + Send + Sync>;
+type Read = Box<dyn Fn(&RawValue) -> Option<Value>>;
 pub(crate) type Decode<T> = fn(&[u8], &Resource) -> Result<T, DecodeError>;
 
 /// One of the three entries that the API server calls.
@@ -39,6 +40,8 @@ pub(crate) struct Admission {
 pub(crate) struct Change {
     pub(crate) before: Box<RawValue>,
     pub(crate) after: Box<RawValue>,
+    /// Decodes an object as the mutator's type, and encodes that.
+    pub(crate) read: Read,
 }
 
 /// An object as the API server has sent it.
@@ -69,7 +72,9 @@ pub struct Admitted {
 impl Webhooks {
     /// Runs the mutators and then the validators on `object`, for a test. `old` makes it an update.
     ///
-    /// There is no cluster, so the CRD's defaults do not apply, the user's name is empty, and reads fail.
+    /// There is no cluster, so the CRD's defaults do not apply, the user's name is empty, and reads fail. Every
+    /// namespace counts as opted in. An object that a converter refuses gets a warning; a server refuses it if the CRD
+    /// serves or stores that version.
     ///
     /// # Errors
     ///
@@ -112,12 +117,16 @@ impl Webhooks {
     fn is_called(&self, stage: Stage, object: &Value, old: Option<&Value>) -> bool {
         match stage {
             Stage::MutatePods => {
-                old.is_none()
-                    && self.pod_label.as_ref().is_some_and(|label| object["metadata"]["labels"][label] == "true")
+                let value = &object["metadata"]["labels"][self.pods.label.as_deref().unwrap_or_default()];
+                old.is_none() && if self.pods.is_label_on_namespace { value != "false" } else { value == "true" }
             }
             Stage::Mutate | Stage::Validate => old.is_none_or(|old| {
                 let mut members = [object, old].into_iter().filter_map(Value::as_object).flat_map(|it| it.keys());
                 members.any(|member| !UNCHECKED_MEMBERS.contains(&member.as_str()) && object[member] != old[member])
+                    || self
+                        .triggers
+                        .iter()
+                        .any(|it| object["metadata"][it.map][&it.key] != old["metadata"][it.map][&it.key])
             }),
         }
     }
@@ -132,24 +141,56 @@ impl Webhooks {
         if self.functions(stage, subject.name).next().is_none() {
             // During an upgrade, the rules and the replicas differ.
             context.warn(format!("this replica of the webhook has no function for {}", subject.name));
+            return Ok(Cow::Borrowed(subject.object));
         }
         let mut object = Cow::Borrowed(subject.object);
         for admission in self.functions(stage, subject.name) {
             // The rules name every version, so that they fit the previous release's replicas and the next one's.
             let sent = subject.name;
-            let typed = &TypeName { version: admission.resource.version.to_string(), ..sent.clone() };
+            let typed = &sent.in_version(&admission.resource.version);
             let converted = self.convert_raw(&object, sent, typed)?;
-            let old = subject.old.map(|old| self.convert_raw(old, sent, typed)).transpose()?;
+            let old = subject.old.map(|old| catching_panics(|| self.convert_raw(old, sent, typed)));
+            let old = readable_old(old, context);
             let change = (admission.function)(&Call { admission, object: &converted, old: old.as_deref(), context })?;
             let Some(change) = change.filter(|change| change.before.get() != change.after.get()) else { continue };
-            let mut changed = merge(Some(&converted), Some(&change.before), &change.after)?;
+            let mut changed = merge(&converted, &change.before, &change.after, &change.read)?;
             if sent != typed {
                 let unchanged = self.convert_raw(&converted, typed, sent)?;
-                changed = merge(Some(&object), Some(&unchanged), &self.convert_raw(&changed, typed, sent)?)?;
+                let read = |object: &RawValue| (change.read)(&self.convert_raw(object, sent, typed).ok()?);
+                changed = merge(&object, &unchanged, &self.convert_raw(&changed, typed, sent)?, &read)?;
             }
             object = Cow::Owned(changed);
         }
+        if stage == Stage::Validate {
+            self.check_convertible(subject, context)?;
+        }
         Ok(object)
+    }
+
+    /// Refuses an object that would fail every list in some version, unless the old object does that already.
+    fn check_convertible(&self, subject: &Subject<'_>, context: &Context) -> Result<(), BoxError> {
+        let name = subject.name;
+        let converters = || self.converters_of(&name.group, &name.kind);
+        let Some(first) = converters().next() else { return Ok(()) };
+        let definition = Definition::find(&self.definitions, &first.hub);
+        let versions = || definition.into_iter().flat_map(Definition::versions);
+        let storage = name.in_version(versions().find(|it| it.is_storage).map_or(&name.version, |it| it.name));
+        let is_used = |version: &&str| versions().all(|it| it.name != *version || it.is_served || it.is_storage);
+        for version in converters().map(|it| &*it.version).chain([&*first.hub.version]).filter(is_used) {
+            // The API server converts an object to the storage version, and from there to that of each reader.
+            let store_and_read = |object| {
+                let stored = self.convert_raw(object, name, &storage)?;
+                self.convert_raw(&stored, &storage, &name.in_version(version)).map(drop)
+            };
+            let Err(error) = catching_panics(|| store_and_read(subject.object)) else { continue };
+            let message = format!("this {} cannot be converted to {version}: {error}", name.kind);
+            let is_in_definition = versions().any(|it| it.name == version);
+            if is_in_definition && subject.old.is_none_or(|old| catching_panics(|| store_and_read(old)).is_ok()) {
+                return Err(message.into());
+            }
+            context.warn(message);
+        }
+        Ok(())
     }
 
     fn functions(&self, stage: Stage, name: &TypeName) -> impl Iterator<Item = &Admission> {
@@ -188,9 +229,14 @@ impl Call<'_> {
 
     pub(crate) fn review<T>(&self, decode: Decode<T>) -> Review<T> {
         let old = self.old.map(|old| decode(old.get().as_bytes(), &self.admission.resource));
-        if let Some(Err(error)) = &old {
-            self.context.warn(format!("the stored object cannot be read, so this is checked as a new one: {error}"));
-        }
-        Review { old: old.and_then(Result::ok), context: Arc::clone(self.context) }
+        Review { old: readable_old(old, self.context), context: Arc::clone(self.context) }
     }
+}
+
+/// An old object that does not convert or decode counts as none, so that it can be repaired.
+fn readable_old<T>(old: Option<Result<T, impl std::fmt::Display>>, context: &Context) -> Option<T> {
+    if let Some(Err(error)) = &old {
+        context.warn(format!("the stored object cannot be read, so this is checked as a new one: {error}"));
+    }
+    old?.ok()
 }

@@ -1,12 +1,13 @@
 //! Converts an object between the versions of its CRD, through the version of the operator's type.
 
 use crate::{BoxError, Webhooks};
-use informer_core::Resource;
+use informer_core::{Key, Resource};
 use serde::Deserialize;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 type Edit = Arc<dyn Fn(&mut Value) -> Result<(), BoxError> + Send + Sync>;
@@ -38,11 +39,18 @@ pub(crate) struct Definition<'a>(pub(crate) &'a Value);
 pub(crate) struct Version<'a> {
     pub(crate) name: &'a str,
     pub(crate) schema: &'a Value,
+    pub(crate) is_served: bool,
+    pub(crate) is_storage: bool,
 }
 
 impl Webhooks {
     pub(crate) fn converters_of(&self, group: &str, kind: &str) -> impl Iterator<Item = &Converter> {
         self.converters.iter().filter(move |converter| converter.hub.group == group && converter.hub.kind == kind)
+    }
+
+    pub(crate) fn converts(&self, definition: Definition<'_>, version: &str) -> bool {
+        let mut converters = self.converters_of(definition.group(), definition.kind());
+        converters.any(|converter| converter.version == version || converter.hub.version == version)
     }
 
     /// Converts `object` from its own version to `version`.
@@ -85,9 +93,9 @@ impl Webhooks {
         Ok(Cow::Owned(to_raw_value(&object)?))
     }
 
-    /// Adds converters that change nothing for each kind that has none, since the API server converts it that way.
-    pub(crate) fn with_plain_conversions(&self, definitions: &[Value]) -> Webhooks {
-        let mut complete = self.clone();
+    /// Adds the operator's CRDs. Each kind without converters gets some that change nothing, as in the API server.
+    pub(crate) fn with_definitions(&self, definitions: &[Value]) -> Webhooks {
+        let mut complete = Webhooks { definitions: definitions.into(), ..self.clone() };
         for hub in self.admissions.iter().map(|admission| &admission.resource) {
             if complete.converters_of(&hub.group, &hub.kind).next().is_some() {
                 continue;
@@ -104,6 +112,16 @@ impl Webhooks {
         }
         complete
     }
+}
+
+pub(crate) fn catching_panics<T>(convert: impl FnOnce() -> Result<T, BoxError>) -> Result<T, BoxError> {
+    catch_unwind(AssertUnwindSafe(convert)).unwrap_or_else(|_| Err("the converter has panicked".into()))
+}
+
+/// The Service of an admission or conversion webhook, unless it has a URL.
+pub(crate) fn service_of(webhook: &Value) -> Option<Key> {
+    let service = &webhook["clientConfig"]["service"];
+    Some(Key::new(service["namespace"].as_str()?, service["name"].as_str()?))
 }
 
 /// Moves a member of an object to another place, for [`Webhooks::convert`]. It does nothing if the member is missing.
@@ -171,6 +189,10 @@ impl TypeName {
         }
     }
 
+    pub(crate) fn in_version(&self, version: &str) -> Self {
+        TypeName { version: version.into(), ..self.clone() }
+    }
+
     pub(crate) fn is_kind_of(&self, resource: &Resource) -> bool {
         self.group == resource.group && self.kind == resource.kind
     }
@@ -187,6 +209,14 @@ impl<'a> Definition<'a> {
         definitions.iter().map(Definition).find(|it| it.group() == resource.group && it.kind() == resource.kind)
     }
 
+    pub(crate) fn name(self) -> &'a str {
+        self.0["metadata"]["name"].as_str().unwrap_or_default()
+    }
+
+    pub(crate) fn converter_service(self) -> Option<Key> {
+        service_of(&self.0["spec"]["conversion"]["webhook"])
+    }
+
     pub(crate) fn group(self) -> &'a str {
         self.0["spec"]["group"].as_str().unwrap_or_default()
     }
@@ -199,6 +229,8 @@ impl<'a> Definition<'a> {
         self.0["spec"]["versions"].as_array().into_iter().flatten().map(|version| Version {
             name: version["name"].as_str().unwrap_or_default(),
             schema: &version["schema"]["openAPIV3Schema"],
+            is_served: version["served"] == true,
+            is_storage: version["storage"] == true,
         })
     }
 }

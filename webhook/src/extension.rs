@@ -1,15 +1,23 @@
 //! Connects [`Webhooks`] to the commands of an operator.
 
+use crate::conversion::Definition;
 use crate::manifests::{CERTIFICATE_FOLDER, Printer};
+use crate::readiness::{DEFINITIONS, StartupCheck};
 use crate::server::{Server, runtime};
-use crate::{BoxError, Webhooks, certificate};
+use crate::{BoxError, Webhooks, certificate, outage};
+use informer_core::Key;
 use informer_core::operator::Need;
 use informer_runtime::__private::{AnyOperator, AnyWebhooks, Installation, ServeOptions, WEBHOOK_PORT, bind};
-use informer_tokio::Client;
+use informer_tokio::{Client, Config};
 use serde_json::Value;
 use std::io;
 use std::net::Ipv6Addr;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How long `check` looks for a server that is down. Its other parts report an API server that does not respond.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Adds the method [`webhooks`](Self::webhooks) to the `Operator` of each adapter.
 pub trait WithWebhooks: AnyOperator {
@@ -30,8 +38,17 @@ impl<O: AnyOperator> WithWebhooks for O {}
 
 #[doc(hidden)]
 impl AnyWebhooks for Webhooks {
-    fn needs(&self) -> &[Need] {
-        &self.needs
+    fn needs(&self, definitions: &[Value]) -> Vec<Need> {
+        // Also those without a conversion, since a later release may have given them one.
+        let read = |definition| Need::new(DEFINITIONS, &["get"]).named(Definition(definition).name()).cluster_wide();
+        self.needs.iter().cloned().chain(definitions.iter().map(read)).collect()
+    }
+
+    fn check(&self, config: Config, name: &str, definitions: &[Value]) -> Result<Vec<String>, BoxError> {
+        block_on(async {
+            let client = Client::connect(config)?;
+            Ok(timeout(CHECK_TIMEOUT, outage::warnings(&client, name, definitions)).await.unwrap_or_default())
+        })
     }
 
     fn definitions(&self, installation: &Installation) -> Result<Vec<Value>, BoxError> {
@@ -43,20 +60,24 @@ impl AnyWebhooks for Webhooks {
     }
 
     fn serve(&self, options: ServeOptions) -> Result<(), BoxError> {
-        let webhooks = self.with_plain_conversions(&options.definitions);
-        // The caller may be inside a runtime of its own.
-        let thread = std::thread::spawn(move || {
-            let runtime = runtime()?;
-            let result = runtime.block_on(serve(webhooks, options));
-            // A function that hangs must not delay the exit.
-            runtime.shutdown_background();
-            result
-        });
-        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        block_on(serve(self.with_definitions(&options.definitions), options))
     }
 }
 
+/// Runs `work` on a new thread, because the caller may be inside a runtime of its own.
+fn block_on<T: Send>(work: impl Future<Output = Result<T, BoxError>> + Send) -> Result<T, BoxError> {
+    let run = || {
+        let runtime = runtime()?;
+        let result = runtime.block_on(work);
+        // A function that hangs must not delay the exit.
+        runtime.shutdown_background();
+        result
+    };
+    std::thread::scope(|scope| scope.spawn(run).join()).unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
 async fn serve(webhooks: Webhooks, options: ServeOptions) -> Result<(), BoxError> {
+    let service = Key::new(options.config.as_ref().map_or("", |config| &config.namespace), &options.name);
     let client = options.config.and_then(|config| Ok(Client::connect(config)?));
     let client = if webhooks.needs.is_empty() { client.map_err(|error| error.to_string()) } else { Ok(client?) };
     let certificate = certificate::follow(options.certificate_folder.unwrap_or(CERTIFICATE_FOLDER.into()))?;
@@ -64,7 +85,12 @@ async fn serve(webhooks: Webhooks, options: ServeOptions) -> Result<(), BoxError
     let address = options.address.unwrap_or((Ipv6Addr::UNSPECIFIED, WEBHOOK_PORT).into());
     let listener = bind(address).map_err(|error| format!("cannot listen on {address}: {error}"))?;
     tracing::info!("serving webhooks on {}", listener.local_addr()?);
-    Ok(Server::new(webhooks, client).run(listener, certificate, terminated).await?)
+    let (sender, obstacle) = tokio::sync::watch::channel(None);
+    match client.clone() {
+        Ok(client) => _ = tokio::spawn(StartupCheck { webhooks: webhooks.clone(), client, service }.run(sender)),
+        Err(_) => drop(sender),
+    }
+    Ok(Server::new(webhooks, client, obstacle).run(listener, certificate, terminated).await?)
 }
 
 #[cfg(unix)]

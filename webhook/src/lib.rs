@@ -14,26 +14,33 @@ mod body;
 mod certificate;
 mod conversion;
 mod extension;
+mod field_errors;
 mod manifests;
 mod merge;
+mod outage;
+mod pairing;
 mod pool;
 mod protocol;
+mod readiness;
 mod review;
 mod round_trips;
 mod server;
 #[cfg(feature = "testkit")]
 mod testkit;
+mod violations;
 mod webhooks;
 
 pub use admission::Admitted;
 pub use conversion::move_field;
 pub use extension::WithWebhooks;
+pub use field_errors::FieldErrors;
 pub use review::Review;
 #[cfg(feature = "testkit")]
 pub use testkit::{Installed, install};
 pub use webhooks::Webhooks;
 
-/// The error of a webhook's function. Its message is shown to the user whose request is refused.
+/// The error of a webhook's function. Its message is shown to the user whose request is refused. Its causes are
+/// left out, because they may quote a Secret.
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 #[cfg(doctest)]

@@ -5,6 +5,7 @@ use crate::certificate::certificates;
 use crate::conversion::Definition;
 use crate::round_trips::declared_fields;
 use crate::server::{CONVERSION, CONVERSION_PATH, DRAIN};
+use crate::webhooks::Trigger;
 use crate::{BoxError, Webhooks};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use informer_core::Resource;
@@ -82,12 +83,38 @@ impl<'a> Printer<'a> {
         }
         let port = json!({"name": "https", "port": 443, "targetPort": "https"});
         objects.push(object("v1", "Service", json!({"selector": metadata["labels"], "ports": [port]})));
+        if self.installation.has_budget {
+            // Without that policy, a server that never becomes ready would block every drain.
+            let selector = json!({"matchLabels": metadata["labels"]});
+            let budget =
+                json!({"selector": selector, "maxUnavailable": 1, "unhealthyPodEvictionPolicy": "AlwaysAllow"});
+            objects.push(object("policy/v1", "PodDisruptionBudget", budget));
+        }
         objects.push(self.deployment(deployment));
         for object in &mut objects {
             object["metadata"]["labels"][COMPONENT_LABEL] = "webhook-server".into();
         }
         objects.extend(self.configurations()?);
+        self.print_notes()?;
         Ok(objects)
+    }
+
+    fn print_notes(&self) -> Result<(), BoxError> {
+        let Webhooks { admissions, converters, pods, .. } = self.webhooks;
+        let validated = || admissions.iter().filter(|it| it.stage == Stage::Validate).map(|it| &it.resource);
+        let lacks_validator = |hub: &&Resource| !validated().any(|it| it.group == hub.group && it.kind == hub.kind);
+        for kind in BTreeSet::from_iter(converters.iter().map(|it| &it.hub).filter(lacks_validator).map(|it| &it.kind))
+        {
+            let fix = "add Webhooks::validate, which refuses those even with an empty function";
+            writeln!(std::io::stderr(), "note: one {kind} that does not convert fails whole lists; {fix}")?;
+        }
+        let own = self.namespace()?;
+        let is_exempt = |name: &String| name == own || name == "kube-system";
+        if pods.label.is_some() && self.installation.watched.as_ref().is_some_and(|it| it.iter().all(is_exempt)) {
+            let cause = format!("it skips {own} and kube-system, and no other namespace is watched");
+            writeln!(std::io::stderr(), "note: mutate_pods can match no Pod: {cause}")?;
+        }
+        Ok(())
     }
 
     /// All three entries are always there: once cert-manager has injected a CA into one, an apply cannot remove it.
@@ -129,11 +156,24 @@ impl<'a> Printer<'a> {
         let by_name =
             |operator, names| json!({"key": "kubernetes.io/metadata.name", "operator": operator, "values": names});
         let mut namespaces = Vec::from_iter(self.installation.watched.iter().map(|names| by_name("In", json!(names))));
-        match (stage, &self.webhooks.pod_label) {
+        let pods = &self.webhooks.pods;
+        match (stage, &pods.label) {
             (Stage::Mutate | Stage::Validate, _) => self.match_own_kinds(stage, &mut entry)?,
             (Stage::MutatePods, Some(label)) => {
                 entry["rules"] = json!([{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}]);
-                entry["objectSelector"] = json!({"matchLabels": {label: "true"}});
+                if pods.is_label_on_namespace {
+                    namespaces.push(json!({"key": label, "operator": "In", "values": ["true"]}));
+                    let has_not_opted_out = json!({"key": label, "operator": "NotIn", "values": ["false"]});
+                    entry["objectSelector"] = json!({"matchExpressions": [has_not_opted_out]});
+                } else {
+                    entry["objectSelector"] = json!({"matchLabels": {label: "true"}});
+                }
+                if pods.ignores_failures {
+                    entry["failurePolicy"] = "Ignore".into();
+                }
+                if pods.is_reinvoked {
+                    entry["reinvocationPolicy"] = "IfNeeded".into();
+                }
                 // A server that is down must not refuse the Pods that would bring it back.
                 let own = self.url.is_none().then_some(self.namespace()?);
                 namespaces.push(by_name("NotIn", Value::from_iter(own.into_iter().chain(["kube-system"]))));
@@ -167,6 +207,10 @@ impl<'a> Printer<'a> {
         for member in members.into_iter().map(Value::from) {
             expression += &format!(" || object[?{member}] != oldObject[?{member}]");
         }
+        for Trigger { map, key } in &self.webhooks.triggers {
+            let path = format!("metadata[?{}][?{}]", json!(map), json!(key));
+            expression += &format!(" || object.{path} != oldObject.{path}");
+        }
         entry["rules"] = rules.into();
         entry["matchConditions"] = json!([{"name": "changes-data", "expression": expression}]);
         Ok(())
@@ -175,8 +219,7 @@ impl<'a> Printer<'a> {
     fn is_converted(&self, definition: Definition<'_>) -> Result<bool, BoxError> {
         let converters = Vec::from_iter(self.webhooks.converters_of(definition.group(), definition.kind()));
         let Some(first) = converters.first() else { return check_without_conversion(definition).map(|()| false) };
-        let is_known = |name: &str| name == first.hub.version || converters.iter().any(|it| it.version == name);
-        match definition.versions().find(|version| !is_known(version.name)) {
+        match definition.versions().find(|version| !self.webhooks.converts(definition, version.name)) {
             Some(version) => {
                 Err(format!("{} has no converter for {}; add Webhooks::convert", first.hub, version.name).into())
             }

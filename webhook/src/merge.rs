@@ -3,21 +3,52 @@
 //! A typed object lacks the fields that its type does not know, and has zero values that the request lacks. So only its
 //! difference from before the mutator counts. Members whose text is equal are not parsed.
 
+use crate::pairing::{Source, hash, origins, sources};
 use serde::Deserialize;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Result, Value};
 use std::borrow::Cow;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 type Members<'a> = BTreeMap<String, &'a RawValue>;
 
-/// Returns `sent` with the changes from `before` to `after`. `None` stands for a missing member.
-pub(crate) fn merge(sent: Option<&RawValue>, before: Option<&RawValue>, after: &RawValue) -> Result<Box<RawValue>> {
-    match after.get().as_bytes().first() {
-        Some(b'{') => merge_objects(parts(sent), &parts(before), &parts(Some(after))),
-        Some(b'[') => merge_lists(&parts::<Vec<_>>(sent), &parts::<Vec<_>>(before), &parts::<Vec<_>>(Some(after))),
-        _ => Ok(after.to_owned()),
+/// How much of the typed object a merge writes where it would have to guess.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Caution {
+    OnlyChanges,
+    /// All of a changed object that the request lacks, since its default may differ from those of its members.
+    WholeDefaults,
+    /// Also all of a list item whose source is uncertain, as in a set of values that decoding normalises.
+    WholeItems,
+}
+
+/// One attempt at a merge.
+struct Merger {
+    caution: Caution,
+    has_guessed: bool,
+}
+
+/// Returns `sent` with the changes from `before` to `after`.
+///
+/// A result that rests on a guess is checked with `read`, which returns what the mutator's type makes of an object.
+pub(crate) fn merge(
+    sent: &RawValue,
+    before: &RawValue,
+    after: &RawValue,
+    read: &dyn Fn(&RawValue) -> Option<Value>,
+) -> Result<Box<RawValue>> {
+    let meaning = |object: &RawValue| read(object).as_ref().map(unordered_hash);
+    let mut merger = Merger { caution: Caution::OnlyChanges, has_guessed: false };
+    let smallest = merger.values(Some(sent), Some(before), after)?;
+    if merger.has_guessed && meaning(&smallest) != meaning(after) {
+        for caution in [Caution::WholeDefaults, Caution::WholeItems] {
+            let merged = Merger { caution, ..merger }.values(Some(sent), Some(before), after)?;
+            if meaning(&merged) == meaning(after) {
+                return Ok(merged);
+            }
+        }
     }
+    Ok(smallest)
 }
 
 /// The JSON Patch from `sent` to `changed`.
@@ -41,65 +72,73 @@ fn changed_names<'a>(before: &'a Members<'_>, after: &'a Members<'_>) -> impl It
     names.filter(|name| member(before, name).map(RawValue::get) != member(after, name).map(RawValue::get))
 }
 
-fn merge_objects(sent: Members<'_>, before: &Members<'_>, after: &Members<'_>) -> Result<Box<RawValue>> {
-    let mut merged = BTreeMap::from_iter(sent.iter().map(|(name, value)| (name, Cow::Borrowed(*value))));
-    for name in changed_names(before, after) {
-        match member(after, name) {
-            Some(value) => merged.insert(name, Cow::Owned(merge(member(&sent, name), member(before, name), value)?)),
-            None => merged.remove(name),
-        };
-    }
-    to_raw_value(&merged)
-}
-
-fn merge_lists(sent: &[&RawValue], before: &[&RawValue], after: &[&RawValue]) -> Result<Box<RawValue>> {
-    let sources = pair(before, sent);
-    let is_reordered = sources.iter().enumerate().any(|(at, source)| source.is_some_and(|source| source != at));
-    let mut merged = Vec::new();
-    for (element, origin) in after.iter().zip(pair(after, before)) {
-        // A type such as a set can reorder or drop elements while it is decoded.
-        let source =
-            origin.and_then(|at| if is_reordered || sent.len() != before.len() { sources[at] } else { Some(at) });
-        merged.push(match origin.zip(source) {
-            Some((origin, source)) if before[origin].get() == element.get() => sent[source].to_owned(),
-            Some((origin, source)) => merge(Some(sent[source]), Some(before[origin]), element)?,
-            None => merge(None, None, element)?,
-        });
-    }
-    to_raw_value(&merged)
-}
-
-/// Finds the position in `earlier` of each of `elements`: by equality, then by `name`, and then, without a name, by being in
-/// the same place and differing in one member.
-fn pair(elements: &[&RawValue], earlier: &[&RawValue]) -> Vec<Option<usize>> {
-    let identities: [fn(&RawValue) -> Option<&str>; 2] = [|element| Some(element.get()), name];
-    let mut origins = vec![None; elements.len()];
-    let mut is_taken = vec![false; earlier.len()];
-    for identity in identities {
-        let mut free = BTreeMap::<_, VecDeque<usize>>::new();
-        for at in (0..earlier.len()).filter(|at| !is_taken[*at]) {
-            if let Some(identity) = identity(earlier[at]) {
-                free.entry(identity).or_default().push_back(at);
+impl Merger {
+    /// `None` stands for a missing member.
+    fn values(
+        &mut self,
+        sent: Option<&RawValue>,
+        before: Option<&RawValue>,
+        after: &RawValue,
+    ) -> Result<Box<RawValue>> {
+        let is_default = sent.is_none() && before.is_some();
+        let before = before.filter(|_| !is_default || self.caution == Caution::OnlyChanges);
+        match after.get().as_bytes().first() {
+            Some(b'{') => {
+                self.has_guessed |= is_default;
+                self.objects(parts(sent), &parts(before), &parts(Some(after)))
             }
-        }
-        for (origin, element) in origins.iter_mut().zip(elements).filter(|(origin, _)| origin.is_none()) {
-            *origin = identity(element).and_then(|identity| free.get_mut(identity)?.pop_front());
-            if let Some(at) = *origin {
-                is_taken[at] = true;
-            }
+            Some(b'[') => self.lists(&parts::<Vec<_>>(sent), &parts::<Vec<_>>(before), &parts::<Vec<_>>(Some(after))),
+            _ => Ok(after.to_owned()),
         }
     }
-    for (at, (element, old)) in elements.iter().zip(earlier).enumerate() {
-        let is_unpaired = origins[at].is_none() && !is_taken[at] && name(old).is_none();
-        if is_unpaired && changed_names(&parts(Some(old)), &parts(Some(element))).count() == 1 {
-            origins[at] = Some(at);
+
+    fn objects(&mut self, sent: Members<'_>, before: &Members<'_>, after: &Members<'_>) -> Result<Box<RawValue>> {
+        let mut merged = BTreeMap::from_iter(sent.iter().map(|(name, value)| (name, Cow::Borrowed(*value))));
+        for name in changed_names(before, after) {
+            match member(after, name) {
+                Some(new) => {
+                    merged.insert(name, Cow::Owned(self.values(member(&sent, name), member(before, name), new)?))
+                }
+                None => merged.remove(name),
+            };
         }
+        to_raw_value(&merged)
     }
-    origins
+
+    fn lists(&mut self, sent: &[&RawValue], before: &[&RawValue], after: &[&RawValue]) -> Result<Box<RawValue>> {
+        // Appending, the most common change, needs no pairing.
+        let unchanged = before.iter().zip(after).take_while(|(old, new)| old.get() == new.get()).count();
+        if unchanged == before.len() && unchanged == sent.len() {
+            let added = after[unchanged..].iter().map(|item| self.values(None, None, item));
+            return to_raw_value(
+                &sent.iter().map(|&item| Ok(item.to_owned())).chain(added).collect::<Result<Vec<_>>>()?,
+            );
+        }
+        let sources = sources(before, sent);
+        self.has_guessed |= sources.iter().flatten().any(|source| !source.is_certain);
+        let mut merged = Vec::new();
+        for (item, origin) in after.iter().zip(origins(after, before)) {
+            let is_trusted = |source: &Source| source.is_certain || self.caution != Caution::WholeItems;
+            merged.push(match origin.zip(origin.and_then(|at| sources[at]).filter(is_trusted)) {
+                Some((origin, source)) if before[origin].get() == item.get() => sent[source.at].to_owned(),
+                Some((origin, source)) => self.values(Some(sent[source.at]), Some(before[origin]), item)?,
+                None => self.values(None, None, item)?,
+            });
+        }
+        to_raw_value(&merged)
+    }
 }
 
-fn name(element: &RawValue) -> Option<&str> {
-    member(&parts(Some(element)), "name").map(RawValue::get)
+/// Ignores `null` members, and the order of lists, which differs between two equal `HashSet`s.
+fn unordered_hash(value: &Value) -> u64 {
+    match value {
+        Value::Array(items) => hash(items.iter().map(unordered_hash).fold(0, u64::wrapping_add)),
+        Value::Object(members) => {
+            let present = members.iter().filter(|(_, member)| !member.is_null());
+            hash(present.map(|(name, member)| hash((name, unordered_hash(member)))).fold(1, u64::wrapping_add))
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => hash(value),
+    }
 }
 
 fn without_equal_members(pair: [&RawValue; 2]) -> Result<[Value; 2]> {
@@ -127,32 +166,4 @@ fn without_equal_members(pair: [&RawValue; 2]) -> Result<[Value; 2]> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    #[test]
-    fn only_the_changes_reach_the_object_and_its_patch() {
-        let cases = json!({
-            "zero values and unknown fields": [{"x": 1}, {"n": 0, "o": null}, {"n": 0, "o": "set"}, {"x": 1, "o": "set"}],
-            "a missing parent": [{}, {"p": {"n": 0}}, {"p": {"n": 0, "a/b": 1}}, {"p": {"a/b": 1}}],
-            "a removal": [{"x": null, "o": 1}, {"o": 1}, {"o": null}, {"x": null}],
-            "a new value with a None": [{}, {}, {"l": [{"a": 1, "b": null}]}, {"l": [{"a": 1}]}],
-            "an insertion before a changed element": [
-                [{"name": "a", "x": 1}, {"name": "b", "x": 2}], [{"name": "a"}, {"name": "b"}],
-                [{"name": "new"}, {"name": "b", "v": 1}, {"name": "a"}],
-                [{"name": "new"}, {"name": "b", "x": 2, "v": 1}, {"name": "a", "x": 1}],
-            ],
-            "a replaced element": [[{"name": "a", "x": 1}], [{"name": "a"}], [{"name": "b"}], [{"name": "b"}]],
-            "an edit without a name": [[{"k": 1, "x": 1}], [{"k": 1, "n": 0}], [{"k": 2, "n": 0}], [{"k": 2, "x": 1}]],
-            "a set": [["c", "a"], ["a", "c"], ["b", "c"], ["b", "c"]],
-        });
-        for (case, values) in cases.as_object().unwrap() {
-            let [sent, before, after] = [0, 1, 2].map(|at| to_raw_value(&values[at]).unwrap());
-            let merged = merge(Some(&sent), Some(&before), &after).unwrap();
-            let mut patched = values[0].clone();
-            json_patch::patch(&mut patched, &patch(&sent, &merged).unwrap()).unwrap();
-            assert_eq!(patched, values[3], "{case}");
-        }
-    }
-}
+mod tests;

@@ -1,16 +1,15 @@
 //! Reads an `AdmissionReview` or a `ConversionReview`, and writes its response.
 
 use crate::admission::{Stage, Subject};
-use crate::conversion::TypeName;
+use crate::conversion::{TypeName, catching_panics};
 use crate::review::{Context, Host, TimedOut, User};
-use crate::{BoxError, Webhooks, merge};
+use crate::{BoxError, FieldErrors, Webhooks, merge};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 use std::borrow::Cow;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 
 /// The most levels of nesting in an object. serde_json builds no deeper value.
@@ -33,6 +32,8 @@ struct Envelope<R> {
 struct AdmissionRequest<'a> {
     uid: String,
     kind: TypeName,
+    #[serde(default)]
+    name: String,
     #[serde(default)]
     namespace: String,
     #[serde(default)]
@@ -80,15 +81,27 @@ pub(crate) fn admit(webhooks: &Webhooks, stage: Stage, body: &[u8], host: Host) 
         host,
     });
     let subject = Subject { name: &request.kind, object: request.object, old: request.old_object };
-    let mut response = decide(webhooks, stage, &subject, &context).unwrap_or_else(|error| {
+    let decision = decide(webhooks, stage, &subject, &context);
+    let has_timed_out = decision.as_ref().is_err_and(|error| error.is::<TimedOut>());
+    if has_timed_out && stage == Stage::MutatePods && webhooks.pods.ignores_failures {
+        // The API server ignores only a call without a review.
+        return Err(Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, TimedOut.to_string()));
+    }
+    let mut response = decision.unwrap_or_else(|error| {
+        if let Some(fields) = error.downcast_ref::<FieldErrors>() {
+            let TypeName { group, kind, .. } = subject.name;
+            let details = json!({"group": group, "kind": kind, "name": request.name, "causes": fields.causes()});
+            let status = json!({"code": 422, "reason": "Invalid", "message": fields.to_string(), "details": details});
+            return json!({"allowed": false, "status": status});
+        }
         // Clients retry a 500, and take a 403 for a missing permission.
         let failed_request = error.downcast_ref::<informer_tokio::Error>().map(informer_tokio::Error::kind);
         if let Some(kind) = &failed_request {
             tracing::warn!(path = stage.name(), "a request of a function for {} has failed: {kind:?}", subject.name);
-        } else if error.is::<TimedOut>() {
+        } else if has_timed_out {
             tracing::warn!(path = stage.name(), "a function for {} has timed out", subject.name);
         }
-        let is_transient = failed_request.is_some() || error.is::<TimedOut>();
+        let is_transient = failed_request.is_some() || has_timed_out;
         json!({"allowed": false, "status": {"code": if is_transient { 500 } else { 400 }, "message": error.to_string()}})
     });
     response["uid"] = request.uid.into();
@@ -113,8 +126,7 @@ pub(crate) fn convert(webhooks: &Webhooks, body: &[u8]) -> Result<Vec<u8>, Refus
         let mut object: Value = serde_json::from_str(object.get())?;
         let key = ["namespace", "name"].map(|part| object["metadata"][part].as_str().unwrap_or_default()).join("/");
         let name = TypeName::of(&object);
-        let result = catch_unwind(AssertUnwindSafe(|| webhooks.convert_to(&mut object, version)));
-        if let Err(error) = result.unwrap_or_else(|_| Err("the converter has panicked".into())) {
+        if let Err(error) = catching_panics(|| webhooks.convert_to(&mut object, version)) {
             let from = &name.version;
             tracing::warn!("cannot convert a {name} from {from:?} to {version:?}; a `kubectl get` shows the cause");
             return Err(format!("{key}: {error}").into());

@@ -46,8 +46,8 @@ pub(crate) struct Host {
 pub(crate) struct TimedOut;
 
 impl<T> Review<T> {
-    /// The stored object, in an update. If that does not fit `T`, this is `None` and the user gets a warning, so that the
-    /// object can be repaired.
+    /// The stored object, in an update. If that does not convert or fit `T`, this is `None` and the user gets a warning,
+    /// so that the object can be repaired.
     pub fn old(&self) -> Option<&T> {
         self.old.as_ref()
     }

@@ -1,6 +1,7 @@
 //! Checks in a test that conversions lose no field.
 
 use crate::conversion::{Definition, TypeName, Version};
+use crate::violations::{Violation, violations};
 use crate::{BoxError, Webhooks};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -16,6 +17,9 @@ impl Webhooks {
     ///
     /// The message names the field if a version's schema would drop it, if it comes back changed, or if only some versions
     /// have it and no example sets it. It is also an error if a converter requires a field.
+    ///
+    /// A converted example must also obey its version's types, enums, bounds, patterns, list keys and required fields.
+    /// A kind of rule that the example itself breaks is skipped, so it may be partial. CEL rules are not evaluated.
     pub fn check_round_trips(&self, crd: &impl Serialize, examples: &[Value]) -> Result<(), BoxError> {
         let crd = serde_json::to_value(crd)?;
         let versions = Vec::from_iter(Definition(&crd).versions());
@@ -27,6 +31,7 @@ impl Webhooks {
             let mut covered = BTreeSet::new();
             for (number, example) in (1..).zip(examples) {
                 let result = self.round_trip(example, version, &mut covered);
+                let result = result.and_then(|()| self.check_schema(example, version, &versions));
                 result.map_err(|error| format!("example {number}: {error}"))?;
             }
             let is_untested =
@@ -37,6 +42,19 @@ impl Webhooks {
             }
         }
         Ok(())
+    }
+
+    fn check_schema(&self, example: &Value, to: &Version<'_>, versions: &[Version<'_>]) -> Result<(), BoxError> {
+        let own = versions.iter().filter(|version| version.name == TypeName::of(example).version);
+        let excused = Vec::from_iter(own.flat_map(|own| violations(example, own.schema, "")).map(|it| it.keyword));
+        let mut converted = example.clone();
+        self.convert_to(&mut converted, to.name)?;
+        let introduced = violations(&converted, to.schema, "").into_iter().filter(|it| !excused.contains(&it.keyword));
+        let found = Vec::from_iter(introduced.map(|Violation { field, keyword }| format!("{field} ({keyword})")));
+        if found.is_empty() {
+            return Ok(());
+        }
+        Err(format!("the conversion to {} violates its schema: {}", to.name, found.join(", ")).into())
     }
 
     /// Adds the fields that `example` has in the version `via` to `covered`.
@@ -103,6 +121,6 @@ fn is_implicit(schema: &Value, path: &str, name: &str) -> bool {
     (path.is_empty() || schema["x-kubernetes-embedded-resource"] == true) && IMPLICIT_MEMBERS.contains(&name)
 }
 
-fn join(path: &str, name: &str) -> String {
+pub(crate) fn join(path: &str, name: &str) -> String {
     if path.is_empty() { name.into() } else { format!("{path}.{name}") }
 }

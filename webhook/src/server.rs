@@ -12,6 +12,7 @@ use crate::body::{self, Buffered, MAX_BUFFERED};
 use crate::certificate::Certificate;
 use crate::pool::Pool;
 use crate::protocol::{self, Refusal};
+use crate::readiness::{self, Obstacle};
 use crate::review::Host;
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
@@ -66,6 +67,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct Server {
     webhooks: Webhooks,
     client: Arc<Result<Client, String>>,
+    obstacle: Obstacle,
     routes: Vec<Route>,
     is_draining: AtomicBool,
     next_warning: Mutex<Instant>,
@@ -85,11 +87,12 @@ pub(crate) fn runtime() -> io::Result<Runtime> {
 }
 
 impl Server {
-    pub(crate) fn new(webhooks: Webhooks, client: Result<Client, String>) -> Arc<Self> {
+    pub(crate) fn new(webhooks: Webhooks, client: Result<Client, String>, obstacle: Obstacle) -> Arc<Self> {
         let stages = Stage::ALL.map(Some).into_iter().chain([None]);
         Arc::new(Server {
             webhooks,
             client: Arc::new(client),
+            obstacle,
             routes: stages
                 .map(|stage| Route { stage, pool: Pool::new(), budget: Semaphore::new(MAX_BUFFERED) })
                 .collect(),
@@ -173,6 +176,11 @@ impl Server {
         let path = request.uri().path().trim_start_matches('/');
         if path == "healthz" && self.routes.iter().any(|route| route.pool.is_stuck()) {
             return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "many calls of a function hang"));
+        }
+        if path == "readyz"
+            && let Some(obstacle) = readiness::current(self.obstacle.clone()).await
+        {
+            return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, obstacle));
         }
         if matches!(path, "healthz" | "readyz") {
             return Ok(b"{}".into());

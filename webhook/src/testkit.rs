@@ -57,7 +57,8 @@ pub fn install(cluster: &Cluster, operator: &impl AnyOperator) -> Result<Install
     let definitions = printer.definitions()?;
     let configurations = printer.configurations()?;
     let (_, certificate) = tokio::sync::watch::channel(pair.config()?);
-    let server = Server::new(webhooks.with_plain_conversions(&definitions), Ok(client));
+    let (_, no_obstacle) = tokio::sync::watch::channel(None);
+    let server = Server::new(webhooks.with_definitions(&definitions), Ok(client), no_obstacle);
     let runtime = runtime()?;
     let handle = runtime.handle().clone();
     let installed = Installed(Some(runtime));

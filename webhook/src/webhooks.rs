@@ -9,6 +9,7 @@ use informer_core::Object;
 use informer_core::operator::Need;
 use serde::Serialize;
 use serde_json::Value;
+use serde_json::value::{RawValue, to_raw_value};
 use std::fmt;
 use std::sync::Arc;
 
@@ -43,8 +44,29 @@ use std::sync::Arc;
 pub struct Webhooks {
     pub(crate) admissions: Vec<Admission>,
     pub(crate) converters: Vec<Converter>,
-    pub(crate) pod_label: Option<String>,
+    pub(crate) pods: PodOptions,
+    pub(crate) triggers: Vec<Trigger>,
     pub(crate) needs: Vec<Need>,
+    /// The operator's CRDs, once a server has these webhooks.
+    pub(crate) definitions: Arc<[Value]>,
+}
+
+/// When the API server calls the mutators of Pods.
+#[derive(Clone, Default)]
+pub(crate) struct PodOptions {
+    /// `None` without such a mutator.
+    pub(crate) label: Option<String>,
+    pub(crate) is_label_on_namespace: bool,
+    pub(crate) ignores_failures: bool,
+    pub(crate) is_reinvoked: bool,
+}
+
+/// A label or annotation whose change calls the functions of custom resources.
+#[derive(Clone)]
+pub(crate) struct Trigger {
+    /// `labels` or `annotations`.
+    pub(crate) map: &'static str,
+    pub(crate) key: String,
 }
 
 impl Webhooks {
@@ -53,7 +75,8 @@ impl Webhooks {
         Webhooks::default()
     }
 
-    /// Adds a validator of the custom resource `T`. An object that does not fit `T` is refused.
+    /// Adds a validator of the custom resource `T`. An object that does not fit `T` is refused. So is one that
+    /// cannot be converted to a served version or the storage version, unless the old object cannot either.
     pub fn validate<T: Object>(
         self,
         validate: impl Fn(&T, &Review<T>) -> Result<(), BoxError> + Send + Sync + 'static,
@@ -92,6 +115,19 @@ impl Webhooks {
         self.mutate(move |object, review: &Review<T>| review.block_on(mutate(object, review)))
     }
 
+    /// Also calls the validators and mutators of all custom resources when this label is set, changed or removed. Such
+    /// an edit then fails while the server is down.
+    pub fn on_label_change(mut self, key: &str) -> Self {
+        self.triggers.push(Trigger { map: "labels", key: key.into() });
+        self
+    }
+
+    /// Like [`on_label_change`](Self::on_label_change), for an annotation.
+    pub fn on_annotation_change(mut self, key: &str) -> Self {
+        self.triggers.push(Trigger { map: "annotations", key: key.into() });
+        self
+    }
+
     /// Adds a mutator of new Pods whose `label` is `"true"`, outside `kube-system` and the operator's own namespace. `P` is
     /// `Pod`, or a projection of it.
     ///
@@ -104,7 +140,7 @@ impl Webhooks {
         mutate: impl Fn(&mut P, &Review<P>) -> Result<(), BoxError> + Send + Sync + 'static,
     ) -> Self {
         assert!(P::resource().group.is_empty() && P::resource().kind == "Pod", "mutate_pods needs a function of Pods");
-        assert!(self.pod_label.get_or_insert(label.into()) == label, "all calls of mutate_pods must name one label");
+        assert!(self.pods.label.get_or_insert(label.into()) == label, "all calls of mutate_pods must name one label");
         self.add::<P>(Stage::MutatePods, mutator(mutate, P::decode))
     }
 
@@ -117,10 +153,33 @@ impl Webhooks {
         self.mutate_pods(label, move |pod, review: &Review<P>| review.block_on(mutate(pod, review)))
     }
 
+    /// Looks for the label of [`mutate_pods`](Self::mutate_pods) on a Pod's namespace instead of the Pod. A Pod there
+    /// opts out with the value `"false"`.
+    #[doc(alias = "namespaceSelector")]
+    pub fn select_pods_by_namespace(mut self) -> Self {
+        self.pods.is_label_on_namespace = true;
+        self
+    }
+
+    /// Admits a Pod unchanged if the server is down, or a mutator panics or times out. An error still refuses it.
+    #[doc(alias = "failurePolicy")]
+    pub fn admit_pods_on_failure(mut self) -> Self {
+        self.pods.ignores_failures = true;
+        self
+    }
+
+    /// Calls the mutators of Pods a second time if a later webhook has changed the Pod. They must be idempotent.
+    #[doc(alias = "reinvocationPolicy")]
+    pub fn reinvoke_pod_mutators(mut self) -> Self {
+        self.pods.is_reinvoked = true;
+        self
+    }
+
     /// Converts between `version` of the CRD and the version of `T`. `up` converts to that of `T`, and `down` from it.
     ///
     /// Both edit the whole object as JSON, and the library sets `apiVersion`. Any field can be missing, even the spec, because
-    /// server-side apply converts parts of objects. An error fails every list that has the object.
+    /// server-side apply converts parts of objects. An error fails every list that has the object, so give the kind a
+    /// [validator](Self::validate), which keeps such objects out.
     ///
     /// # Panics
     ///
@@ -142,7 +201,8 @@ impl Webhooks {
         self
     }
 
-    /// Grants the webhooks' ServiceAccount a permission, for [`Review::get`] or [`Review::client`]. It has none otherwise.
+    /// Grants the webhooks' ServiceAccount a permission, for [`Review::get`] or [`Review::client`].
+    /// Otherwise it may only read the operator's CRDs.
     pub fn need(mut self, need: Need) -> Self {
         self.needs.push(need);
         self
@@ -166,9 +226,14 @@ fn mutator<T: Object + Serialize>(
 ) -> Function {
     Arc::new(move |call| {
         let Some(mut object) = call.object(decode)? else { return Ok(None) };
-        let before = serde_json::value::to_raw_value(&object)?;
+        let before = to_raw_value(&object)?;
         mutate(&mut object, &call.review(decode))?;
-        Ok(Some(Change { before, after: serde_json::value::to_raw_value(&object)? }))
+        let read = move |json: &RawValue| {
+            let object = decode(json.get().as_bytes(), &T::resource()).ok()?;
+            // `to_value` would compile a second serializer for `T`.
+            serde_json::from_str(to_raw_value(&object).ok()?.get()).ok()
+        };
+        Ok(Some(Change { before, after: to_raw_value(&object)?, read: Box::new(read) }))
     })
 }
 

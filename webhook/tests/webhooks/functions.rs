@@ -76,3 +76,28 @@ fn round_trip_names_the_field_that_is_lost_changed_or_untested() {
     };
     assert!(check(Webhooks::new().convert::<Queue>("v1beta1", strict, down), &example).contains("server-side apply"));
 }
+
+#[test]
+fn round_trip_reports_the_violations_that_a_conversion_introduces() {
+    let check = |schema: &serde_json::Value, topic: &serde_json::Value| {
+        let mut crd = json!(crd());
+        for version in crd["spec"]["versions"].as_array_mut().unwrap() {
+            let (name, schema) = if version["name"] == "v1" { ("topic", &json!({})) } else { ("subject", schema) };
+            version["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"][name] = schema.clone();
+        }
+        // The example is partial: it lacks the required size.
+        webhooks().check_round_trips(&crd, &[queue("v1", json!({"topic": topic}))]).map_err(|error| error.to_string())
+    };
+    let cases = json!({
+        "type": ["integer", 3, "3"], "enum": [["a"], "a", "b"], "pattern": ["^a+$", "aa", "ab"], "minimum": [1, 1, 0],
+        "maxLength": [1, "é", "ab"], "minItems": [1, [1], []], "x-kubernetes-int-or-string": [true, "1", 1.5],
+        "x-kubernetes-list-type": ["set", [1, 2], [1, 1]],
+    });
+    for (keyword, case) in cases.as_object().unwrap() {
+        let [rule, valid, invalid] = [0, 1, 2].map(|at| &case[at]);
+        let schema = json!({keyword: rule});
+        assert_eq!(check(&schema, valid), Ok(()));
+        let expected = format!("example 1: the conversion to v1beta1 violates its schema: spec.subject ({keyword})");
+        assert_eq!(check(&schema, invalid), Err(expected));
+    }
+}

@@ -1,17 +1,23 @@
-//! The example `queues`: without IO, as a process, and on a real API server. The real node's test is in `conformance`.
+//! The example `queues`: without IO, as a process, and on a real API server. The real node's tests are in `../node`.
 #![cfg(unix)]
 
 mod functions;
 mod manifests;
+mod options;
+mod patches;
 mod process;
 #[path = "../../examples/queues.rs"]
 #[allow(dead_code, reason = "its main")]
 mod queues;
 mod real;
+mod startup;
+mod tls;
 
 use informer_tokio::prelude::*;
 use serde_json::{Value, json};
 use std::process::Command;
+
+const FIRST_RELEASE: &str = "queues_releases --release 1";
 
 /// Some of the example's kind.
 #[derive(serde::Deserialize, serde::Serialize)]
@@ -37,7 +43,12 @@ fn pod(inject: &str) -> Value {
     })
 }
 
-/// `cargo test` builds the examples, unless it is given `--test`.
-fn example(name: &str) -> Command {
-    Command::new(std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples").join(name))
+/// `cargo test` builds the examples, unless it is given `--test`. Arguments may follow the name.
+fn example(line: &str) -> Command {
+    let mut words = line.split(' ');
+    let name = words.next().unwrap();
+    let mut command =
+        Command::new(std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples").join(name));
+    command.args(words);
+    command
 }

@@ -1,13 +1,14 @@
 //! What the commands print.
 
 use crate::queues::{operator, webhooks};
-use crate::{Queue, example};
+use crate::{FIRST_RELEASE, Queue, example};
 use informer_runtime::__private::{ManifestOptions, manifests};
 use informer_webhook::{Review, Webhooks, WithWebhooks};
 use k8s_openapi::api::core::v1::Secret;
 use serde_json::{Value, json};
+use std::process::Command;
 
-fn print(program: &str, arguments: &str) -> Result<Vec<Value>, String> {
+pub(crate) fn print(program: &str, arguments: &str) -> Result<Vec<Value>, String> {
     let output = example(program).args(arguments.split(' ')).output().unwrap();
     match output.status.success() {
         true => Ok(serde_saphyr::from_multiple(str::from_utf8(&output.stdout).unwrap()).unwrap()),
@@ -21,16 +22,29 @@ fn options() -> ManifestOptions {
 
 #[test]
 fn server_is_labelled_and_the_three_entries_follow_the_watched_namespaces() {
-    for program in ["queues", "queues_before"] {
+    for program in ["queues", FIRST_RELEASE] {
         let objects = print(program, "manifests --namespace ops --image i --watch-namespace shop").unwrap();
         let is_server =
             |object: &&Value| object["metadata"]["labels"]["app.kubernetes.io/component"] == "webhook-server";
         let server = Vec::from_iter(objects.iter().filter(is_server));
         let kinds = Vec::from_iter(server.iter().map(|object| &object["kind"]));
-        assert_eq!(kinds, ["ServiceAccount", "Issuer", "Certificate", "Service", "Deployment"]);
-        assert!(server.iter().all(|object| object["metadata"]["name"] == "queue-operator-webhooks"));
-        let arguments = &server[4]["spec"]["template"]["spec"]["containers"][0]["args"];
-        assert_eq!(*arguments, json!(["webhooks", "--watch-namespace=shop", "--listen=:9443"]));
+        assert_eq!(
+            kinds,
+            ["ServiceAccount", "ClusterRole", "ClusterRoleBinding", "Issuer", "Certificate", "Service", "Deployment"]
+        );
+        let rule = json!({
+            "apiGroups": ["apiextensions.k8s.io"], "resources": ["customresourcedefinitions"],
+            "resourceNames": ["queues.example.com"], "verbs": ["get"],
+        });
+        assert_eq!(server[1]["rules"], json!([rule]));
+        assert!(server[3..].iter().all(|object| object["metadata"]["name"] == "queue-operator-webhooks"));
+        let arguments = &server[6]["spec"]["template"]["spec"]["containers"][0]["args"];
+        assert!(
+            arguments
+                .as_array()
+                .unwrap()
+                .ends_with(&["webhooks", "--watch-namespace=shop", "--listen=:9443"].map(Value::from))
+        );
 
         let entries = Vec::from_iter(objects.iter().filter_map(|object| object["webhooks"].as_array()).flatten());
         let names =
@@ -64,7 +78,7 @@ fn mistakes_name_their_fix() {
     let generated = rcgen::generate_simple_self_signed(["a".into()]).unwrap();
     std::fs::write(&key, generated.cert.pem() + &generated.signing_key.serialize_pem()).unwrap();
     let with_key =
-        print("queues_before", &format!("manifests --namespace ops --image i --webhook-ca {}", key.path().display()));
+        print(FIRST_RELEASE, &format!("manifests --namespace ops --image i --webhook-ca {}", key.path().display()));
     assert!(with_key.unwrap_err().contains("no private key"));
 
     let error = |webhooks| manifests(&operator().webhooks(webhooks), &options()).unwrap_err().to_string();
@@ -72,4 +86,51 @@ fn mistakes_name_their_fix() {
     assert_eq!(error(misspelled), "queues.example.com has no converter for v1beta1; add Webhooks::convert");
     assert!(error(Webhooks::new()).starts_with("only some versions of Queue have spec."));
     assert!(error(webhooks().validate(|_: &Secret, _: &Review<Secret>| Ok(()))).contains("none of the CRDs"));
+}
+
+#[test]
+fn missing_flag_of_the_program_is_named_beside_those_of_the_webhooks() {
+    for arguments in ["manifests --webhook-ca ca.crt", "manifests --webhook-pdb", "crds --namespace ops", "webhooks"] {
+        let error = print("queues_releases", arguments).unwrap_err();
+        assert!(error.contains("not provided:\n  --release"), "{error}");
+    }
+    let error = print(FIRST_RELEASE, "manifests --webhook-ca ca.crt --typo").unwrap_err();
+    assert!(error.contains("unexpected argument '--typo'"), "{error}");
+}
+
+#[test]
+fn disruption_budget_is_the_only_effect_of_its_flag() {
+    let mut objects = print("queues", "manifests --namespace ops --image i --webhook-pdb").unwrap();
+    let budget = objects.remove(objects.iter().position(|it| it["kind"] == "PodDisruptionBudget").unwrap());
+    let selector = json!({"matchLabels": {"app.kubernetes.io/name": "queue-operator-webhooks"}});
+    let spec = json!({"selector": selector, "maxUnavailable": 1, "unhealthyPodEvictionPolicy": "AlwaysAllow"});
+    assert_eq!(budget["spec"], spec);
+    assert_eq!(budget["metadata"]["labels"]["app.kubernetes.io/component"], "webhook-server");
+    assert_eq!(objects, print("queues", "manifests --namespace ops --image i").unwrap());
+}
+
+fn notes(command: &mut Command) -> String {
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stderr).unwrap()
+}
+
+#[test]
+fn notes_name_a_pod_mutator_without_namespaces_and_omitted_roles() {
+    let with = |flags| notes(&mut example(&format!("queues manifests --namespace ops {flags}")));
+    assert!(with("--image i --watch-namespace ops").contains("can match no Pod"));
+    assert!(with("--rules").contains("leaves out the webhook server's roles"));
+    let usual = with("--image i --watch-namespace ops,shop");
+    assert_eq!(usual, "note: without --webhook-ca, reading a Queue needs cert-manager\n");
+}
+
+#[test]
+fn note_advises_a_validator_for_a_converted_kind() {
+    if std::env::var_os("INFORMER_TEST_CHILD").is_some() {
+        let unvalidated = Webhooks::new().convert::<Queue>("v1beta1", |_| Ok(()), |_| Ok(()));
+        manifests(&operator().webhooks(unvalidated), &options()).unwrap();
+        return;
+    }
+    let mut test = Command::new(std::env::current_exe().unwrap());
+    assert!(notes(test.arg("note_advises").env("INFORMER_TEST_CHILD", "1")).contains("add Webhooks::validate"));
 }

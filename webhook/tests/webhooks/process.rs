@@ -11,10 +11,10 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use test_support::{Process, eventually};
 
-struct Served {
+pub(crate) struct Served {
     process: Process,
     folder: TempDir,
-    address: String,
+    pub(crate) address: String,
     trusted: CertificateDer<'static>,
 }
 
@@ -27,12 +27,20 @@ fn issue(folder: &Path) -> (CertificateDer<'static>, String) {
 
 impl Served {
     fn start() -> Self {
+        Served::start_with("queues", Path::new("/dev/null"), |_| {})
+    }
+
+    /// `prepare` may replace the files in the folder of the certificate.
+    pub(crate) fn start_with(program: &str, kubeconfig: &Path, prepare: impl FnOnce(&Path)) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let (trusted, key) = issue(folder.path());
         std::fs::write(folder.path().join("tls.key"), key).unwrap();
-        let mut command = example("queues");
+        prepare(folder.path());
+        let mut command = example(program);
         command
-            .args(["webhooks", "--listen", "127.0.0.1:0", "--kubeconfig", "/dev/null", "--cert-dir"])
+            .args(["webhooks", "--listen", "127.0.0.1:0", "--kubeconfig"])
+            .arg(kubeconfig)
+            .arg("--cert-dir")
             .arg(folder.path());
         let process = Process::spawn("webhooks".into(), command, folder.path().join("log"));
         let address = eventually("the address", || {
@@ -44,7 +52,7 @@ impl Served {
     }
 
     /// Returns what the server sends until it closes the connection.
-    fn send(&self, request: &str) -> String {
+    pub(crate) fn send(&self, request: &str) -> String {
         let mut roots = RootCertStore::empty();
         roots.add(self.trusted.clone()).unwrap();
         let builder = ClientConfig::builder_with_provider(informer_runtime::__private::default_crypto_provider());

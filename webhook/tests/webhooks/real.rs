@@ -1,14 +1,17 @@
 //! The webhooks behind a real API server.
 
-use crate::queues::{operator, webhooks};
+use crate::queues::{crd, operator, webhooks};
 use crate::{Queue, pod, queue};
 use informer_testkit::Cluster;
 use informer_tokio::prelude::*;
-use informer_webhook::{Review, WithWebhooks, install};
+use informer_webhook::{Review, Webhooks, WithWebhooks, install, move_field};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
-use serde_json::json;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use test_support::eventually;
 
+const QUEUES: &str = "queues.v1.example.com";
 const OLD_QUEUES: &str = "queues.v1beta1.example.com";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -72,4 +75,72 @@ fn functions_read_with_their_own_permissions_and_a_panic_or_hang_fails_one_reque
     }
     cluster.apply("{apiVersion: v1, kind: ConfigMap, metadata: {name: new}}").unwrap();
     create("new").unwrap();
+}
+
+/// Neither direction converts a topic that starts with `@` while `is_strict`, and both lose the retry topic.
+fn strict_webhooks(is_strict: &Arc<AtomicBool>) -> Webhooks {
+    let convert = |from, to| {
+        let is_strict = Arc::clone(is_strict);
+        move |object: &mut Value| {
+            let topic = object.pointer(from).and_then(Value::as_str).unwrap_or_default();
+            if topic.starts_with('@') && is_strict.load(SeqCst) {
+                return Err("no macros".into());
+            }
+            object.pointer_mut("/spec/retryTopic").map(Value::take);
+            move_field(object, from, to)
+        }
+    };
+    let up = convert("/spec/subject", "/spec/topic");
+    let down = convert("/spec/topic", "/spec/subject");
+    Webhooks::new().validate(|_: &Queue, _: &Review<Queue>| Ok(())).convert::<Queue>("v1beta1", up, down)
+}
+
+#[test]
+fn admit_has_no_crd_and_only_warns_of_an_unconvertible_object() {
+    let admitted =
+        strict_webhooks(&Arc::new(true.into())).admit(&queue("v1", json!({"topic": "@daily"})), None).unwrap();
+    assert_eq!(admitted.warnings, ["this Queue cannot be converted to v1beta1: no macros"]);
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn slow_unconvertible_object_is_refused_unless_the_old_one_is_too_and_can_be_corrected() {
+    let cluster = Cluster::real().unwrap();
+    let is_strict = Arc::new(AtomicBool::new(false));
+    let serve = |operator: Operator| {
+        // `install` waits until each version can be listed.
+        is_strict.store(false, SeqCst);
+        let server = install(&cluster, &operator.webhooks(strict_webhooks(&is_strict))).unwrap();
+        is_strict.store(true, SeqCst);
+        server
+    };
+    let mut definition = crd();
+    cluster.apply(&json!(definition).to_string()).unwrap();
+    cluster.apply(&queue("v1beta1", json!({"subject": "@daily", "size": 1})).to_string()).unwrap();
+    let _server = serve(operator());
+    cluster.patch(OLD_QUEUES, "a", &json!({"spec": {"subject": "daily"}})).unwrap();
+    assert_eq!(cluster.get(QUEUES, "a").unwrap().unwrap()["spec"]["topic"], "daily");
+
+    let mut store_v1 = |serves_v1beta1| {
+        for version in &mut definition.spec.versions {
+            version.storage = version.name == "v1";
+            version.served = version.storage || serves_v1beta1;
+        }
+        serve(Operator::new("queue-operator", "3.0.0").crd(definition.clone()))
+    };
+    let write = |name: &str, topic: &str| {
+        let mut object = queue("v1", json!({"topic": topic, "retryTopic": "lost", "size": 1}));
+        object["metadata"]["name"] = name.into();
+        cluster.apply(&object.to_string()).map_err(|error| error.to_string())
+    };
+    let _server = store_v1(false);
+    eventually("the new storage version", || write("b", "@daily"));
+    let _server = store_v1(true);
+    write("b", "@hourly").unwrap();
+    write("b", "hourly").unwrap();
+    for name in ["b", "new"] {
+        let error = write(name, "@daily").unwrap_err();
+        assert!(error.contains("this Queue cannot be converted to v1beta1: no macros"), "{error}");
+    }
+    assert_eq!(eventually("a list", || cluster.list(OLD_QUEUES).map_err(|error| error.to_string())).len(), 2);
 }

@@ -9,4 +9,3 @@ mod pods;
 mod postgres;
 mod restarts;
 mod rollouts;
-mod webhooks;

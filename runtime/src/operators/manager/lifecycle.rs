@@ -59,6 +59,8 @@ pub struct ManagerCore {
     starts_independently: bool,
     /// False if the test kit only wants to know about undeclared requests.
     sends_checks: bool,
+    /// Added to the report of `check`.
+    check_warnings: Vec<String>,
     handle_signals: bool,
     signals: Option<Subscription>,
     #[cfg(feature = "http-server")]
@@ -96,6 +98,7 @@ impl ManagerCore {
         factory: Box<dyn ManagedFactory>,
     ) -> Result<Self, ManagerError> {
         let factory_options = hooks.factory_options(&options);
+        let check_warnings = options.needs.check_warnings.clone();
         let mut needs = options.needs.resolve(&factory.core().config().namespace);
         if let Some(election) = options.election {
             let invalid = |reason| ManagerError::InvalidOptions(format!("leader election: {reason}"));
@@ -140,6 +143,7 @@ impl ManagerCore {
             shutdown_timeout: options.shutdown_timeout,
             starts_independently: options.starts_independently,
             sends_checks: true,
+            check_warnings,
             handle_signals: options.handle_signals,
             signals: None,
         })

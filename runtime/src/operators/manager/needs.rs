@@ -27,6 +27,8 @@ pub(crate) struct StatedNeeds {
     pub(crate) definitions: Vec<Value>,
     /// Where a need applies that names no place. `None` means the whole cluster.
     pub(crate) namespaces: Option<BTreeSet<String>>,
+    /// What the command `check` has found outside the manager, for its report.
+    pub(crate) check_warnings: Vec<String>,
 }
 
 impl StatedNeeds {

@@ -111,8 +111,11 @@ pub(super) fn command_with_webhooks(own: &Command) -> Command {
     let folder = option("operator-cert-dir", "FOLDER")
         .value_parser(value_parser!(PathBuf))
         .help("The folder of tls.crt and tls.key [default: /etc/webhook-tls]");
+    let budget = library_flag(own, "operator-webhook-pdb", None)
+        .action(ArgAction::SetTrue)
+        .help("Add a PodDisruptionBudget for the webhook server. It blocks the drain of a cluster's only node");
     command(own)
-        .mut_subcommand("manifests", |manifests| manifests.arg(ca.clone()))
+        .mut_subcommand("manifests", |manifests| manifests.args([ca.clone(), budget]))
         .mut_subcommand("crds", |crds| crds.args([namespace, ca]))
         .subcommand(
             Command::new("webhooks").about("Serve the webhooks until SIGTERM, on --listen or :9443").arg(folder),
@@ -183,6 +186,7 @@ impl CommandLine {
             omits_definitions: flags.get_flag("operator-no-crds"),
             omits_user: flags.get_flag("operator-no-run-as-user"),
             omits_aggregated_roles: flags.get_flag("operator-no-aggregated-roles"),
+            has_webhook_budget: self.of_command("operator-webhook-pdb") == Some(true),
             listen_flag: Some(self.spelling("listen")),
             ..self.definition_options()?
         };

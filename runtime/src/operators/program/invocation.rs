@@ -3,12 +3,12 @@
 use super::command_line::{Action, CommandLine, Listen, command, command_with_webhooks};
 use super::manifests::{DEFAULT_PORT, ManifestOptions, SECRET_SUFFIX};
 use super::own_flags::without_hidden_value;
-use super::webhooks::ServeOptions;
+use super::webhooks::{ServeOptions, server_name};
 use super::{Program, Watched, logging};
 use crate::config::{Config, Impersonation};
 use crate::manager::ManagerOptions;
 use crate::manager::task::BoxError;
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ErrorKind};
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use informer_core::controller::Plan;
 use informer_core::operator::CheckReport;
@@ -60,6 +60,7 @@ impl Invocation {
                 Ok(matches) => (matches, None),
                 Err(error) => match may_have_webhooks.then(|| parse(command_with_webhooks(&own))) {
                     Some(Ok(matches)) => (matches, Some(error)),
+                    Some(Err(later)) if is_another_mistake(&error, &later) => return Err(exit_code(later)),
                     Some(Err(_)) | None => return Err(exit_code(error)),
                 },
             };
@@ -83,7 +84,7 @@ impl Invocation {
             Action::PrintVersion => writeln!(std::io::stdout(), "{} {}", program.name, program.version)?,
             Action::PrintDefinitions => return Ok(Step::Definitions(self.line.definition_options()?)),
             Action::PrintManifests => return self.prepare_manifests(program).map(Step::Manifests),
-            Action::Check => return self.configure(program, Level::WARN).map(Step::Check),
+            Action::Check => return self.prepare_check(program).map(Step::Check),
             Action::Run => return self.configure(program, Level::INFO).map(Step::Run),
             Action::Plan { .. } => return self.configure(program, Level::WARN).map(Step::Plan),
         }
@@ -140,6 +141,19 @@ impl Invocation {
         self.config()
     }
 
+    fn prepare_check(&self, program: &mut Program) -> Result<Config, BoxError> {
+        let config = self.configure(program, Level::WARN)?;
+        if let Some(webhooks) = &program.webhooks {
+            // The operator's account, which `--as` names, may not read the server's endpoints.
+            let warnings = webhooks.check(self.own_config()?, &server_name(program), &program.definitions()?)?;
+            program.adjustments.push(Arc::new(move |mut options| {
+                options.needs.check_warnings.clone_from(&warnings);
+                options
+            }));
+        }
+        Ok(config)
+    }
+
     fn serve_webhooks(&self, program: &Program) -> Result<(), BoxError> {
         logging::install(Level::INFO, self.line.logs_json)?;
         tracing::info!("starting the webhooks of {} {}", program.name, program.version);
@@ -149,6 +163,7 @@ impl Invocation {
             Listen::Off => return Err("the webhooks need a port; do not set --listen to off".into()),
         };
         program.webhooks.as_ref().ok_or("this operator has no webhooks")?.serve(ServeOptions {
+            name: server_name(program),
             address,
             certificate_folder: self.line.of_command("operator-cert-dir"),
             config: self.config(),
@@ -157,15 +172,19 @@ impl Invocation {
     }
 
     fn config(&self) -> Result<Config, BoxError> {
-        let CommandLine { kubeconfig, context, user, .. } = &self.line;
-        let config = match (kubeconfig, context) {
+        let config = self.own_config()?;
+        Ok(match &self.line.user {
+            Some(user) => impersonate(config, user),
+            None => config,
+        })
+    }
+
+    /// The configuration without `--as`.
+    fn own_config(&self) -> Result<Config, BoxError> {
+        Ok(match (&self.line.kubeconfig, &self.line.context) {
             (Some(file), context) => Config::from_kubeconfig(file, context.as_deref())?,
             (None, Some(context)) => Config::load_context(context)?,
             (None, None) => Config::load_default()?,
-        };
-        Ok(match user {
-            Some(user) => impersonate(config, user),
-            None => config,
         })
     }
 
@@ -226,6 +245,12 @@ fn impersonate(config: Config, user: &str) -> Config {
         Some((namespace, _)) => config.with_namespace(namespace),
         None => config,
     }
+}
+
+/// True if the parser with the webhooks' arguments has got past the mistake of the one without, and has found another.
+fn is_another_mistake(without: &clap::Error, with: &clap::Error) -> bool {
+    let subjects = [ContextKind::InvalidArg, ContextKind::InvalidSubcommand];
+    with.use_stderr() && subjects.into_iter().any(|subject| without.get(subject) != with.get(subject))
 }
 
 /// clap's own code for a mistake is 2, which means a plan with changes.

@@ -59,6 +59,8 @@ pub struct ManifestOptions {
     pub omits_aggregated_roles: bool,
     /// The content of the file of `--webhook-ca`.
     pub webhook_ca: Option<Vec<u8>>,
+    /// Adds a PodDisruptionBudget for the webhook server.
+    pub has_webhook_budget: bool,
 }
 
 /// Prints the manifests of `operator`. Its declarations run on a manager that has no server, and never starts.
@@ -124,8 +126,8 @@ pub(super) fn account(
     let options = ManifestOptions { image: None, ..options.clone() };
     let printer = Printer { name: name.into(), ..Printer::new(program, &options)? };
     let mut needs = Needs::new(printer.own_namespace());
-    for need in program.webhooks.iter().flat_map(|webhooks| webhooks.needs()) {
-        needs.add_stated(need, watched.unwrap_or(&[String::new()]), "the webhooks state that need");
+    for need in program.webhooks.iter().flat_map(|webhooks| webhooks.needs(&printer.definitions)) {
+        needs.add_stated(&need, watched.unwrap_or(&[String::new()]), "the webhooks state that need");
     }
     needs.validate()?;
     Ok(printer.account(&roles(&needs)))
@@ -218,9 +220,11 @@ impl<'a> Printer<'a> {
 
     /// Adds their conversion to the CRDs, and returns the other objects of the webhooks.
     fn add_webhooks(&mut self, program: &Program) -> Result<Vec<Value>, BoxError> {
-        let Some(webhooks) = program.webhooks.as_ref().filter(|_| !self.options.only_rules) else {
+        let Some(webhooks) = program.webhooks.as_ref() else { return Ok(Vec::new()) };
+        if self.options.only_rules {
+            writeln!(std::io::stderr(), "note: --rules leaves out the webhook server's roles; --image prints them")?;
             return Ok(Vec::new());
-        };
+        }
         if self.options.omits_definitions {
             writeln!(std::io::stderr(), "note: --no-crds also leaves out the webhooks, which the installed CRDs need")?;
             return Ok(Vec::new());

@@ -15,8 +15,10 @@ pub const WEBHOOK_PORT: u16 = 9443;
 
 /// An operator's webhooks.
 pub trait AnyWebhooks: Any + Send + Sync {
-    /// The permissions of their ServiceAccount.
-    fn needs(&self) -> &[Need];
+    /// The permissions of their ServiceAccount, in an operator with these CRDs.
+    fn needs(&self, definitions: &[Value]) -> Vec<Need>;
+    /// The warnings of the command `check` about the installed server `name`. It blocks.
+    fn check(&self, config: Config, name: &str, definitions: &[Value]) -> Result<Vec<String>, BoxError>;
     /// The operator's CRDs, with their conversion.
     fn definitions(&self, installation: &Installation) -> Result<Vec<Value>, BoxError>;
     /// Their other objects. `deployment` is like the operator's, but has their name and command.
@@ -39,10 +41,14 @@ pub struct Installation {
     pub definitions: Vec<Value>,
     /// The server's ServiceAccount, roles and bindings.
     pub account: Vec<Value>,
+    /// The server gets a PodDisruptionBudget.
+    pub has_budget: bool,
 }
 
 /// The settings of the command `webhooks`.
 pub struct ServeOptions {
+    /// The name of the server's Service.
+    pub name: String,
     /// That of `--listen`.
     pub address: Option<SocketAddr>,
     /// That of `--cert-dir`.
@@ -60,8 +66,7 @@ impl Installation {
     ///
     /// If a name or a need is invalid.
     pub fn new(program: &Program, options: &ManifestOptions, definitions: Vec<Value>) -> Result<Self, BoxError> {
-        // The name of a Service has no dots.
-        let name = format!("{}-webhooks", program.name.replace('.', "-"));
+        let name = server_name(program);
         let watched = match &program.namespaces {
             Watched::All => None,
             Watched::Own => Some(Vec::from_iter(options.namespace.clone())),
@@ -73,7 +78,13 @@ impl Installation {
             namespace: options.namespace.clone(),
             watched,
             ca_bundle: options.webhook_ca.clone(),
+            has_budget: options.has_webhook_budget,
             definitions,
         })
     }
+}
+
+/// The name of the server's objects. That of a Service has no dots.
+pub(super) fn server_name(program: &Program) -> String {
+    format!("{}-webhooks", program.name.replace('.', "-"))
 }

@@ -15,7 +15,9 @@ impl ManagerCore {
     /// Implements `Manager::check`.
     pub async fn check(&mut self, host: &Arc<dyn Host>) -> Result<CheckReport, ManagerError> {
         let needs = self.declare_needs()?;
-        Ok(inspect(&**host, &needs, self.severity_limit()).await.findings.into())
+        let mut findings = inspect(&**host, &needs, self.severity_limit()).await.findings;
+        findings.problems.extend(self.check_warnings.drain(..).map(|message| (Severity::Warning, message)));
+        Ok(findings.into())
     }
 
     /// Runs the declarations of the sharded controllers, and returns all needs. It sends no request.

@@ -1,0 +1,121 @@
+//! What the commands `webhooks` and `check` make of an installation.
+
+use crate::manifests::print;
+use crate::process::Served;
+use crate::{FIRST_RELEASE, example};
+use informer_testkit::Cluster;
+use serde_json::{Value, json};
+use std::path::{Path, PathBuf};
+use test_support::eventually;
+
+const SERVER: &str = "queue-operator-webhooks";
+const LAST_RELEASE: &str = "queues_releases --release 4";
+
+fn start(program: &str, kubeconfig: &Path) -> Served {
+    Served::start_with(program, kubeconfig, |_| {})
+}
+
+fn is_ready(server: &Served) -> bool {
+    let response = server.send("GET /readyz HTTP/1.0\r\n\r\n");
+    let is_ready = response.contains("200 OK");
+    assert!(is_ready || response.contains("cannot convert queues.example.com between"), "{response}");
+    is_ready
+}
+
+fn kubeconfig_of(cluster: &Cluster, account: &str) -> PathBuf {
+    let administrators = cluster.kubeconfig().unwrap();
+    let mut config: Value = serde_saphyr::from_str(&std::fs::read_to_string(&administrators).unwrap()).unwrap();
+    config["users"][0]["user"]["as"] = format!("system:serviceaccount:default:{account}").into();
+    let file = administrators.with_file_name(account);
+    std::fs::write(&file, config.to_string()).unwrap();
+    file
+}
+
+fn apply_manifests(cluster: &Cluster, program: &str) {
+    for object in print(program, "manifests --namespace default --image i").unwrap() {
+        if object["apiVersion"] != "cert-manager.io/v1" && object["kind"] != "Deployment" {
+            cluster.apply(&object.to_string()).unwrap();
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn slow_starting_server_is_unready_only_while_its_crd_needs_a_converter_that_it_lacks() {
+    let cluster = Cluster::real().unwrap();
+    apply_manifests(&cluster, FIRST_RELEASE);
+    let kubeconfig = kubeconfig_of(&cluster, SERVER);
+    let running = start(FIRST_RELEASE, &kubeconfig);
+    assert!(is_ready(&running));
+    apply_manifests(&cluster, "queues");
+    let rolled_back = start(FIRST_RELEASE, &kubeconfig);
+    assert!(!is_ready(&rolled_back) && is_ready(&start("queues", &kubeconfig)));
+    assert!(is_ready(&start(FIRST_RELEASE, &kubeconfig_of(&cluster, "without-a-role"))));
+
+    let edit =
+        |spec: Value| cluster.patch("customresourcedefinitions", "queues.example.com", &json!({"spec": spec})).unwrap();
+    let convert_in = |namespace| {
+        edit(json!({"conversion": {"webhook": {"clientConfig": {"service": {"namespace": namespace}}}}}));
+    };
+    convert_in("other");
+    eventually("readiness beside another installation", || is_ready(&rolled_back));
+    convert_in("default");
+
+    let serve_only = |name: &str| {
+        let mut versions = crate::queues::crd().spec.versions;
+        for version in &mut versions {
+            version.served = version.name == name;
+            version.storage = version.served;
+        }
+        edit(json!({"versions": versions}));
+    };
+    serve_only("v1beta1");
+    assert!(is_ready(&start(FIRST_RELEASE, &kubeconfig)));
+    serve_only("v1");
+    let retiring = start(LAST_RELEASE, &kubeconfig);
+    assert!(!is_ready(&retiring), "v1beta1 is still stored");
+    assert!(is_ready(&running) && is_ready(&rolled_back));
+    edit(json!({"conversion": null}));
+    eventually("readiness without a conversion", || is_ready(&retiring));
+}
+
+#[test]
+fn server_becomes_ready_if_the_api_server_does_not_respond() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let config = json!({
+        "current-context": "a", "contexts": [{"name": "a", "context": {"cluster": "a"}}],
+        "clusters": [{"name": "a", "cluster": {"server": format!("http://{}", silent.local_addr().unwrap())}}],
+    });
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, config.to_string()).unwrap();
+    assert!(is_ready(&start(FIRST_RELEASE, file.path())));
+    silent.set_nonblocking(true).unwrap();
+    silent.accept().expect("the server has tried to read its CRD");
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn slow_check_warns_while_the_server_has_no_ready_endpoint() {
+    let cluster = Cluster::real().unwrap();
+    let check = || {
+        let mut command = example(FIRST_RELEASE);
+        command.args(["check", "--as", "system:serviceaccount:default:queue-operator", "--kubeconfig"]);
+        let output = command.arg(cluster.kubeconfig().unwrap()).output().unwrap();
+        let report = String::from_utf8(output.stdout).unwrap();
+        if output.status.success() { Ok(report) } else { Err(report) }
+    };
+    assert!(!check().unwrap_err().contains("webhook"));
+    apply_manifests(&cluster, FIRST_RELEASE);
+    let warning = format!("warning: the webhook server default/{SERVER} has no ready Pod");
+    assert!(eventually("the check", check).starts_with(&warning));
+    for (is_ready, summary) in [(false, "0 errors, 1 warning.\n"), (true, "0 errors, 0 warnings.\n")] {
+        let slice = json!({
+            "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
+            "metadata": {"name": "a", "labels": {"kubernetes.io/service-name": SERVER}},
+            "endpoints": [{"addresses": ["192.0.2.1"], "conditions": {"ready": is_ready}}],
+        });
+        cluster.apply(&slice.to_string()).unwrap();
+        let report = check().unwrap();
+        assert!(report.ends_with(summary), "{report}");
+    }
+}

@@ -97,9 +97,11 @@ impl Shard {
     }
 }
 
+/// As in `shard-0`, or with `{:#}` as in `shard 0/4`.
 impl fmt::Display for Shard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "shard-{}", self.index)
+        let Shard { index, count, .. } = self;
+        if f.alternate() { write!(f, "shard {index}/{count}") } else { write!(f, "shard-{index}") }
     }
 }
 

@@ -87,7 +87,7 @@ impl<T: Object> Compact<T> {
     /// - `P` has a field that its built-in kind is not known to have. If the object has arrived as JSON, that is only a
     ///   warning, because the server may be newer than this library.
     ///
-    /// The first error of each projection is also logged, because an index cannot return it.
+    /// A projection's first 16 different errors are also logged, because an index cannot return it.
     pub fn read<P: Object>(&self) -> Result<P, DecodeError> {
         const { assert!(P::PROJECTION.is_some(), "declare the type that is read with projection!") };
         let reader = Reader::of::<P>();

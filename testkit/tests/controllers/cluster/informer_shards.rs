@@ -46,7 +46,7 @@ fn controller_refuses_a_shard() {
     ];
     for declare in uses {
         let panic = catch_unwind(AssertUnwindSafe(declare)).err().unwrap().downcast::<String>().unwrap();
-        assert!(panic.starts_with("a controller cannot use the informer of configmaps (shard-0)"), "{panic}");
+        assert!(panic.starts_with("a controller cannot use the informer of configmaps (shard 0/2)"), "{panic}");
     }
 }
 

@@ -3,12 +3,15 @@
 use super::packed::Packed;
 use crate::cache::projection::describe;
 use crate::observe::tracing::projection_is_suspect;
+use informer_core::__private::projection::FieldReport;
 use informer_core::object::DecodeError;
 use informer_core::{Key, LossyObjectMeta, Object, Resource};
 use std::any::{TypeId, type_name};
-use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
+
+/// How many different errors are logged for one projection.
+const MAX_LOGGED: usize = 16;
 
 /// At most one for each `projection!` in the program. Checking its fields costs far more than a read. No user code runs
 /// under this lock.
@@ -21,7 +24,9 @@ pub(super) struct Reader {
     is_metadata_only: bool,
     /// The message about its fields that the kind lacks.
     unknown_fields: Option<String>,
-    has_logged_error: AtomicBool,
+    /// Its required fields that the server omits when they are empty.
+    omitted_fields: Vec<String>,
+    logged_errors: Mutex<BTreeSet<String>>,
 }
 
 impl Reader {
@@ -38,7 +43,8 @@ impl Reader {
         crate::api::projection::remember(P::PROJECTION);
         let name = type_name::<P>();
         let resource = P::resource();
-        let unknown = P::PROJECTION.map(|projection| projection.check_fields(&resource).unknown).unwrap_or_default();
+        let report = P::PROJECTION.map(|projection| projection.check_fields(&resource));
+        let FieldReport { unknown, omitted: omitted_fields, .. } = report.unwrap_or_default();
         let unknown_fields = (!unknown.is_empty()).then(|| {
             let fields = Vec::from_iter(unknown.iter().map(describe)).join(", ");
             format!(
@@ -51,7 +57,7 @@ impl Reader {
             projection_is_suspect(format_args!("the projection {name} may be wrong: {message}"));
         }
         let is_metadata_only = P::is_metadata_only();
-        Reader { name, resource, is_metadata_only, unknown_fields, has_logged_error: AtomicBool::new(false) }
+        Reader { name, resource, is_metadata_only, unknown_fields, omitted_fields, logged_errors: Mutex::default() }
     }
 
     /// Fails if the projection's optional fields could be empty although the server's object has them.
@@ -78,12 +84,20 @@ impl Reader {
         }
     }
 
-    /// Adds the names of the projection and the object to `error`, and logs it if it is the first.
-    pub(super) fn report(&self, object: &LossyObjectMeta, error: &DecodeError) -> DecodeError {
+    /// Adds the names of the projection and the object to `cause`, and logs it if that cause is new.
+    pub(super) fn report(&self, object: &LossyObjectMeta, cause: &DecodeError) -> DecodeError {
         let key = Key::new(&object.namespace, &object.name);
-        let error = DecodeError::new(format_args!("cannot read {} from {key}: {error}", self.name));
-        if !self.has_logged_error.swap(true, Ordering::Relaxed) {
-            projection_is_suspect(format_args!("{error}. Further errors of this projection are not logged"));
+        let mut message = format!("cannot read {} from {key}: {cause}", self.name);
+        if !self.omitted_fields.is_empty() {
+            let fields = self.omitted_fields.join(", ");
+            message += &format!(". The server omits {fields} if empty, zero or false; use Option or #[serde(default)]");
+        }
+        let error = DecodeError::new(message);
+        let mut logged = self.logged_errors.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_new = logged.len() < MAX_LOGGED && logged.insert(cause.to_string());
+        drop(logged);
+        if is_new {
+            projection_is_suspect(format_args!("{error}. This is logged for one object only"));
         }
         error
     }

@@ -130,11 +130,18 @@ mod read {
     }
 
     #[test]
+    fn omitted_field_is_named_with_its_fix() {
+        let unscheduled = Compact::<DynamicObject>::decode(br#"{"metadata":{},"spec":{}}"#, &PODS).unwrap();
+        let error = unscheduled.read::<Placement>().unwrap_err().to_string();
+        assert!(error.contains("omits spec.nodeName if empty, zero or false; use Option"), "{error}");
+    }
+
+    #[test]
     fn another_kind_and_a_cache_of_metadata_are_errors() {
         let node = Compact::<DynamicObject>::decode(JSON, &Resource::cluster("", "v1", "nodes", "Node")).unwrap();
         let error = node.read::<Placement>().unwrap_err().to_string();
-        assert!(error.ends_with("it is a projection of v1 pods, not of v1 nodes"), "{error}");
+        assert!(error.contains("it is a projection of v1 pods, not of v1 nodes"), "{error}");
         let partial = Compact::<MetadataOnly<Placement>>::decode(br#"{"metadata":{"name":"a"}}"#, &PODS).unwrap();
-        assert!(partial.read::<Placement>().unwrap_err().to_string().ends_with("the cache has only metadata"));
+        assert!(partial.read::<Placement>().unwrap_err().to_string().contains("the cache has only metadata"));
     }
 }

@@ -12,7 +12,7 @@
 //! A connection is established once the server's SETTINGS have arrived, because they contain its stream limit. A
 //! request reserves a slot within that limit or opens another connection, so it never waits in a hidden queue.
 //!
-//! **No stream starves.** An unread body takes at most [`STREAM_WINDOW`] of the connection's flow-control window, which
+//! **No stream starves.** An unread body takes at most [`window::WIDE`] of the connection's flow-control window, which
 //! is [`MAX_STREAMS`] times as large. Each stream therefore has its full window, whatever the others leave unread.
 //!
 //! **Pings detect dead connections.** After [`Pings::after`] of silence the task sends a ping, and it closes the
@@ -20,6 +20,7 @@
 //! ping. The task ends when the last handle and stream are dropped, so it needs no explicit stop.
 
 use super::pause::{PauseGuard, ReadSwitch};
+use super::window::{self, Reads};
 use super::{Fault, Lost, Outgoing, ResponseParts, Stream, TokioSocket};
 use crate::time::EXECUTOR;
 use bytes::Bytes;
@@ -41,11 +42,8 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-/// The flow-control window of a stream. A list arrives at no more than one window for each round trip. Go has the same size.
-const STREAM_WINDOW: u32 = 4 * 1024 * 1024;
-
 /// Our limit of streams per connection. Servers allow about a hundred. A higher limit would only raise the bound on
-/// unread data, `MAX_STREAMS` × `STREAM_WINDOW`.
+/// unread data, `MAX_STREAMS` × `window::WIDE`.
 const MAX_STREAMS: u32 = 100;
 
 /// The maximum size of a frame and of a response head.
@@ -88,17 +86,18 @@ pub(crate) struct Body {
 pub(super) async fn open(socket: TokioSocket, config: Pings) -> Result<Connection, Fault> {
     let TokioSocket { stream, reads } = socket;
     let broken = |error: h2::Error| with_source(&explain(&error), &error);
-    let last_read = Arc::new(Mutex::new(Instant::now()));
+    let started_at = Instant::now();
+    let received = Arc::new(Mutex::new(Reads::new(started_at)));
     let mut builder = client::Builder::new();
     builder
-        .initial_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(STREAM_WINDOW * MAX_STREAMS)
+        .initial_window_size(window::NARROW)
+        .initial_connection_window_size(window::WIDE * MAX_STREAMS)
         .max_frame_size(BUFFER)
         .max_header_list_size(BUFFER)
         .enable_push(false)
         // Zero until the server's SETTINGS arrive, which is how they are detected below.
         .initial_max_send_streams(0);
-    let tracked = TrackedStream { stream, last_read: Arc::clone(&last_read) };
+    let tracked = TrackedStream { stream, received: Arc::clone(&received) };
     let (sender, mut io) = builder.handshake::<_, Bytes>(tracked).await.map_err(broken)?;
     poll_fn(|cx| match Pin::new(&mut io).poll(cx) {
         Poll::Ready(Ok(())) => Poll::Ready(Err(
@@ -109,12 +108,31 @@ pub(super) async fn open(socket: TokioSocket, config: Pings) -> Result<Connectio
         Poll::Pending => Poll::Pending,
     })
     .await?;
+    // After a TLS 1.3 handshake, the SETTINGS take one round trip. With TLS 1.2 they may come at once.
+    let round_trip = started_at.elapsed();
     let streams = Streams::default();
     let wait_group = Arc::new(Lives::default());
     let pings = io.ping_pong().expect("ping_pong() is called once");
-    let silence = keep_alive(pings, config, last_read, streams.clone());
+    let silence = keep_alive(pings, config, Arc::clone(&received), streams.clone());
+    let io = widening(io, received, round_trip);
     tokio::spawn(run(wait_group.enter(), streams.clone(), io, silence));
     Ok(Connection { sender, streams, reads, wait_group })
+}
+
+/// Drives `io`, and widens the window of its streams once the link needs that.
+fn widening(
+    mut io: client::Connection<TrackedStream>,
+    received: Arc<Mutex<Reads>>,
+    round_trip: Duration,
+) -> impl Future<Output = Result<(), h2::Error>> {
+    let mut is_wide = false;
+    poll_fn(move |cx| {
+        if !is_wide && received.lock().needs_wide_window(round_trip) {
+            // This fails while the first SETTINGS are not acknowledged.
+            is_wide = io.set_initial_window_size(window::WIDE).is_ok();
+        }
+        Pin::new(&mut io).poll(cx)
+    })
 }
 
 /// The task of a connection. It owns the socket, which closes however the task ends.
@@ -139,10 +157,10 @@ where
 async fn keep_alive(
     mut ping_pong: PingPong,
     pings: Pings,
-    last_read: Arc<Mutex<Instant>>,
+    received: Arc<Mutex<Reads>>,
     streams: Streams,
 ) -> &'static str {
-    let last = || *last_read.lock();
+    let last = || received.lock().last;
     loop {
         sleep_until(last() + pings.after).await;
         if last().elapsed() < pings.after {
@@ -292,10 +310,10 @@ fn explain(error: &h2::Error) -> String {
     error.get_io().map_or_else(|| tls::explain(error), |io| tls::explain(io))
 }
 
-/// A stream that records when it last received data.
+/// A stream that records when it receives data, and how much.
 struct TrackedStream {
     stream: Box<dyn Stream>,
-    last_read: Arc<Mutex<Instant>>,
+    received: Arc<Mutex<Reads>>,
 }
 
 impl AsyncRead for TrackedStream {
@@ -303,7 +321,7 @@ impl AsyncRead for TrackedStream {
         let before = buf.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(cx, buf))?;
         if buf.filled().len() > before {
-            *self.last_read.lock() = Instant::now();
+            self.received.lock().record(Instant::now(), buf.filled().len() - before);
         }
         Poll::Ready(Ok(()))
     }
@@ -412,7 +430,7 @@ mod tests {
     async fn unread_bodies_do_not_block_other_streams() {
         let (ours, theirs) = duplex(PIPE);
         serve(theirs, |mut stream| async move {
-            send(&mut stream, 4 * STREAM_WINDOW as usize).await;
+            send(&mut stream, 4 * window::WIDE as usize).await;
             let _ = stream.send_data(Bytes::new(), true);
         });
         let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
@@ -421,7 +439,7 @@ mod tests {
             unread.push(fetch(&connection, &format!("/unread/{number}")).await);
         }
         let mut read = fetch(&connection, "/read").await;
-        assert_eq!(body_len(&mut read).await, 4 * STREAM_WINDOW as usize);
+        assert_eq!(body_len(&mut read).await, 4 * window::WIDE as usize);
     }
 
     #[tokio::test]
@@ -443,17 +461,17 @@ mod tests {
     async fn dropping_an_unread_body_releases_its_window() {
         let (ours, theirs) = duplex(PIPE);
         serve(theirs, |mut stream| async move {
-            send(&mut stream, 2 * STREAM_WINDOW as usize).await;
+            send(&mut stream, 2 * window::WIDE as usize).await;
             let _ = stream.send_data(Bytes::new(), true);
         });
         let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
         // More than the window of the connection.
-        for number in 0..=MAX_STREAMS {
+        for number in 0..=MAX_STREAMS * (window::WIDE / window::NARROW) {
             let mut body = fetch(&connection, &format!("/dropped/{number}")).await;
             assert!(chunk(&mut body).await.unwrap().is_ok());
         }
         let mut body = fetch(&connection, "/read").await;
-        assert_eq!(body_len(&mut body).await, 2 * STREAM_WINDOW as usize);
+        assert_eq!(body_len(&mut body).await, 2 * window::WIDE as usize);
     }
 
     /// Relays both directions for `silent_after`.

@@ -21,6 +21,7 @@
 pub(crate) mod http2;
 mod pause;
 mod socket;
+mod window;
 
 use crate::time::EXECUTOR;
 use bytes::Bytes;

@@ -117,11 +117,11 @@ def nginx_without_buffering(site: Site) -> str:
     return finish(fleet, max_lists=1)
 
 
-def nginx_with_gzip(site: Site, buffering: str, max_lists: int) -> str:
+def nginx_with_gzip(site: Site, buffering: str, max_lists: int, max_warnings: int) -> str:
     server = Server(site)
     fleet = Fleet(site, server, proxies.nginx_with_gzip(site, server, buffering))
     fleet.start_standbys()
-    return finish(fleet, max_lists)
+    return finish(fleet, max_lists, max_warnings)
 
 
 def aggregated(site: Site, deviation: Deviation, max_lists: int) -> str:
@@ -161,8 +161,8 @@ SETUPS: dict[str, Setup] = {
     "aggregated-last-version": partial(aggregated, deviation=Deviation.LAST_VERSION, max_lists=2),
     "nginx-buffering": partial(nginx_buffering, listen=""),
     "nginx-buffering-http2": partial(nginx_buffering, listen="http2"),
-    "nginx-gzip-buffering": partial(nginx_with_gzip, buffering="on", max_lists=2),
-    "nginx-gzip": partial(nginx_with_gzip, buffering="off", max_lists=1),
+    "nginx-gzip-buffering": partial(nginx_with_gzip, buffering="on", max_lists=2, max_warnings=1),
+    "nginx-gzip": partial(nginx_with_gzip, buffering="off", max_lists=1, max_warnings=0),
     "haproxy-rolling-upgrade": haproxy_rolling_upgrade,
     "kine-restored": kine_restored_behind_kubectl_proxy,
     "kine-late-progress": store_with_late_progress,

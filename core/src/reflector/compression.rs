@@ -6,16 +6,18 @@
 
 use super::Reflector;
 use crate::time::Duration;
-use crate::wire::Verb;
+use crate::wire::{Body, Verb};
 use alloc::string::String;
-
-/// The longest silence before the first gzip member of a streaming list is complete. kube-apiserver completes a member
-/// whenever it has nothing more to send. A proxy that keeps one open may have the end marker in its buffer.
-pub(super) const MAX_SILENCE_IN_FIRST_MEMBER: Duration = Duration::from_secs(3);
 
 /// After a longer list, the compressed stream continues as the watch. A busy kind may keep only 75 s of history, so a new
 /// watch from the list's version could expire, and every further list would end the same way.
-pub(super) const MAX_AGE_FOR_NEW_WATCH: Duration = Duration::from_secs(30);
+const MAX_AGE_FOR_NEW_WATCH: Duration = Duration::from_secs(30);
+
+/// True if a plain watch replaces the stream `body`, whose list was requested `age` ago.
+pub(super) fn needs_plain_watch(body: &Body, age: Duration) -> bool {
+    // kube-apiserver ends a gzip member at the marker. A proxy that keeps its member open may hold events back.
+    body.is_in_first_member() || body.is_compressed() && age <= MAX_AGE_FOR_NEW_WATCH
+}
 
 impl Reflector {
     /// The `accept-encoding` header of a request.
@@ -25,7 +27,7 @@ impl Reflector {
     }
 
     /// True if a streaming list accepts gzip. The retry of one that has missed its end marker does not, because a proxy
-    /// that compresses may also hold back the headers.
+    /// that compresses may have held it back.
     pub(super) fn compresses_streams(&self) -> bool {
         !self.memory.compression_failed && self.memory.streaming_tries == 0
     }

@@ -147,6 +147,10 @@ impl Exchange {
         }
     }
 
+    pub(super) fn is_connected(&self) -> bool {
+        !matches!(self.stage, ResponseStage::Connecting)
+    }
+
     pub(super) fn is_open(&self) -> bool {
         matches!(self.stage, ResponseStage::Open)
     }

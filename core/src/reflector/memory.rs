@@ -29,7 +29,7 @@ pub(super) struct Memory {
     pub(super) echoed: bool,
     /// `ListStrategy::Auto` uses only paged lists from now on.
     pub(super) streaming_disabled: bool,
-    /// A streaming list that accepted gzip has stalled or was unreadable, so later ones do not accept it.
+    /// A streaming list has timed out or was unreadable, so later ones do not accept gzip.
     pub(super) compression_failed: bool,
     /// The server paged a list that a watch cache would have sent whole, so it reads this resource from storage.
     pub(super) uncached: bool,

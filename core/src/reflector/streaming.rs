@@ -2,7 +2,6 @@
 //!
 //! ```text
 //! sent ──200──► initial events ──end marker──► Watching (on the same stream), or Opening after a compressed one
-//!   │ silent for 3 s inside its first gzip member: retry immediately, and permanently without gzip
 //!   │ connection refused, 429, Retry-After: Backoff, then retry
 //!   │ 410 or version too large: retry immediately, once, for the newest state
 //!   │ ended before the marker: Backoff, then retry; after three tries, paged lists permanently
@@ -14,7 +13,7 @@
 //! [`ListStrategy::Streaming`] never falls back to a paged list. It backs off and retries instead.
 
 use super::backoff::{Delay, Next};
-use super::compression::{MAX_AGE_FOR_NEW_WATCH, MAX_SILENCE_IN_FIRST_MEMBER};
+use super::compression::needs_plain_watch;
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::initial_events::InitialEvents;
@@ -26,7 +25,7 @@ use super::watching::Watching;
 use super::{Effect, End, ItemSource, ListStrategy, Phase, Reflector, State, unreadable};
 use crate::object::Version;
 use crate::time::{Deadline, Duration, Time};
-use crate::wire::{Body, Control, Head, Status, Verb};
+use crate::wire::{Control, Head, Status, Verb};
 use alloc::format;
 use alloc::string::ToString;
 use alloc::vec;
@@ -46,23 +45,15 @@ pub(super) struct Streaming {
 
 impl Streaming {
     pub(super) fn deadline(&self, tuning: &Tuning) -> Option<Deadline> {
-        let mut silence = tuning.list_silence;
-        if self.may_wait_in_compressor() {
-            silence = silence.min(MAX_SILENCE_IN_FIRST_MEMBER);
-        }
-        let exchange = self.exchange.deadline(tuning, Some(silence))?;
+        let exchange = self.exchange.deadline(tuning, Some(tuning.list_silence))?;
         let stall = Deadline { at: self.exchange.last_object + tuning.streaming_stall, why: why::SILENCE };
         Deadline::sooner(Some(exchange), self.can_stall().then_some(stall))
     }
 
-    /// The body, if it is compressed at our request. Another request would not help with one that is compressed anyway.
-    fn compressed_body(&self) -> Option<&Body> {
-        self.reader.as_ref().map(StreamReader::body).filter(|body| self.accepts_gzip && body.is_compressed())
-    }
-
-    /// True if the rest of the list may be in the buffer of a proxy that compresses it.
-    fn may_wait_in_compressor(&self) -> bool {
-        self.compressed_body().is_some_and(Body::is_in_first_member)
+    /// Another request would not help against a proxy that compresses unasked.
+    fn needs_plain_watch(&self, now: Time) -> bool {
+        let age = now.since(self.exchange.sent_at);
+        self.accepts_gzip && self.reader.as_ref().is_some_and(|reader| needs_plain_watch(reader.body(), age))
     }
 
     fn can_stall(&self) -> bool {
@@ -170,8 +161,7 @@ impl Reflector {
                     self.emit_items(streaming.attempt, ItemSource::List, batch);
                 }
                 Piece::Control(Control::Bookmark { version, initial_events_end: true }) => {
-                    let needs_plain_watch = streaming.compressed_body().is_some()
-                        && now.since(streaming.exchange.sent_at) <= MAX_AGE_FOR_NEW_WATCH;
+                    let needs_plain_watch = streaming.needs_plain_watch(now);
                     let Some(watching) = self.end_marker_received(now, streaming, version) else { return };
                     if needs_plain_watch {
                         // It receives the events after the marker again.
@@ -290,23 +280,13 @@ impl Reflector {
         self.effects.push_back(Effect::Cancel(streaming.exchange.id));
         if let Some((status, retry_after)) = streaming.exchange.failure() {
             self.streaming_rejected(now, &streaming, &status, retry_after.map_or(Delay::Step, Delay::RetryAfter));
-        } else if streaming.may_wait_in_compressor() {
-            self.memory.compression_failed = true;
-            self.discard();
-            let text = "the compressed list has stalled, as it does if a proxy buffers it; requesting it without gzip";
-            self.fail(
-                now,
-                Phase::Streaming,
-                Fault::new(reason::NO_END_MARKER, text).routine(),
-                Delay::None,
-                Next::List,
-            );
         } else if streaming.can_stall() {
             // The cause may also be a dead connection.
             self.memory.fresh_connection = true;
             self.memory.may_be_buffered = streaming.looks_buffered();
             self.stalled(now);
         } else {
+            self.memory.compression_failed |= streaming.exchange.is_connected();
             let open = streaming.exchange.is_open();
             let what = if open { "the end marker of a streaming list" } else { "the response to a streaming list" };
             self.end_marker_missing(

@@ -66,24 +66,33 @@ fn slow_compressed_list_continues_as_the_watch() {
 }
 
 #[test]
-fn list_in_a_compressors_buffer_is_requested_without_gzip_from_then_on() {
-    for (strategy, has_object) in [(ListStrategy::Auto, false), (ListStrategy::Streaming, true)] {
-        let mut world = started(strategy);
-        gzip_head(&mut world);
-        if has_object {
-            open_member(&mut world, &event("ADDED", "deleted-meanwhile", "3"));
-        }
-        world.sleep(3_000, crate::reflector::why::SILENCE);
-        assert!(world.failure().is_routine);
-        let retry = world.sent();
-        assert_eq!((retry.accept_encoding, retry.query_value("sendInitialEvents")), ("identity", Some("true")));
-        world.head(200);
-        world.body(&(event("ADDED", "a", "4") + &end_marker("9")));
-        assert_eq!(world.stored(), ["ns/a@4"]);
-        world.body(&error_event(410, "Expired"));
-        world.back_off(800);
-        assert_eq!(world.sent().accept_encoding, "identity");
+fn slow_list_in_one_open_member_is_not_aborted_and_gets_a_plain_watch() {
+    let mut world = started(ListStrategy::Auto);
+    gzip_head(&mut world);
+    let frames = [event("ADDED", "a", "3"), event("ADDED", "b", "3"), end_marker("9"), "".into()];
+    let (bytes, ends) = gzip_member(0, &frames.each_ref().map(|frame| frame.as_bytes()));
+    let id = world.id();
+    for range in [0..ends[0], ends[0]..ends[1], ends[1]..ends[2]] {
+        world.pass(14_000);
+        world.input(Input::Body { id, bytes: &bytes[range] });
     }
+    assert_eq!((world.store.len(), world.watch_version().as_str(), world.failures.len()), (2, "9", 0));
+}
+
+#[test]
+fn streaming_only_list_in_a_compressors_buffer_is_requested_without_gzip_from_then_on() {
+    let mut world = started(ListStrategy::Streaming);
+    gzip_head(&mut world);
+    open_member(&mut world, &event("ADDED", "deleted-meanwhile", "3"));
+    world.sleep(60_000, crate::reflector::why::SILENCE);
+    world.back_off(800);
+    assert_eq!(world.sent().accept_encoding, "identity");
+    world.head(200);
+    world.body(&(event("ADDED", "a", "4") + &end_marker("9") + &event("ADDED", "b", "10")));
+    assert_eq!(world.stored(), ["ns/a@4", "ns/b@10"]);
+    world.body(&error_event(410, "Expired"));
+    world.back_off(800);
+    assert_eq!(world.sent().accept_encoding, "identity");
 }
 
 #[test]

@@ -19,7 +19,6 @@
 //! connection if no byte arrives within [`Pings::within`]. A silent connection without streams is closed without a
 //! ping. The task ends when the last handle and stream are dropped, so it needs no explicit stop.
 
-use super::pause::{PauseGuard, ReadSwitch};
 use super::window::{self, Reads};
 use super::{Fault, Lost, Outgoing, ResponseParts, Stream, TokioSocket};
 use crate::time::EXECUTOR;
@@ -27,7 +26,6 @@ use bytes::Bytes;
 use h2::client::{self, SendRequest};
 use h2::{Ping, PingPong, Reason, RecvStream};
 use http::Version;
-use informer_runtime::__private::open_streams;
 use informer_runtime::config::Pings;
 use informer_runtime::factory::{Life, Lives};
 use informer_runtime::sync::{Arc, Mutex};
@@ -55,7 +53,6 @@ const CLOSED: &str = "the server closed the connection";
 pub(crate) struct Connection {
     sender: SendRequest<Bytes>,
     streams: Streams,
-    reads: ReadSwitch,
     /// The wait group of the connection's task.
     wait_group: Arc<Lives>,
 }
@@ -71,7 +68,6 @@ pub(crate) struct Closing {
 pub(crate) struct StreamSlot {
     sender: SendRequest<Bytes>,
     guard: streams::Stream,
-    reads: ReadSwitch,
 }
 
 /// The body of a response.
@@ -79,12 +75,11 @@ pub(crate) struct Body {
     stream: RecvStream,
     // Declared after `stream`, so that the reset is queued before the slot is released.
     guard: streams::Stream,
-    reads: ReadSwitch,
 }
 
 /// Performs the HTTP/2 handshake and waits for the server's SETTINGS.
 pub(super) async fn open(socket: TokioSocket, config: Pings) -> Result<Connection, Fault> {
-    let TokioSocket { stream, reads } = socket;
+    let TokioSocket { stream } = socket;
     let broken = |error: h2::Error| with_source(&explain(&error), &error);
     let started_at = Instant::now();
     let received = Arc::new(Mutex::new(Reads::new(started_at)));
@@ -116,7 +111,7 @@ pub(super) async fn open(socket: TokioSocket, config: Pings) -> Result<Connectio
     let silence = keep_alive(pings, config, Arc::clone(&received), streams.clone());
     let io = widening(io, received, round_trip);
     tokio::spawn(run(wait_group.enter(), streams.clone(), io, silence));
-    Ok(Connection { sender, streams, reads, wait_group })
+    Ok(Connection { sender, streams, wait_group })
 }
 
 /// Drives `io`, and widens the window of its streams once the link needs that.
@@ -127,11 +122,14 @@ fn widening(
 ) -> impl Future<Output = Result<(), h2::Error>> {
     let mut is_wide = false;
     poll_fn(move |cx| {
-        if !is_wide && received.lock().needs_wide_window(round_trip) {
-            // This fails while the first SETTINGS are not acknowledged.
-            is_wide = io.set_initial_window_size(window::WIDE).is_ok();
+        let polled = Pin::new(&mut io).poll(cx);
+        // The change fails while the first SETTINGS are not acknowledged.
+        if !is_wide && received.lock().needs_wide_window(round_trip) && io.set_initial_window_size(window::WIDE).is_ok()
+        {
+            is_wide = true;
+            cx.waker().wake_by_ref();
         }
-        Pin::new(&mut io).poll(cx)
+        polled
     })
 }
 
@@ -206,8 +204,7 @@ impl Connection {
     pub(super) fn reserve(&self) -> Option<StreamSlot> {
         let most = self.sender.current_max_send_streams().min(MAX_STREAMS as usize);
         let guard = self.streams.enter(most)?;
-        self.reads.resume();
-        Some(StreamSlot { sender: self.sender.clone(), guard, reads: self.reads.clone() })
+        Some(StreamSlot { sender: self.sender.clone(), guard })
     }
 }
 
@@ -238,7 +235,7 @@ impl StreamSlot {
     /// Sends a request on this stream and waits for the response head. The error says whether the server may have read
     /// it.
     pub(super) async fn send(self, outgoing: &Outgoing) -> Result<ResponseParts, Lost> {
-        let StreamSlot { sender, guard, reads } = self;
+        let StreamSlot { sender, guard } = self;
         let mut head = outgoing.head.clone();
         *head.version_mut() = Version::HTTP_2;
         let unsent = |error| Lost { fault: fault(&guard, &error), unread: true, dead: true, answered: false };
@@ -258,7 +255,7 @@ impl StreamSlot {
                 let headers = || parts.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
                 outgoing.report_warnings(headers());
                 let head = outgoing::head(parts.status.as_u16(), headers());
-                Ok(ResponseParts { head, body: super::Body::Http2(Body { stream, guard, reads }) })
+                Ok(ResponseParts { head, body: super::Body::Http2(Body { stream, guard }) })
             }
             Err(error) => Err(Lost {
                 fault: fault(&guard, &error),
@@ -272,13 +269,6 @@ impl StreamSlot {
 }
 
 impl Body {
-    /// Pauses the reads of the connection, unless that would delay another stream.
-    pub(super) fn pause_if_alone(&self) -> Option<PauseGuard<'_>> {
-        // Counted after the pause, so that a new stream either is counted or ends the pause.
-        let guard = self.reads.pause();
-        (open_streams(self.guard.of()) == 1).then_some(guard)
-    }
-
     pub(super) async fn chunk(&mut self) -> Option<Result<Bytes, Fault>> {
         let bytes = match self.stream.data().await? {
             Ok(bytes) => bytes,
@@ -433,7 +423,7 @@ mod tests {
             send(&mut stream, 4 * window::WIDE as usize).await;
             let _ = stream.send_data(Bytes::new(), true);
         });
-        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
+        let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
         let mut unread = Vec::new();
         for number in 1..MAX_STREAMS {
             unread.push(fetch(&connection, &format!("/unread/{number}")).await);
@@ -450,7 +440,7 @@ mod tests {
                 server::Builder::new().max_concurrent_streams(2).handshake::<_, Bytes>(theirs).await.unwrap();
             while connection.accept().await.is_some() {}
         });
-        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
+        let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
         let slots = [connection.reserve(), connection.reserve(), connection.reserve()];
         assert_eq!(slots.each_ref().map(Option::is_some), [true, true, false]);
         drop(slots);
@@ -464,7 +454,7 @@ mod tests {
             send(&mut stream, 2 * window::WIDE as usize).await;
             let _ = stream.send_data(Bytes::new(), true);
         });
-        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
+        let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
         // More than the window of the connection.
         for number in 0..=MAX_STREAMS * (window::WIDE / window::NARROW) {
             let mut body = fetch(&connection, &format!("/dropped/{number}")).await;
@@ -472,6 +462,24 @@ mod tests {
         }
         let mut body = fetch(&connection, "/read").await;
         assert_eq!(body_len(&mut body).await, 2 * window::WIDE as usize);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unread_body_takes_the_wide_window_only_from_a_distant_server() {
+        for (millis, expected) in [(0, window::NARROW), (80, window::WIDE)] {
+            let (ours, theirs) = duplex(PIPE);
+            tokio::spawn(async move {
+                tokio::time::sleep(Duration::from_millis(millis)).await;
+                serve(theirs, |mut stream| async move {
+                    send(&mut stream, 2 * window::WIDE as usize).await;
+                });
+            });
+            let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
+            let mut response = fetch(&connection, "/unread").await;
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            let crate::transport::Body::Http2(body) = &mut response else { panic!("it is HTTP/2") };
+            assert_eq!(body.stream.flow_control().used_capacity(), expected as usize);
+        }
     }
 
     /// Relays both directions for `silent_after`.
@@ -491,7 +499,7 @@ mod tests {
             drop(stream);
         });
         tokio::spawn(relay(proxy_in, proxy_out, Duration::from_secs(100)));
-        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
+        let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
         let start = Instant::now();
         let mut watch = fetch(&connection, "/watch").await;
         let reason = chunk(&mut watch).await.unwrap().unwrap_err();
@@ -524,7 +532,7 @@ mod tests {
             theirs.write_all(b"\0\0\0\0\x01\0\0\0\x01").await.unwrap();
             std::future::pending::<()>().await;
         });
-        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
+        let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
         let mut watch = fetch(&connection, "/watch").await;
         assert_eq!(body_len(&mut watch).await, 20);
     }
@@ -538,7 +546,7 @@ mod tests {
                 let _: h2::SendStream<Bytes> = respond.send_response(Response::new(()), true).unwrap();
             }
         });
-        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default()).await else { panic!("it opens") };
+        let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
         let start = Instant::now();
         drop(fetch(&connection, "/list").await);
         assert!(connection.is_open());
@@ -554,7 +562,7 @@ mod tests {
             theirs.write_all(b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n").await.unwrap();
             theirs
         });
-        let Err(fault) = open(TokioSocket::unpausable(ours), Pings::default()).await else {
+        let Err(fault) = open(TokioSocket::new(ours), Pings::default()).await else {
             panic!("the handshake should fail")
         };
         assert!(!fault.refused && fault.text.starts_with("HTTP/2: "), "{fault}");

@@ -79,10 +79,10 @@ pub(crate) fn origins(after: &[&RawValue], before: &[&RawValue]) -> Vec<Option<u
         let added = members.keys().filter(|name| !old_members.contains_key(*name)).count();
         let altered = old_members.len() - kept;
         if item == old || anchors[item] == old_anchors[old] {
-            return kept > altered || altered == 0 || altered + added == 1;
+            return kept > altered + added || altered == 0 || altered + added == 1;
         }
         let identifies = |feature| in_earlier.get(feature) == Some(&1) && earlier[old].binary_search(feature).is_ok();
-        kept > altered && items[item].iter().any(identifies)
+        kept > altered + added && items[item].iter().any(identifies)
     });
     pairs.partners
 }
@@ -98,7 +98,9 @@ impl Pairs {
         let is_equal = |(item, old): &(usize, usize)| items[*item] == earlier[*old];
         let same_places = (0..items.len()).zip(0..earlier.len());
         pairs.add(same_places.clone().take_while(is_equal));
-        pairs.add((0..items.len()).rev().zip((0..earlier.len()).rev()).take_while(is_equal));
+        // Removing duplicates keeps the first.
+        let is_first = |(_, old): &(usize, usize)| earlier[..*old].last() != Some(&earlier[*old]);
+        pairs.add((0..items.len()).rev().zip((0..earlier.len()).rev()).take_while(is_equal).take_while(is_first));
         let [copies, old_copies] = [items, earlier].map(|list| count(list.iter()));
         pairs.add(same_places.filter(is_equal).filter(|(at, _)| copies[&items[*at]] != old_copies[&items[*at]]));
         let mut free = HashMap::<&K, Vec<usize>>::new();
@@ -150,11 +152,11 @@ impl Pairs {
     }
 }
 
-/// Less with more shared values, then with more of them in their old positions, and then with fewer other values.
+/// Less with more shared values, and then with more of them in their old positions.
 fn distance(item: &Features, old: &Features) -> impl Ord + use<> {
     let shared = item.iter().filter(|it| old.binary_search_by_key(&it.unplaced, |old| old.unplaced).is_ok()).count();
     let unmoved = item.iter().filter(|it| old.binary_search(it).is_ok()).count();
-    (Reverse(shared), Reverse(unmoved), item.len() + old.len())
+    (Reverse(shared), Reverse(unmoved))
 }
 
 /// For each place, the earlier position of the last unchanged item up to there.

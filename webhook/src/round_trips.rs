@@ -18,7 +18,8 @@ impl Webhooks {
     /// The message names the field if a version's schema would drop it, if it comes back changed, or if only some versions
     /// have it and no example sets it. It is also an error if a converter requires a field.
     ///
-    /// A converted example must also obey its version's types, enums, bounds, patterns, list keys and required fields.
+    /// A converted example must also have its version's types and unique list keys. A violation of an enum, a bound, a pattern
+    /// or a required field is a warning on stderr, because a server accepts it from a converter.
     /// A kind of rule that the example itself breaks is skipped, so it may be partial. CEL rules are not evaluated.
     pub fn check_round_trips(&self, crd: &impl Serialize, examples: &[Value]) -> Result<(), BoxError> {
         let crd = serde_json::to_value(crd)?;
@@ -50,11 +51,14 @@ impl Webhooks {
         let mut converted = example.clone();
         self.convert_to(&mut converted, to.name)?;
         let introduced = violations(&converted, to.schema, "").into_iter().filter(|it| !excused.contains(&it.keyword));
-        let found = Vec::from_iter(introduced.map(|Violation { field, keyword }| format!("{field} ({keyword})")));
-        if found.is_empty() {
-            return Ok(());
+        for Violation { field, keyword } in introduced {
+            let message = format!("the conversion to {} violates its schema: {field} ({keyword})", to.name);
+            if keyword == "type" || keyword.starts_with("x-kubernetes-") {
+                return Err(message.into());
+            }
+            eprintln!("warning: {message}");
         }
-        Err(format!("the conversion to {} violates its schema: {}", to.name, found.join(", ")).into())
+        Ok(())
     }
 
     /// Adds the fields that `example` has in the version `via` to `covered`.

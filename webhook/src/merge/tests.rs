@@ -27,6 +27,17 @@ fn only_the_changes_reach_the_object_and_its_patch() {
             [{"k": 1, "n": 0, "x": 1}, {"k": 2, "n": 0}], [{"k": 1, "n": 0}, {"k": 2, "n": 0}],
             [{"k": 2, "n": 0}, {"k": 3, "n": 0}], [{"k": 2, "n": 0}, {"k": 3, "n": 0}],
         ],
+        "a replacement that shares a default": [
+            [{"k": 1, "e": 1, "x": 1}], [{"k": 1, "e": 1, "n": 0}], [{"k": 2, "v": 2, "e": 1, "n": 0}],
+            [{"k": 2, "v": 2, "e": 1, "n": 0}],
+        ],
+        "an edit to the neighbour's old value": [
+            [{"k": 1, "e": 1, "x": 0}, {"k": 1, "n": 1, "x": 1}], [{"k": 1, "e": 1, "n": 0}, {"k": 1, "n": 1}],
+            [{"k": 1, "e": 1, "n": 1}, {"k": 1, "n": 2}], [{"k": 1, "e": 1, "n": 1, "x": 0}, {"k": 1, "n": 2, "x": 1}],
+        ],
+        "a removed duplicate": [
+            [{"k": 2}, {"k": 1, "x": 1}, {"k": 1, "x": 2}], [{"k": 2}, {"k": 1}, {"k": 1}], [{"k": 1}], [{"k": 1, "x": 1}],
+        ],
         "a set": [["c", "a"], ["a", "c"], ["b", "c"], ["b", "c"]],
     });
     for (case, values) in cases.as_object().unwrap() {

@@ -28,8 +28,8 @@ import (
 // in its place where the request is made.
 const pagerLimit = 500
 
-// PlayInformer plays a scenario through a SharedIndexInformer. It must be called in a synctest bubble, with the gate
-// WatchListClient as the scenario wants it; folder takes the token file.
+// PlayInformer plays a scenario through a SharedIndexInformer. It must be called in a synctest bubble;
+// folder takes the token file.
 func PlayInformer(s *Scenario, folder string) (*Outcome, error) {
 	clock := &clock{start: time.Now()}
 	server := newServer(s, clock)
@@ -143,7 +143,7 @@ func (p *player) fault(err error) {
 	}
 }
 
-func (p *player) listWatch(client dynamic.Interface) *cache.ListWatch {
+func (p *player) listWatch(client dynamic.Interface) cache.ListerWatcher {
 	r := p.scenario.Resource
 	spec := p.scenario.Informer
 	everywhere := client.Resource(schema.GroupVersionResource{Group: r.Group, Version: r.Version, Resource: r.Resource})
@@ -158,7 +158,7 @@ func (p *player) listWatch(client dynamic.Interface) *cache.ListWatch {
 			options.Limit = spec.PageSize
 		}
 	}
-	return &cache.ListWatch{
+	source := &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
 			tweak(&options)
 			return resource.List(ctx, options)
@@ -168,7 +168,13 @@ func (p *player) listWatch(client dynamic.Interface) *cache.ListWatch {
 			return resource.Watch(ctx, options)
 		},
 	}
+	return cache.ToListWatcherWithWatchListSemantics(source, pagedOnly(spec.ListStrategy == "paged"))
 }
+
+// pagedOnly turns streaming lists off. Their feature gate is locked.
+type pagedOnly bool
+
+func (paged pagedOnly) IsWatchListSemanticsUnSupported() bool { return bool(paged) }
 
 // failed is the WatchErrorHandler: the only way by which client-go tells its user of an error.
 func (p *player) failed(_ context.Context, _ *cache.Reflector, err error) {

@@ -32,8 +32,8 @@ func TestPlay(t *testing.T) {
 			continue
 		}
 		t.Run(scenario.Name, func(t *testing.T) {
-			streams := scenario.Informer.ListStrategy != "paged"
-			featuretesting.SetFeatureDuringTest(t, clientfeatures.WatchListClient, streams)
+			// The player's decoder finds an event's cause by its order.
+			featuretesting.SetFeatureDuringTest(t, clientfeatures.WatchListClientConcurrentDecoding, false)
 			folder := t.TempDir()
 			// client-go draws from the global source; with randseednop=0 (go.mod) it can be seeded.
 			rand.Seed(scenario.Seed) //nolint:staticcheck // there is no other seam

@@ -16,6 +16,11 @@ type fed struct {
 	events   chan watch.Event
 }
 
+// withoutStreaming is a source whose watch has no initial events.
+type withoutStreaming struct{ *cache.ListWatch }
+
+func (withoutStreaming) IsWatchListSemanticsUnSupported() bool { return true }
+
 func newFed(objects int) *fed {
 	events := make(chan watch.Event, 1_000)
 	source := &cache.ListWatch{
@@ -30,7 +35,7 @@ func newFed(objects int) *fed {
 			return watch.NewProxyWatcher(events), nil
 		},
 	}
-	informer := cache.NewSharedIndexInformer(source, &corev1.ConfigMap{}, 0, indexers(1))
+	informer := cache.NewSharedIndexInformer(withoutStreaming{source}, &corev1.ConfigMap{}, 0, indexers(1))
 	return &fed{informer, events}
 }
 

@@ -13,8 +13,6 @@ import (
 type figures map[string]float64
 
 func main() {
-	// The source of the reconcile job has no streaming list.
-	os.Setenv("KUBE_FEATURE_WatchListClient", "false")
 	found := figures{}
 	if len(os.Args) != 3 {
 		log.Fatal("usage: cache store|queue|reconcile OBJECTS")

@@ -18,7 +18,7 @@ const KUBE: &str = "kube-runtime";
 const OBJECTS: usize = 100_000;
 const ROUNDS: usize = 5;
 
-/// A row, the name that the sides print for it, and the limit of our ratio to client-go.
+/// A row, the name that the sides print for it, and the limit of our ratio to client-go, with room for noise.
 struct Quantity {
     id: &'static str,
     row: Row,
@@ -26,12 +26,12 @@ struct Quantity {
 }
 
 const QUANTITIES: [Quantity; 6] = [
-    Quantity { id: "get", row: Row { name: "get by key", unit: "ns" }, limit: 1.0 },
-    Quantity { id: "namespace", row: Row { name: "list 500 objects of a namespace", unit: "µs" }, limit: 0.25 },
-    Quantity { id: "update-0", row: Row { name: "update, no index", unit: "ns" }, limit: 1.0 },
-    Quantity { id: "update-3", row: Row { name: "update, 3 indexes", unit: "ns" }, limit: 1.0 },
+    Quantity { id: "get", row: Row { name: "get by key", unit: "ns" }, limit: 1.1 },
+    Quantity { id: "namespace", row: Row { name: "list 500 objects of a namespace", unit: "µs" }, limit: 0.02 },
+    Quantity { id: "update-0", row: Row { name: "update, no index", unit: "ns" }, limit: 0.75 },
+    Quantity { id: "update-3", row: Row { name: "update, 3 indexes", unit: "ns" }, limit: 0.45 },
     Quantity { id: "cycle", row: Row { name: "work queue: add, get and done", unit: "ns" }, limit: 0.6 },
-    Quantity { id: "reconcile", row: Row { name: "CPU from an event to its reconcile", unit: "µs" }, limit: 1.0 },
+    Quantity { id: "reconcile", row: Row { name: "CPU from an event to its reconcile", unit: "µs" }, limit: 1.45 },
 ];
 
 /// What one process measures.

@@ -36,10 +36,10 @@ const START: usize = 5;
 const STOP: usize = 6;
 
 /// For each row, the limit of tokio's ratio to client-go. A start and a stop are short, and so vary most.
-const LIMITS: [f64; 7] = [0.4, 1.0, 1.35, 1.6, 1.15, 2.5, 5.0];
+const LIMITS: [f64; 7] = [0.4, 1.0, 1.35, 1.2, 1.15, 2.5, 5.0];
 /// For each row, the limit of its growth from the smaller size to the larger. Threads and descriptors are totals.
 /// The idle minute of the smaller size costs only 1 to 10 ms, so that ratio varies widely.
-const GROWTH_LIMITS: [f64; 7] = [1.2, 11.0, 11.0, 6.0, 2.0, 2.0, 2.0];
+const GROWTH_LIMITS: [f64; 7] = [1.2, 11.0, 11.0, 2.0, 2.0, 2.0, 2.0];
 
 const SIZES: [usize; 2] = [100, 1_000];
 /// For each size, the columns in the order of the variants.

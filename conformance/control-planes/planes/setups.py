@@ -161,7 +161,8 @@ SETUPS: dict[str, Setup] = {
     "aggregated-last-version": partial(aggregated, deviation=Deviation.LAST_VERSION, max_lists=2),
     "nginx-buffering": partial(nginx_buffering, listen=""),
     "nginx-buffering-http2": partial(nginx_buffering, listen="http2"),
-    "nginx-gzip-buffering": partial(nginx_with_gzip, buffering="on", max_lists=2, max_warnings=1),
+    # The informers of ConfigMaps and of the Lease each name the proxy once.
+    "nginx-gzip-buffering": partial(nginx_with_gzip, buffering="on", max_lists=2, max_warnings=2),
     "nginx-gzip": partial(nginx_with_gzip, buffering="off", max_lists=1, max_warnings=0),
     "haproxy-rolling-upgrade": haproxy_rolling_upgrade,
     "kine-restored": kine_restored_behind_kubectl_proxy,

@@ -475,9 +475,13 @@ mod tests {
                 });
             });
             let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
-            let mut response = fetch(&connection, "/unread").await;
-            tokio::time::sleep(Duration::from_secs(1)).await;
-            let crate::transport::Body::Http2(body) = &mut response else { panic!("it is HTTP/2") };
+            let mut responses = Vec::new();
+            // Each is one fast sample.
+            for _ in 0..3 {
+                responses.push(fetch(&connection, "/unread").await);
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+            let crate::transport::Body::Http2(body) = &mut responses[0] else { panic!("it is HTTP/2") };
             assert_eq!(body.stream.flow_control().used_capacity(), expected as usize);
         }
     }

@@ -39,7 +39,7 @@ impl<'a> Ownership<'a> {
             current = current.descend(step);
             previous = previous.descend(step);
             // The creator of a map that has lost its fields looks like the owner of an atomic one, but did not before.
-            // So does whoever has applied an empty `spec`.
+            // A manager that has applied an empty `spec` always looks so.
             if current.is_leaf() && previous.is_leaf() && !matches!(step, Step::Field("spec")) {
                 return current.managers();
             }

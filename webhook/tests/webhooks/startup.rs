@@ -80,6 +80,16 @@ fn slow_starting_server_is_unready_only_while_its_crd_needs_a_converter_that_it_
 }
 
 #[test]
+#[ignore = "needs a real API server"]
+fn slow_server_that_retires_a_version_is_ready_before_its_crd_is_applied() {
+    let cluster = Cluster::real().unwrap();
+    apply_manifests(&cluster, "queues_releases --release 3");
+    let kubeconfig = kubeconfig_of(&cluster, SERVER);
+    assert!(is_ready(&start(LAST_RELEASE, &kubeconfig)));
+    assert!(!is_ready(&start(FIRST_RELEASE, &kubeconfig)));
+}
+
+#[test]
 fn server_becomes_ready_if_the_api_server_does_not_respond() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let config = json!({

@@ -1,8 +1,9 @@
 //! One replica on its defaults: `control_plane_replica RUNTIME USER-AGENT [RESOURCE]...`.
 //!
 //! It reconciles the ConfigMaps of the namespace `quiet` while it leads, and only caches the other resources. Each line of its
-//! output is JSON: a reconciled name, or the versions in all caches by name.
+//! output is JSON: a reconciled name, or the versions in all caches by name. `COMPRESSED=True` selects that list strategy.
 
+use informer_blocking::caching::ListStrategy;
 use informer_blocking::prelude::*;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -49,7 +50,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 }
 
 fn spec(resource: &str) -> Result<InformerSpec<DynamicObject>, Box<dyn std::error::Error>> {
-    Ok(InformerSpec::of(resource.parse()?).namespace("quiet"))
+    let spec = InformerSpec::of(resource.parse()?).namespace("quiet");
+    let is_compressed = std::env::var("COMPRESSED").is_ok_and(|value| value == "True");
+    Ok(if is_compressed { spec.strategy(ListStrategy::Compressed) } else { spec })
 }
 
 fn reconcile(name: &str) -> Outcome {

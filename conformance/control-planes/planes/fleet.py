@@ -55,8 +55,9 @@ class Client:
 class Fleet:
     """The clients connect to `url`, and cache ConfigMaps and the `extra` kind. The checks read straight from `server`."""
 
-    def __init__(self, site: Site, server: Server, url: str | None = None, extra: Kind | None = None) -> None:
+    def __init__(self, site: Site, server: Server, url: str | None = None, extra: Kind | None = None, compressed: bool = False) -> None:
         self._site = site
+        self._environment = f"COMPRESSED={compressed}"
         self._api = server.api
         self._kinds = [CONFIG_MAP, extra] if extra else [CONFIG_MAP]
         self._resources = [".".join([extra.plural, *reversed(extra.version.split("/"))])] if extra else []
@@ -113,7 +114,10 @@ class Fleet:
 
     def _start(self, role: str) -> list[Client]:
         names = {runtime: f"{runtime}-{role}" for runtime in RUNTIMES}
-        return [Client(self._site, name, programs.REPLICA, runtime, name, *self._resources) for runtime, name in names.items()]
+        return [
+            Client(self._site, name, self._environment, programs.REPLICA, runtime, name, *self._resources)
+            for runtime, name in names.items()
+        ]
 
     def _are_right(self, clients: list[Client]) -> bool:
         items = [item["metadata"] for kind in self._kinds for item in self._api.send("GET", kind.path("quiet"))["items"]]

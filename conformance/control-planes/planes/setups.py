@@ -117,9 +117,9 @@ def nginx_without_buffering(site: Site) -> str:
     return finish(fleet, max_lists=1)
 
 
-def nginx_with_gzip(site: Site, buffering: str, max_lists: int, max_warnings: int) -> str:
+def nginx_with_gzip(site: Site, buffering: str, compressed: bool, max_lists: int, max_warnings: int) -> str:
     server = Server(site)
-    fleet = Fleet(site, server, proxies.nginx_with_gzip(site, server, buffering))
+    fleet = Fleet(site, server, proxies.nginx_with_gzip(site, server, buffering), compressed=compressed)
     fleet.start_standbys()
     return finish(fleet, max_lists, max_warnings)
 
@@ -162,8 +162,9 @@ SETUPS: dict[str, Setup] = {
     "nginx-buffering": partial(nginx_buffering, listen=""),
     "nginx-buffering-http2": partial(nginx_buffering, listen="http2"),
     # The informers of ConfigMaps and of the Lease each name the proxy once.
-    "nginx-gzip-buffering": partial(nginx_with_gzip, buffering="on", max_lists=2, max_warnings=2),
-    "nginx-gzip": partial(nginx_with_gzip, buffering="off", max_lists=1, max_warnings=0),
+    "nginx-gzip-buffering": partial(nginx_with_gzip, buffering="on", compressed=False, max_lists=1, max_warnings=0),
+    "nginx-gzip-buffering-compressed": partial(nginx_with_gzip, buffering="on", compressed=True, max_lists=2, max_warnings=2),
+    "nginx-gzip-compressed": partial(nginx_with_gzip, buffering="off", compressed=True, max_lists=1, max_warnings=0),
     "haproxy-rolling-upgrade": haproxy_rolling_upgrade,
     "kine-restored": kine_restored_behind_kubectl_proxy,
     "kine-late-progress": store_with_late_progress,

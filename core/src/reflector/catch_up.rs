@@ -273,7 +273,7 @@ impl Reflector {
         match self.config.strategy {
             ListStrategy::Streaming => self.begin_stream(now),
             // Whatever delays the watch would delay a streaming list too.
-            ListStrategy::Auto | ListStrategy::Paged => self.begin_pages(now),
+            ListStrategy::Auto | ListStrategy::Compressed | ListStrategy::Paged => self.begin_pages(now),
         }
     }
 

@@ -2,9 +2,9 @@
 //!
 //! It saves most of a list's bytes. Kubernetes compresses pages, and from 1.37 also streaming lists. On a watch, it would
 //! cost a decoder's memory and CPU time for each event, and a proxy that compresses may hold events back. So a plain watch
-//! replaces a compressed stream at its end marker.
+//! replaces a compressed stream at its end marker. Such a proxy may hold the marker back too, so that is opt-in.
 
-use super::Reflector;
+use super::{ListStrategy, Reflector};
 use crate::time::Duration;
 use crate::wire::{Body, Verb};
 use alloc::string::String;
@@ -29,6 +29,8 @@ impl Reflector {
     /// True if a streaming list accepts gzip. The retry of one that has missed its end marker does not, because a proxy
     /// that compresses may have held it back.
     pub(super) fn compresses_streams(&self) -> bool {
-        !self.memory.compression_failed && self.memory.streaming_tries == 0
+        self.config.strategy == ListStrategy::Compressed
+            && !self.memory.compression_failed
+            && self.memory.streaming_tries == 0
     }
 }

@@ -18,6 +18,11 @@ pub enum ListStrategy {
     Streaming,
     /// Uses only paged lists.
     Paged,
+    /// Like `Auto`, but a streaming list accepts gzip, which Kubernetes sends from 1.37. Use it on a slow link.
+    ///
+    /// A second watch request follows a compressed list. Behind a proxy that buffers what it compresses, the first list
+    /// times out after 15 or 60 s.
+    Compressed,
 }
 
 /// What a reflector reads and how.

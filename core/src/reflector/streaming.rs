@@ -76,7 +76,7 @@ impl Reflector {
     /// True if the next list is a streaming one.
     pub(super) fn streams(&self) -> bool {
         match self.config.strategy {
-            ListStrategy::Auto => {
+            ListStrategy::Auto | ListStrategy::Compressed => {
                 !self.memory.streaming_disabled && !self.memory.unversioned && !self.memory.presence.is_absent()
             }
             ListStrategy::Streaming => true,
@@ -107,7 +107,7 @@ impl Reflector {
         // Use the header timeout of a list, because the server waits until its watch cache is fresh enough.
         let ends_at = now + Duration::from_secs(timeout);
         let exchange = Exchange::new(id, now, self.config.tuning.list_head).ending(ends_at);
-        let may_fall_back = self.config.strategy == ListStrategy::Auto;
+        let may_fall_back = matches!(self.config.strategy, ListStrategy::Auto | ListStrategy::Compressed);
         let streaming = Streaming {
             exchange,
             attempt,

@@ -1,13 +1,13 @@
 //! Streaming lists with gzip.
 
-use super::harness::{World, config, end_marker, error_event, event};
+use super::harness::{World, config, end_marker, error_event, event, list};
 use crate::informer::Input;
 use crate::reflector::{ListStrategy, Phase};
-use crate::wire::{Head, gzip_member};
+use crate::wire::{Head, Verb, gzip_member};
 use std::string::ToString;
 
-fn started(strategy: ListStrategy) -> World {
-    let mut world = World::new(strategy);
+fn started() -> World {
+    let mut world = World::new(ListStrategy::Compressed);
     world.input(Input::Start);
     assert_eq!(world.sent().accept_encoding, "gzip");
     world
@@ -35,7 +35,7 @@ fn open_member(world: &mut World, text: &str) {
 #[test]
 fn plain_watch_replaces_a_compressed_list_and_each_event_arrives_once() {
     for send in [member, open_member] {
-        let mut world = started(ListStrategy::Auto);
+        let mut world = started();
         world.add_handler(1, None);
         gzip_head(&mut world);
         let list = world.id();
@@ -54,7 +54,7 @@ fn plain_watch_replaces_a_compressed_list_and_each_event_arrives_once() {
 
 #[test]
 fn slow_compressed_list_continues_as_the_watch() {
-    let mut world = started(ListStrategy::Auto);
+    let mut world = started();
     gzip_head(&mut world);
     for name in ["a", "b", "c", "d"] {
         member(&mut world, &event("ADDED", name, "3"));
@@ -67,7 +67,7 @@ fn slow_compressed_list_continues_as_the_watch() {
 
 #[test]
 fn slow_list_in_one_open_member_is_not_aborted_and_gets_a_plain_watch() {
-    let mut world = started(ListStrategy::Auto);
+    let mut world = started();
     gzip_head(&mut world);
     let frames = [event("ADDED", "a", "3"), event("ADDED", "b", "3"), end_marker("9"), "".into()];
     let (bytes, ends) = gzip_member(0, &frames.each_ref().map(|frame| frame.as_bytes()));
@@ -80,24 +80,30 @@ fn slow_list_in_one_open_member_is_not_aborted_and_gets_a_plain_watch() {
 }
 
 #[test]
-fn streaming_only_list_in_a_compressors_buffer_is_requested_without_gzip_from_then_on() {
-    let mut world = started(ListStrategy::Streaming);
+fn other_strategies_do_not_accept_gzip_and_keep_their_stream() {
+    for strategy in [ListStrategy::Auto, ListStrategy::Streaming] {
+        let mut world = World::new(strategy);
+        world.input(Input::Start);
+        assert_eq!(world.sent().accept_encoding, "identity");
+        gzip_head(&mut world);
+        open_member(&mut world, &end_marker("9"));
+        assert_eq!((world.phase(), world.has_sent()), (Phase::Watching, false));
+    }
+}
+
+#[test]
+fn pages_replace_a_list_in_a_compressors_buffer() {
+    let mut world = started();
     gzip_head(&mut world);
     open_member(&mut world, &event("ADDED", "deleted-meanwhile", "3"));
-    world.sleep(60_000, crate::reflector::why::SILENCE);
-    world.back_off(800);
-    assert_eq!(world.sent().accept_encoding, "identity");
-    world.head(200);
-    world.body(&(event("ADDED", "a", "4") + &end_marker("9") + &event("ADDED", "b", "10")));
-    assert_eq!(world.stored(), ["ns/a@4", "ns/b@10"]);
-    world.body(&error_event(410, "Expired"));
-    world.back_off(800);
-    assert_eq!(world.sent().accept_encoding, "identity");
+    world.pass(15_000);
+    assert_eq!(world.sent().verb, Verb::List);
+    assert!(world.store.is_empty() && !world.informer.has_synced());
 }
 
 #[test]
 fn retry_after_missing_headers_is_not_compressed() {
-    let mut world = started(ListStrategy::Streaming);
+    let mut world = started();
     world.connected();
     world.sleep(60_000, "head of an answer");
     world.back_off(800);
@@ -111,16 +117,22 @@ fn retry_after_missing_headers_is_not_compressed() {
 
 #[test]
 fn gzip_without_its_header_is_not_requested_again() {
-    let mut world = started(ListStrategy::Streaming);
+    let mut world = started();
     world.head(200);
     member(&mut world, &end_marker("9"));
+    assert_eq!(world.sent().verb, Verb::List);
+    world.send_response(200, &list("9", &[]));
+    assert_eq!(world.watch_version(), "9");
+    world.head(200);
+    world.body(&error_event(410, "Expired"));
     world.back_off(800);
-    assert_eq!(world.sent().accept_encoding, "identity");
+    let relist = world.sent();
+    assert_eq!((relist.query_value("sendInitialEvents"), relist.accept_encoding), (Some("true"), "identity"));
 }
 
 #[test]
 fn size_limit_applies_after_decompression() {
-    let mut config = config(ListStrategy::Streaming);
+    let mut config = config(ListStrategy::Compressed);
     config.reflector.limits.frame_bytes = 10_000;
     let mut world = World::with(config, 1);
     world.input(Input::Start);

@@ -27,7 +27,8 @@ fn main() -> Result<(), Failure> {
         Some("tokio") => on_tokio(config, InformerSpec::new(), 0),
         Some("shared") => on_tokio(config, InformerSpec::new(), 4),
         Some("pages") => on_tokio(config, InformerSpec::new().strategy(ListStrategy::Paged), 0),
-        _ => Err("usage: ours-exporter threads|tokio|shared|pages".into()),
+        Some("compressed") => on_tokio(config, InformerSpec::new().strategy(ListStrategy::Compressed), 0),
+        _ => Err("usage: ours-exporter threads|tokio|shared|pages|compressed".into()),
     }
 }
 

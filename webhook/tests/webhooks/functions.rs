@@ -103,3 +103,15 @@ fn round_trip_reports_the_violations_that_a_conversion_introduces() {
         assert_eq!(check(&schema, invalid), if only_warns { Ok(()) } else { Err(expected) });
     }
 }
+
+#[test]
+fn round_trip_warns_once_of_each_violation_that_a_server_accepts() {
+    let arguments = ["--nocapture", "round_trip_reports_the_violations"];
+    let output = std::process::Command::new(std::env::current_exe().unwrap()).args(arguments).output().unwrap();
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    let mut warnings = Vec::from_iter(stderr.lines());
+    warnings.sort_unstable();
+    let expected = ["enum", "maxLength", "minItems", "minimum", "pattern"]
+        .map(|keyword| format!("warning: the conversion to v1beta1 violates its schema: spec.subject ({keyword})"));
+    assert_eq!(warnings, expected);
+}

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 const OURS: &str = "ours, tokio";
-const COMPRESSED: &str = "ours, tokio, compressed";
+const DISTANT: &str = "ours, tokio, gzip and large window";
 const TUNED: &str = "client-go, tuned";
 
 const PODS: usize = 5_000;
@@ -52,7 +52,7 @@ pub fn build() -> Result<Programs, Unbuilt> {
     let [ours, kube] = build::watch_sides(["ours-exporter", "kube-runtime-exporter"])?;
     let variants = [
         Variant { name: OURS, file: ours.clone(), argument: "tokio" },
-        Variant { name: COMPRESSED, file: ours.clone(), argument: "compressed" },
+        Variant { name: DISTANT, file: ours.clone(), argument: "distant" },
         Variant { name: "ours, tokio, pages", file: ours, argument: "pages" },
         Variant { name: TUNED, file: build::go(TUNED, "client-go", "./cmd/exporter")?, argument: "tuned" },
         Variant { name: "kube-runtime", file: kube, argument: "cache" },
@@ -91,10 +91,7 @@ impl Programs {
                 }
             }
         }
-        // Without gzip, our default can keep up only where the rate is no limit.
-        let default = Bound::new("80 ms, on our defaults", (OURS, 0), (TUNED, 0), AtMost(1.5));
-        let compressed = |row: usize| Bound::new(ROWS[row].name, (COMPRESSED, row), (TUNED, row), AtMost(1.2));
-        let bounds = (0..=RECEIVED).map(compressed).chain([default]);
+        let bounds = (0..=RECEIVED).map(|row| Bound::new(ROWS[row].name, (DISTANT, row), (TUNED, row), AtMost(1.2)));
         let title = format!("link: {PODS} Pods of {size}, {ROUNDS} rounds");
         Ok(Report { title, rows: ROWS.into(), sides: sides.into(), bounds: bounds.collect() })
     }

@@ -12,21 +12,20 @@
 //! A connection is established once the server's SETTINGS have arrived, because they contain its stream limit. A
 //! request reserves a slot within that limit or opens another connection, so it never waits in a hidden queue.
 //!
-//! **No stream starves.** An unread body takes at most [`window::WIDE`] of the connection's flow-control window, which
+//! **No stream starves.** An unread body takes at most one [`stream_window`] of the connection's flow-control window, which
 //! is [`MAX_STREAMS`] times as large. Each stream therefore has its full window, whatever the others leave unread.
 //!
 //! **Pings detect dead connections.** After [`Pings::after`] of silence the task sends a ping, and it closes the
 //! connection if no byte arrives within [`Pings::within`]. A silent connection without streams is closed without a
 //! ping. The task ends when the last handle and stream are dropped, so it needs no explicit stop.
 
-use super::window::{self, Reads};
 use super::{Fault, Lost, Outgoing, ResponseParts, Stream, TokioSocket};
 use crate::time::EXECUTOR;
 use bytes::Bytes;
 use h2::client::{self, SendRequest};
 use h2::{Ping, PingPong, Reason, RecvStream};
 use http::Version;
-use informer_runtime::config::Pings;
+use informer_runtime::config::{Config, Pings};
 use informer_runtime::factory::{Life, Lives};
 use informer_runtime::sync::{Arc, Mutex};
 use informer_runtime::transport::request as outgoing;
@@ -40,8 +39,14 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+/// The flow-control window of a stream. It bounds what a list queues in a slow link, ahead of a leader's Lease renewal.
+const STREAM_WINDOW: u32 = 1024 * 1024;
+
+/// The same with [`Config::with_large_http2_window`]. Go always has this size.
+const LARGE_STREAM_WINDOW: u32 = 4 * STREAM_WINDOW;
+
 /// Our limit of streams per connection. Servers allow about a hundred. A higher limit would only raise the bound on
-/// unread data, `MAX_STREAMS` × `window::WIDE`.
+/// unread data, `MAX_STREAMS` × `STREAM_WINDOW`.
 const MAX_STREAMS: u32 = 100;
 
 /// The maximum size of a frame and of a response head.
@@ -77,22 +82,26 @@ pub(crate) struct Body {
     guard: streams::Stream,
 }
 
+/// The flow-control window of each stream.
+pub(super) fn stream_window(config: &Config) -> u32 {
+    if config.large_http2_window { LARGE_STREAM_WINDOW } else { STREAM_WINDOW }
+}
+
 /// Performs the HTTP/2 handshake and waits for the server's SETTINGS.
-pub(super) async fn open(socket: TokioSocket, config: Pings) -> Result<Connection, Fault> {
+pub(super) async fn open(socket: TokioSocket, config: Pings, window: u32) -> Result<Connection, Fault> {
     let TokioSocket { stream } = socket;
     let broken = |error: h2::Error| with_source(&explain(&error), &error);
-    let started_at = Instant::now();
-    let received = Arc::new(Mutex::new(Reads::new(started_at)));
+    let last_read = Arc::new(Mutex::new(Instant::now()));
     let mut builder = client::Builder::new();
     builder
-        .initial_window_size(window::NARROW)
-        .initial_connection_window_size(window::WIDE * MAX_STREAMS)
+        .initial_window_size(window)
+        .initial_connection_window_size(window * MAX_STREAMS)
         .max_frame_size(BUFFER)
         .max_header_list_size(BUFFER)
         .enable_push(false)
         // Zero until the server's SETTINGS arrive, which is how they are detected below.
         .initial_max_send_streams(0);
-    let tracked = TrackedStream { stream, received: Arc::clone(&received) };
+    let tracked = TrackedStream { stream, last_read: Arc::clone(&last_read) };
     let (sender, mut io) = builder.handshake::<_, Bytes>(tracked).await.map_err(broken)?;
     poll_fn(|cx| match Pin::new(&mut io).poll(cx) {
         Poll::Ready(Ok(())) => Poll::Ready(Err(
@@ -103,34 +112,12 @@ pub(super) async fn open(socket: TokioSocket, config: Pings) -> Result<Connectio
         Poll::Pending => Poll::Pending,
     })
     .await?;
-    // After a TLS 1.3 handshake, the SETTINGS take one round trip. With TLS 1.2 they may come at once.
-    let round_trip = started_at.elapsed();
     let streams = Streams::default();
     let wait_group = Arc::new(Lives::default());
     let pings = io.ping_pong().expect("ping_pong() is called once");
-    let silence = keep_alive(pings, config, Arc::clone(&received), streams.clone());
-    let io = widening(io, received, round_trip);
+    let silence = keep_alive(pings, config, last_read, streams.clone());
     tokio::spawn(run(wait_group.enter(), streams.clone(), io, silence));
     Ok(Connection { sender, streams, wait_group })
-}
-
-/// Drives `io`, and widens the window of its streams once the link needs that.
-fn widening(
-    mut io: client::Connection<TrackedStream>,
-    received: Arc<Mutex<Reads>>,
-    round_trip: Duration,
-) -> impl Future<Output = Result<(), h2::Error>> {
-    let mut is_wide = false;
-    poll_fn(move |cx| {
-        let polled = Pin::new(&mut io).poll(cx);
-        // The change fails while the first SETTINGS are not acknowledged.
-        if !is_wide && received.lock().needs_wide_window(round_trip) && io.set_initial_window_size(window::WIDE).is_ok()
-        {
-            is_wide = true;
-            cx.waker().wake_by_ref();
-        }
-        polled
-    })
 }
 
 /// The task of a connection. It owns the socket, which closes however the task ends.
@@ -155,10 +142,10 @@ where
 async fn keep_alive(
     mut ping_pong: PingPong,
     pings: Pings,
-    received: Arc<Mutex<Reads>>,
+    last_read: Arc<Mutex<Instant>>,
     streams: Streams,
 ) -> &'static str {
-    let last = || received.lock().last;
+    let last = || *last_read.lock();
     loop {
         sleep_until(last() + pings.after).await;
         if last().elapsed() < pings.after {
@@ -300,10 +287,10 @@ fn explain(error: &h2::Error) -> String {
     error.get_io().map_or_else(|| tls::explain(error), |io| tls::explain(io))
 }
 
-/// A stream that records when it receives data, and how much.
+/// A stream that records when it last received data.
 struct TrackedStream {
     stream: Box<dyn Stream>,
-    received: Arc<Mutex<Reads>>,
+    last_read: Arc<Mutex<Instant>>,
 }
 
 impl AsyncRead for TrackedStream {
@@ -311,7 +298,7 @@ impl AsyncRead for TrackedStream {
         let before = buf.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(cx, buf))?;
         if buf.filled().len() > before {
-            self.received.lock().record(Instant::now(), buf.filled().len() - before);
+            *self.last_read.lock() = Instant::now();
         }
         Poll::Ready(Ok(()))
     }
@@ -420,16 +407,18 @@ mod tests {
     async fn unread_bodies_do_not_block_other_streams() {
         let (ours, theirs) = duplex(PIPE);
         serve(theirs, |mut stream| async move {
-            send(&mut stream, 4 * window::WIDE as usize).await;
+            send(&mut stream, 16 * STREAM_WINDOW as usize).await;
             let _ = stream.send_data(Bytes::new(), true);
         });
-        let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
+        let Ok(connection) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
+            panic!("it opens")
+        };
         let mut unread = Vec::new();
         for number in 1..MAX_STREAMS {
             unread.push(fetch(&connection, &format!("/unread/{number}")).await);
         }
         let mut read = fetch(&connection, "/read").await;
-        assert_eq!(body_len(&mut read).await, 4 * window::WIDE as usize);
+        assert_eq!(body_len(&mut read).await, 16 * STREAM_WINDOW as usize);
     }
 
     #[tokio::test]
@@ -440,7 +429,9 @@ mod tests {
                 server::Builder::new().max_concurrent_streams(2).handshake::<_, Bytes>(theirs).await.unwrap();
             while connection.accept().await.is_some() {}
         });
-        let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
+        let Ok(connection) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
+            panic!("it opens")
+        };
         let slots = [connection.reserve(), connection.reserve(), connection.reserve()];
         assert_eq!(slots.each_ref().map(Option::is_some), [true, true, false]);
         drop(slots);
@@ -451,38 +442,34 @@ mod tests {
     async fn dropping_an_unread_body_releases_its_window() {
         let (ours, theirs) = duplex(PIPE);
         serve(theirs, |mut stream| async move {
-            send(&mut stream, 2 * window::WIDE as usize).await;
+            send(&mut stream, 2 * STREAM_WINDOW as usize).await;
             let _ = stream.send_data(Bytes::new(), true);
         });
-        let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
+        let Ok(connection) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
+            panic!("it opens")
+        };
         // More than the window of the connection.
-        for number in 0..=MAX_STREAMS * (window::WIDE / window::NARROW) {
+        for number in 0..=MAX_STREAMS {
             let mut body = fetch(&connection, &format!("/dropped/{number}")).await;
             assert!(chunk(&mut body).await.unwrap().is_ok());
         }
         let mut body = fetch(&connection, "/read").await;
-        assert_eq!(body_len(&mut body).await, 2 * window::WIDE as usize);
+        assert_eq!(body_len(&mut body).await, 2 * STREAM_WINDOW as usize);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn unread_body_takes_the_wide_window_only_from_a_distant_server() {
-        for (millis, expected) in [(0, window::NARROW), (80, window::WIDE)] {
+    async fn unread_body_takes_the_large_window_only_by_opt_in() {
+        for (config, mebibytes) in [(Config::offline(), 1), (Config::offline().with_large_http2_window(), 4)] {
             let (ours, theirs) = duplex(PIPE);
-            tokio::spawn(async move {
-                tokio::time::sleep(Duration::from_millis(millis)).await;
-                serve(theirs, |mut stream| async move {
-                    send(&mut stream, 2 * window::WIDE as usize).await;
-                });
+            serve(theirs, |mut stream| async move {
+                send(&mut stream, 2 * LARGE_STREAM_WINDOW as usize).await;
             });
-            let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
-            let mut responses = Vec::new();
-            // Each is one fast sample.
-            for _ in 0..3 {
-                responses.push(fetch(&connection, "/unread").await);
-                tokio::time::sleep(Duration::from_secs(1)).await;
-            }
-            let crate::transport::Body::Http2(body) = &mut responses[0] else { panic!("it is HTTP/2") };
-            assert_eq!(body.stream.flow_control().used_capacity(), expected as usize);
+            let opened = open(TokioSocket::new(ours), config.pings, stream_window(&config)).await;
+            let Ok(connection) = opened else { panic!("it opens") };
+            let mut response = fetch(&connection, "/unread").await;
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            let crate::transport::Body::Http2(body) = &mut response else { panic!("it is HTTP/2") };
+            assert_eq!(body.stream.flow_control().used_capacity(), mebibytes << 20);
         }
     }
 
@@ -503,7 +490,9 @@ mod tests {
             drop(stream);
         });
         tokio::spawn(relay(proxy_in, proxy_out, Duration::from_secs(100)));
-        let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
+        let Ok(connection) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
+            panic!("it opens")
+        };
         let start = Instant::now();
         let mut watch = fetch(&connection, "/watch").await;
         let reason = chunk(&mut watch).await.unwrap().unwrap_err();
@@ -536,7 +525,9 @@ mod tests {
             theirs.write_all(b"\0\0\0\0\x01\0\0\0\x01").await.unwrap();
             std::future::pending::<()>().await;
         });
-        let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
+        let Ok(connection) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
+            panic!("it opens")
+        };
         let mut watch = fetch(&connection, "/watch").await;
         assert_eq!(body_len(&mut watch).await, 20);
     }
@@ -550,7 +541,9 @@ mod tests {
                 let _: h2::SendStream<Bytes> = respond.send_response(Response::new(()), true).unwrap();
             }
         });
-        let Ok(connection) = open(TokioSocket::new(ours), Pings::default()).await else { panic!("it opens") };
+        let Ok(connection) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
+            panic!("it opens")
+        };
         let start = Instant::now();
         drop(fetch(&connection, "/list").await);
         assert!(connection.is_open());
@@ -566,7 +559,7 @@ mod tests {
             theirs.write_all(b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n").await.unwrap();
             theirs
         });
-        let Err(fault) = open(TokioSocket::new(ours), Pings::default()).await else {
+        let Err(fault) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
             panic!("the handshake should fail")
         };
         assert!(!fault.refused && fault.text.starts_with("HTTP/2: "), "{fault}");

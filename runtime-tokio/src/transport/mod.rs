@@ -20,7 +20,6 @@
 
 pub(crate) mod http2;
 mod socket;
-mod window;
 
 use crate::time::EXECUTOR;
 use bytes::Bytes;
@@ -153,7 +152,7 @@ impl Connector {
         }
         let (stream, version) = dial::<TokioNetwork>(&self.route, outgoing, within).await?;
         let checkout = if version == HttpVersion::Http2 {
-            let connection = http2::open(stream, self.config().pings).await?;
+            let connection = http2::open(stream, self.config().pings, http2::stream_window(self.config())).await?;
             let slot = connection.reserve().ok_or_else(|| Fault::refused("the server allows no HTTP/2 stream"))?;
             pool.open.lock().push(connection);
             Checkout::Http2(slot)

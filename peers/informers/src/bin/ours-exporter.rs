@@ -27,8 +27,10 @@ fn main() -> Result<(), Failure> {
         Some("tokio") => on_tokio(config, InformerSpec::new(), 0),
         Some("shared") => on_tokio(config, InformerSpec::new(), 4),
         Some("pages") => on_tokio(config, InformerSpec::new().strategy(ListStrategy::Paged), 0),
-        Some("compressed") => on_tokio(config, InformerSpec::new().strategy(ListStrategy::Compressed), 0),
-        _ => Err("usage: ours-exporter threads|tokio|shared|pages|compressed".into()),
+        Some("distant") => {
+            on_tokio(config.with_large_http2_window(), InformerSpec::new().strategy(ListStrategy::Compressed), 0)
+        }
+        _ => Err("usage: ours-exporter threads|tokio|shared|pages|distant".into()),
     }
 }
 

@@ -137,7 +137,7 @@ use std::time::Duration;
 /// | TCP keepalive | After 30 s of silence, then every 30 s |
 /// | HTTP/2 ping | After 30 s of silence, with 15 s to respond (`with_pings`). An unused connection is closed instead. |
 /// | HTTP/2 streams per connection | 100, or the server's limit if lower; more requests open another connection |
-/// | Unread data per HTTP/2 stream | 1 MiB |
+/// | Unread data per HTTP/2 stream | 1 MiB, or 4 (`with_large_http2_window`) |
 /// | Idle HTTP/1.1 connections | 8, reused for up to 30 s |
 /// | Addresses tried per host | 8, in turn |
 /// | Response head; HTTP/1.1 request head | 64 KiB each |
@@ -163,6 +163,8 @@ pub struct Config {
     pub http_version: HttpVersion,
     /// The pings that detect a dead HTTP/2 connection.
     pub pings: Pings,
+    /// See [`with_large_http2_window`](Self::with_large_http2_window).
+    pub large_http2_window: bool,
     /// A description of where these settings came from. Error messages start with it.
     pub origin: String,
     /// The user to act as.
@@ -205,6 +207,7 @@ impl Config {
             namespace: DEFAULT_NAMESPACE.to_owned(),
             http_version: HttpVersion::default(),
             pings: Pings::default(),
+            large_http2_window: false,
             origin,
             impersonation: None,
             plugin: None,
@@ -494,6 +497,15 @@ impl Config {
     #[must_use]
     pub fn with_pings(mut self, pings: Pings) -> Self {
         self.pings = pings;
+        self
+    }
+
+    /// Lets an HTTP/2 response arrive at 4 MiB for each round trip instead of 1, which speeds up lists on a fast and distant link.
+    ///
+    /// Each list may then hold 3 MiB more. If the link slows down, that data can delay a leader's renewals until it loses its Lease.
+    #[must_use]
+    pub fn with_large_http2_window(mut self) -> Self {
+        self.large_http2_window = true;
         self
     }
 

@@ -39,10 +39,11 @@ pub(crate) fn resolve(
 
 /// Checks a name such as `deployment.v1.apps`, which was taken for a namespaced plural so that it needs no discovery.
 ///
-/// Send the message of each 403 and 404 to the returned channel. If discovery knows the name as another resource, the watch
+/// Send the message of each 403 and 404 to the returned channel. If discovery knows the name under another path, the watch
 /// at `index` is corrected. Otherwise the message, if there is one, is printed.
 pub(crate) fn correct_on_refusal(
     assumed: Resource,
+    has_namespace: bool,
     index: usize,
     config: &Config,
     wake: Sender<Wake>,
@@ -55,7 +56,10 @@ pub(crate) fn correct_on_refusal(
     thread::spawn(move || {
         for message in refusals {
             let found = client.discover().ok().and_then(|all| Some(all.resolve(&name).ok()?.resource.clone()));
-            if let Some(resource) = found.filter(|found| found.plural != assumed.plural || !found.namespaced) {
+            // A watch with the right path may have synced, and its replacement would not report what was deleted since.
+            let has_other_path =
+                |found: &Resource| found.plural != assumed.plural || has_namespace && !found.namespaced;
+            if let Some(resource) = found.filter(has_other_path) {
                 _ = wake.send(Wake::Corrected { index, resource });
                 return;
             }

@@ -212,8 +212,11 @@ impl Shared<'_> {
         let has_context = self.options.server.is_none() && is_namespace(&self.config.namespace);
         let suggested_namespace = (may_narrow && has_context).then(|| self.config.namespace.clone());
         let is_assumed = target.resource.kind.is_empty();
+        let has_namespace = self.selection.namespace.is_some();
         let refusals = is_assumed
-            .then(|| correct_on_refusal(target.resource.clone(), index, &self.config, self.sink.wake.clone()))
+            .then(|| {
+                correct_on_refusal(target.resource.clone(), has_namespace, index, &self.config, self.sink.wake.clone())
+            })
             .transpose()?;
         let output = Arc::new(Output {
             sink: Arc::clone(&self.sink),

@@ -78,11 +78,13 @@ pub(crate) fn origins(after: &[&RawValue], before: &[&RawValue]) -> Vec<Option<u
         let kept = members.iter().filter(|(name, value)| old_members.get(*name) == Some(value)).count();
         let added = members.keys().filter(|name| !old_members.contains_key(*name)).count();
         let altered = old_members.len() - kept;
+        // Many equal members prove nothing, because they may be defaults.
+        let is_small_edit = altered == 0 || altered + added == 1;
         if item == old || anchors[item] == old_anchors[old] {
-            return kept > altered + added || altered == 0 || altered + added == 1;
+            return is_small_edit;
         }
         let identifies = |feature| in_earlier.get(feature) == Some(&1) && earlier[old].binary_search(feature).is_ok();
-        kept > altered + added && items[item].iter().any(identifies)
+        is_small_edit && kept > altered + added && items[item].iter().any(identifies)
     });
     pairs.partners
 }

@@ -31,6 +31,10 @@ fn only_the_changes_reach_the_object_and_its_patch() {
             [{"k": 1, "e": 1, "x": 1}], [{"k": 1, "e": 1, "n": 0}], [{"k": 2, "v": 2, "e": 1, "n": 0}],
             [{"k": 2, "v": 2, "e": 1, "n": 0}],
         ],
+        "a replacement that shares mostly defaults": [
+            [{"k": 1, "v": 1, "x": 1}], [{"k": 1, "v": 1, "a": 0, "b": "TCP", "c": true}],
+            [{"k": 2, "v": 2, "a": 0, "b": "TCP", "c": true}], [{"k": 2, "v": 2, "a": 0, "b": "TCP", "c": true}],
+        ],
         "an edit to the neighbour's old value": [
             [{"k": 1, "e": 1, "x": 0}, {"k": 1, "n": 1, "x": 1}], [{"k": 1, "e": 1, "n": 0}, {"k": 1, "n": 1}],
             [{"k": 1, "e": 1, "n": 1}, {"k": 1, "n": 2}], [{"k": 1, "e": 1, "n": 1, "x": 0}, {"k": 1, "n": 2, "x": 1}],

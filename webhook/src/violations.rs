@@ -56,14 +56,17 @@ fn obeys(value: &Value, schema: &Value, keyword: &str) -> Option<bool> {
         ("minProperties" | "maxProperties", _) => is_within(value.as_object()?.len() as f64)?,
         ("x-kubernetes-list-type", Some("set")) => is_unique(value.as_array()?.iter()),
         ("x-kubernetes-list-map-keys", _) => {
-            is_unique(value.as_array()?.iter().map(|item| Vec::from_iter(strings(rule).map(|key| &item[key]))))
+            // The items of a partial example may lack their keys.
+            let keys = value.as_array()?.iter().map(|item| Vec::from_iter(strings(rule).map(|key| &item[key])));
+            is_unique(keys.filter(|keys| !keys.iter().all(|key| key.is_null())))
         }
         _ => return None,
     })
 }
 
-fn is_unique(keys: impl ExactSizeIterator<Item: std::hash::Hash + Eq>) -> bool {
-    keys.len() == keys.collect::<HashSet<_>>().len()
+fn is_unique(mut keys: impl Iterator<Item: std::hash::Hash + Eq>) -> bool {
+    let mut seen = HashSet::new();
+    keys.all(|key| seen.insert(key))
 }
 
 fn strings(list: &Value) -> impl Iterator<Item = &str> {

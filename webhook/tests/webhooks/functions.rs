@@ -82,7 +82,11 @@ fn round_trip_reports_the_violations_that_a_conversion_introduces() {
     let check = |schema: &serde_json::Value, topic: &serde_json::Value| {
         let mut crd = json!(crd());
         for version in crd["spec"]["versions"].as_array_mut().unwrap() {
-            let (name, schema) = if version["name"] == "v1" { ("topic", &json!({})) } else { ("subject", schema) };
+            let (name, schema) = if version["name"] == "v1" {
+                ("topic", &json!({"items": schema["items"]}))
+            } else {
+                ("subject", schema)
+            };
             version["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"][name] = schema.clone();
         }
         // The example is partial: it lacks the required size.
@@ -92,10 +96,11 @@ fn round_trip_reports_the_violations_that_a_conversion_introduces() {
         "type": ["integer", 3, "3"], "enum": [["a"], "a", "b"], "pattern": ["^a+$", "aa", "ab"], "minimum": [1, 1, 0],
         "maxLength": [1, "é", "ab"], "minItems": [1, [1], []], "x-kubernetes-int-or-string": [true, "1", 1.5],
         "x-kubernetes-list-type": ["set", [1, 2], [1, 1]],
+        "x-kubernetes-list-map-keys": [["name"], [{}, {}, {"name": "a"}], [{"name": "a"}, {"name": "a"}]],
     });
     for (keyword, case) in cases.as_object().unwrap() {
         let [rule, valid, invalid] = [0, 1, 2].map(|at| &case[at]);
-        let schema = json!({keyword: rule});
+        let schema = json!({keyword: rule, "items": {"x-kubernetes-preserve-unknown-fields": true}});
         assert_eq!(check(&schema, valid), Ok(()));
         let expected = format!("example 1: the conversion to v1beta1 violates its schema: spec.subject ({keyword})");
         // A later version may widen these on purpose.

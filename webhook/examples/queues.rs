@@ -46,6 +46,7 @@ pub(crate) fn crd() -> CustomResourceDefinition {
 
 pub(crate) fn webhooks() -> Webhooks {
     Webhooks::new()
+        .guard_versions()
         .mutate(set_defaults)
         .validate(validate)
         .mutate_pods("example.com/inject", add_sidecar)

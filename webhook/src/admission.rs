@@ -167,15 +167,21 @@ impl Webhooks {
         Ok(object)
     }
 
-    /// Refuses an object that would fail every list in some version, unless the old object does that already.
-    fn check_convertible(&self, subject: &Subject<'_>, context: &Context) -> Result<(), BoxError> {
+    /// Refuses an object that would fail every list of a version in use, unless the old object does that already.
+    fn check_convertible<'a>(&'a self, subject: &Subject<'_>, context: &Context) -> Result<(), BoxError> {
         let name = subject.name;
         let converters = || self.converters_of(&name.group, &name.kind);
         let Some(first) = converters().next() else { return Ok(()) };
         let definition = Definition::find(&self.definitions, &first.hub);
         let versions = || definition.into_iter().flat_map(Definition::versions);
         let storage = name.in_version(versions().find(|it| it.is_storage).map_or(&name.version, |it| it.name));
-        let is_used = |version: &&str| versions().all(|it| it.name != *version || it.is_served || it.is_storage);
+        let priority = |name: &&'a str| (!name.contains("alpha"), !name.contains("beta"), name.len(), *name);
+        let preferred = versions().filter(|it| it.is_served).map(|it| it.name).max_by_key(priority);
+        let is_read = |version| self.guards_versions || Some(version) == preferred || version == first.hub.version;
+        let is_used = |version: &&str| match versions().find(|it| it.name == *version) {
+            Some(version) => version.is_storage || version.is_served && is_read(version.name),
+            None => self.guards_versions,
+        };
         for version in converters().map(|it| &*it.version).chain([&*first.hub.version]).filter(is_used) {
             // The API server converts an object to the storage version, and from there to that of each reader.
             let store_and_read = |object| {

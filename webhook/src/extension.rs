@@ -41,7 +41,7 @@ impl AnyWebhooks for Webhooks {
     fn needs(&self, definitions: &[Value]) -> Vec<Need> {
         // Also those without a conversion, since a later release may have given them one.
         let read = |definition| Need::new(DEFINITIONS, &["get"]).named(Definition(definition).name()).cluster_wide();
-        self.needs.iter().cloned().chain(definitions.iter().map(read)).collect()
+        self.needs.iter().cloned().chain(definitions.iter().filter(|_| self.guards_versions).map(read)).collect()
     }
 
     fn check(&self, config: Config, name: &str, definitions: &[Value]) -> Result<Vec<String>, BoxError> {
@@ -86,9 +86,9 @@ async fn serve(webhooks: Webhooks, options: ServeOptions) -> Result<(), BoxError
     let listener = bind(address).map_err(|error| format!("cannot listen on {address}: {error}"))?;
     tracing::info!("serving webhooks on {}", listener.local_addr()?);
     let (sender, obstacle) = tokio::sync::watch::channel(None);
-    match client.clone() {
-        Ok(client) => _ = tokio::spawn(StartupCheck { webhooks: webhooks.clone(), client, service }.run(sender)),
-        Err(_) => drop(sender),
+    match client.clone().ok().filter(|_| webhooks.guards_versions) {
+        Some(client) => _ = tokio::spawn(StartupCheck { webhooks: webhooks.clone(), client, service }.run(sender)),
+        None => drop(sender),
     }
     Ok(Server::new(webhooks, client, obstacle).run(listener, certificate, terminated).await?)
 }

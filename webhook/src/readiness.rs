@@ -43,10 +43,7 @@ impl StartupCheck {
             let installed = Definition(&installed);
             let stored = installed.0["status"]["storedVersions"].as_array();
             let is_stored = |name: &str| stored.into_iter().flatten().any(|it| it == name);
-            // An upgrade that retires a version starts its server before it applies its CRD.
-            let newest = own.versions().map(|version| release_order(version.name)).max();
-            let is_retired = |name: &str| !self.webhooks.converts(own, name) && Some(release_order(name)) < newest;
-            let used = installed.versions().filter(|it| it.is_served && !is_retired(it.name) || is_stored(it.name));
+            let used = installed.versions().filter(|it| it.is_served || is_stored(it.name));
             let used = Vec::from_iter(used.map(|version| version.name));
             let lacks_converter = used.len() > 1 && !used.iter().all(|version| self.webhooks.converts(own, version));
             if lacks_converter && installed.converter_service().as_ref() == Some(&self.service) {
@@ -56,13 +53,6 @@ impl StartupCheck {
         }
         None
     }
-}
-
-/// Sorts versions as they follow each other: `v1alpha1`, `v1beta1`, `v1`, `v2alpha1`.
-fn release_order(version: &str) -> (Option<u32>, bool, &str) {
-    let number = version.trim_start_matches('v');
-    let (major, stage) = number.split_at(number.find(char::is_alphabetic).unwrap_or(number.len()));
-    (major.parse().ok(), stage.is_empty(), stage)
 }
 
 /// Why the server is not ready. It waits for the first check.

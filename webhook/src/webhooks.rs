@@ -47,6 +47,7 @@ pub struct Webhooks {
     pub(crate) pods: PodOptions,
     pub(crate) triggers: Vec<Trigger>,
     pub(crate) needs: Vec<Need>,
+    pub(crate) guards_versions: bool,
     /// The operator's CRDs, once a server has these webhooks.
     pub(crate) definitions: Arc<[Value]>,
 }
@@ -76,7 +77,7 @@ impl Webhooks {
     }
 
     /// Adds a validator of the custom resource `T`. An object that does not fit `T` is refused. So is one that
-    /// cannot be converted to a served version or the storage version, unless the old object cannot either.
+    /// cannot be converted to [a version in use](Self::guard_versions), unless the old object cannot either.
     pub fn validate<T: Object>(
         self,
         validate: impl Fn(&T, &Review<T>) -> Result<(), BoxError> + Send + Sync + 'static,
@@ -172,6 +173,17 @@ impl Webhooks {
     #[doc(alias = "reinvocationPolicy")]
     pub fn reinvoke_pod_mutators(mut self) -> Self {
         self.pods.is_reinvoked = true;
+        self
+    }
+
+    /// Keeps every served version of the operator's CRDs readable. Call it from the first release, which a rollback may start.
+    ///
+    /// - A starting server stays unready while a CRD names its Service, and serves or has stored a version that it cannot
+    ///   convert. For that, its manifests have a ClusterRole with `get` on those CRDs.
+    /// - Validation refuses an object that some served version cannot hold. Without this, it does so only for the storage
+    ///   version, that of the converter's type, and the one that kubectl and the namespace controller prefer.
+    pub fn guard_versions(mut self) -> Self {
+        self.guards_versions = true;
         self
     }
 

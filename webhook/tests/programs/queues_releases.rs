@@ -3,7 +3,7 @@
 //! 1. has only `v1beta1`, and a validator;
 //! 2. adds `v1`, as the example does;
 //! 3. stores `v1`;
-//! 4. has only `v1`.
+//! 4. has only `v1`, and does not guard the versions.
 
 #[path = "../../examples/queues.rs"]
 #[allow(dead_code, reason = "its main")]
@@ -34,7 +34,7 @@ async fn reconcile(queue: Obj<Queue>, cx: Context<Queue>) -> Result<End, Reconci
 const FINALIZER: &str = "example.com/queue";
 
 fn first() -> Operator {
-    let webhooks = Webhooks::new().validate(|queue: &Queue, _: &Review<Queue>| {
+    let webhooks = Webhooks::new().guard_versions().validate(|queue: &Queue, _: &Review<Queue>| {
         let mut errors = FieldErrors::new();
         if queue.spec.size < 0 {
             errors.add("spec.size", "is negative");

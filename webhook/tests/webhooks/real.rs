@@ -97,8 +97,10 @@ fn strict_webhooks(is_strict: &Arc<AtomicBool>) -> Webhooks {
 
 #[test]
 fn admit_has_no_crd_and_only_warns_of_an_unconvertible_object() {
-    let admitted =
-        strict_webhooks(&Arc::new(true.into())).admit(&queue("v1", json!({"topic": "@daily"})), None).unwrap();
+    let webhooks = strict_webhooks(&Arc::new(true.into()));
+    let object = queue("v1", json!({"topic": "@daily"}));
+    assert!(webhooks.admit(&object, None).unwrap().warnings.is_empty());
+    let admitted = webhooks.guard_versions().admit(&object, None).unwrap();
     assert_eq!(admitted.warnings, ["this Queue cannot be converted to v1beta1: no macros"]);
 }
 
@@ -110,7 +112,7 @@ fn slow_unconvertible_object_is_refused_unless_the_old_one_is_too_and_can_be_cor
     let serve = |operator: Operator| {
         // `install` waits until each version can be listed.
         is_strict.store(false, SeqCst);
-        let server = install(&cluster, &operator.webhooks(strict_webhooks(&is_strict))).unwrap();
+        let server = install(&cluster, &operator.webhooks(strict_webhooks(&is_strict).guard_versions())).unwrap();
         is_strict.store(true, SeqCst);
         server
     };
@@ -143,4 +145,32 @@ fn slow_unconvertible_object_is_refused_unless_the_old_one_is_too_and_can_be_cor
         assert!(error.contains("this Queue cannot be converted to v1beta1: no macros"), "{error}");
     }
     assert_eq!(eventually("a list", || cluster.list(OLD_QUEUES).map_err(|error| error.to_string())).len(), 2);
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn slow_by_default_only_the_preferred_of_the_other_versions_must_hold_an_object() {
+    for (other, is_refused) in [("v1beta1", false), ("v2alpha1", false), ("v2", true)] {
+        let mut definition = crd();
+        for version in &mut definition.spec.versions {
+            version.storage = version.name == "v1";
+            if !version.storage {
+                version.name = other.into();
+            }
+        }
+        let down = |object: &mut Value| match object["spec"]["topic"] == "@daily" {
+            true => Err("no macros".into()),
+            false => move_field(object, "/spec/topic", "/spec/subject"),
+        };
+        let up = |object: &mut Value| move_field(object, "/spec/subject", "/spec/topic");
+        let webhooks =
+            Webhooks::new().validate(|_: &Queue, _: &Review<Queue>| Ok(())).convert::<Queue>(other, up, down);
+        let cluster = Cluster::real().unwrap();
+        let operator = Operator::new("queue-operator", "3.0.0").crd(definition).webhooks(webhooks);
+        let _server = install(&cluster, &operator).unwrap();
+        match cluster.apply(&queue("v1", json!({"topic": "@daily", "size": 1})).to_string()) {
+            Ok(_) => assert!(!is_refused, "{other}"),
+            Err(error) => assert!(is_refused && error.to_string().contains("converted to v2: no macros"), "{error}"),
+        }
+    }
 }

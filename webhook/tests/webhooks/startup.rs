@@ -50,6 +50,7 @@ fn slow_starting_server_is_unready_only_while_its_crd_needs_a_converter_that_it_
     apply_manifests(&cluster, "queues");
     let rolled_back = start(FIRST_RELEASE, &kubeconfig);
     assert!(!is_ready(&rolled_back) && is_ready(&start("queues", &kubeconfig)));
+    assert!(is_ready(&start(LAST_RELEASE, &kubeconfig)), "it has not opted in");
     assert!(is_ready(&start(FIRST_RELEASE, &kubeconfig_of(&cluster, "without-a-role"))));
 
     let edit =
@@ -72,21 +73,22 @@ fn slow_starting_server_is_unready_only_while_its_crd_needs_a_converter_that_it_
     serve_only("v1beta1");
     assert!(is_ready(&start(FIRST_RELEASE, &kubeconfig)));
     serve_only("v1");
-    let retiring = start(LAST_RELEASE, &kubeconfig);
-    assert!(!is_ready(&retiring), "v1beta1 is still stored");
+    serve_only("v1beta1");
+    let retiring = start(FIRST_RELEASE, &kubeconfig);
+    assert!(!is_ready(&retiring), "v1 is still stored");
     assert!(is_ready(&running) && is_ready(&rolled_back));
     edit(json!({"conversion": null}));
     eventually("readiness without a conversion", || is_ready(&retiring));
 }
 
 #[test]
-#[ignore = "needs a real API server"]
-fn slow_server_that_retires_a_version_is_ready_before_its_crd_is_applied() {
-    let cluster = Cluster::real().unwrap();
-    apply_manifests(&cluster, "queues_releases --release 3");
-    let kubeconfig = kubeconfig_of(&cluster, SERVER);
-    assert!(is_ready(&start(LAST_RELEASE, &kubeconfig)));
-    assert!(!is_ready(&start(FIRST_RELEASE, &kubeconfig)));
+fn only_a_server_that_guards_versions_needs_a_cluster_role() {
+    for (program, expected) in [(FIRST_RELEASE, 2), (LAST_RELEASE, 0)] {
+        let mut objects = print(program, "manifests --namespace default --image i").unwrap();
+        objects.retain(|it| it["metadata"]["labels"]["app.kubernetes.io/component"] == "webhook-server");
+        objects.retain(|it| it["metadata"]["namespace"].is_null());
+        assert_eq!(objects.len(), expected, "{objects:?}");
+    }
 }
 
 #[test]

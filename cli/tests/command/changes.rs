@@ -127,3 +127,29 @@ fn denial_is_explained_but_not_among_json_records(kubeconfig: &Path) {
     // `json` fails on any other line.
     while merged.json()["repeats"] != 1 {}
 }
+
+#[test]
+#[ignore = "needs a real API server"]
+fn slow_deletion_during_a_403_is_printed_for_a_cluster_scoped_kind() {
+    let cluster = Cluster::real().unwrap();
+    let definition =
+        "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: zones.example.com},
+        spec: {group: example.com, scope: Cluster, names: {kind: Zone, plural: zones},
+        versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}";
+    let binding = "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: ann},
+        roleRef: {kind: ClusterRole, name: cluster-admin}, subjects: [{kind: User, name: ann}]}";
+    for object in [binding, definition, "{apiVersion: example.com/v1, kind: Zone, metadata: {name: a}}"] {
+        cluster.apply(object).unwrap();
+    }
+    let mut zones = start(&mut watch(&cluster.kubeconfig().unwrap(), "zones.v1.example.com -ojson --as ann"));
+    read_until(&mut zones, "synced");
+    cluster.delete("clusterrolebindings", "ann").unwrap();
+    // A change of the CRD ends its watches.
+    cluster.apply(&definition.replace("type: object", "type: object, description: changed")).unwrap();
+    while zones.json()["code"] != 403 {}
+    cluster.delete("zones", "a").unwrap();
+    cluster.apply(binding).unwrap();
+    let mut lines = std::iter::repeat_with(|| zones.line());
+    let next = lines.find(|line| line.contains("delete") || line.contains("synced")).unwrap();
+    assert!(next.contains("delete"), "{next}");
+}

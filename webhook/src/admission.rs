@@ -73,8 +73,8 @@ impl Webhooks {
     /// Runs the mutators and then the validators on `object`, for a test. `old` makes it an update.
     ///
     /// There is no cluster, so the CRD's defaults do not apply, the user's name is empty, and reads fail. Every
-    /// namespace counts as opted in. An object that a converter refuses gets a warning; a server refuses it if the CRD
-    /// serves or stores that version.
+    /// namespace counts as opted in. With `guard_versions`, an object that a converter refuses gets a warning;
+    /// a server refuses it if the CRD serves or stores that version.
     ///
     /// # Errors
     ///
@@ -168,15 +168,14 @@ impl Webhooks {
     }
 
     /// Refuses an object that would fail every list of a version in use, unless the old object does that already.
-    fn check_convertible<'a>(&'a self, subject: &Subject<'_>, context: &Context) -> Result<(), BoxError> {
+    fn check_convertible(&self, subject: &Subject<'_>, context: &Context) -> Result<(), BoxError> {
         let name = subject.name;
         let converters = || self.converters_of(&name.group, &name.kind);
         let Some(first) = converters().next() else { return Ok(()) };
         let definition = Definition::find(&self.definitions, &first.hub);
         let versions = || definition.into_iter().flat_map(Definition::versions);
         let storage = name.in_version(versions().find(|it| it.is_storage).map_or(&name.version, |it| it.name));
-        let priority = |name: &&'a str| (!name.contains("alpha"), !name.contains("beta"), name.len(), *name);
-        let preferred = versions().filter(|it| it.is_served).map(|it| it.name).max_by_key(priority);
+        let preferred = definition.and_then(Definition::preferred_version);
         let is_read = |version| self.guards_versions || Some(version) == preferred || version == first.hub.version;
         let is_used = |version: &&str| match versions().find(|it| it.name == *version) {
             Some(version) => version.is_storage || version.is_served && is_read(version.name),

@@ -205,6 +205,12 @@ impl fmt::Display for TypeName {
 }
 
 impl<'a> Definition<'a> {
+    /// The version that discovery lists first.
+    pub(crate) fn preferred_version(self) -> Option<&'a str> {
+        let served = self.versions().filter(|version| version.is_served).map(|version| version.name);
+        served.min_by_key(|name| (std::cmp::Reverse(priority(name)), *name))
+    }
+
     pub(crate) fn find(definitions: &'a [Value], resource: &Resource) -> Option<Self> {
         definitions.iter().map(Definition).find(|it| it.group() == resource.group && it.kind() == resource.kind)
     }
@@ -233,4 +239,12 @@ impl<'a> Definition<'a> {
             is_storage: version["storage"] == true,
         })
     }
+}
+
+/// The stability and the two numbers of a version such as `v2beta1`, or `None` if it has another form.
+fn priority(version: &str) -> Option<(u8, u64, u64)> {
+    let numbers = version.strip_prefix('v')?;
+    let with_stage = |stability, stage| Some((stability, numbers.split_once(stage)?));
+    let (stability, (major, minor)) = with_stage(0, "alpha").or(with_stage(1, "beta")).unwrap_or((2, (numbers, "0")));
+    Some((stability, major.parse().ok()?, minor.parse().ok()?))
 }

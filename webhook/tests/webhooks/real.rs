@@ -150,7 +150,7 @@ fn slow_unconvertible_object_is_refused_unless_the_old_one_is_too_and_can_be_cor
 #[test]
 #[ignore = "needs a real API server"]
 fn slow_by_default_only_the_preferred_of_the_other_versions_must_hold_an_object() {
-    for (other, is_refused) in [("v1beta1", false), ("v2alpha1", false), ("v2", true)] {
+    for (other, is_refused) in [("v1beta1", false), ("v2alpha1", false), ("v1preview1", false), ("v2", true)] {
         let mut definition = crd();
         for version in &mut definition.spec.versions {
             version.storage = version.name == "v1";

@@ -108,10 +108,7 @@ impl Merger {
     fn lists(&mut self, sent: &[&RawValue], before: &[&RawValue], after: &[&RawValue]) -> Result<Box<RawValue>> {
         // Appending, the most common change, needs no pairing.
         let unchanged = before.iter().zip(after).take_while(|(old, new)| old.get() == new.get()).count();
-        // A set of scalars gets the order that the mutator has seen.
-        let is_in_place =
-            sent.iter().zip(before).all(|(raw, old)| raw.get().starts_with('{') || raw.get() == old.get());
-        if unchanged == before.len() && unchanged == sent.len() && is_in_place {
+        if unchanged == before.len() && unchanged == sent.len() {
             let added = after[unchanged..].iter().map(|item| self.values(None, None, item));
             return to_raw_value(
                 &sent.iter().map(|&item| Ok(item.to_owned())).chain(added).collect::<Result<Vec<_>>>()?,

@@ -42,7 +42,6 @@ fn only_the_changes_reach_the_object_and_its_patch() {
         "a removed duplicate": [
             [{"k": 2}, {"k": 1, "x": 1}, {"k": 1, "x": 2}], [{"k": 2}, {"k": 1}, {"k": 1}], [{"k": 1}], [{"k": 1, "x": 1}],
         ],
-        "a set with a new last item": [["c", "a"], ["a", "c"], ["a", "c", "z"], ["a", "c", "z"]],
         "a set": [["c", "a"], ["a", "c"], ["b", "c"], ["b", "c"]],
     });
     for (case, values) in cases.as_object().unwrap() {

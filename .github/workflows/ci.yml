@@ -20,7 +20,7 @@ jobs:
         # The empty name is the default run.
         part: >-
           ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
-          && '["", "builds", "models", "peers", "packages", "releases", "live", "slow", "planes", "soak", "1.30", "1.37", "1.38"]' || '[""]') }}
+          && '["", "builds", "models", "large", "peers", "packages", "releases", "live", "slow", "planes", "soak", "1.30", "1.37", "1.38"]' || '[""]') }}
     env:
       PART: ${{ matrix.part }}
     steps:

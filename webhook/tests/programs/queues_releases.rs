@@ -1,9 +1,10 @@
-//! Four releases of the example `queues`, with a finalizer. The required flag `--release` chooses one:
+//! Five releases of the example `queues`, with a finalizer. The required flag `--release` chooses one:
 //!
 //! 1. has only `v1beta1`, and a validator;
 //! 2. adds `v1`, as the example does;
 //! 3. stores `v1`;
-//! 4. has only `v1`, and does not guard the versions.
+//! 4. has only `v1`;
+//! 5. does not guard the versions.
 
 #[path = "../../examples/queues.rs"]
 #[allow(dead_code, reason = "its main")]
@@ -52,9 +53,12 @@ fn later(release: u8) -> Operator {
         for version in &mut crd.spec.versions {
             version.storage = version.name == "v1";
         }
-    } else if release == 4 {
+    } else if release >= 4 {
         crd = queues::Queue::crd();
         webhooks = Webhooks::new().mutate_pods("example.com/inject", queues::add_sidecar);
+    }
+    if release == 4 {
+        webhooks = webhooks.guard_versions();
     }
     let operator = Operator::new("queue-operator", &format!("{release}.0.0")).crd(crd).webhooks(webhooks);
     operator.controller(|it| it.manages_kind::<ConfigMap>().reconcile(queues::reconcile).finalizer(FINALIZER, clean_up))

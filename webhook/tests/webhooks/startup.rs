@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use test_support::eventually;
 
 const SERVER: &str = "queue-operator-webhooks";
-const LAST_RELEASE: &str = "queues_releases --release 4";
+const LAST_RELEASE: &str = "queues_releases --release 5";
 
 fn start(program: &str, kubeconfig: &Path) -> Served {
     Served::start_with(program, kubeconfig, |_| {})

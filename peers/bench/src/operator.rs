@@ -54,12 +54,12 @@ struct Limit {
 }
 
 const LIMITS: [Limit; 6] = [
-    Limit { row: CPU, with_controller_manager: 1.15, without: 1.15 },
+    Limit { row: CPU, with_controller_manager: 1.1, without: 1.05 },
     Limit { row: PEAK, with_controller_manager: 0.6, without: 0.6 },
     Limit { row: CONVERGED, with_controller_manager: 1.3, without: 1.3 },
-    Limit { row: SERVER_CPU, with_controller_manager: 1.35, without: 1.35 },
-    Limit { row: WRITES, with_controller_manager: 1.0, without: 1.0 },
-    Limit { row: EDIT, with_controller_manager: 2.0, without: 2.0 },
+    Limit { row: SERVER_CPU, with_controller_manager: 1.3, without: 1.35 },
+    Limit { row: WRITES, with_controller_manager: 0.9, without: 1.0 },
+    Limit { row: EDIT, with_controller_manager: 1.5, without: 1.5 },
 ];
 
 /// What `operator-trial` prints. The floor is not measured at rest or after a restart.

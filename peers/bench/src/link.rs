@@ -26,6 +26,9 @@ const LINKS: [Link; 3] = [
     Link { round_trip: Duration::from_millis(2), megabits_per_second: 1_000.0 },
 ];
 
+/// For each link, the limit of our defaults' ratio to client-go, whose list is compressed from Kubernetes 1.37.
+const LIMITS_OF_DEFAULTS: [f64; 3] = [3.3, 4.6, 1.0];
+
 const ROWS: [Row; 5] = [
     Row { name: "80 ms, 1 Gbit/s", unit: "s" },
     Row { name: "30 ms, 50 Mbit/s", unit: "s" },
@@ -91,8 +94,14 @@ impl Programs {
                 }
             }
         }
-        let bounds = (0..=RECEIVED).map(|row| Bound::new(ROWS[row].name, (DISTANT, row), (TUNED, row), AtMost(1.2)));
         let title = format!("link: {PODS} Pods of {size}, {ROUNDS} rounds");
-        Ok(Report { title, rows: ROWS.into(), sides: sides.into(), bounds: bounds.collect() })
+        Ok(Report { title, rows: ROWS.into(), sides: sides.into(), bounds: bounds() })
     }
+}
+
+fn bounds() -> Vec<Bound> {
+    let bound = |side, row: usize, limit| Bound::new(ROWS[row].name, (side, row), (TUNED, row), AtMost(limit));
+    let defaults = LIMITS_OF_DEFAULTS.into_iter().enumerate().map(|(row, limit)| bound(OURS, row, limit));
+    let with_options = (0..=RECEIVED).map(|row| bound(DISTANT, row, 1.2));
+    defaults.chain(with_options).collect()
 }

@@ -75,6 +75,11 @@ pub fn mark_started(factory: &FactoryCore) {
     factory.has_started.store(true, crate::sync::atomic::Ordering::Release);
 }
 
+/// The number of open streams of a connection.
+pub fn open_streams(streams: &crate::transport::stream_limit::Streams) -> usize {
+    streams.count()
+}
+
 /// The blocking iterator over `source`.
 pub fn items_from_source<T>(source: ItemSource<T>) -> Items<T> {
     Items(source)

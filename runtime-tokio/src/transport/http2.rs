@@ -19,12 +19,14 @@
 //! connection if no byte arrives within [`Pings::within`]. A silent connection without streams is closed without a
 //! ping. The task ends when the last handle and stream are dropped, so it needs no explicit stop.
 
+use super::pause::{PauseGuard, ReadSwitch};
 use super::{Fault, Lost, Outgoing, ResponseParts, Stream, TokioSocket};
 use crate::time::EXECUTOR;
 use bytes::Bytes;
 use h2::client::{self, SendRequest};
 use h2::{Ping, PingPong, Reason, RecvStream};
 use http::Version;
+use informer_runtime::__private::open_streams;
 use informer_runtime::config::{Config, Pings};
 use informer_runtime::factory::{Life, Lives};
 use informer_runtime::sync::{Arc, Mutex};
@@ -58,6 +60,7 @@ const CLOSED: &str = "the server closed the connection";
 pub(crate) struct Connection {
     sender: SendRequest<Bytes>,
     streams: Streams,
+    reads: ReadSwitch,
     /// The wait group of the connection's task.
     wait_group: Arc<Lives>,
 }
@@ -73,6 +76,7 @@ pub(crate) struct Closing {
 pub(crate) struct StreamSlot {
     sender: SendRequest<Bytes>,
     guard: streams::Stream,
+    reads: ReadSwitch,
 }
 
 /// The body of a response.
@@ -80,6 +84,7 @@ pub(crate) struct Body {
     stream: RecvStream,
     // Declared after `stream`, so that the reset is queued before the slot is released.
     guard: streams::Stream,
+    reads: ReadSwitch,
 }
 
 /// The flow-control window of each stream.
@@ -89,7 +94,7 @@ pub(super) fn stream_window(config: &Config) -> u32 {
 
 /// Performs the HTTP/2 handshake and waits for the server's SETTINGS.
 pub(super) async fn open(socket: TokioSocket, config: Pings, window: u32) -> Result<Connection, Fault> {
-    let TokioSocket { stream } = socket;
+    let TokioSocket { stream, reads } = socket;
     let broken = |error: h2::Error| with_source(&explain(&error), &error);
     let last_read = Arc::new(Mutex::new(Instant::now()));
     let mut builder = client::Builder::new();
@@ -117,7 +122,7 @@ pub(super) async fn open(socket: TokioSocket, config: Pings, window: u32) -> Res
     let pings = io.ping_pong().expect("ping_pong() is called once");
     let silence = keep_alive(pings, config, last_read, streams.clone());
     tokio::spawn(run(wait_group.enter(), streams.clone(), io, silence));
-    Ok(Connection { sender, streams, wait_group })
+    Ok(Connection { sender, streams, reads, wait_group })
 }
 
 /// The task of a connection. It owns the socket, which closes however the task ends.
@@ -191,7 +196,8 @@ impl Connection {
     pub(super) fn reserve(&self) -> Option<StreamSlot> {
         let most = self.sender.current_max_send_streams().min(MAX_STREAMS as usize);
         let guard = self.streams.enter(most)?;
-        Some(StreamSlot { sender: self.sender.clone(), guard })
+        self.reads.resume();
+        Some(StreamSlot { sender: self.sender.clone(), guard, reads: self.reads.clone() })
     }
 }
 
@@ -222,7 +228,7 @@ impl StreamSlot {
     /// Sends a request on this stream and waits for the response head. The error says whether the server may have read
     /// it.
     pub(super) async fn send(self, outgoing: &Outgoing) -> Result<ResponseParts, Lost> {
-        let StreamSlot { sender, guard } = self;
+        let StreamSlot { sender, guard, reads } = self;
         let mut head = outgoing.head.clone();
         *head.version_mut() = Version::HTTP_2;
         let unsent = |error| Lost { fault: fault(&guard, &error), unread: true, dead: true, answered: false };
@@ -242,7 +248,7 @@ impl StreamSlot {
                 let headers = || parts.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
                 outgoing.report_warnings(headers());
                 let head = outgoing::head(parts.status.as_u16(), headers());
-                Ok(ResponseParts { head, body: super::Body::Http2(Body { stream, guard }) })
+                Ok(ResponseParts { head, body: super::Body::Http2(Body { stream, guard, reads }) })
             }
             Err(error) => Err(Lost {
                 fault: fault(&guard, &error),
@@ -256,6 +262,13 @@ impl StreamSlot {
 }
 
 impl Body {
+    /// Pauses the reads of the connection, unless that would delay another stream.
+    pub(super) fn pause_if_alone(&self) -> Option<PauseGuard<'_>> {
+        // Counted after the pause, so that a new stream either is counted or ends the pause.
+        let guard = self.reads.pause();
+        (open_streams(self.guard.of()) == 1).then_some(guard)
+    }
+
     pub(super) async fn chunk(&mut self) -> Option<Result<Bytes, Fault>> {
         let bytes = match self.stream.data().await? {
             Ok(bytes) => bytes,
@@ -410,7 +423,7 @@ mod tests {
             send(&mut stream, 16 * STREAM_WINDOW as usize).await;
             let _ = stream.send_data(Bytes::new(), true);
         });
-        let Ok(connection) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
+        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
             panic!("it opens")
         };
         let mut unread = Vec::new();
@@ -429,7 +442,7 @@ mod tests {
                 server::Builder::new().max_concurrent_streams(2).handshake::<_, Bytes>(theirs).await.unwrap();
             while connection.accept().await.is_some() {}
         });
-        let Ok(connection) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
+        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
             panic!("it opens")
         };
         let slots = [connection.reserve(), connection.reserve(), connection.reserve()];
@@ -445,7 +458,7 @@ mod tests {
             send(&mut stream, 2 * STREAM_WINDOW as usize).await;
             let _ = stream.send_data(Bytes::new(), true);
         });
-        let Ok(connection) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
+        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
             panic!("it opens")
         };
         // More than the window of the connection.
@@ -464,7 +477,7 @@ mod tests {
             serve(theirs, |mut stream| async move {
                 send(&mut stream, 2 * LARGE_STREAM_WINDOW as usize).await;
             });
-            let opened = open(TokioSocket::new(ours), config.pings, stream_window(&config)).await;
+            let opened = open(TokioSocket::unpausable(ours), config.pings, stream_window(&config)).await;
             let Ok(connection) = opened else { panic!("it opens") };
             let mut response = fetch(&connection, "/unread").await;
             tokio::time::sleep(Duration::from_secs(1)).await;
@@ -490,7 +503,7 @@ mod tests {
             drop(stream);
         });
         tokio::spawn(relay(proxy_in, proxy_out, Duration::from_secs(100)));
-        let Ok(connection) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
+        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
             panic!("it opens")
         };
         let start = Instant::now();
@@ -525,7 +538,7 @@ mod tests {
             theirs.write_all(b"\0\0\0\0\x01\0\0\0\x01").await.unwrap();
             std::future::pending::<()>().await;
         });
-        let Ok(connection) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
+        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
             panic!("it opens")
         };
         let mut watch = fetch(&connection, "/watch").await;
@@ -541,7 +554,7 @@ mod tests {
                 let _: h2::SendStream<Bytes> = respond.send_response(Response::new(()), true).unwrap();
             }
         });
-        let Ok(connection) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
+        let Ok(connection) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
             panic!("it opens")
         };
         let start = Instant::now();
@@ -559,7 +572,7 @@ mod tests {
             theirs.write_all(b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n").await.unwrap();
             theirs
         });
-        let Err(fault) = open(TokioSocket::new(ours), Pings::default(), STREAM_WINDOW).await else {
+        let Err(fault) = open(TokioSocket::unpausable(ours), Pings::default(), STREAM_WINDOW).await else {
             panic!("the handshake should fail")
         };
         assert!(!fault.refused && fault.text.starts_with("HTTP/2: "), "{fault}");

@@ -19,11 +19,13 @@
 //! [`Attempts`] decides which connections a request may use, and whether it is sent again.
 
 pub(crate) mod http2;
+mod pause;
 mod socket;
 
 use crate::time::EXECUTOR;
 use bytes::Bytes;
 use informer_core::wire::Head;
+use informer_runtime::__private::linger;
 use informer_runtime::config::HttpVersion;
 use informer_runtime::executor::{Connections, Executor, Http1Connection, Lost, Pool, dial};
 use informer_runtime::sync::{Arc, Mutex};
@@ -229,6 +231,14 @@ impl Connections for Connector {
         }
     }
 
+    async fn linger(body: &mut Body) {
+        let _paused = match body {
+            Body::Http1(_) => None,
+            Body::Http2(body) => body.pause_if_alone(),
+        };
+        EXECUTOR.sleep(linger::DELAY).await;
+    }
+
     fn reuse(&self, body: Body) {
         if let Body::Http1(mut connection) = body
             && connection.is_usable()
@@ -352,6 +362,20 @@ mod tests {
             let next = tokio::time::timeout(Duration::from_millis(20), old.next_chunk()).await;
             assert!(next.is_err(), "the stream is open");
         }
+    }
+
+    #[tokio::test]
+    async fn linger_delays_no_other_stream_of_the_connection() {
+        let connector = connector(number).await;
+        let (list, _) = watch(&connector).await;
+        let Body::Http2(list) = list.body else { panic!("it came over HTTP/2") };
+        let paused = list.pause_if_alone().expect("it is the only stream");
+        let (other, connection) = watch(&connector).await;
+        assert_eq!(connection, "0");
+        drop(paused);
+        assert!(list.pause_if_alone().is_none());
+        drop(other);
+        assert!(list.pause_if_alone().is_some());
     }
 
     #[tokio::test]

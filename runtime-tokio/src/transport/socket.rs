@@ -1,5 +1,6 @@
 //! tokio's sockets.
 
+use super::pause::{PausableTcp, ReadSwitch};
 use informer_runtime::config::ALPN_HTTP2;
 use informer_runtime::executor::{Executor, Network, Socket};
 use informer_runtime::transport::connect::configure_tcp;
@@ -25,11 +26,14 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 /// A TCP, Unix or TLS stream on tokio.
 pub(crate) struct TokioSocket {
     pub(super) stream: Box<dyn Stream>,
+    /// It has an effect only on TCP.
+    pub(super) reads: ReadSwitch,
 }
 
 impl TokioSocket {
-    pub(super) fn new(stream: impl Stream + 'static) -> Self {
-        TokioSocket { stream: Box::new(stream) }
+    #[cfg(any(unix, test))]
+    pub(super) fn unpausable(stream: impl Stream + 'static) -> Self {
+        TokioSocket { stream: Box::new(stream), reads: ReadSwitch::default() }
     }
 }
 
@@ -69,18 +73,19 @@ impl Network for TokioNetwork {
     async fn tcp(address: SocketAddr) -> io::Result<TokioSocket> {
         let stream = TcpStream::connect(address).await?;
         configure_tcp(&stream);
-        Ok(TokioSocket::new(stream))
+        let reads = ReadSwitch::default();
+        Ok(TokioSocket { stream: Box::new(PausableTcp::new(stream, reads.clone())), reads })
     }
 
     #[cfg(unix)]
     async fn unix(path: &std::path::Path) -> io::Result<TokioSocket> {
-        Ok(TokioSocket::new(tokio::net::UnixStream::connect(path).await?))
+        Ok(TokioSocket::unpausable(tokio::net::UnixStream::connect(path).await?))
     }
 
     async fn tls(socket: TokioSocket, tls: &TlsHandshake) -> io::Result<(TokioSocket, bool)> {
         let buffered = BufReader::with_capacity(TLS_READ_BYTES, socket.stream);
         let stream = TlsConnector::from(tls.config()).connect(tls.name(), buffered).await?;
         let chose_http2 = stream.get_ref().1.alpn_protocol() == Some(ALPN_HTTP2);
-        Ok((TokioSocket::new(stream), chose_http2))
+        Ok((TokioSocket { stream: Box::new(stream), reads: socket.reads }, chose_http2))
     }
 }

@@ -16,7 +16,7 @@ use tokio::task::coop::consume_budget;
 type Connection = Http1Connection<TokioSocket>;
 
 fn open(stream: Box<dyn Stream>) -> Connection {
-    Connection::new(TokioSocket::new(stream))
+    Connection::new(TokioSocket::unpausable(stream))
 }
 
 const MAPS: Resource = Resource::namespaced("", "v1", "configmaps", "ConfigMap");

@@ -49,6 +49,10 @@ impl Streams {
         self.0.lock().open > 0
     }
 
+    pub(crate) fn count(&self) -> usize {
+        self.0.lock().open
+    }
+
     /// Marks the connection as ended, so that no stream can start. The first reason is kept.
     pub fn end(&self, why: String) {
         self.0.lock().ended.get_or_insert(why);

@@ -41,19 +41,22 @@ func main() {
 func load(c *cluster, etcd string) {
 	const perTransaction = 50
 	var size, managedFields int
-	for from := 0; from < c.size(); from += perTransaction {
-		values := map[string][]byte{}
-		for n := from; n < min(from+perTransaction, c.size()); n++ {
-			pod := c.pod(n, 0)
-			pod.ResourceVersion = ""
-			size += pod.Size()
-			for _, entry := range pod.ManagedFields {
-				managedFields += entry.Size()
-			}
-			values[etcdKey(pod)] = envelope(side.Must(pod.Marshal()))
+	values := map[string][]byte{}
+	for n := range c.size() {
+		// The last Pod gets a version of its own, because a consistent list waits only for the first Pod of a transaction.
+		if len(values) == perTransaction || n == c.size()-1 {
+			side.Put(etcd, values)
+			clear(values)
 		}
-		side.Put(etcd, values)
+		pod := c.pod(n, 0)
+		pod.ResourceVersion = ""
+		size += pod.Size()
+		for _, entry := range pod.ManagedFields {
+			managedFields += entry.Size()
+		}
+		values[etcdKey(pod)] = envelope(side.Must(pod.Marshal()))
 	}
+	side.Put(etcd, values)
 	fmt.Printf("%d bytes as protobuf, %d of them managedFields\n", size/c.size(), managedFields/c.size())
 }
 

@@ -21,7 +21,7 @@ pub enum ListStrategy {
     /// Like `Auto`, but a streaming list accepts gzip, which Kubernetes sends from 1.37. Use it on a slow link.
     ///
     /// A second watch request follows a compressed list. Behind a proxy that buffers what it compresses, the first list
-    /// times out after 15 or 60 s.
+    /// times out after 15 or 60 s. The retry of an interrupted list is therefore not compressed.
     Compressed,
 }
 

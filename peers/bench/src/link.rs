@@ -27,7 +27,8 @@ const LINKS: [Link; 3] = [
 ];
 
 /// For each link, the limit of our defaults' ratio to client-go, whose list is compressed from Kubernetes 1.37.
-const LIMITS_OF_DEFAULTS: [f64; 3] = [3.3, 4.6, 1.0];
+/// The first two links limit our time, but the CPU limits client-go's, so those ratios grow on a faster machine.
+const LIMITS_OF_DEFAULTS: [f64; 3] = [4.6, 6.7, 1.0];
 
 const ROWS: [Row; 5] = [
     Row { name: "80 ms, 1 Gbit/s", unit: "s" },

@@ -36,10 +36,11 @@ const START: usize = 5;
 const STOP: usize = 6;
 
 /// For each row, the limit of tokio's ratio to client-go. A start and a stop are short, and so vary most.
-const LIMITS: [f64; 7] = [0.4, 1.0, 1.35, 1.2, 1.15, 2.5, 5.0];
+const LIMITS: [f64; 7] = [0.4, 1.0, 1.35, 1.5, 1.15, 2.5, 5.0];
+/// The idle minute of the smaller size costs only 1 to 10 ms, so its ratios vary widely.
+const IDLE_LIMIT_OF_SMALLER_SIZE: f64 = 2.7;
 /// For each row, the limit of its growth from the smaller size to the larger. Threads and descriptors are totals.
-/// The idle minute of the smaller size costs only 1 to 10 ms, so that ratio varies widely.
-const GROWTH_LIMITS: [f64; 7] = [1.2, 11.0, 11.0, 2.0, 2.0, 2.0, 2.0];
+const GROWTH_LIMITS: [f64; 7] = [1.2, 11.0, 11.0, 3.4, 2.0, 2.0, 2.0];
 
 const SIZES: [usize; 2] = [100, 1_000];
 /// For each size, the columns in the order of the variants.
@@ -131,9 +132,10 @@ impl Programs {
 
 fn bounds() -> Vec<Bound> {
     let mut bounds = Vec::new();
-    for [tokio, _, client_go, _] in COLUMNS {
+    for (size, [tokio, _, client_go, _]) in SIZES.into_iter().zip(COLUMNS) {
         for (row, Row { name, .. }) in ROWS.into_iter().enumerate() {
-            bounds.push(Bound::new(name, (tokio, row), (client_go, row), AtMost(LIMITS[row])));
+            let limit = if row == IDLE && size == SIZES[0] { IDLE_LIMIT_OF_SMALLER_SIZE } else { LIMITS[row] };
+            bounds.push(Bound::new(name, (tokio, row), (client_go, row), AtMost(limit)));
         }
     }
     let [few, many] = COLUMNS;

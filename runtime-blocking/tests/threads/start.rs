@@ -15,6 +15,8 @@ fn failed_thread_spawn_is_reported_and_the_next_start_recovers() {
     }
     let mut child = Command::new("sh");
     child.args(["-c", "ulimit -v 4000000 && exec \"$0\" --exact \"$1\" --nocapture"]);
+    // std deadlocks if it runs out of memory while it prints the backtrace of a panic.
+    child.env("RUST_BACKTRACE", "0");
     let output =
         child.arg(std::env::current_exe().unwrap()).arg(NAME).env("LIMITED_ADDRESS_SPACE", "").output().unwrap();
     let output = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned()).concat();

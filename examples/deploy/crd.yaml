@@ -35,7 +35,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: "Defined by the operator app-operator 0.1.5"
+        description: "Defined by the operator app-operator 0.1.6"
         properties:
           metadata:
             type: object

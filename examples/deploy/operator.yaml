@@ -25,7 +25,7 @@ spec:
         args:
         - run
         - "--listen=:8080"
-        image: "registry.example.com/app-operator:0.1.5"
+        image: "registry.example.com/app-operator:0.1.6"
         livenessProbe:
           httpGet:
             path: "/healthz"

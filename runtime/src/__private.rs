@@ -3,6 +3,7 @@
 pub use crate::api::execution::{CANCEL_POLL, Cancellation};
 pub use crate::api::external::{ExternalClient, ExternalRequest, PreparedRequest};
 pub use crate::api::plan_log::{PlanEntry, PlanSwitch};
+pub use crate::api::server_wait::ServerWait;
 pub use crate::api::tracked_write::{WriteCallback, WriteOutcome, WriteTarget};
 pub use crate::controller::calls::{apply_child, delete_children, may_roll_out, prune_children, set_status};
 pub use crate::controller::context::context_controller;

@@ -121,6 +121,10 @@ pub struct Run {
     attempt: u32,
     ticket: Ticket,
     number: u64,
+    /// How many runs the controller had started, this one included.
+    pub(super) serial: u64,
+    /// The priority with which the key has waited.
+    pub(super) priority: Priority,
     deadline: Option<Time>,
     source: u16,
     queued_at: Time,
@@ -317,6 +321,7 @@ impl Controller {
         }
         let now = self.clock.advance(now);
         self.queue.advance(now);
+        self.queue.end_demotion(&key);
         // A run that has not started yet will see this event too.
         if self.queue.state(&key).is_some_and(|state| matches!(state.place, Place::Ready | Place::ProcessingAgain)) {
             return self.enqueue_from(now, key, priority, source);
@@ -362,14 +367,24 @@ impl Controller {
     /// Like [`next`](Self::next), but removes the keys for which `may_run(key, source)` is false from the queue, without
     /// counting a reconcile or resetting their backoff. The caller must enqueue them again later.
     #[doc(hidden)]
-    pub fn next_if(&mut self, now: Time, mut may_run: impl FnMut(&Key, u16) -> bool) -> Option<Run> {
+    pub fn next_if(&mut self, now: Time, may_run: impl FnMut(&Key, u16) -> bool) -> Option<Run> {
+        self.next_at_least(now, Priority::Low, may_run)
+    }
+
+    /// Like [`next_if`](Self::next_if), but leaves the keys below the priority `lowest` in the queue.
+    pub(super) fn next_at_least(
+        &mut self,
+        now: Time,
+        lowest: Priority,
+        mut may_run: impl FnMut(&Key, u16) -> bool,
+    ) -> Option<Run> {
         let now = self.clock.advance(now);
         if !self.may_start() {
             return None;
         }
         self.queue_follow_ups(now);
         let (key, ticket, source, queued_at) = loop {
-            let (key, ticket) = self.queue.get(now)?;
+            let (key, ticket) = self.queue.get_at_least(now, lowest)?;
             let (source, queued_at) = self.queue.origin(&ticket);
             let source = self.debounced.remove(&key).unwrap_or(source);
             // The caller merges later events into a key that it holds, so that key has to come back as a reconcile.
@@ -379,6 +394,8 @@ impl Controller {
             self.queue.done(now, ticket);
         };
         self.follow_ups.cancel_delay_of(&key);
+        let priority = self.queue.priority(&ticket);
+        self.queue.end_demotion(&key);
         let attempt = self.queue.retries(&key).saturating_add(1);
         self.counts.reconciles += 1;
         let (number, deadline) = self.tracker.start(now, &key, attempt);
@@ -388,12 +405,25 @@ impl Controller {
             attempt,
             ticket,
             number,
+            serial: self.counts.reconciles,
+            priority,
             deadline,
             source,
             queued_at,
             started: now,
             min_retry_delay: Duration::ZERO,
         })
+    }
+
+    /// Returns a key that [`next_if`](Self::next_if) removed to the queue. A demoted key returns to the backlog.
+    pub(super) fn release(&mut self, now: Time, key: Key, source: u16) -> bool {
+        let priority = self.queue.returning_priority(&key);
+        self.enqueue_from(now, key, priority, source)
+    }
+
+    /// Makes the next run of this key wait with the backlog, unless a live event enqueues the key after this call.
+    pub(super) fn demote(&mut self, run: &Run) {
+        self.queue.demote(&run.ticket);
     }
 
     /// Resets the backoff of a key that [`next_if`](Self::next_if) removed permanently.

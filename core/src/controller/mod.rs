@@ -87,6 +87,7 @@
 pub mod acked;
 pub(crate) mod admission;
 pub(crate) mod backoff;
+pub(crate) mod concurrency;
 pub(crate) mod dependencies;
 pub(crate) mod dispatch;
 pub(crate) mod echoes;

@@ -70,7 +70,7 @@ use core::hash::{BuildHasher, Hash};
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use limiter::Tokens;
-use ready::Ready;
+use ready::{Rank, Ready};
 use slab::Slab;
 use timers::{NO_TIMER, NO_TOKEN, Timers};
 
@@ -186,8 +186,8 @@ struct Entry<K> {
     /// The ticket number while the key is processed; its position while it is ready with low priority.
     ticket: u32,
     place: Place,
-    /// Meaningful while the key is ready.
-    priority: Priority,
+    /// Which list a ready key is in, or was taken from.
+    rank: Rank,
     /// The source of the add that queued the key, and its time.
     source: u16,
     queued_at: Time,
@@ -312,8 +312,10 @@ impl<K> WorkQueue<K> {
         loop {
             let entries = &mut self.entries;
             let Some(due) = self.timers.pop_due(until, |slot, at| entries[slot as usize].timer = at) else { break };
-            self.entries[due.slot as usize].timer = NO_TIMER;
-            self.make_ready(due.slot, Priority::Normal, 0, due.at.min(now));
+            let entry = &mut self.entries[due.slot as usize];
+            entry.timer = NO_TIMER;
+            let priority = entry.rank.returning();
+            self.make_ready(due.slot, priority, 0, due.at.min(now));
         }
     }
 
@@ -321,10 +323,12 @@ impl<K> WorkQueue<K> {
     /// rises.
     fn make_ready(&mut self, slot: u32, priority: Priority, source: u16, at: Time) {
         let entry = &mut self.entries[slot as usize];
+        if entry.place != Place::Ready {
+            entry.rank = entry.rank.after_add(priority);
+        }
         match entry.place {
             Place::Idle => {
                 entry.place = Place::Ready;
-                entry.priority = priority;
                 match priority {
                     Priority::Normal => self.ready.push(slot),
                     Priority::Low => entry.ticket = self.ready.push_low(slot),
@@ -332,12 +336,11 @@ impl<K> WorkQueue<K> {
             }
             Place::Processing => {
                 entry.place = Place::ProcessingAgain;
-                entry.priority = Priority::Normal;
                 self.again += 1;
             }
             Place::Ready if source == FOLLOW_UP => return,
-            Place::Ready if (entry.priority, priority) == (Priority::Low, Priority::Normal) => {
-                entry.priority = priority;
+            Place::Ready if (entry.rank.priority(), priority) == (Priority::Low, Priority::Normal) => {
+                entry.rank = Rank::Normal;
                 entry.source = source;
                 return self.ready.promote(entry.ticket);
             }
@@ -356,6 +359,16 @@ impl<K> WorkQueue<K> {
     pub(crate) fn origin(&self, ticket: &Ticket) -> (u16, Time) {
         let entry = &self.entries[ticket.slot as usize];
         (entry.source, entry.queued_at)
+    }
+
+    /// The priority with which the key of a new ticket has waited.
+    pub(crate) fn priority(&self, ticket: &Ticket) -> Priority {
+        self.entries[ticket.slot as usize].rank.priority()
+    }
+
+    /// Makes a key that is being processed return with low priority, unless it is added with normal priority after this call.
+    pub(crate) fn demote(&mut self, ticket: &Ticket) {
+        self.entries[ticket.slot as usize].rank = Rank::Demoted;
     }
 
     /// Cancels the delayed add of a key that is being processed, if it has one.
@@ -382,7 +395,8 @@ impl<K> WorkQueue<K> {
     /// available, or [`NO_TOKEN`].
     fn add_at(&mut self, slot: u32, at: Time, token: Time) {
         if at <= self.clock.now() {
-            return self.make_ready(slot, Priority::Normal, 0, self.clock.now());
+            let priority = self.entries[slot as usize].rank.returning();
+            return self.make_ready(slot, priority, 0, self.clock.now());
         }
         let entries = &mut self.entries;
         let position = entries[slot as usize].timer;
@@ -565,6 +579,20 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         self.check_step();
     }
 
+    /// Undoes [`demote`](Self::demote). A ready key keeps its position.
+    pub(crate) fn end_demotion(&mut self, key: &K) {
+        let Some(slot) = self.find(key) else { return };
+        let entry = &mut self.entries[slot as usize];
+        if entry.rank == Rank::Demoted {
+            entry.rank = Rank::Low;
+        }
+    }
+
+    /// The priority with which the end of a delay would queue the key.
+    pub(crate) fn returning_priority(&self, key: &K) -> Priority {
+        self.find(key).map_or(Priority::Normal, |slot| self.entries[slot as usize].rank.returning())
+    }
+
     /// The number of rate-limited adds of the key since the last [`forget`](Self::forget).
     pub fn retries(&self, key: &K) -> u32 {
         self.find(key).map_or(0, |slot| self.entries[slot as usize].failures)
@@ -579,8 +607,17 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     ///
     /// Returns `None` if no key is ready. If the queue [is exhausted](Self::is_exhausted), none ever will be.
     pub fn get(&mut self, now: Time) -> Option<(K, Ticket)> {
+        self.get_at_least(now, Priority::Low)
+    }
+
+    /// Like [`get`](Self::get), but leaves the keys below the priority `lowest` in the queue.
+    #[inline]
+    pub(crate) fn get_at_least(&mut self, now: Time, lowest: Priority) -> Option<(K, Ticket)> {
         self.advance(now);
-        let slot = self.ready.pop()?;
+        let slot = match lowest {
+            Priority::Low => self.ready.pop()?,
+            Priority::Normal => self.ready.pop_normal()?,
+        };
         self.tickets = self.tickets.wrapping_add(1);
         let entry = &mut self.entries[slot as usize];
         entry.place = Place::Processing;
@@ -608,8 +645,14 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
                 self.drop_if_vacant(ticket.slot);
             }
             Place::ProcessingAgain => {
-                self.entries[ticket.slot as usize].place = Place::Ready;
-                self.ready.push(ticket.slot);
+                let entry = &mut self.entries[ticket.slot as usize];
+                entry.place = Place::Ready;
+                if entry.rank == Rank::Demoted {
+                    entry.ticket = self.ready.push_low(ticket.slot);
+                } else {
+                    entry.rank = Rank::Normal;
+                    self.ready.push(ticket.slot);
+                }
                 self.again -= 1;
             }
             Place::Idle | Place::Ready => {
@@ -644,7 +687,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
                     timer: NO_TIMER,
                     ticket: 0,
                     place: Place::Idle,
-                    priority: Priority::Normal,
+                    rank: Rank::Normal,
                     source: 0,
                     queued_at: Time::ZERO,
                 };

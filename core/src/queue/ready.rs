@@ -13,6 +13,41 @@ pub enum Priority {
     Normal,
 }
 
+/// The priority that the queue keeps for one key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rank {
+    Normal,
+    Low,
+    /// Like `Low`, but the end of a delay or of the key's processing does not raise it. Only an add does.
+    Demoted,
+}
+
+impl Rank {
+    pub(super) fn priority(self) -> Priority {
+        match self {
+            Rank::Normal => Priority::Normal,
+            Rank::Low | Rank::Demoted => Priority::Low,
+        }
+    }
+
+    /// The priority with which the key returns to the queue if it is not added.
+    pub(super) fn returning(self) -> Priority {
+        match self {
+            Rank::Normal | Rank::Low => Priority::Normal,
+            Rank::Demoted => Priority::Low,
+        }
+    }
+
+    /// The rank of a key that is not ready, after an add with `priority`.
+    pub(super) fn after_add(self, priority: Priority) -> Rank {
+        match (priority, self) {
+            (Priority::Normal, _) => Rank::Normal,
+            (Priority::Low, Rank::Normal | Rank::Low) => Rank::Low,
+            (Priority::Low, Rank::Demoted) => Rank::Demoted,
+        }
+    }
+}
+
 /// Normal keys in a row before a waiting low-priority key gets a turn. Live changes keep most of the workers, and a backlog
 /// still drains under constant load.
 const NORMAL_TURNS: u8 = 7;
@@ -76,6 +111,14 @@ impl Ready {
             None => self.turns = 0,
         }
         self.normal.pop_front()
+    }
+
+    /// Like [`pop`](Self::pop), but skips the keys of low priority. If it was their turn, they get the next `pop`.
+    pub(super) fn pop_normal(&mut self) -> Option<u32> {
+        let slot = self.normal.pop_front()?;
+        self.len -= 1;
+        self.turns = if self.low.is_empty() { 0 } else { NORMAL_TURNS.min(self.turns + 1) };
+        Some(slot)
     }
 
     fn trim(&mut self) {

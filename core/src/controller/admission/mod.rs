@@ -159,12 +159,14 @@ impl<W> Admission<W> {
         }
     }
 
-    /// Returns the next run of `controller`, after releasing, holding and dropping keys as necessary.
+    /// Returns the next run of `controller`, after releasing, holding and dropping keys as necessary. Keys below the
+    /// priority `lowest` stay in the queue.
     pub fn next(
         &mut self,
         now: Time,
         controller: &mut Controller,
         conditions: Conditions,
+        lowest: Priority,
         caches: &mut impl Caches<Write = W>,
     ) -> Option<Run> {
         if conditions.synced {
@@ -187,16 +189,20 @@ impl<W> Admission<W> {
             let mut keys = self.held.remove(&reason).unwrap_or_default();
             keys.retain(|key, trigger| {
                 let stays = matches!(self.decide(now, key, caches), Decision::Hold(new) if new == reason);
-                if !stays {
-                    // A whole namespace is a backlog, like an initial list.
-                    let priority = if reason == HoldReason::Namespace { Priority::Low } else { Priority::Normal };
-                    controller.enqueue_from(now, key.clone(), priority, *trigger);
+                if stays {
+                    return true;
                 }
-                stays
+                if reason == HoldReason::Namespace {
+                    // A whole namespace is a backlog, like an initial list.
+                    controller.enqueue_from(now, key.clone(), Priority::Low, *trigger);
+                } else {
+                    controller.release(now, key.clone(), *trigger);
+                }
+                false
             });
             self.held.insert(reason, keys);
         }
-        let run = controller.next_if(now, |key, trigger| self.admit(now, key, trigger, caches));
+        let run = controller.next_at_least(now, lowest, |key, trigger| self.admit(now, key, trigger, caches));
         for (key, event) in &self.events[known_events..] {
             if matches!(event, KeyEvent::Dropped(_)) {
                 controller.forget(key);
@@ -261,7 +267,7 @@ impl<W> Admission<W> {
     /// Like [`recheck`](Self::recheck), for one key.
     pub fn recheck_key(&mut self, now: Time, controller: &mut Controller, key: &Key, reason: HoldReason) -> bool {
         let trigger = self.held.get_mut(&reason).and_then(|keys| keys.remove(key));
-        trigger.is_some_and(|trigger| controller.enqueue_from(now, key.clone(), Priority::Normal, trigger))
+        trigger.is_some_and(|trigger| controller.release(now, key.clone(), trigger))
     }
 
     /// A write on behalf of `key` is about to be sent. It may outlast the reconcile.

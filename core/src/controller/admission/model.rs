@@ -114,7 +114,9 @@ impl Model {
     fn dispatch_and_check(&mut self) {
         let Conditions { synced, leading, fresh } = self.conditions;
         let is_open = synced && leading && fresh;
-        while let Some(run) = self.admission.next(self.now, &mut self.controller, self.conditions, &mut self.world) {
+        while let Some(run) =
+            self.admission.next(self.now, &mut self.controller, self.conditions, Priority::Low, &mut self.world)
+        {
             assert!(is_open && !self.world.other_shard.contains(run.key()));
             assert!(!PER_KEY.iter().any(|reason| self.world.applies(*reason, run.key())));
             self.owed.remove(run.key());
@@ -262,7 +264,7 @@ fn forgotten_writes_hold_no_key_but_those_in_flight_do() {
     model.dispatch_and_check();
 
     model.admission.forget_writes();
-    let mut next = || model.admission.next(model.now, &mut model.controller, OPEN, &mut model.world);
+    let mut next = || model.admission.next(model.now, &mut model.controller, OPEN, Priority::Low, &mut model.world);
     assert_eq!([next(), next()].map(|run| run.map(|run| run.key().clone())), [Some(ended), None]);
 }
 
@@ -276,7 +278,9 @@ fn cache_changes_check_many_held_keys_at_a_bounded_rate() {
         model.end_write(id, Evidence::Event);
         model.enqueue(key);
     }
-    let next = |model: &mut Model| model.admission.next(model.now, &mut model.controller, OPEN, &mut model.world);
+    let next = |model: &mut Model| {
+        model.admission.next(model.now, &mut model.controller, OPEN, Priority::Low, &mut model.world)
+    };
     assert!(next(&mut model).is_none());
     model.world.checks.set(0);
     for _ in 0..1_000 {

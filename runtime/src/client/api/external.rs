@@ -4,6 +4,7 @@ use super::planned_write::refuse;
 use super::report::{RequestHook, RequestReport, Written};
 use super::request::ApiRequest;
 use super::scope::RequestScope;
+use super::server_wait::ServerWait;
 use super::settings::ClientSettings;
 use super::tracked_write::{TargetPath, TrackedWrite};
 use crate::config::Endpoint;
@@ -135,8 +136,9 @@ impl PreparedRequest {
         if let Some(tracked) = &mut tracked {
             tracked.sending(&gate);
         }
+        let _waits = scopes.iter().filter_map(|scope| scope.track_wait(&settings.server)).collect();
         let (hooks, scopes) = if client.is_same_server { (settings.hooks.clone(), scopes) } else { Default::default() };
-        ExternalRequest { request, method, gate, tracked, hooks, scopes, started: Instant::now() }
+        ExternalRequest { request, method, gate, tracked, _waits, hooks, scopes, started: Instant::now() }
     }
 }
 
@@ -146,6 +148,7 @@ pub struct ExternalRequest {
     method: &'static str,
     gate: Arc<SendGate>,
     tracked: Option<TrackedWrite>,
+    _waits: Vec<ServerWait>,
     hooks: Vec<RequestHook>,
     scopes: Vec<Arc<dyn RequestScope>>,
     started: Instant,

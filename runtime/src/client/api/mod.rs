@@ -33,6 +33,7 @@ mod request;
 mod response;
 mod scale;
 mod scope;
+pub(crate) mod server_wait;
 mod settings;
 pub(crate) mod tracked_write;
 mod verbs;

@@ -13,6 +13,7 @@ use crate::reconcile::run::RunState;
 use crate::reconcile::run_blocking;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock};
+use informer_core::__private::controller::RunId;
 use informer_core::controller::{Outcome, ReconcileError, Run, Verdict};
 use informer_core::{Key, Object};
 use std::time::Duration;
@@ -111,6 +112,7 @@ impl ControllerCore {
         let scope = Arc::new(ReconcileScope {
             shared: Arc::clone(&self.scope),
             controller: self.this.clone(),
+            id: RunId::of(run),
             term: self.scope.term.load(Ordering::SeqCst),
             is_follow_up: run.source() == FOLLOW_UP,
             early_read: OnceLock::new(),

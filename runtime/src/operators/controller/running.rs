@@ -26,8 +26,8 @@ use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
 use crate::workqueue::stats::Durations;
 use informer_core::__private::controller::{
-    Admission, Backoff, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate, StatusChange, cancel_delay,
-    enqueue_after, follow_up_after, forget_key, next_timer, pending_follow_ups,
+    Admission, Backoff, Concurrency, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate, Room,
+    StatusChange, cancel_delay, enqueue_after, follow_up_after, forget_key, next_timer, pending_follow_ups,
 };
 use informer_core::Key;
 use informer_core::controller::{Controller, Counts, Finished, Run, Verdict};
@@ -41,11 +41,6 @@ use std::time::Instant;
 
 /// A running reconcile is logged after this long, and again each time its age has doubled.
 pub(super) const SLOW_RECONCILE: Duration = Duration::from_secs(30);
-
-/// How many reconciles of a `Reconciler` run at once by default, not counting those older than [`FAST_RECONCILE`]. A fixed limit
-/// would let a few hung calls stop all parents, and none would send a request for every parent at once after a start.
-const FAST_WORKERS: usize = 8;
-const FAST_RECONCILE: Duration = Duration::from_millis(500);
 
 /// Returns the keys that the controller would reconcile if it started now.
 pub(super) type Selection = Box<dyn Fn() -> Vec<Key> + Send + Sync>;
@@ -86,8 +81,8 @@ pub struct ControllerCore {
     pub(super) registry: Weak<InformerRegistry>,
     pub(super) lives: Arc<Lives>,
     pub(super) workers: usize,
-    /// Only a few reconciles start at once, and slow ones do not count.
-    pub(super) replaces_slow_workers: bool,
+    /// The URL of the API server that has the primary resource.
+    pub(super) server: Arc<str>,
     pub(super) deadline: Option<Duration>,
     /// Wakes the watchdog when the controller stops.
     pub(super) watch: Signal,
@@ -103,6 +98,8 @@ pub struct ControllerCore {
 pub(super) struct ControllerState {
     pub(super) machine: Controller,
     pub(super) admission: Admission<ExpectedWrite>,
+    /// Set for a `Reconciler` without `workers`.
+    pub(super) concurrency: Option<Concurrency>,
     /// Read under this lock, so that no release of a held key is missed.
     pub(super) caches: SourceCaches,
     relists: Relists,
@@ -142,6 +139,7 @@ pub(super) struct PlanProgress {
 
 /// Something to pass to the observer after the lock is released.
 enum Report {
+    ManyRuns,
     Undecodable(BadItem),
     WritesTimedOut(Key),
     HeldBy { cache: LaggingCache, key: Key },
@@ -155,10 +153,12 @@ impl ControllerState {
         caches: SourceCaches,
         relists: Relists,
         operator: Option<Arc<OperatorState>>,
+        concurrency: Option<Concurrency>,
     ) -> Self {
         ControllerState {
             machine,
             admission,
+            concurrency,
             caches,
             relists,
             operator,
@@ -174,15 +174,21 @@ impl ControllerState {
         }
     }
 
-    fn next(&mut self, now: Time, conditions: Conditions, reports: &mut Vec<Report>) -> Option<Run> {
+    fn next(&mut self, now: Time, conditions: Conditions, lowest: Priority, reports: &mut Vec<Report>) -> Option<Run> {
         let ControllerState { machine, admission, caches, .. } = self;
         let namespaces_changed = caches.report_changes(admission);
-        let run = admission.next(now, machine, conditions, caches);
+        let run = admission.next(now, machine, conditions, lowest, caches);
         let _namespaces = std::mem::take(&mut caches.guards);
         if let Some(run) = &run {
             if run.source() != FOLLOW_UP {
                 self.early_runs.run_started(run.key());
                 self.echoes.run_started(run.key());
+            }
+            if let Some(concurrency) = &mut self.concurrency {
+                concurrency.run_started(run);
+                if concurrency.take_warning(now) {
+                    reports.push(Report::ManyRuns);
+                }
             }
             self.running.push(Running {
                 key: run.key().clone(),
@@ -218,13 +224,6 @@ impl ControllerState {
             reports.extend(admission.held(HoldReason::Namespace).filter_map(|(key, _)| unwatched(caches, key)));
         }
         run
-    }
-
-    /// When another reconcile may start, if [`FAST_WORKERS`] have begun recently and are still running.
-    fn busy_until(&self, now: Time) -> Option<Time> {
-        // `running` is in the order of the starts.
-        let oldest = self.running.iter().rev().nth(FAST_WORKERS - 1)?;
-        Some(oldest.since + FAST_RECONCILE).filter(|until| *until > now)
     }
 
     /// Removes the timer and the failures of a `Reconciler`'s parent that is gone, for which it would not be called.
@@ -398,9 +397,9 @@ impl ControllerCore {
             }
             state.relists.tick(now);
             let conditions = self.conditions(state, leading);
-            let busy_until = state.busy_until(now).filter(|_| self.replaces_slow_workers);
-            if busy_until.is_none()
-                && let Some(run) = state.next(now, conditions, &mut reports)
+            let room = state.concurrency.as_mut().map_or(Room::ANY, |concurrency| concurrency.room(now));
+            if let Some(lowest) = room.lowest
+                && let Some(run) = state.next(now, conditions, lowest, &mut reports)
             {
                 if self.is_for_kube {
                     cancel_delay(&mut state.machine, &run);
@@ -410,13 +409,13 @@ impl ControllerCore {
                 return !state.machine.queue().is_empty() || state.awaits_writes();
             }
             let timers = match conditions.hold_reason() {
-                _ if busy_until.is_some() => [busy_until, None],
+                _ if room.lowest.is_none() => [None, None],
                 Some(_) => [state.relists.deadline(), None],
                 None => [state.machine.next_deadline().map(|deadline| deadline.at), state.admission.deadline()],
             };
             state.parked = true;
-            work =
-                Work::Wait(seen, timers.into_iter().flatten().chain(next_check).min().and_then(|at| self.clock.at(at)));
+            let wake_at = timers.into_iter().chain([room.recheck_at, next_check]).flatten().min();
+            work = Work::Wait(seen, wake_at.and_then(|at| self.clock.at(at)));
             false
         });
         if let Some(count) = rollbacks {
@@ -426,21 +425,29 @@ impl ControllerCore {
             return self.next();
         }
         for report in &reports {
-            self.observe(&match report {
-                Report::Undecodable(object) => Observed::ReconcileSkipped { controller: &self.name, object },
-                Report::Unwatched { source, key } => {
-                    Observed::NamespaceNotWatched { controller: &self.name, source, namespace: key.namespace() }
-                }
-                Report::HeldBy { cache, key } => Observed::KeyHeld {
-                    controller: &self.name,
+            self.report(report);
+        }
+        work
+    }
+
+    fn report(&self, report: &Report) {
+        let controller = &*self.name;
+        match report {
+            Report::ManyRuns => self.warn_of_many_runs(),
+            Report::Undecodable(object) => self.observe(&Observed::ReconcileSkipped { controller, object }),
+            Report::Unwatched { source, key } => {
+                self.observe(&Observed::NamespaceNotWatched { controller, source, namespace: key.namespace() });
+            }
+            Report::HeldBy { cache, key } => {
+                self.observe(&Observed::KeyHeld {
+                    controller,
                     key,
                     api_version: &cache.api_version,
                     cache: &cache.lag,
-                },
-                Report::WritesTimedOut(key) => Observed::OwnWritesTimedOut { controller: &self.name, key },
-            });
+                });
+            }
+            Report::WritesTimedOut(key) => self.observe(&Observed::OwnWritesTimedOut { controller, key }),
         }
-        work
     }
 
     /// Checks the sources and reports what the controller waits for, on behalf of workers that wait for the factory's start,
@@ -540,7 +547,8 @@ impl ControllerCore {
         if let Some(position) = state.running.iter().position(|running| running.key == *run.key()) {
             state.running.remove(position);
         }
-        let ControllerState { echoes, machine, .. } = &mut *state;
+        let ControllerState { echoes, machine, concurrency, .. } = &mut *state;
+        let has_made_room = concurrency.as_mut().is_some_and(|limit| limit.run_ended(now, machine, &run, &verdict));
         let timer = next_timer(machine);
         let restless_field = if is_reconcile { echoes.run_ended(now, machine, &mut run, &verdict) } else { None };
         let has_new_timer = timer != next_timer(machine);
@@ -551,7 +559,7 @@ impl ControllerCore {
         state.forget_if_gone(&finished.key);
         let stopped = state.machine.is_stopped();
         state.operator.take_if(|_| stopped);
-        let has_work = finished.due.is_some() || has_new_timer || !state.machine.queue().is_empty();
+        let has_work = has_made_room || finished.due.is_some() || has_new_timer || !state.machine.queue().is_empty();
         let wake = stopped || (has_work && std::mem::take(&mut state.parked));
         drop(state);
         if wake {

@@ -3,6 +3,7 @@
 //! Each call that the reconciler starts consults the scope through [`RequestScope`]. The scope refuses writes once the
 //! reconcile is cancelled. It also records:
 //!
+//! - waits for the controller's own API server, which limit how many reconciles start;
 //! - `Retry-After`, for the delay before the next attempt;
 //! - refused requests, so that the manager knows which missing permissions a parent needs;
 //! - writes to the parent (the reconciled object), so that later calls know its newest version, and their echoes are
@@ -13,13 +14,14 @@ use super::own_writes::ExpectedWrite;
 use super::running::{ControllerCore, ControllerState};
 use super::shared::ControllerScope;
 use crate::api::plan_log::PlanEntry;
+use crate::api::server_wait::ServerWait;
 use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget, Written};
 use crate::error::Error;
 use crate::reconcile::run::RunState;
 use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
-use informer_core::__private::controller::{HoldReason, ParentWrite, message_mut};
+use informer_core::__private::controller::{HoldReason, ParentWrite, RunId, message_mut};
 use informer_core::__private::decode::Misfits;
 use informer_core::controller::Verdict;
 use informer_core::{Key, KeyRef, Resource};
@@ -32,6 +34,7 @@ pub(super) const CANCELLED: &str = "cancelled by an abort or the loss of leaders
 pub(super) struct ReconcileScope {
     pub(super) shared: Arc<ControllerScope>,
     pub(super) controller: Weak<ControllerCore>,
+    pub(super) id: RunId,
     /// The value of [`ControllerScope::term`] when the reconcile began.
     pub(super) term: u64,
     /// The run is for a timer of the library, and does not call the reconciler.
@@ -162,6 +165,10 @@ impl RequestScope for ReconcileScope {
 
     fn plan(&self) -> Option<PlanEntry> {
         self.run.plan.clone()
+    }
+
+    fn track_wait(&self, server: &str) -> Option<ServerWait> {
+        self.controller.upgrade()?.track_wait(self.id, server)
     }
 
     fn track_write(&self) -> Option<WriteCallback> {

@@ -2,8 +2,13 @@
 //!
 //! Below the limit, one worker is always free. It takes the next key and fires the timers, however many reconciles hang.
 //! At the limit, a task is freed at its deadline. A thread is not, so the manager's liveness fails.
+//!
+//! For a `Reconciler` without `workers`, the core's `Concurrency` decides whether a free worker may take a key.
 
 use super::running::{ControllerCore, ControllerState, SLOW_RECONCILE};
+use crate::api::server_wait::ServerWait;
+use crate::observe::Observed;
+use informer_core::__private::controller::{MANY_RUNS, RunId};
 use informer_core::controller::ControllerConfig;
 use std::time::Duration;
 
@@ -58,9 +63,31 @@ impl ControllerCore {
     pub(crate) fn is_hung(&self) -> bool {
         let timeout = self.deadline.unwrap_or(RECONCILER_DEADLINE).saturating_add(SLOW_RECONCILE);
         let state = self.state.lock();
-        self.replaces_slow_workers
+        state.concurrency.is_some()
             && self.free_workers(&state) == 0
             && state.running.last().is_some_and(|latest| self.clock.now().since(latest.since) >= timeout)
+    }
+
+    /// Counts the reconcile `run` as waiting for `server`, if that limits how many others start.
+    pub(super) fn track_wait(&self, run: RunId, server: &str) -> Option<ServerWait> {
+        if server != &*self.server {
+            return None;
+        }
+        self.state.lock().concurrency.as_mut()?.request_started(run);
+        let controller = self.this.clone();
+        Some(ServerWait::new(move || {
+            if let Some(controller) = controller.upgrade() {
+                controller.update(|state| state.concurrency.as_mut().is_some_and(|limit| limit.request_ended(run)));
+            }
+        }))
+    }
+
+    pub(super) fn warn_of_many_runs(&self) {
+        self.observe(&Observed::Ignored(&format!(
+            "controller {}: over {MANY_RUNS} reconciles are running at once, and up to {MAX_WORKERS} may; if they call an \
+             outside system, set workers() to the number of calls that it can take",
+            self.name
+        )));
     }
 
     fn free_workers(&self, state: &ControllerState) -> usize {

@@ -28,7 +28,7 @@ use crate::sync::atomic::{AtomicBool, AtomicU64};
 use crate::sync::{Arc, Mutex, OnceLock, Signal};
 use crate::workqueue::RateLimiter;
 use informer_core::__private::children::can_be_child;
-use informer_core::__private::controller::Admission;
+use informer_core::__private::controller::{Admission, Concurrency};
 use informer_core::__private::readiness::ReadinessRule;
 use informer_core::__private::reconcile::{Policy, Rules};
 use informer_core::controller::{Controller, ControllerConfig};
@@ -209,6 +209,7 @@ impl Settings {
             SourceCaches::new(caches, self.reconcile_undecodable, &signal),
             Relists::new(Arc::clone(factory.rollbacks())),
             operator.clone(),
+            replaces_slow_workers.then(Concurrency::default),
         );
         // Each shard has its own metrics, because a sum of counters would fall when a shard leaves.
         let name = match shard {
@@ -242,7 +243,7 @@ impl Settings {
             registry: Arc::downgrade(factory.registry()),
             lives: Arc::clone(factory.lives()),
             workers: workers.max(1),
-            replaces_slow_workers,
+            server: Arc::clone(&sources[0].cache.shared().server),
             deadline: self.deadline,
             watch: Signal::new(),
             has_children,

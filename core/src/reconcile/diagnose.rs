@@ -190,7 +190,12 @@ pub(super) fn read_list(machine: &mut Machine<'_>, child: &ChildState) -> Outcom
     let workload = Workload { kind: &caches.resource(&child.id).kind, object: &object };
     let inquiry = inquiry(machine.memory, &child.id);
     match response {
-        Ok(items) => inquiry.listed(clocks, workload, items.as_deref()),
+        Ok(items) => {
+            inquiry.listed(clocks, workload, items.as_deref());
+            if let Some(pace) = caches.pace() {
+                inquiry.limit_events(clocks.now, pace);
+            }
+        }
         Err(_) => inquiry.back_off(clocks.now),
     }
     if inquiry.has_stuck_pod && caches.fleet().is_some_and(|fleet| fleet.rules().replaces_stuck_pods()) {

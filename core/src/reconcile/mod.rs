@@ -54,7 +54,7 @@ mod turn;
 mod volumes;
 mod warnings;
 
-pub use crate::operator::pods::{PODS, Pace, Permit, SharedPace};
+pub use crate::operator::pods::{EventTicket, EventTurns, PODS, Pace, Permit, SharedPace};
 pub use crate::operator::volumes::{CLAIMS, Claim};
 pub use apply::ApplyChild;
 pub use begin::{Begin, Begun, Function};

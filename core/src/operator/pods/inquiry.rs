@@ -1,6 +1,7 @@
 //! [`Inquiry`]: what is known about the Pods of one unready workload, and when to look again.
 
 use super::cause::{Cause, Evidence};
+use super::event_turns::EventTicket;
 use super::pace::{Permit, SharedPace};
 use super::symptoms::causes;
 use super::workload::Workload;
@@ -22,7 +23,7 @@ const FIRST_DELAY: Duration = Duration::from_secs(10);
 const DELAY_AFTER_CHANGE: Duration = Duration::from_secs(25);
 /// With the queue of 1,000 workloads, this is below five minutes.
 const MAX_DELAY_WITHOUT_CAUSE: Duration = Duration::from_secs(70);
-const MAX_DELAY: Duration = Duration::from_secs(240);
+pub(super) const MAX_DELAY: Duration = Duration::from_secs(240);
 
 #[derive(Default)]
 pub(crate) struct Inquiry {
@@ -38,6 +39,8 @@ pub(crate) struct Inquiry {
     is_queued: bool,
     /// The next request is for the Events about this.
     open: Option<Box<Cause>>,
+    /// Set while the workload waits for its turn to list Events.
+    ticket: Option<EventTicket>,
     /// The last list had a Pod that `replace_stuck_pods` deletes.
     pub(crate) has_stuck_pod: bool,
     /// A list has changed `message`, and no reconcile has reported that.
@@ -132,6 +135,18 @@ impl Inquiry {
         self.has_news |= self.message != earlier;
         if self.open.is_none() {
             self.back_off(clocks.now);
+        }
+    }
+
+    /// Skips the list of Events that the [listed](Self::listed) Pods call for, unless it is this workload's turn. The known
+    /// cause stays, and the next list of Pods does not wait for that turn.
+    pub(crate) fn limit_events(&mut self, now: Time, pace: &dyn SharedPace) {
+        if self.open.is_none() {
+            self.ticket = None;
+        } else if let Some(delay) = pace.request_events(self.ticket.get_or_insert_default()) {
+            self.back_off(now);
+            // The turn begins with a list of Pods, because another Pod may be the cause by then.
+            self.due = self.due.min(now + delay);
         }
     }
 

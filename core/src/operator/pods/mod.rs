@@ -2,11 +2,12 @@
 //!
 //! ```text
 //! Inquiry is due ─► Pace admits it ─┬─► Pods ───► causes ─► the one to report
-//!                                   └─► Events ─► its detail, if no status shows that
+//!                                   └─► Events ─► its detail, if no status shows that and EventTurns admits it
 //! ```
 
 mod cause;
 mod containers;
+mod event_turns;
 mod events;
 mod inquiry;
 mod pace;
@@ -16,6 +17,7 @@ mod symptoms;
 mod tests;
 mod workload;
 
+pub use event_turns::{EventTicket, EventTurns};
 pub(crate) use inquiry::Inquiry;
 pub use pace::{Pace, Permit, SharedPace};
 pub(crate) use restarts::last_restart;

@@ -1,5 +1,6 @@
 //! [`Pace`]: limits the requests of all diagnoses to five a second, and serves them in order.
 
+use super::event_turns::EventTicket;
 use crate::time::{Duration, Time};
 
 const PER_SECOND: usize = 5;
@@ -29,10 +30,12 @@ pub enum Permit {
     Busy(Duration),
 }
 
-/// A [`Pace`] with its lock and its clock.
+/// The operator's [`Pace`] and one controller's [`EventTurns`](super::EventTurns), with their locks and their clock.
 pub trait SharedPace {
     /// Calls [`Pace::request`].
     fn request(&self, since_turn: Option<Duration>) -> Permit;
+    /// Calls [`EventTurns::request`](super::EventTurns::request).
+    fn request_events(&self, ticket: &EventTicket) -> Option<Duration>;
 }
 
 impl Pace {

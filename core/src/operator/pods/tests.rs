@@ -1,3 +1,5 @@
+mod event_lists;
+
 use super::*;
 use crate::operator::json::merge;
 use crate::operator::readiness::Clocks;
@@ -155,9 +157,19 @@ fn deletion_is_advised_only_for_a_pod_that_blocks_an_update() {
     assert!(advises(json!({"spec": {"volumeClaimTemplates": [{"metadata": {"name": "store"}}]}})));
 }
 
-impl SharedPace for (Time, &RefCell<Pace>) {
+#[derive(Default)]
+struct Limits {
+    pace: Pace,
+    events: EventTurns,
+}
+
+impl SharedPace for (Time, &RefCell<Limits>) {
+    fn request_events(&self, ticket: &EventTicket) -> Option<Duration> {
+        self.1.borrow_mut().events.request(self.0, ticket)
+    }
+
     fn request(&self, since_turn: Option<Duration>) -> Permit {
-        self.1.borrow_mut().request(self.0, since_turn)
+        self.1.borrow_mut().pace.request(self.0, since_turn)
     }
 }
 

@@ -10,7 +10,9 @@ use crate::operator::readiness::Judge;
 use crate::operator::rollout::is_restored_child_of;
 use crate::operator::rollout::{Census, ParentCache, ROLLOUT_FIELDS, Rollout, RolloutRules, RolloutState, Slots};
 use crate::reconcile::{Cached, Caches, ChildCache, ChildState, Claim, ClaimCache, Failure, FleetCache, KeyAndObject};
-use crate::reconcile::{Pace, Permit, Policy, Rules, SharedPace, Unwanted, dynamic, input_version};
+use crate::reconcile::{
+    EventTicket, EventTurns, Pace, Permit, Policy, Rules, SharedPace, Unwanted, dynamic, input_version,
+};
 use crate::time::{Duration, Time};
 use alloc::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
@@ -34,6 +36,7 @@ pub(super) struct Informers {
     slots: Mutex<Slots>,
     caches: [Cache; Kind::ALL.len()],
     pace: Mutex<Pace>,
+    event_turns: Mutex<EventTurns>,
     now: Mutex<Time>,
 }
 
@@ -73,6 +76,7 @@ impl Informers {
             rollout: RolloutRules::new(rollout, setup.is_automatic),
             slots: Mutex::default(),
             pace: Mutex::default(),
+            event_turns: Mutex::default(),
             now: Mutex::new(Time::ZERO),
         }
     }
@@ -191,6 +195,9 @@ impl Caches for Informers {
 impl SharedPace for Informers {
     fn request(&self, since_turn: Option<Duration>) -> Permit {
         self.pace.lock().unwrap().request(self.now(), since_turn)
+    }
+    fn request_events(&self, ticket: &EventTicket) -> Option<Duration> {
+        self.event_turns.lock().unwrap().request(self.now(), ticket)
     }
 }
 

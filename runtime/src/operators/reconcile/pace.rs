@@ -1,26 +1,40 @@
-//! [`DiagnosisPace`]: the rate limit that a factory's controllers and its shards share for their lists of Pods and Events.
+//! [`DiagnosisPace`]: the rate limits for a controller's lists of Pods and Events.
 
 use crate::clock::Clock;
 use crate::factory::FactoryCore;
 use crate::sync::{Arc, Mutex};
-use informer_core::__private::reconcile::{Pace, Permit, SharedPace};
+use informer_core::__private::reconcile::{EventTicket, EventTurns, Pace, Permit, SharedPace};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub(crate) struct DiagnosisPace {
+    limits: Arc<FactoryLimits>,
+    controller: Arc<str>,
+}
+
+/// What a factory's controllers and its shards share. No other lock is taken under these.
+struct FactoryLimits {
     /// Each shard's own clock has another start.
     clock: Clock,
-    /// No other lock is taken under it.
     pace: Mutex<Pace>,
+    /// By the controller's name, so that more shards do not list more Events.
+    event_turns: Mutex<BTreeMap<Arc<str>, EventTurns>>,
 }
 
 impl DiagnosisPace {
-    pub(crate) fn of(factory: &FactoryCore) -> Arc<Self> {
-        factory.attachment(|| DiagnosisPace { clock: factory.clock(), pace: Mutex::default() })
+    pub(crate) fn of(factory: &FactoryCore, controller: &Arc<str>) -> Self {
+        let create = || FactoryLimits { clock: factory.clock(), pace: Mutex::default(), event_turns: Mutex::default() };
+        DiagnosisPace { limits: factory.attachment(create), controller: Arc::clone(controller) }
     }
 }
 
 impl SharedPace for DiagnosisPace {
     fn request(&self, since_turn: Option<Duration>) -> Permit {
-        self.pace.lock().request(self.clock.now(), since_turn)
+        self.limits.pace.lock().request(self.limits.clock.now(), since_turn)
+    }
+
+    fn request_events(&self, ticket: &EventTicket) -> Option<Duration> {
+        let mut turns = self.limits.event_turns.lock();
+        turns.entry(Arc::clone(&self.controller)).or_default().request(self.limits.clock.now(), ticket)
     }
 }

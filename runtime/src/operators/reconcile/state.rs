@@ -46,7 +46,7 @@ pub(crate) struct OperatorState {
     pub(crate) kinds: Vec<ChildKind>,
     pub(crate) fleet: Option<Fleet>,
     pub(crate) reads: Vec<Arc<ReadSource>>,
-    pub(crate) pace: Arc<DiagnosisPace>,
+    pub(crate) pace: DiagnosisPace,
     pub(crate) records_runs: bool,
     /// No other lock is taken under it.
     pub(crate) records: Mutex<HashMap<Key, KeyRecord>>,
@@ -260,7 +260,7 @@ impl Caches for OperatorState {
 
     /// In the explorer, a timer would run the parent and so hide a missing watch.
     fn pace(&self) -> Option<&dyn SharedPace> {
-        if self.kinds.iter().any(|kind| (kind.tracker.is_explored)()) { None } else { Some(&*self.pace) }
+        if self.kinds.iter().any(|kind| (kind.tracker.is_explored)()) { None } else { Some(&self.pace) }
     }
 
     fn install_changes(&self) -> u64 {

@@ -332,7 +332,7 @@ impl Settings {
             field_manager: self.field_manager.take(),
             rules,
             host: OnceLock::new(),
-            pace: DiagnosisPace::of(factory),
+            pace: DiagnosisPace::of(factory, &self.name),
             limitations: Mutex::default(),
             own_namespace: factory.config().namespace.clone(),
             event_source: Arc::clone(event_source),

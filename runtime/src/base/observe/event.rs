@@ -271,8 +271,8 @@ pub enum Observed<'a> {
         /// The handler's name.
         handler: &'a str,
     },
-    /// Follows [`OwnWritesTimedOut`](Self::OwnWritesTimedOut), with a cache that lacks the key's writes. It is logged as
-    /// a warning, but is not a further failure.
+    /// Follows [`OwnWritesTimedOut`](Self::OwnWritesTimedOut), with a cache that lacks the key's writes. It is not a
+    /// further failure. The log has both events for the first three keys of a cache, and then a count every 30 s.
     #[non_exhaustive]
     KeyHeld {
         /// The controller's name.
@@ -448,7 +448,7 @@ impl Observed<'_> {
             Observed::WorkersBusy { controller, workers, waiting } => write!(
                 f,
                 "controller of {controller}: {waiting} keys wait, because all {workers} workers have a slow reconcile; \
-                 raise workers(), or set reconcile_deadline()"
+                 raise workers(), or set reconcile_deadline(); but if the API server is slow, more workers add to its load"
             ),
             Observed::ChildRewritten { controller, key, kind, child, rival } => {
                 let cause = rival.unwrap_or("its desired state differs in each reconcile");

@@ -24,6 +24,16 @@ use std::io;
 /// their informer's span.
 pub(crate) fn notify_observer(observer: Option<&Observer>, observed: &Observed<'_>) {
     crate::observe::tracing::observed(observed);
+    call_observer(observer, observed);
+}
+
+/// Like [`notify_observer`], but logs the event only for debugging, because another warning covers it.
+pub(crate) fn notify_observer_without_warning(observer: Option<&Observer>, observed: &Observed<'_>) {
+    crate::observe::tracing::debug(observed);
+    call_observer(observer, observed);
+}
+
+fn call_observer(observer: Option<&Observer>, observed: &Observed<'_>) {
     if let Some(observer) = observer {
         // The observer's own panic cannot be reported to it. The panic hook has already printed it.
         _ = guard::call(|| observer(observed));

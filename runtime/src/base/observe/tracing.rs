@@ -85,6 +85,16 @@ pub(crate) fn observed(observed: &Observed<'_>) {
     }
 }
 
+/// Logs an event for debugging, even if it is a failure.
+pub(super) fn debug(observed: &Observed<'_>) {
+    catching_panic(|| tracing::debug!(target: TARGET, "{observed}"));
+}
+
+/// Warns about keys that wait for their writes.
+pub(crate) fn held_keys(message: std::fmt::Arguments<'_>) {
+    catching_panic(|| tracing::warn!(target: TARGET, "{}", Escaped(&message)));
+}
+
 /// Warns that changed certificate files cannot be used.
 pub(crate) fn credentials(error: &ConfigError) {
     catching_panic(|| tracing::warn!(target: TARGET, "{error}; older ones are in use"));

@@ -14,6 +14,8 @@ pub(super) struct ExpectedWrite {
     cache: Weak<dyn AnyCache>,
     /// The cache is a source or a declared read of the controller. Any other may be unrelated to it.
     is_source: bool,
+    /// The write may not have been applied, so it may have no event.
+    is_outcome_unknown: bool,
     /// Has an empty name if the write was not to one known object.
     key: Key,
     /// Each of the following proves the arrival on its own.
@@ -26,6 +28,8 @@ pub(super) struct ExpectedWrite {
 pub(super) struct LaggingCache {
     pub(super) api_version: String,
     pub(super) lag: Lagging,
+    /// The write may not have been applied, so its absence says nothing about the cache.
+    pub(super) is_outcome_unknown: bool,
 }
 
 impl ExpectedWrite {
@@ -49,8 +53,16 @@ impl ExpectedWrite {
         let round = (!status.is_manual).then(Round::now);
         let key = Key::new(&target.namespace, "");
         let is_source = sources.iter().any(|source| Arc::ptr_eq(source, cache));
-        let expected =
-            ExpectedWrite { cache: Arc::downgrade(cache), is_source, key, version: None, absence: None, round };
+        let is_outcome_unknown = matches!(outcome, WriteOutcome::Unknown);
+        let expected = ExpectedWrite {
+            cache: Arc::downgrade(cache),
+            is_source,
+            is_outcome_unknown,
+            key,
+            version: None,
+            absence: None,
+            round,
+        };
         let written = match outcome {
             WriteOutcome::NotApplied => return None,
             WriteOutcome::Unknown => return Some((ExpectedWrite { round: None, ..expected }, Evidence::Unknown)),
@@ -100,6 +112,7 @@ impl ExpectedWrite {
         self.cache.upgrade().filter(|cache| !self.is_in(cache)).map(|cache| LaggingCache {
             api_version: cache.scope().resource.api_version().to_string(),
             lag: cache.status().describe_lag(),
+            is_outcome_unknown: self.is_outcome_unknown,
         })
     }
 

@@ -2,6 +2,7 @@
 
 use super::caches::SourceCaches;
 use super::failures::Failures;
+use super::held_log::HeldLog;
 use super::own_writes::{ExpectedWrite, LaggingCache};
 use super::relists::Relists;
 use super::rollout::Connect;
@@ -18,7 +19,7 @@ use crate::handler::Registration;
 use crate::informer::AnyCache;
 use crate::informer::namespaces::NamespaceGuard;
 use crate::observe::panics::{PanicLog, PanicSite};
-use crate::observe::{Observed, Observer, notify_observer};
+use crate::observe::{Observed, Observer, notify_observer, notify_observer_without_warning};
 use crate::reconcile::host::Host;
 use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, Ordering};
@@ -106,6 +107,7 @@ pub(super) struct ControllerState {
     /// Dropped when the last reconcile after a stop has ended, because it keeps caches alive.
     operator: Option<Arc<OperatorState>>,
     pub(super) failing: Failures,
+    pub(super) held_log: HeldLog,
     pub(super) early_runs: EarlyRuns,
     pub(super) echoes: Echoes,
     pub(super) running: Vec<Running>,
@@ -141,8 +143,7 @@ pub(super) struct PlanProgress {
 enum Report {
     ManyRuns,
     Undecodable(BadItem),
-    WritesTimedOut(Key),
-    HeldBy { cache: LaggingCache, key: Key },
+    WritesTimedOut { key: Key, cache: Option<LaggingCache> },
     Unwatched { source: String, key: Key },
 }
 
@@ -163,6 +164,7 @@ impl ControllerState {
             relists,
             operator,
             failing: Failures::default(),
+            held_log: HeldLog::default(),
             early_runs: EarlyRuns::default(),
             echoes: Echoes::default(),
             running: Vec::new(),
@@ -207,9 +209,8 @@ impl ControllerState {
                     self.echoes.forget(&key);
                 }
                 KeyEvent::WritesTimedOut => {
-                    reports.push(Report::WritesTimedOut(key.clone()));
                     let cache = admission.expected_writes(&key).find_map(ExpectedWrite::lagging_cache);
-                    reports.extend(cache.map(|cache| Report::HeldBy { cache, key }));
+                    reports.push(Report::WritesTimedOut { key, cache });
                 }
                 KeyEvent::Held(HoldReason::Namespace) => reports.extend(unwatched(caches, &key)),
                 KeyEvent::Held(HoldReason::Undecodable) => {
@@ -438,15 +439,7 @@ impl ControllerCore {
             Report::Unwatched { source, key } => {
                 self.observe(&Observed::NamespaceNotWatched { controller, source, namespace: key.namespace() });
             }
-            Report::HeldBy { cache, key } => {
-                self.observe(&Observed::KeyHeld {
-                    controller,
-                    key,
-                    api_version: &cache.api_version,
-                    cache: &cache.lag,
-                });
-            }
-            Report::WritesTimedOut(key) => self.observe(&Observed::OwnWritesTimedOut { controller, key }),
+            Report::WritesTimedOut { key, cache } => self.report_held(key, cache.as_ref()),
         }
     }
 
@@ -582,7 +575,12 @@ impl ControllerCore {
             )));
         }
         finished.controller = Arc::clone(&self.name);
-        self.observe(&Observed::Reconcile(&finished));
+        // The loss of the Lease fails every running reconcile, and has one warning of its own.
+        if matches!(finished.verdict, Verdict::Retry(_)) && self.scope.lacks_lease() {
+            notify_observer_without_warning(self.observer.as_ref(), &Observed::Reconcile(&finished));
+        } else {
+            self.observe(&Observed::Reconcile(&finished));
+        }
         finished
     }
 

@@ -41,6 +41,11 @@ impl ControllerScope {
 
     /// True if the controller's reconciles have to end now.
     pub(super) fn is_cancelled(&self) -> bool {
-        self.aborted.load(Ordering::Acquire) || self.condition.get().is_some_and(|may_run| !may_run())
+        self.aborted.load(Ordering::Acquire) || self.lacks_lease()
+    }
+
+    /// True if the controller's manager or shard does not let it run.
+    pub(super) fn lacks_lease(&self) -> bool {
+        self.condition.get().is_some_and(|may_run| !may_run())
     }
 }

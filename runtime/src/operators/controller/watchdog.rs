@@ -21,6 +21,7 @@ impl ControllerCore {
         let seen = self.watch.generation();
         self.report_overdue();
         self.report_slow();
+        self.summarize_held();
         let operator = self.scope.operator.upgrade();
         let fleet = operator.as_ref().and_then(|state| state.fleet.as_ref());
         if let Some(fleet) = fleet {
@@ -35,8 +36,12 @@ impl ControllerCore {
         // A run that starts later is not due within this interval, so starting one need not wake the watchdog.
         let interval =
             self.deadline.into_iter().chain(recheck).min().unwrap_or(Duration::MAX).clamp(MIN_INTERVAL, SLOW_RECONCILE);
-        let due =
-            state.running.iter().map(|run| run.report_at).chain(state.machine.overdue_deadline().map(|due| due.at));
+        let due = state
+            .running
+            .iter()
+            .map(|run| run.report_at)
+            .chain(state.machine.overdue_deadline().map(|due| due.at))
+            .chain(state.held_log.deadline());
         Some((
             seen,
             due.filter_map(|at| self.clock.at(at)).fold(deadline(self.clock.instant_now(), interval), Instant::min),

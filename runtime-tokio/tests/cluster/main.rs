@@ -17,6 +17,7 @@ mod front;
 mod http2;
 mod informer;
 mod manager;
+mod overload;
 mod panics;
 mod paused;
 mod reconciles;

@@ -6,6 +6,7 @@ mod freshness;
 mod namespaces;
 mod operator;
 mod outages;
+mod overload;
 mod parent_writes;
 mod plan;
 mod rollouts;

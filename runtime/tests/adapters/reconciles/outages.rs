@@ -21,7 +21,7 @@ fn options(sharded: bool) -> ManagerOptions {
 }
 
 impl Cluster {
-    fn observed_manager(&self, options: ManagerOptions) -> Manager {
+    pub(super) fn observed_manager(&self, options: ManagerOptions) -> Manager {
         let log = self.failures.clone();
         let observer = FactoryOptions::observed(Arc::new(move |event| {
             if event.is_failure() {

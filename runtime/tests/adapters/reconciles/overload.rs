@@ -1,0 +1,86 @@
+//! Which waits of the API client limit a `Reconciler`, and what it logs when its server fails.
+
+use super::super::support::warnings_with;
+use super::tasks::{elected, spawn_run};
+use super::*;
+
+/// Starts a controller of 20 parents. Its reconciler creates a ConfigMap with `client`.
+fn start(cluster: &Cluster, factory: &Factory, name: &str, client: &Client) -> RunningController {
+    for number in 0..20 {
+        cluster.put::<Widget>(&format!("{name}-{number}"), json!({}));
+    }
+    let api = client.api::<ConfigMap>();
+    let controller = Controller::new(factory.informer::<Widget>())
+        .named(name)
+        .field_manager("test")
+        .read_own_writes(Duration::from_millis(50))
+        .owns(&factory.informer::<ConfigMap>());
+    let reconciler = controller.reconcile(move |parent, _| {
+        let api = api.clone();
+        reconcile!({
+            wait!(api.create("ns", &json!({"metadata": {"name": parent.key().name()}})))?;
+            Ok(End::complete())
+        })
+    });
+    reconciler.without_status().start()
+}
+
+#[test]
+fn slow_responses_and_retry_after_limit_the_reconciles() {
+    for fault in [Fault::delay(HOUR), Fault::fail(429)] {
+        with_cluster(|cluster| {
+            cluster.inject(fault.method("POST").resource("configmaps").always());
+            let running = start(&cluster, &cluster.factory, "limited", cluster.factory.client());
+            cluster.factory.start();
+            until(|| running.counts().reconciles >= 12);
+            // Without the limit, the others would start within half a second.
+            std::thread::sleep(Duration::from_millis(700));
+            assert_eq!(running.counts().reconciles, 12);
+            running.abort();
+        });
+    }
+}
+
+#[test]
+fn client_rate_limit_does_not_limit_the_reconciles() {
+    with_cluster(|cluster| {
+        let client = cluster.factory.client().with_rate_limit(0.01, 1).timeout(HOUR);
+        let running = start(&cluster, &cluster.factory, "throttled", &client);
+        cluster.factory.start();
+        until(|| running.counts().reconciles >= 20);
+        running.abort();
+    });
+}
+
+#[test]
+fn write_with_unknown_outcome_does_not_blame_the_watch() {
+    with_cluster(|cluster| {
+        let warnings = || warnings_with("controller of unknown: ns/");
+        assert!(warnings().is_empty());
+        cluster.inject(Fault::fail(504).method("POST").resource("configmaps").always());
+        let running = start(&cluster, &cluster.factory, "unknown", cluster.factory.client());
+        cluster.factory.start();
+        until(|| cluster.reported("timed out waiting for the writes") >= 20 && warnings().len() >= 3);
+        running.abort();
+        assert_eq!(warnings().len(), 3);
+        assert!(warnings().iter().all(|line| line.contains("may have been applied")), "{:?}", warnings());
+    });
+}
+
+#[test]
+fn lost_lease_logs_no_warning_for_each_reconcile() {
+    with_cluster(|cluster| {
+        let warnings = || warnings_with("ns/deposed-");
+        assert!(warnings().is_empty());
+        cluster.inject(Fault::delay(HOUR).method("POST").resource("configmaps").always());
+        let manager = cluster.observed_manager(elected().standby_on_lease_loss());
+        let running = start(&cluster, manager.factory(), "deposed", manager.factory().client());
+        let (handle, run) = spawn_run(manager);
+        until(|| running.counts().reconciles >= 12);
+        cluster.steal_lease();
+        until(|| cluster.reported("the loss of leadership") >= 12);
+        assert_eq!(warnings(), [""; 0]);
+        handle.stop();
+        run.join().unwrap().unwrap();
+    });
+}

@@ -343,7 +343,13 @@ macro_rules! controller_methods {
                 }
 
                 /// Sets how many reconciles can run at once, each for a different key. `usize::MAX` means no limit, and zero
-                /// counts as 1 and logs a warning. [`reconcile`](Self::reconcile) has its own default; that of the older forms is 4.
+                /// counts as 1 and logs a warning. The default of the older forms is 4.
+                ///
+                /// The default of [`reconcile`](Self::reconcile) is 8, not counting up to 504 that have taken over half a second.
+                /// But no reconcile starts while 16 wait for their own API server, and none from the backlog while 12 of the
+                /// backlog do. A reconcile counts as waiting in its first half second, and from a request to its final response,
+                /// including the delay of a `Retry-After`. Setting `workers` turns these limits off, so a high value can
+                /// overload the server. See [Controllers](crate::manual::controllers).
                 ///
                 /// Workers beyond the first four start on demand and end when they are idle, so a high limit costs nothing at rest.
                 #[doc(alias = "MaxConcurrentReconciles", alias = "concurrency")]

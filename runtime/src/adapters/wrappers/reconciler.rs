@@ -34,8 +34,8 @@ macro_rules! __reconciler {
                 /// Call it after the declarations, as in the example on [`Controller`].
                 ///
                 /// It also changes three defaults: [`read_own_writes`](Self::read_own_writes) is 5 s,
-                /// [`reconcile_deadline`](Self::reconcile_deadline) is 5 minutes, and without [`workers`](Self::workers), 8
-                /// reconciles run at once, not counting up to 504 that have taken more than half a second.
+                /// [`reconcile_deadline`](Self::reconcile_deadline) is 5 minutes, and without [`workers`](Self::workers), the
+                /// number of reconciles depends on what they wait for.
                 #[doc(alias = "Complete")]
                 pub fn reconcile<$($Fut: Future<Output = Result<End, ReconcileError>> + Send + 'static)?>(
                     self,

@@ -3,7 +3,6 @@
 //! The API server has no watch cache of Events, so each list reads all Events of the namespace from etcd. Many Pods fail
 //! at once when their cluster is already in trouble.
 
-use super::inquiry::MAX_DELAY;
 use crate::time::{Duration, Time};
 use alloc::sync::{Arc, Weak};
 use alloc::vec::Vec;
@@ -12,6 +11,9 @@ const INTERVAL: Duration = Duration::from_secs(10);
 
 /// So many lists may be sent at once after a quiet time. A few failing workloads therefore do not wait.
 const BURST: u32 = 10;
+
+/// A waiting workload asks again with each list of its Pods, which is at least this often.
+const ASKS_WITHIN: Duration = Duration::from_secs(240);
 
 /// A workload's place in the line. Dropping it leaves the line.
 #[derive(Default)]
@@ -41,7 +43,7 @@ impl EventTurns {
         let tokens = u32::try_from(ahead + 1).unwrap_or(u32::MAX);
         let delay = (self.full_at.since(now) + INTERVAL * tokens).saturating_sub(INTERVAL * BURST);
         if !delay.is_zero() {
-            self.line[position].expected_by = now + delay.min(MAX_DELAY) + INTERVAL;
+            self.line[position].expected_by = now + delay.min(ASKS_WITHIN) + INTERVAL;
             return Some(delay);
         }
 

@@ -23,7 +23,7 @@ const FIRST_DELAY: Duration = Duration::from_secs(10);
 const DELAY_AFTER_CHANGE: Duration = Duration::from_secs(25);
 /// With the queue of 1,000 workloads, this is below five minutes.
 const MAX_DELAY_WITHOUT_CAUSE: Duration = Duration::from_secs(70);
-pub(super) const MAX_DELAY: Duration = Duration::from_secs(240);
+const MAX_DELAY: Duration = Duration::from_secs(240);
 
 #[derive(Default)]
 pub(crate) struct Inquiry {

@@ -13,6 +13,7 @@ pub(crate) mod context;
 pub(crate) mod failing_keys;
 mod failures;
 pub(crate) mod fetch;
+mod held_keys;
 mod held_log;
 mod inferred_owner;
 mod needs;

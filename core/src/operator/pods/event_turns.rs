@@ -9,8 +9,9 @@ use alloc::vec::Vec;
 
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// So many lists may be sent at once after a quiet time. A few failing workloads therefore do not wait.
-const BURST: u32 = 10;
+/// So many lists may be sent at once after a quiet time. A workload whose Event comes late needs several, and five
+/// such workloads should not wait.
+const BURST: u32 = 20;
 
 /// A waiting workload asks again with each list of its Pods, which is at least this often.
 const ASKS_WITHIN: Duration = Duration::from_secs(240);

@@ -654,6 +654,11 @@ pub fn follow_up_after(controller: &mut Controller, now: Time, key: Key, delay: 
     controller.queue_follow_ups(now);
 }
 
+/// True if `key` waits for a worker.
+pub fn is_queued(controller: &Controller, key: &Key) -> bool {
+    controller.state(key).is_some_and(|state| state.place == Place::Ready)
+}
+
 /// How many keys wait for a follow-up.
 pub fn pending_follow_ups(controller: &Controller) -> usize {
     controller.follow_ups.delayed()

@@ -12,6 +12,7 @@ use alloc::vec::Vec;
 use core::mem;
 
 /// How long the others wait for a parent that is expected to be reconciled. It may be held, or its reconcile may hang.
+/// Its time in the work queue [does not count](Slots::wait_for_queued).
 const RECONCILE_WAIT: Duration = Duration::from_secs(30);
 
 /// The default limit is at most this part of the parents.
@@ -52,11 +53,13 @@ pub struct Slots {
     /// The parents that have not been reconciled yet. One of them may rank first, or may have failed, so no slot is given out.
     unseen: BTreeSet<Key>,
     last_seen: Duration,
+    /// An unseen parent that was in the work queue at the last check.
+    queued_unseen: Option<Key>,
     /// The value is true for a parent that would be a witness.
     queue: BTreeMap<(Rank, Key), bool>,
     ranks: BTreeMap<Key, Rank>,
-    /// The waiting parents that were woken to take a slot, and when.
-    invited: BTreeMap<Key, Duration>,
+    /// The waiting parents that were woken to take a slot.
+    invited: BTreeMap<Key, Invitation>,
     /// The sentinels whose containers have restarted, and whether they were woken. No slot is given out until they have relapsed.
     crashed: BTreeMap<Key, bool>,
     /// The holders that the waiting parents were last woken to name.
@@ -73,6 +76,13 @@ pub(crate) struct RollbackDelay {
     pub(crate) holders: BTreeSet<Key>,
     /// The next waiting parents, which name the holders.
     pub(crate) reporters: BTreeSet<Key>,
+}
+
+/// The wait for a parent that was woken to take a slot.
+struct Invitation {
+    since: Duration,
+    /// The parent was in the work queue at the last check.
+    was_queued: bool,
 }
 
 /// A slot that is reserved for a parent while the write of its admission may still be applied.
@@ -134,10 +144,29 @@ impl Slots {
         self.crashed.entry(key).or_default();
     }
 
+    /// Extends the wait for the expected parents that are in the work queue, or have left it since the last call. They will be
+    /// reconciled, even behind many that hang. Call it when a reconcile begins, and before [`wake`](Self::wake).
+    pub fn wait_for_queued(&mut self, now: Duration, is_queued: impl Fn(&Key) -> bool) {
+        let earlier = self.queued_unseen.take();
+        if earlier.is_some() {
+            self.last_seen = now;
+        }
+        // The search goes on from the last result, so that it does not visit all held parents in each call.
+        let later = earlier.into_iter().flat_map(|key| self.unseen.range(key..));
+        self.queued_unseen = later.chain(&self.unseen).find(|key| is_queued(key)).cloned();
+
+        for (key, invitation) in &mut self.invited {
+            let is_queued = is_queued(key);
+            if is_queued || invitation.was_queued {
+                *invitation = Invitation { since: now, was_queued: is_queued };
+            }
+        }
+    }
+
     /// Returns the parents to reconcile. Call it after each change of the cache and each reconcile, and at the
     /// [interval](RolloutRules::recheck_interval).
     pub fn wake(&mut self, census: Census<'_>) -> Vec<Key> {
-        let absent = self.invited.iter().filter(|(_, since)| census.now.saturating_sub(**since) >= RECONCILE_WAIT);
+        let absent = self.invited.iter().filter(|(_, it)| census.now.saturating_sub(it.since) >= RECONCILE_WAIT);
         for key in absent.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             self.forget(&key);
         }
@@ -147,7 +176,7 @@ impl Slots {
         self.catch_up(census);
         let next = self.next(census).into_iter().map(|(key, _)| key);
         let mut keys: Vec<Key> = next.filter(|key| !self.invited.contains_key(*key)).cloned().collect();
-        self.invited.extend(keys.iter().map(|key| (key.clone(), census.now)));
+        self.invited.extend(keys.iter().map(|key| (key.clone(), Invitation { since: census.now, was_queued: true })));
         for (key, is_woken) in self.crashed.iter_mut().filter(|(_, is_woken)| !**is_woken) {
             *is_woken = true;
             keys.push(key.clone());
@@ -225,7 +254,7 @@ impl Slots {
 
     /// Drops what the cache shows by now. Call it before counting, so that a slot does not fall between the two.
     pub(super) fn catch_up(&mut self, census: Census<'_>) {
-        if census.now.saturating_sub(self.last_seen) >= RECONCILE_WAIT {
+        if self.queued_unseen.is_none() && census.now.saturating_sub(self.last_seen) >= RECONCILE_WAIT {
             self.unseen.clear();
         }
         self.reservations.retain(|key, reservation| {

@@ -181,6 +181,8 @@ impl Leader {
     }
 
     pub(super) fn fill_slots(&mut self) {
+        let is_queued = |key: &Key| dispatch::is_queued(&self.controller, key);
+        self.informers.slots().wait_for_queued(unix_time(self.informers.now()), is_queued);
         let keys = self.informers.slots().wake(self.informers.census());
         for key in keys {
             self.enqueue(key);

@@ -121,6 +121,7 @@ impl ControllerCore {
         });
         if let Some(fleet) = state.as_ref().and_then(|state| state.fleet.as_ref()) {
             fleet.enter_term(scope.term, &self.selection);
+            self.wait_for_queued_parents(fleet);
         }
         let context = Context {
             attempt: run.attempt(),

@@ -11,6 +11,7 @@ use crate::reconcile::SendRequest;
 use crate::reconcile::fleet::Fleet;
 use crate::reconcile::session::Session;
 use crate::sync::Arc;
+use informer_core::__private::controller::is_queued;
 use informer_core::__private::reconcile::{AskRollout, FleetCache, ManualEnd};
 use informer_core::__private::rollout::{ROLLOUT_ANNOTATION, RolloutEnding};
 use informer_core::controller::Verdict;
@@ -66,10 +67,16 @@ impl Fleet {
 impl ControllerCore {
     /// Enqueues a waiting parent for each free slot of the rollout.
     pub(super) fn fill_rollout_slots(&self, fleet: &Fleet) {
+        self.wait_for_queued_parents(fleet);
         let keys = fleet.slots.lock().wake(fleet.census());
         if !keys.is_empty() {
             self.enqueue_from(keys, Priority::Normal, PRIMARY);
         }
+    }
+
+    /// Keeps the rollout from passing a canary that only waits for a worker. It takes the controller's lock under that of the slots.
+    pub(super) fn wait_for_queued_parents(&self, fleet: &Fleet) {
+        fleet.slots.lock().wait_for_queued(system_wall_clock(), |key| is_queued(&self.state.lock().machine, key));
     }
 
     /// Tells the rollout that a reconcile has ended. Call it before the key can run again.

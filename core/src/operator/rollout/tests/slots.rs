@@ -84,6 +84,38 @@ fn new_leader_gives_out_no_slot_while_its_first_pass_goes_on() {
     assert_eq!(case.wake(), [Key::new("ns", "a")]);
 }
 
+/// Lets the canary wait ten minutes in the work queue, and then hang in its reconcile.
+fn assert_canary_is_awaited_while_queued(mut case: Fixture) {
+    for _ in 0..10 {
+        case.slots.wait_for_queued(Duration::from_secs(case.now), |key| key.name() == "canary");
+        assert!(case.wake().is_empty());
+        case.now += 60;
+        assert!(!case.decide(change()).takes_slot);
+    }
+    for seconds in [29, 1] {
+        case.slots.wait_for_queued(Duration::from_secs(case.now), |_| false);
+        assert!(case.wake().is_empty());
+        case.now += seconds;
+    }
+    assert_eq!(case.wake(), [Key::new("ns", "db")]);
+}
+
+#[test]
+fn canary_keeps_its_rank_while_its_first_reconcile_is_queued() {
+    let mut case = automatic();
+    let parents = ["a-hangs", "canary", "db"].map(|name| Key::new("ns", name));
+    case.slots.begin_term(Duration::from_secs(case.now), parents.into());
+    assert_canary_is_awaited_while_queued(case);
+}
+
+#[test]
+fn canary_keeps_its_rank_while_it_is_queued_to_take_its_slot() {
+    let mut case = automatic();
+    case.queue("canary", Rank::Canary);
+    assert_eq!(case.wake(), [Key::new("ns", "canary")]);
+    assert_canary_is_awaited_while_queued(case);
+}
+
 #[test]
 fn woken_parent_that_does_not_come_loses_its_place() {
     let mut case = automatic();

@@ -1,22 +1,22 @@
 //! [`Concurrency`]: when a `Reconciler` without `workers` starts another reconcile.
 //!
 //! A fixed number of workers would let a few hung calls to an outside system stop all parents, so a slow reconcile is
-//! replaced. But replacing one that waits for the API server would send a server more requests the slower it gets. So each
-//! running reconcile is in one of three states:
+//! replaced. But replacing one that waits for the API server would send a server more requests the slower it gets. So there are
+//! three limits:
 //!
 //! ```text
-//!           after 0.5 s  ┌─► waits for its own API server     counts toward the 16
-//!   new ─────────────────┤      ▲ request   │ response
-//!   8 at most, which     │      │           ▼
-//!   count toward the 16  └─► waits for anything else          does not count
+//!  8 reconciles are new, which is under 0.5 s old       ─► none starts
+//! 16 wait for a response from their own API server      ─► none starts
+//! 12 from the backlog wait for a response, or are new   ─► only live changes start
 //! ```
 //!
-//! A new reconcile counts because it is about to send requests. Otherwise eight would start for one free place.
+//! The backlog's new reconciles count because they may be about to send requests, and would then take the room of live changes.
 //!
 //! The limits are fixed. A slow response does not show whether our own load has caused it.
 
 use super::dispatch::{Controller, Run};
 use super::outcome::Verdict;
+use crate::object::Key;
 use crate::queue::Priority;
 use crate::time::{Duration, Time};
 use alloc::vec::Vec;
@@ -24,6 +24,10 @@ use core::mem;
 
 /// Most reconciles end within this time.
 const NEW_FOR: Duration = Duration::from_millis(500);
+
+/// A reconcile counts as waiting for this long, in which most send their first request. Otherwise eight would start for one
+/// free place. That place still admits more reconciles without requests than [`MAX_NEW`] replaces.
+const STARTING_FOR: Duration = Duration::from_millis(50);
 
 /// On a fast server, this is the only limit that is reached.
 const MAX_NEW: usize = 8;
@@ -75,37 +79,59 @@ pub struct Concurrency {
 
 struct Running {
     id: RunId,
-    new_until: Time,
+    key: Key,
+    started: Time,
     priority: Priority,
     /// Its requests to its own API server that have no response yet.
     requests: usize,
+    /// See [`Concurrency::input_changed`].
+    has_changed_input: bool,
 }
 
 impl Concurrency {
     /// Decides which keys may start.
     pub fn room(&mut self, now: Time) -> Room {
-        let new = self.runs.iter().filter(|run| now < run.new_until);
-        let waiting = self.runs.iter().filter(|run| now < run.new_until || run.requests > 0);
-        let from_backlog = waiting.clone().filter(|run| run.priority == Priority::Low);
+        let is_younger = |run: &Running, age: Duration| now < run.started + age;
+        let new = self.runs.iter().filter(|run| is_younger(run, NEW_FOR)).count();
+        let waiting = self.runs.iter().filter(|run| run.requests > 0 || is_younger(run, STARTING_FOR)).count();
+        let backlog = self.runs.iter().filter(|run| run.priority == Priority::Low);
+        let from_backlog = backlog.filter(|run| run.requests > 0 || is_younger(run, NEW_FOR)).count();
 
-        let is_full = waiting.count() >= MAX_WAITING;
-        let is_backlog_full = from_backlog.count() >= MAX_WAITING_FROM_BACKLOG;
-        self.has_blocked_worker |= is_full || is_backlog_full;
-
-        let recheck_at = new.clone().map(|run| run.new_until).min();
-        if is_full || new.count() >= MAX_NEW {
-            Room { lowest: None, recheck_at }
-        } else if is_backlog_full {
-            Room { lowest: Some(Priority::Normal), recheck_at }
+        if waiting >= MAX_WAITING {
+            self.has_blocked_worker = true;
+            Room { lowest: None, recheck_at: self.next_to_reach(now, STARTING_FOR) }
+        } else if new >= MAX_NEW {
+            Room { lowest: None, recheck_at: self.next_to_reach(now, NEW_FOR) }
+        } else if from_backlog >= MAX_WAITING_FROM_BACKLOG {
+            self.has_blocked_worker = true;
+            Room { lowest: Some(Priority::Normal), recheck_at: self.next_to_reach(now, NEW_FOR) }
         } else {
             Room::ANY
         }
     }
 
+    /// When the next run reaches this `age`.
+    fn next_to_reach(&self, now: Time, age: Duration) -> Option<Time> {
+        self.runs.iter().map(|run| run.started + age).filter(|time| *time > now).min()
+    }
+
     /// Records the start of `run`.
     pub fn run_started(&mut self, run: &Run) {
-        let new_until = run.started() + NEW_FOR;
-        self.runs.push(Running { id: RunId::of(run), new_until, priority: run.priority, requests: 0 });
+        self.runs.push(Running {
+            id: RunId::of(run),
+            key: run.key().clone(),
+            started: run.started(),
+            priority: run.priority,
+            requests: 0,
+            has_changed_input: false,
+        });
+    }
+
+    /// A live event has enqueued `key`. Leave out the events of its children, which its own writes cause.
+    pub fn input_changed(&mut self, key: &Key) {
+        if let Some(run) = self.runs.iter_mut().find(|run| run.key == *key) {
+            run.has_changed_input = true;
+        }
     }
 
     /// Returns true if it is time to warn that over [`MANY_RUNS`] reconciles are running.
@@ -133,13 +159,14 @@ impl Concurrency {
 
     /// Records the end of `run`. Returns true if the workers have to be woken.
     ///
-    /// A slow failure is retried with the backlog, or a few parents that hang would keep taking all the room. The events that
-    /// have enqueued its key meanwhile do not prevent that, because its own writes to children cause such events. Call this
-    /// before `Echoes::run_ended`, which enqueues the edits of the parent, and so promotes the key again.
+    /// A slow failure is retried with the backlog, or a few parents that hang would keep taking all the room. But if an input has
+    /// changed meanwhile, the next run is a live change. Call this before `Echoes::run_ended`, which enqueues the edits of the
+    /// parent, and so promotes the key again.
     pub fn run_ended(&mut self, now: Time, controller: &mut Controller, run: &Run, verdict: &Verdict) -> bool {
-        self.runs.retain(|running| running.id != RunId::of(run));
+        let Some(position) = self.runs.iter().position(|it| it.id == RunId::of(run)) else { return false };
+        let ended = self.runs.swap_remove(position);
         let is_retried = !verdict.is_success() && !matches!(verdict, Verdict::GiveUp(_));
-        if is_retried && now.since(run.started()) > NEW_FOR {
+        if is_retried && now.since(run.started()) > NEW_FOR && !ended.has_changed_input {
             controller.demote(run);
         }
         mem::take(&mut self.has_blocked_worker)

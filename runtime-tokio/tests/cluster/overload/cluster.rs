@@ -59,9 +59,12 @@ impl Kind {
     }
 
     fn object(&self, number: usize, version: u64) -> Obj<DynamicObject> {
+        let owner = json!({
+            "apiVersion": "example.com/v1", "kind": "App", "name": key(number).name(), "uid": "u", "controller": true,
+        });
         let metadata = json!({
             "namespace": "web", "name": key(number).name(), "uid": "u",
-            "resourceVersion": version.to_string(), "generation": version,
+            "resourceVersion": version.to_string(), "generation": version, "ownerReferences": [owner],
         });
         let json = json!({"metadata": metadata}).to_string();
         Obj::of(DynamicObject::decode(json.as_bytes(), self.informer.resource()).unwrap()).unwrap()
@@ -103,7 +106,7 @@ impl Cluster {
         Controller::new(self.parents.informer.clone())
             .field_manager("test")
             .watches(&self.secrets.informer, mapped(|_: &Obj<DynamicObject>| (0..PARENTS).map(key)))
-            .watches(&self.deployments.informer, mapped(|child: &Obj<DynamicObject>| [child.key().to_key()]))
+            .owns(&self.deployments.informer)
     }
 
     /// Starts `controller` with a reconciler that receives the number of its parent.

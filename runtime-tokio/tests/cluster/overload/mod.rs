@@ -92,6 +92,35 @@ async fn edit_promotes_a_slow_retry_and_an_event_of_its_child_during_the_run_doe
 }
 
 #[tokio::test(start_paused = true)]
+async fn changed_input_during_a_slow_failure_stays_a_live_change() {
+    let cluster = Cluster::new();
+    cluster.state().hung_below = 100;
+    let running = cluster.start(cluster.controller(), Cluster::deploy);
+    pass(5.0).await;
+    running.enqueue(Key::new("web", "000"));
+    pass(11.0).await;
+    assert_eq!([cluster.runs_of(0), cluster.runs_of(1)], [2, 1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn user_code_is_not_slowed_by_15_reconciles_that_wait_for_the_server() {
+    let cluster = Cluster::new();
+    cluster.start(cluster.controller(), async |cluster, parent| {
+        if cluster.runs_of(parent) > 1 {
+            let request = (parent < 15).then(|| cluster.request(OWN_SERVER));
+            pass(if request.is_some() { 60.0 } else { 0.45 }).await;
+        }
+        Ok(End::complete())
+    });
+    pass(1.0).await;
+    for parent in 0..115 {
+        cluster.edit(parent);
+    }
+    pass(7.0).await;
+    assert_eq!(cluster.runs_of(114), 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn slow_retry_returns_to_the_backlog_after_a_hold_unless_it_was_edited() {
     let cluster = Cluster::new();
     let running = cluster.start(cluster.controller(), async |cluster, parent| {

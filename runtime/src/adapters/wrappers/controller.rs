@@ -347,9 +347,12 @@ macro_rules! controller_methods {
                 ///
                 /// The default of [`reconcile`](Self::reconcile) is 8, not counting up to 504 that have taken over half a second.
                 /// But no reconcile starts while 16 wait for their own API server, and none from the backlog while 12 of the
-                /// backlog do. A reconcile counts as waiting in its first half second, and from a request to its final response,
-                /// including the delay of a `Retry-After`. Setting `workers` turns these limits off, so a high value can
-                /// overload the server. See [Controllers](crate::manual::controllers).
+                /// backlog do. A reconcile waits from a request to its final response, including the delay of a `Retry-After`.
+                /// One that has just started is expected to send a request, so it counts toward the 16 for 50 ms, and toward
+                /// the 12 for half a second.
+                ///
+                /// Setting `workers` turns these limits off, so a high value can overload the server. See
+                /// [Controllers](crate::manual::controllers).
                 ///
                 /// Workers beyond the first four start on demand and end when they are idle, so a high limit costs nothing at rest.
                 #[doc(alias = "MaxConcurrentReconciles", alias = "concurrency")]

@@ -75,7 +75,7 @@ impl ControllerCore {
             return Err(refused("the informer has stopped"));
         }
         let (registration, handler) =
-            attach(Sink { core: Arc::clone(self), trigger: ADDED, added: Some(id), waiting: None });
+            attach(Sink { core: Arc::clone(self), trigger: ADDED, added: Some(id), is_owned: false, waiting: None });
         registration.add_listener(Arc::clone(&self.signal));
         let source = SourceHandler::new(informer, registration);
         let added = AddedSource { source, waiting_since: Some(self.clock.now()), _lease: lease };

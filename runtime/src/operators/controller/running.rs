@@ -313,6 +313,16 @@ impl ControllerCore {
     }
 
     pub(super) fn enqueue_from(&self, keys: impl IntoIterator<Item = Key>, priority: Priority, trigger: u16) {
+        self.enqueue_with(keys, |state, now, key| {
+            if let (Some(concurrency), Priority::Normal) = (&mut state.concurrency, priority) {
+                concurrency.input_changed(&key);
+            }
+            state.machine.enqueue_event(now, key, priority, trigger);
+        });
+    }
+
+    /// Enqueues keys for an event of their children, which a running reconcile may have caused.
+    pub(super) fn enqueue_owners(&self, keys: impl IntoIterator<Item = Key>, priority: Priority, trigger: u16) {
         self.enqueue_with(keys, |state, now, key| _ = state.machine.enqueue_event(now, key, priority, trigger));
     }
 

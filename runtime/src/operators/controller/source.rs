@@ -35,13 +35,19 @@ pub(super) struct Sink {
     pub(super) trigger: u16,
     /// The source's number, if it was added while the controller was running.
     pub(super) added: Option<u64>,
+    /// The source maps objects to their owners.
+    pub(super) is_owned: bool,
     /// For a kind of children: the keys that wait for an object which they do not own.
     pub(super) waiting: Option<Arc<Mutex<Dependencies>>>,
 }
 
 impl Sink {
     pub(super) fn enqueue(&self, keys: impl IntoIterator<Item = Key>, priority: Priority) {
-        self.core.enqueue_from(keys, priority, self.trigger);
+        if self.is_owned {
+            self.core.enqueue_owners(keys, priority, self.trigger);
+        } else {
+            self.core.enqueue_from(keys, priority, self.trigger);
+        }
     }
 
     /// Describes an event that may be the echo of a write to a primary object. After a deletion or a relist, none is expected.
@@ -165,6 +171,7 @@ pub(super) fn owned<T: Object>(
     predicates: Predicates<T>,
     owners: Arc<dyn AnyCache>,
 ) -> Attached {
+    let sink = Sink { is_owned: true, ..sink };
     if owners.scope().resource.kind.is_empty() {
         secondary(informer, sink, predicates, InferredOwner::new(owners))
     } else {

@@ -44,6 +44,9 @@ pub const MANY_RUNS: usize = 64;
 /// That number of reconciles may be intended, so the warning is rare.
 const WARNING_INTERVAL: Duration = Duration::from_secs(3600);
 
+/// How often the log says that keys wait because of the server.
+const REPORT_INTERVAL: Duration = Duration::from_secs(30);
+
 /// Identifies a run. Its key does not, because a request can outlive its reconcile.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct RunId(u64);
@@ -75,6 +78,7 @@ pub struct Concurrency {
     /// A worker has found too many reconciles waiting for the server, and has not been woken since.
     has_blocked_worker: bool,
     next_warning: Time,
+    next_report: Time,
 }
 
 struct Running {
@@ -141,6 +145,16 @@ impl Concurrency {
             self.next_warning = now + WARNING_INTERVAL;
         }
         is_due
+    }
+
+    /// Returns how many reconciles wait for the server, if they can keep others from starting and it is time to log that.
+    pub fn take_report(&mut self, now: Time) -> Option<usize> {
+        let waiting = self.runs.iter().filter(|run| run.requests > 0).count();
+        if waiting < MAX_WAITING_FROM_BACKLOG || now < self.next_report {
+            return None;
+        }
+        self.next_report = now + REPORT_INTERVAL;
+        Some(waiting)
     }
 
     /// The run `id` sends a request to its own API server. It is ignored if the run has ended.

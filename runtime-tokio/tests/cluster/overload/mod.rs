@@ -2,7 +2,7 @@
 
 mod cluster;
 
-use crate::shared::support::warnings_with;
+use crate::shared::support::{Log, warnings_with};
 use cluster::{Cluster, OWN_SERVER, PARENTS};
 use informer_tokio::prelude::*;
 use std::future::pending;
@@ -227,6 +227,25 @@ async fn request_that_outlives_its_reconcile_does_not_count() {
     });
     pass(26.0).await;
     assert_eq!(cluster.state().starts.len(), PARENTS);
+}
+
+#[tokio::test(start_paused = true)]
+async fn log_explains_a_queue_behind_a_slow_server() {
+    // Installs the global subscriber. Beside a single one, `tracing` may cache that another thread wants no such line.
+    warnings_with("");
+    let log = Log::default();
+    let writer = log.clone();
+    let _subscriber =
+        tracing::subscriber::set_default(tracing_subscriber::fmt().with_writer(move || writer.clone()).finish());
+    let cluster = Cluster::new();
+    cluster.start(cluster.controller(), Cluster::deploy);
+    pass(200.0).await;
+    let lines = log.lines();
+    assert_eq!(
+        lines.iter().filter(|line| line.contains("keys are queued behind 12 reconciles")).count(),
+        1,
+        "{lines:?}"
+    );
 }
 
 #[tokio::test(start_paused = true)]

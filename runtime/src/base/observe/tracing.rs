@@ -90,6 +90,17 @@ pub(super) fn debug(observed: &Observed<'_>) {
     catching_panic(|| tracing::debug!(target: TARGET, "{observed}"));
 }
 
+/// Explains why a controller starts no further reconciles. That is not a failure.
+pub(crate) fn slow_server(controller: &str, queued: usize, waiting: usize) {
+    catching_panic(|| {
+        tracing::info!(
+            target: TARGET,
+            "controller of {controller}: {queued} keys are queued behind {waiting} reconciles that wait for the API server; \
+             look for a slow admission webhook or a full priority level"
+        );
+    });
+}
+
 /// Warns about keys that wait for their writes.
 pub(crate) fn held_keys(message: std::fmt::Arguments<'_>) {
     catching_panic(|| tracing::warn!(target: TARGET, "{}", Escaped(&message)));

@@ -2,6 +2,7 @@
 
 use super::running::{ControllerCore, SLOW_RECONCILE};
 use crate::observe::Observed;
+use crate::observe::tracing::slow_server;
 use crate::sync::{Signal, deadline};
 use informer_core::controller::Overdue;
 use std::time::{Duration, Instant};
@@ -21,6 +22,7 @@ impl ControllerCore {
         let seen = self.watch.generation();
         self.report_overdue();
         self.report_slow();
+        self.report_slow_server();
         self.summarize_held();
         let operator = self.scope.operator.upgrade();
         let fleet = operator.as_ref().and_then(|state| state.fleet.as_ref());
@@ -80,6 +82,16 @@ impl ControllerCore {
         if let Some(waiting) = waiting {
             self.observe(&Observed::WorkersBusy { controller: &self.name, workers: self.workers, waiting });
         }
+    }
+
+    /// Explains a queue that does not drain although most workers are free.
+    fn report_slow_server(&self) {
+        let mut state = self.state.lock();
+        let queued = state.machine.queue().len();
+        let Some(concurrency) = state.concurrency.as_mut().filter(|_| queued > 0) else { return };
+        let Some(waiting) = concurrency.take_report(self.clock.now()) else { return };
+        drop(state);
+        slow_server(&self.name, queued, waiting);
     }
 
     /// How many keys wait, if every worker has a slow reconcile.

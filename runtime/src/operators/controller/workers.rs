@@ -84,8 +84,8 @@ impl ControllerCore {
 
     pub(super) fn warn_of_many_runs(&self) {
         self.observe(&Observed::Ignored(&format!(
-            "controller {}: over {MANY_RUNS} reconciles are running at once, and up to {MAX_WORKERS} may; if they call an \
-             outside system, set workers() to the number of calls that it can take",
+            "controller {}: over {MANY_RUNS} reconciles are running at once, and up to {MAX_WORKERS} may; that can \
+             overload an outside system, and then the API server when they all write; limit them with workers()",
             self.name
         )));
     }

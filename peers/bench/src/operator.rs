@@ -5,7 +5,7 @@
 use crate::build::{self, Unbuilt};
 use crate::cluster::Cluster;
 use crate::forms::CLUSTER;
-use crate::options::{pairs, positive};
+use crate::options::{pairs, positive, select};
 use crate::report::Better::AtMost;
 use crate::report::{Bound, Report, Row, Side};
 use crate::run::{Program, once_with, shuffled};
@@ -135,7 +135,8 @@ impl Options {
                 "--pods" if matches!(value, "ready" | "pending") => options.workload.pods_start = value == "ready",
                 "--pods" => return Err(format!("--pods is `ready` or `pending`, not {value:?}")),
                 "--rounds" => options.rounds = positive(name, value)?,
-                "--only" => options.sides = select(value)?,
+                // `optimized` is the former name of what `ours` now measures.
+                "--only" => options.sides = select("side", &value.replace("optimized", "ours"), &SIDES)?,
                 "--ours" => options.ours = Some(existing_file(name, value)?),
                 _ => return Err(format!("unknown option {name}")),
             }
@@ -150,15 +151,6 @@ impl Options {
 pub(crate) fn existing_file(option: &str, value: &str) -> Result<PathBuf, String> {
     let file = Path::new(&std::env::var_os("PEERS_CALLER_DIR").unwrap_or_default()).join(value);
     file.canonicalize().map_err(|error| format!("{option} {value}: {error}"))
-}
-
-fn select(names: &str) -> Result<Vec<&'static str>, String> {
-    // `optimized` is the former name of what `ours` now measures.
-    let names = names.replace("optimized", "ours");
-    if let Some(name) = names.split(',').find(|name| SIDES.iter().all(|side| side.0 != *name)) {
-        return Err(format!("unknown side {name:?}"));
-    }
-    Ok(SIDES.iter().filter(|side| names.split(',').any(|name| name == side.0)).map(|side| side.1).collect())
 }
 
 /// Builds the selected sides. Returns `operator-trial` with its arguments for each.

@@ -15,3 +15,11 @@ pub(crate) fn positive(name: &str, value: &str) -> Result<usize, String> {
         .filter(|number| *number > 0)
         .ok_or_else(|| format!("{name} needs a positive number, not {value:?}"))
 }
+
+/// Returns the `choices` that the comma-separated `names` select, in the order of `choices`. `noun` is for the error.
+pub(crate) fn select<T: Copy>(noun: &str, names: &str, choices: &[(&str, T)]) -> Result<Vec<T>, String> {
+    if let Some(name) = names.split(',').find(|name| choices.iter().all(|choice| choice.0 != *name)) {
+        return Err(format!("unknown {noun} {name:?}"));
+    }
+    Ok(choices.iter().filter(|choice| names.split(',').any(|name| name == choice.0)).map(|choice| choice.1).collect())
+}

@@ -20,7 +20,7 @@ const POD_LIST_SERVER_CPU_S: f64 = 0.02;
 ///
 /// The metric does not name the client, and the server sends requests to itself, so only the operator's resources count.
 pub(crate) async fn requests(client: &Client) -> Result<Usage> {
-    let text = String::from_utf8(client.execute(Operation::raw(Verb::Get, "/metrics")?).await?)?;
+    let text = text(client).await?;
     let cpu = text.lines().find_map(|line| line.strip_prefix("process_cpu_seconds_total "));
     let server_cpu_s = cpu.ok_or("the server's metrics lack its CPU time")?.parse()?;
     let mut usage = Usage { server_cpu_s, ..Usage::default() };
@@ -48,6 +48,11 @@ pub(crate) async fn requests(client: &Client) -> Result<Usage> {
     }
     // The Apps are created before the first call.
     if usage.writes == 0.0 { Err("the server's metrics show no writes".into()) } else { Ok(usage) }
+}
+
+/// Returns the server's metrics in the Prometheus text format.
+pub(crate) async fn text(client: &Client) -> Result<String> {
+    Ok(String::from_utf8(client.execute(Operation::raw(Verb::Get, "/metrics")?).await?)?)
 }
 
 /// Returns the [`totals`] once the operator has worked off its queued keys and Events.

@@ -14,7 +14,7 @@ pub(crate) const DEPLOYMENTS: Resource = Resource::namespaced("apps", "v1", "dep
 const SERVICES: Resource = Resource::namespaced("", "v1", "services", "Service");
 const SECRETS: Resource = Resource::namespaced("", "v1", "secrets", "Secret");
 
-const IMAGE: &str = "pause:3.10";
+pub(crate) const IMAGE: &str = "pause:3.10";
 pub(crate) const REPLICAS: u32 = 2;
 const SECRET: &str = "credentials";
 const UNREAD_SECRET_BYTES: usize = 32 * 1024;
@@ -28,16 +28,22 @@ pub(crate) async fn create(client: &Client, count: usize) -> Result {
     client.api_of::<DynamicObject>(SECRETS).create(NAMESPACE, &secret).await?;
     let mut tasks = JoinSet::<Result>::new();
     for first in 0..CONCURRENT_CREATES {
-        let apps = client.api::<App>();
+        let client = client.clone();
         tasks.spawn(async move {
-            let spec = json!({"image": IMAGE, "replicas": REPLICAS, "secret": SECRET});
             for number in (first..count).step_by(CONCURRENT_CREATES) {
-                apps.create(NAMESPACE, &json!({"metadata": {"name": key(number).name()}, "spec": spec})).await?;
+                create_app(&client, key(number).name()).await?;
             }
             Ok(())
         });
     }
     tasks.join_all().await.into_iter().collect()
+}
+
+/// Creates one App. It needs the CRD and the Secret from [`create`].
+pub(crate) async fn create_app(client: &Client, name: &str) -> Result {
+    let spec = json!({"image": IMAGE, "replicas": REPLICAS, "secret": SECRET});
+    client.api::<App>().create(NAMESPACE, &json!({"metadata": {"name": name}, "spec": spec})).await?;
+    Ok(())
 }
 
 /// Creates Secrets that no App refers to.

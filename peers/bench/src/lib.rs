@@ -7,12 +7,12 @@
 //! A *side* is a program that runs one job and prints one line, an [`Outcome`]. Sides run as separate processes, one at
 //! a time, against a server whose work is not counted. [`run`](mod@run) interleaves them over several rounds and takes
 //! medians, so that a slow phase of the machine affects all of them. A [`Bound`] is a limit on the ratio of two sides
-//! of one run, or on a number of bytes or objects. One bound is an absolute time.
+//! of one run, or on a number of bytes or objects. A few bounds are absolute times.
 //!
 //! Tables, bounds and result files are defined once, in this crate. [`cache`] measures the store and the work queue, and
 //! [`forms`] and [`link`] a first sync. [`operator`], [`fleet`], [`crowd`] and
 //! [`handover`] measure whole controllers on a real API server, and [`exporter`] and [`many`] programs that only watch.
-//! [`webhook`] measures an admission server.
+//! [`webhook`] measures an admission server, and [`overload`] what an operator does to a cluster whose admission is slow.
 
 pub mod build;
 pub mod cache;
@@ -27,6 +27,7 @@ pub mod many;
 pub mod meter;
 pub mod operator;
 mod options;
+pub mod overload;
 mod process;
 pub mod queue;
 mod relay;

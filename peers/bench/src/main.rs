@@ -4,13 +4,14 @@
 //! built.
 
 use informer_peers::build::{Unbuilt, peers};
-use informer_peers::{Report, cache, crowd, exporter, fleet, forms, handover, link, many, operator, webhook};
+use informer_peers::{Report, cache, crowd, exporter, fleet, forms, handover, link, many, operator, overload, webhook};
 use std::process::ExitCode;
 
 const USAGE: &str = "usage: peers/run real-large|crowd|many [--quick]
        peers/run cache|link|webhook
        peers/run exporter [--rounds N]
        peers/run operator [--apps N] [--rounds N] [--only ours,update,apply,floor] [--ours FILE] [--secrets N] [--live FILE]
+       peers/run overload [--cases queue,seats,hung,slow] [--only ours,controller-runtime] [--ours FILE]
        peers/run fleet [--apps N] [--ours FILE]
        peers/run handover [--pods N] [--rounds N]";
 
@@ -32,6 +33,7 @@ fn run(args: &[&str]) -> u8 {
         ["exporter", ..] => exporter::rounds(&args[1..]).map_or_else(misused, run_exporter),
         ["many"] | ["many", "--quick"] => many::build().map(|built| built.measure(quick)),
         ["operator", ..] => operator::Options::parse(&args[1..]).map_or_else(misused, run_operator),
+        ["overload", ..] => overload::Options::parse(&args[1..]).map_or_else(misused, run_overload),
         ["fleet", ..] => fleet::Options::parse(&args[1..]).map_or_else(misused, run_fleet),
         ["handover", ..] => handover::Options::parse(&args[1..]).map_or_else(misused, run_handover),
         _ => {
@@ -69,6 +71,10 @@ fn misused(error: String) -> Result<Result<Report, String>, Unbuilt> {
 
 fn run_operator(options: operator::Options) -> Result<Result<Report, String>, Unbuilt> {
     Ok(operator::measure(&operator::build(&options)?, &options))
+}
+
+fn run_overload(options: overload::Options) -> Result<Result<Report, String>, Unbuilt> {
+    Ok(overload::measure(&overload::build(&options)?, &options))
 }
 
 fn run_exporter(rounds: usize) -> Result<Result<Report, String>, Unbuilt> {

@@ -1,17 +1,19 @@
-//! `operator-trial WORKLOAD all|first|fleet PROGRAM [ARG...]`: measures one operator on an empty server, and prints the result.
+//! `operator-trial WORKLOAD all|first|fleet|overload PROGRAM [ARG...]`: measures one operator on an empty server.
 //!
-//! `all` and `first` are the trials of `peers/run operator`, and `fleet` that of `peers/run fleet`.
+//! `all` and `first` are the trials of `peers/run operator`, and the others those of the commands with their names.
+//! The result is printed as JSON.
 
 mod apps;
 mod comparison;
 mod fleet;
 mod metrics;
+mod overload;
 mod process;
 mod stand_ins;
 mod workload;
 
 use informer_controller_sides::{Result, connect};
-use serde_json::{Value, json};
+use serde_json::{Value, from_str, json};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -28,12 +30,12 @@ async fn main() -> ExitCode {
 async fn run() -> Result<Value> {
     let args: Vec<_> = std::env::args().skip(1).collect();
     let [workload, phases, command @ ..] = &args[..] else {
-        return Err("usage: operator-trial WORKLOAD all|first|fleet PROGRAM [ARG...]".into());
+        return Err("usage: operator-trial WORKLOAD all|first|fleet|overload PROGRAM [ARG...]".into());
     };
-    let workload = serde_json::from_str(workload)?;
     let client = connect()?;
     Ok(match phases.as_str() {
-        "fleet" => json!(fleet::run(&client, &workload, command).await?),
-        _ => json!(comparison::run(&client, &workload, command, phases == "all").await?),
+        "fleet" => json!(fleet::run(&client, &from_str(workload)?, command).await?),
+        "overload" => json!(overload::run(&client, &from_str(workload)?, command).await?),
+        _ => json!(comparison::run(&client, &from_str(workload)?, command, phases == "all").await?),
     })
 }

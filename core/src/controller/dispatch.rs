@@ -654,9 +654,13 @@ pub fn follow_up_after(controller: &mut Controller, now: Time, key: Key, delay: 
     controller.queue_follow_ups(now);
 }
 
-/// True if `key` waits for a worker.
-pub fn is_queued(controller: &Controller, key: &Key) -> bool {
-    controller.state(key).is_some_and(|state| state.place == Place::Ready)
+/// True if `key` waits for a worker, or for the end of its debounce.
+pub(crate) fn is_queued(controller: &Controller, key: &Key) -> bool {
+    match controller.state(key).map(|state| state.place) {
+        Some(Place::Ready) => true,
+        Some(Place::Idle) => controller.debounced.contains_key(key),
+        Some(Place::Processing | Place::ProcessingAgain) | None => false,
+    }
 }
 
 /// How many keys wait for a follow-up.

@@ -17,7 +17,7 @@ mod writes;
 pub use early_runs::{EarlyRuns, Rerun};
 pub use writes::Evidence;
 
-use super::dispatch::{Controller, Run};
+use super::dispatch::{Controller, Run, is_queued};
 use crate::object::Key;
 use crate::queue::Priority;
 use crate::time::{Duration, Time};
@@ -303,6 +303,11 @@ impl<W> Admission<W> {
     /// The keys that are held on their own for `reason`, with their triggers.
     pub fn held(&self, reason: HoldReason) -> impl ExactSizeIterator<Item = (&Key, &u16)> {
         self.held.get(&reason).map(BTreeMap::iter).unwrap_or_default()
+    }
+
+    /// True if `key` only waits for its turn. A held key does not, although each of its events queues it for another check.
+    pub fn awaits_worker(&self, controller: &Controller, key: &Key) -> bool {
+        is_queued(controller, key) && self.held.values().all(|keys| !keys.contains_key(key))
     }
 
     /// Takes the events since the last call.

@@ -294,3 +294,29 @@ fn cache_changes_check_many_held_keys_at_a_bounded_rate() {
     model.now = model.admission.deadline().unwrap();
     assert_eq!(next(&mut model).unwrap().key().name(), "7", "the last change is not lost");
 }
+
+#[test]
+fn held_key_does_not_await_a_worker_when_an_event_queues_it() {
+    let mut model = Model::new(1);
+    let key = Key::new("forbidden", "a");
+    model.world.unready.insert(key.clone());
+    model.enqueue(key.clone());
+    assert!(model.admission.awaits_worker(&model.controller, &key));
+    model.dispatch_and_check();
+    model.enqueue(key.clone());
+    assert!(!model.admission.awaits_worker(&model.controller, &key));
+}
+
+#[test]
+fn debounced_key_awaits_a_worker_unless_it_is_running() {
+    let admission = Admission::<()>::new(Duration::ZERO);
+    let debounce = Duration::from_secs(1);
+    let mut controller = Controller::new(ControllerConfig { debounce, ..ControllerConfig::new(1) });
+    controller.open();
+    let key = Key::new("ns", "a");
+    controller.enqueue(Time::ZERO, key.clone());
+    assert!(admission.awaits_worker(&controller, &key));
+    let _run = controller.next(Time::ZERO + debounce).unwrap();
+    controller.enqueue(Time::ZERO + debounce, key.clone());
+    assert!(!admission.awaits_worker(&controller, &key));
+}

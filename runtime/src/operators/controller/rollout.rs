@@ -11,7 +11,6 @@ use crate::reconcile::SendRequest;
 use crate::reconcile::fleet::Fleet;
 use crate::reconcile::session::Session;
 use crate::sync::Arc;
-use informer_core::__private::controller::is_queued;
 use informer_core::__private::reconcile::{AskRollout, FleetCache, ManualEnd};
 use informer_core::__private::rollout::{ROLLOUT_ANNOTATION, RolloutEnding};
 use informer_core::controller::Verdict;
@@ -76,7 +75,10 @@ impl ControllerCore {
 
     /// Keeps the rollout from passing a canary that only waits for a worker. It takes the controller's lock under that of the slots.
     pub(super) fn wait_for_queued_parents(&self, fleet: &Fleet) {
-        fleet.slots.lock().wait_for_queued(system_wall_clock(), |key| is_queued(&self.state.lock().machine, key));
+        fleet.slots.lock().wait_for_queued(system_wall_clock(), |key| {
+            let state = self.state.lock();
+            state.admission.awaits_worker(&state.machine, key)
+        });
     }
 
     /// Tells the rollout that a reconcile has ended. Call it before the key can run again.

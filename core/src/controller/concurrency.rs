@@ -88,8 +88,8 @@ struct Running {
     priority: Priority,
     /// Its requests to its own API server that have no response yet.
     requests: usize,
-    /// See [`Concurrency::input_changed`].
-    has_changed_input: bool,
+    /// See [`Concurrency::keep_live`].
+    stays_live: bool,
 }
 
 impl Concurrency {
@@ -127,14 +127,15 @@ impl Concurrency {
             started: run.started(),
             priority: run.priority,
             requests: 0,
-            has_changed_input: false,
+            stays_live: false,
         });
     }
 
-    /// A live event has enqueued `key`. Leave out the events of its children, which its own writes cause.
-    pub fn input_changed(&mut self, key: &Key) {
+    /// Keeps `key` out of the backlog if its current run fails. Call it for a live event, but not for one of a child, which the
+    /// run's own writes cause.
+    pub fn keep_live(&mut self, key: &Key) {
         if let Some(run) = self.runs.iter_mut().find(|run| run.key == *key) {
-            run.has_changed_input = true;
+            run.stays_live = true;
         }
     }
 
@@ -173,14 +174,13 @@ impl Concurrency {
 
     /// Records the end of `run`. Returns true if the workers have to be woken.
     ///
-    /// A slow failure is retried with the backlog, or a few parents that hang would keep taking all the room. But if an input has
-    /// changed meanwhile, the next run is a live change. Call this before `Echoes::run_ended`, which enqueues the edits of the
-    /// parent, and so promotes the key again.
+    /// A slow failure is retried with the backlog, or a few parents that hang would keep taking all the room. Call this before
+    /// `Echoes::run_ended`, which enqueues the edits of the parent, and so promotes the key again.
     pub fn run_ended(&mut self, now: Time, controller: &mut Controller, run: &Run, verdict: &Verdict) -> bool {
         let Some(position) = self.runs.iter().position(|it| it.id == RunId::of(run)) else { return false };
         let ended = self.runs.swap_remove(position);
         let is_retried = !verdict.is_success() && !matches!(verdict, Verdict::GiveUp(_));
-        if is_retried && now.since(run.started()) > NEW_FOR && !ended.has_changed_input {
+        if is_retried && now.since(run.started()) > NEW_FOR && !ended.stays_live {
             controller.demote(run);
         }
         mem::take(&mut self.has_blocked_worker)

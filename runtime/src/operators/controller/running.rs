@@ -315,7 +315,7 @@ impl ControllerCore {
     pub(super) fn enqueue_from(&self, keys: impl IntoIterator<Item = Key>, priority: Priority, trigger: u16) {
         self.enqueue_with(keys, |state, now, key| {
             if let (Some(concurrency), Priority::Normal) = (&mut state.concurrency, priority) {
-                concurrency.input_changed(&key);
+                concurrency.keep_live(&key);
             }
             state.machine.enqueue_event(now, key, priority, trigger);
         });

@@ -53,6 +53,45 @@ fn client_rate_limit_does_not_limit_the_reconciles() {
 }
 
 #[test]
+fn cleanup_with_a_deadline_is_retried_ahead_of_the_backlog() {
+    with_cluster(|cluster| {
+        for number in 0..12 {
+            cluster.put::<Widget>(&format!("hung-{number}"), json!({}));
+        }
+        cluster.inject(Fault::delay(HOUR).resource("configmaps").always());
+        let api = cluster.factory.client().clone().timeout(HOUR).api::<ConfigMap>();
+        let attempts = Log::default();
+        let log = attempts.clone();
+        let running = Controller::new(cluster.factory.informer::<Widget>())
+            .field_manager("test")
+            .reconcile(move |parent, _| {
+                let api = api.clone();
+                reconcile!({
+                    if parent.key().name() != "leaves" {
+                        wait!(api.get(parent.key()))?;
+                    }
+                    Ok(End::complete())
+                })
+            })
+            .finalizer("example.com/cleanup", move |_, _| {
+                log.add("cleanup");
+                std::thread::sleep(Duration::from_millis(510));
+                reconcile!(Err("the cloud has timed out".into()))
+            })
+            .cleanup_deadline(HOUR)
+            .without_status()
+            .start();
+        cluster.factory.start();
+        until(|| running.counts().reconciles >= 12);
+        cluster.put::<Widget>("leaves", json!({"metadata": {"finalizers": ["example.com/cleanup"]}}));
+        until(|| running.counts().done >= 1);
+        cluster.delete::<Widget>("leaves");
+        until(|| attempts.len() >= 2);
+        running.abort();
+    });
+}
+
+#[test]
 fn write_with_unknown_outcome_does_not_blame_the_watch() {
     with_cluster(|cluster| {
         let warnings = || warnings_with("controller of unknown: ns/");

@@ -106,6 +106,10 @@ impl<'a> Conclude<'a> {
                 machine.send(warning, State::Warning(parent))
             }
             AfterCleanup::Wait(left) => {
+                if left.is_some() {
+                    // In the backlog, the deadline could pass before the next attempt.
+                    machine.notify(Notice::UrgentRetry);
+                }
                 machine.run_after(left);
                 State::Ending(None)
             }

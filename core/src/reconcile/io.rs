@@ -68,6 +68,8 @@ pub enum Notice {
     RunAfter(Duration),
     /// Start a [`FollowUp`](super::FollowUp) after this delay, unless the parent runs before that. A reconcile may replace it.
     FollowUpAfter(Duration),
+    /// If this run fails, its retry must not wait with the backlog.
+    UrgentRetry,
     /// Something was done to a child that an administrator may want to know of.
     ChildChanged { effect: ChildEffect, kind: String, key: Key, reason: String },
     /// A child is written again and again.

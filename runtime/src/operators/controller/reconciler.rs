@@ -146,10 +146,6 @@ fn reconcile(
 ) -> UserFuture<Outcome> {
     Box::pin(async move {
         let session = activate(&scope, client, parent.clone())?;
-        if session.parent.is_terminating && session.state.rules.policy.cleanup_deadline.is_some() {
-            // The deadline would pass while the retries wait in the backlog, and the cleanup would be abandoned.
-            scope.keep_out_of_backlog();
-        }
         if let Some(begun) = session.drive(|machine| Begin::start(machine, &*parent, is_member)).await? {
             if let (Function::Cleanup, Some(stored)) = (begun.function, &begun.newer)
                 && let Err(error) = check(stored.json().as_bytes(), &session.state.rules.parents)

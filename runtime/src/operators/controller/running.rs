@@ -673,6 +673,12 @@ impl Host for ControllerCore {
         ControllerCore::observe(self, observed);
     }
 
+    fn keep_live(&self, key: &Key) {
+        if let Some(concurrency) = &mut self.state.lock().concurrency {
+            concurrency.keep_live(key);
+        }
+    }
+
     fn status_changed(&self, key: &Key, change: StatusChange) {
         self.state.lock().echoes.status_changed(key, change);
     }

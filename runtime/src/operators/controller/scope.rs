@@ -68,14 +68,6 @@ impl ReconcileScope {
         self.state().map(|state| state.rules.policy.misfits).unwrap_or_default()
     }
 
-    /// Lets the retry of this reconcile go ahead of the backlog, even after a slow failure.
-    pub(super) fn keep_out_of_backlog(&self) {
-        let Some(controller) = self.controller.upgrade() else { return };
-        if let Some(concurrency) = &mut controller.state.lock().concurrency {
-            concurrency.keep_live(&self.run.key);
-        }
-    }
-
     /// True if the write was to the reconciled object.
     fn is_parent(&self, written: &Written) -> bool {
         let primary = || self.state()?.primary.upgrade();

@@ -19,6 +19,7 @@ pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run
     match notice {
         Notice::RunAfter(delay) => host.enqueue_after(key.clone(), delay),
         Notice::FollowUpAfter(delay) => host.follow_up_after(key.clone(), delay),
+        Notice::UrgentRetry => host.keep_live(key),
         Notice::ChildChanged { effect, kind, key: child, reason } => {
             let change = ChildChange { action: action(effect), kind, key: child, reason };
             host.observe(&Observed::ChildChanged { controller, key, change: &change });

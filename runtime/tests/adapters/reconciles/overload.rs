@@ -68,7 +68,7 @@ fn cleanup_with_a_deadline_is_retried_ahead_of_the_backlog() {
                 let api = api.clone();
                 reconcile!({
                     if parent.key().name() != "leaves" {
-                        wait!(api.get(parent.key()))?;
+                        wait!(api.get(&parent.key()))?;
                     }
                     Ok(End::complete())
                 })

@@ -10,7 +10,7 @@
 //! 12 from the backlog wait for a response, or are new   ─► only live changes start
 //! ```
 //!
-//! The backlog's new reconciles count because they may be about to send requests, and would then take the room of live changes.
+//! The backlog's new reconciles count because they may be about to send requests.
 //!
 //! The limits are fixed. A slow response does not show whether our own load has caused it.
 
@@ -97,9 +97,15 @@ impl Concurrency {
     pub fn room(&mut self, now: Time) -> Room {
         let is_younger = |run: &Running, age: Duration| now < run.started + age;
         let new = self.runs.iter().filter(|run| is_younger(run, NEW_FOR)).count();
-        let waiting = self.runs.iter().filter(|run| run.requests > 0 || is_younger(run, STARTING_FOR)).count();
-        let backlog = self.runs.iter().filter(|run| run.priority == Priority::Low);
-        let from_backlog = backlog.filter(|run| run.requests > 0 || is_younger(run, NEW_FOR)).count();
+        let waiting_or_younger = |priority: Priority, age: Duration| {
+            let runs = self.runs.iter().filter(|run| run.priority == priority);
+            runs.filter(|run| run.requests > 0 || is_younger(run, age)).count()
+        };
+        let from_backlog = waiting_or_younger(Priority::Low, NEW_FOR);
+
+        // The backlog can exceed its share if its reconciles send their requests late. Live changes keep their room.
+        let share = waiting_or_younger(Priority::Low, STARTING_FOR).min(MAX_WAITING_FROM_BACKLOG);
+        let waiting = share + waiting_or_younger(Priority::Normal, STARTING_FOR);
 
         if waiting >= MAX_WAITING {
             self.has_blocked_worker = true;

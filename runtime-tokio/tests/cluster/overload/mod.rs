@@ -75,6 +75,26 @@ async fn live_edit_starts_at_once_behind_an_initial_list_and_slow_retries() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn live_edits_keep_four_places_if_the_backlog_sends_its_requests_late() {
+    let cluster = Cluster::new();
+    cluster.state().hung_below = PARENTS;
+    cluster.start(cluster.controller(), async |cluster, parent| {
+        if parent < 200 {
+            pass(1.2).await;
+        }
+        cluster.deploy(parent).await
+    });
+    pass(4.0).await;
+    let from_backlog = cluster.state().starts.len();
+    assert!(from_backlog > 16);
+    for parent in 200..PARENTS {
+        cluster.edit(parent);
+    }
+    pass(2.0).await;
+    assert_eq!(cluster.state().starts[from_backlog..], [200, 201, 202, 203]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn edit_promotes_a_slow_retry_and_an_event_of_its_child_during_the_run_does_not() {
     for debounce in [Duration::ZERO, Duration::from_secs(1)] {
         let cluster = with_hung_parents(debounce);

@@ -349,7 +349,7 @@ macro_rules! controller_methods {
                 /// But no reconcile starts while 16 wait for their own API server, and none from the backlog while 12 of the
                 /// backlog do. A reconcile waits from a request to its final response, including the delay of a `Retry-After`.
                 /// One that has just started is expected to send a request, so it counts toward the 16 for 50 ms, and toward
-                /// the 12 for half a second.
+                /// the 12 for half a second. If more than 12 of the backlog come to wait, they count as 12.
                 ///
                 /// Setting `workers` turns these limits off, so a high value can overload the server. See
                 /// [Controllers](crate::manual::controllers).

@@ -125,6 +125,12 @@ pub trait Caches {
     fn contains(&self, write: &Self::Write) -> bool;
     /// Asks the cache to catch up with the server. Once it has, it [contains](Self::contains) the write.
     fn catch_up(&self, write: &mut Self::Write);
+    /// True if the key goes on without this write after the timeout, because the cache is that of a member cluster.
+    fn may_fall_behind(&self, _write: &Self::Write) -> bool {
+        false
+    }
+    /// The key no longer waits for this write. No reconcile may act on the cache until it has caught up.
+    fn mark_behind(&self, _write: &Self::Write) {}
 }
 
 /// What to do with a queued key.

@@ -1,4 +1,4 @@
-//! The writes of each key that the caches may still lack. Time alone never removes one.
+//! The writes of each key that the caches may still lack. Time alone removes one only if its cache is marked as behind.
 
 use super::{Caches, KeyEvent};
 use crate::object::Key;
@@ -30,6 +30,9 @@ struct Expected<W> {
     write: W,
     /// When to ask the cache to catch up; `None` once it was asked.
     due: Option<Time>,
+    /// When the key stops waiting, if the cache [may fall behind](Caches::may_fall_behind).
+    expires: Time,
+    has_expired: bool,
     evidence: Evidence,
 }
 
@@ -66,7 +69,7 @@ impl<W> OwnWrites<W> {
                 Evidence::MaybeFiltered => self.timeout.min(FILTERED_DELAY),
                 Evidence::Applied => Duration::ZERO,
             };
-            Expected { write, due: Some(now + delay), evidence }
+            Expected { write, due: Some(now + delay), expires: now + self.timeout, has_expired: false, evidence }
         }));
     }
 
@@ -104,7 +107,8 @@ impl<W> OwnWrites<W> {
     }
 
     pub(super) fn expected(&self, key: &Key) -> impl Iterator<Item = &W> {
-        self.keys.get(key).into_iter().flat_map(|writes| &writes.expected).map(|expected| &expected.write)
+        let all = self.keys.get(key).into_iter().flat_map(|writes| &writes.expected);
+        all.filter(|expected| !expected.has_expired).map(|expected| &expected.write)
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
@@ -134,16 +138,26 @@ impl<W> KeyWrites<W> {
     /// Checks whether the caches contain this key's writes, and asks each cache that is overdue to catch up.
     fn check(&mut self, now: Time, caches: &impl Caches<Write = W>) -> Check {
         let mut check = Check { is_missing: self.in_flight > 0, timed_out: false, due: None };
-        for expected in self.expected.iter_mut().filter(|expected| !caches.contains(&expected.write)) {
+        for expected in &mut self.expected {
+            if expected.has_expired || caches.contains(&expected.write) {
+                continue;
+            }
+            let may_expire = caches.may_fall_behind(&expected.write);
             if expected.due.take_if(|due| *due <= now).is_some() {
-                check.timed_out |= matches!(expected.evidence, Evidence::Event | Evidence::Unknown);
+                check.timed_out |= !may_expire && matches!(expected.evidence, Evidence::Event | Evidence::Unknown);
                 caches.catch_up(&mut expected.write);
                 if caches.contains(&expected.write) {
                     continue;
                 }
             }
+            if may_expire && expected.expires <= now {
+                caches.mark_behind(&expected.write);
+                expected.has_expired = true;
+                continue;
+            }
             check.is_missing = true;
-            check.due = check.due.into_iter().chain(expected.due).min();
+            let due = expected.due.or(may_expire.then_some(expected.expires));
+            check.due = check.due.into_iter().chain(due).min();
         }
         check
     }

@@ -397,9 +397,10 @@ macro_rules! controller_methods {
                 /// | To an object that the cache's labels or names exclude | No event adds it. | The key waits until the object is not in the cache, which is usually at once. |
                 /// | To an object that another field selector may exclude | An event may never come. | Without an event, the cache catches up after 250 ms. |
                 ///
-                /// Of several namespaces, only the written one catches up. A key is never released onto a cache that is behind:
-                /// while a cache cannot catch up, its errors are logged and the status page lists the key. An informer that has
-                /// never synced because of a 403 or 404 is not waited for.
+                /// Of several namespaces, only the written one catches up. While a cache cannot catch up, the key waits, the
+                /// cache's errors are logged and the status page lists the key. An informer that has never synced because of a
+                /// 403 or 404 is not waited for. An added source of a [member cluster](crate::FactoryOptions::member_cluster)
+                /// is waited for only until `timeout`.
                 #[doc(alias = "expectations")]
                 #[must_use]
                 pub fn read_own_writes(mut self, timeout: Duration) -> Self {
@@ -526,7 +527,7 @@ macro_rules! controller_methods {
                 /// Adds a source as [`Controller::watches`] does. Every call adds another one, and none waits.
                 ///
                 /// Call `factory.start()` after requesting a new informer. The controller does not pause for it, so check
-                /// [`has_synced`](crate::InformerHandle::has_synced) before you rely on its cache. When it has synced, the keys
+                /// [`is_readable`](crate::InformerHandle::is_readable) before you rely on its cache. When it has synced, the keys
                 /// that ran in the meantime run again. The source keeps a leased informer running until it is removed.
                 ///
                 /// Add a source once and keep its handle. Its objects enqueue their keys when it is added, so adding it in every
@@ -536,6 +537,10 @@ macro_rules! controller_methods {
                 /// the source counts for failover; an informer of another factory that is added after that is only as fresh as its
                 /// watch. `manages` and `reads` cannot be added later, so declare them at the start, with an optional informer if
                 /// necessary.
+                ///
+                /// If the informer watches another cluster, whose failure must not stop the controller, give its factory
+                /// [`member_cluster`](crate::FactoryOptions::member_cluster). An informer with `InformerSpec::shard` causes a
+                /// warning, because the objects of other shards look deleted.
                 ///
                 /// # Errors
                 ///

@@ -223,7 +223,7 @@ impl<R> Execution<R> {
         }
         self.has_token = false;
         let fences = if self.call.request.is_write() { self.settings.fences.clone() } else { Vec::new() };
-        let gate = Arc::new(SendGate::new(fences));
+        let gate = super::scope::send_gate(fences, &self.scopes);
         // The transport checks again once it has a connection.
         gate.check().map_err(|fault| self.not_sent(fault))?;
         if let Some(tracked) = &mut self.tracked {
@@ -383,6 +383,10 @@ impl<R> Execution<R> {
         };
         self.settings.hooks.iter().for_each(|hook| hook(&report));
         for scope in self.scopes.iter() {
+            if scope.is_member(&self.settings.server) {
+                scope.report_member(&report);
+                continue;
+            }
             scope.report(&report);
             if let (Some(written), Some(response)) = (&report.written, response) {
                 scope.report_request(written, &request.body);

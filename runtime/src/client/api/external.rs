@@ -129,7 +129,7 @@ impl PreparedRequest {
             refuse(&plan, &request, NO_DRY_RUN);
             fences.push(Arc::new(|| false));
         }
-        let gate = Arc::new(SendGate::new(fences));
+        let gate = super::scope::send_gate(fences, &scopes);
         let callbacks = scopes.iter().filter_map(|scope| scope.track_write());
         let mut tracked =
             request.written_resource().and_then(|_| TrackedWrite::start(&request, &settings.server, callbacks));
@@ -137,6 +137,7 @@ impl PreparedRequest {
             tracked.sending(&gate);
         }
         let _waits = scopes.iter().filter_map(|scope| scope.track_wait(&settings.server)).collect();
+        scopes.retain(|scope| !scope.is_member(&settings.server));
         let (hooks, scopes) = if client.is_same_server { (settings.hooks.clone(), scopes) } else { Default::default() };
         ExternalRequest { request, method, gate, tracked, _waits, hooks, scopes, started: Instant::now() }
     }
@@ -161,9 +162,13 @@ impl ExternalRequest {
     ///
     /// If a fence is closed. The request must then be dropped.
     pub fn proceed(&self) -> Result<(), Error> {
-        self.gate.pass().map_err(|_| match self.gate.was_passed() {
-            true => Fault::broken(format_args!("cancelled in flight: {FENCED}")).into_error(self.request.describe()),
-            false => Error::not_sent(self.request.describe(), FENCED, None),
+        if self.gate.pass().is_ok() {
+            return Ok(());
+        }
+        let reason = self.gate.explanation().unwrap_or_else(|| FENCED.into());
+        Err(match self.gate.was_passed() {
+            true => Fault::broken(format_args!("cancelled in flight: {reason}")).into_error(self.request.describe()),
+            false => Error::not_sent(self.request.describe(), reason, None),
         })
     }
 

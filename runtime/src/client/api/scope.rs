@@ -4,7 +4,9 @@ use super::plan_log::PlanEntry;
 use super::report::{RequestReport, Written};
 use super::server_wait::ServerWait;
 use super::tracked_write::WriteCallback;
+use crate::transport::send_gate::{SendGate, WriteFence};
 use informer_core::{KeyRef, Resource};
+use std::any::Any;
 use std::cell::RefCell;
 use std::sync::Arc;
 
@@ -36,6 +38,29 @@ pub trait RequestScope: Send + Sync {
     }
     /// Called when the code in the scope reads a cache that has not synced, and that its manager did not wait for.
     fn read_too_early(&self, _subject: &str) {}
+    /// Like [`read_too_early`](Self::read_too_early), for a cache that has synced and is behind its server.
+    #[doc(hidden)]
+    fn read_behind(&self, subject: &str, _server: &str) {
+        self.read_too_early(subject);
+    }
+    /// Called when `is_readable` returns false in the scope. The argument is the informer's `Arc<Status>`, which this layer
+    /// cannot name.
+    #[doc(hidden)]
+    fn found_unreadable(&self, _informer: &dyn Any) {}
+    /// Why [`may_write`](Self::may_write) is false, if the cause is neither the Lease nor an abort.
+    #[doc(hidden)]
+    fn refusal(&self) -> Option<String> {
+        None
+    }
+    /// True if this URL is that of a member cluster. Its requests go to [`report_member`](Self::report_member) in place of
+    /// the other reports.
+    #[doc(hidden)]
+    fn is_member(&self, _server: &str) -> bool {
+        false
+    }
+    /// Called after each request to a member cluster.
+    #[doc(hidden)]
+    fn report_member(&self, _report: &RequestReport) {}
     /// True if the scope is the reconcile of this object, and its reconciler is not called once the object is being deleted.
     fn skips_deletion_of(&self, _resource: &Resource, _key: KeyRef<'_>) -> bool {
         false
@@ -69,4 +94,11 @@ pub fn with_scope<R>(scope: &Arc<dyn RequestScope>, work: impl FnOnce() -> R) ->
 
 pub(crate) fn current() -> Option<Arc<dyn RequestScope>> {
     CURRENT.try_with(|current| current.borrow().clone()).ok().flatten()
+}
+
+/// The gate of a request. Its error has the [reason](RequestScope::refusal) of one of `scopes`.
+pub(super) fn send_gate(fences: Vec<WriteFence>, scopes: &[Arc<dyn RequestScope>]) -> Arc<SendGate> {
+    let scopes = if fences.is_empty() { Vec::new() } else { scopes.to_vec() };
+    let explain = move || scopes.iter().find_map(|scope| scope.refusal());
+    Arc::new(SendGate::new(fences, Box::new(explain)))
 }

@@ -108,6 +108,7 @@ impl FactoryCore {
             config,
             shared: Arc::new(FactoryShared {
                 server,
+                is_member: options.is_member,
                 clock,
                 drivers,
                 changed: Arc::new(Signal::new()),
@@ -131,7 +132,7 @@ impl FactoryCore {
             }),
             parent_shared: options.parent_shared,
             gate: options.gate,
-            registry: Arc::new(InformerRegistry::new(options.parent, options.needs_fresh_caches)),
+            registry: Arc::new(InformerRegistry::new(options.parent, options.needs_fresh_caches || options.is_member)),
             fresh: Arc::new(AtomicBool::new(!options.needs_fresh_caches)),
             needs_fresh_caches: options.needs_fresh_caches,
             rejoins: options.rejoins,
@@ -191,6 +192,10 @@ impl FactoryCore {
 
     pub(crate) fn registry(&self) -> &Arc<InformerRegistry> {
         &self.registry
+    }
+
+    pub(crate) fn shared(&self) -> &FactoryShared {
+        &self.shared
     }
 
     pub(crate) fn rollbacks(&self) -> &Arc<SharedRollbacks> {

@@ -51,6 +51,8 @@ pub struct FactoryOptions {
     pub(crate) parent_shared: Weak<crate::informer::FactoryShared>,
     /// Controllers keep the recent runs of each key, for the status page.
     pub(crate) records_runs: bool,
+    /// Set by [`member_cluster`](Self::member_cluster).
+    pub(crate) is_member: bool,
 }
 
 /// The `Client` of an adapter.
@@ -66,6 +68,30 @@ impl FactoryOptions {
     #[must_use]
     pub fn with_defaults(self, defaults: InformerDefaults) -> Self {
         FactoryOptions { defaults, ..self }
+    }
+
+    /// Declares that this factory watches a member cluster of a hub, so that the hub goes on when that cluster fails.
+    ///
+    /// Add the factory's informers to a *running* controller, with `RunningController::watches`. Then:
+    ///
+    /// - A write to the member holds its key for the `read_own_writes` timeout at most. A cache that still lacks the
+    ///   write is *behind* until it has caught up with its server.
+    /// - A new leader waits 10 s for the member's caches, even if the member has the hub's own URL. After that they are
+    ///   behind too.
+    /// - The member's responses are not taken for the hub's. Its 403 is no missing permission of the operator, and an
+    ///   object with the parent's kind and name is not the parent.
+    ///
+    /// Each first list of a member is a consistent read, so it has what an earlier leader wrote.
+    ///
+    /// Check [`is_readable`](crate::informer::InformerHandle::is_readable) before you read such a cache. A reconcile
+    /// that reads a cache that is behind cannot write, and is retried. **That guard misses a read on a spawned task or
+    /// thread**, which can then create a duplicate.
+    ///
+    /// A controller still waits for a source that was declared before its start. A manager's own factory ignores this
+    /// option.
+    #[must_use]
+    pub fn member_cluster(self) -> Self {
+        FactoryOptions { is_member: true, ..self }
     }
 }
 

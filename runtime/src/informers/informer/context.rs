@@ -32,6 +32,8 @@ pub(crate) struct FactoryShared {
     pub(crate) defaults: InformerDefaults,
     /// The URL of the server.
     pub(crate) server: Arc<str>,
+    /// Set by `FactoryOptions::member_cluster`.
+    pub(crate) is_member: bool,
     pub(crate) seed: u64,
     pub(crate) fixed_seed: Option<u64>,
     pub(crate) clock: Clock,
@@ -50,6 +52,16 @@ pub(crate) struct FactoryShared {
 }
 
 impl FactoryShared {
+    /// True if this factory is declared as a member, or has another URL than `hub`.
+    pub(crate) fn is_remote_from(&self, hub: &FactoryShared) -> bool {
+        self.is_member || self.server != hub.server
+    }
+
+    /// True if this factory is not declared as a member, and is neither `hub` nor one of the same manager.
+    pub(crate) fn may_be_undeclared_member_of(&self, hub: &FactoryShared) -> bool {
+        !self.is_member && !Arc::ptr_eq(&self.attachments, &hub.attachments)
+    }
+
     pub(crate) fn observe(&self, observed: &Observed<'_>) {
         notify_observer(self.observer.as_ref(), observed);
     }

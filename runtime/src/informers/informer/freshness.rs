@@ -19,7 +19,7 @@ impl Round {
 pub(crate) struct Freshness {
     pub(super) requested: AtomicU64,
     pub(super) confirmed: AtomicU64,
-    /// The last round that a manager did not wait for, because the informer could not sync.
+    /// The last round that a manager or a controller has stopped waiting for.
     skipped: AtomicU64,
     /// The count of the factory's rollbacks after which the cache has listed.
     pub(super) relisted: AtomicU64,

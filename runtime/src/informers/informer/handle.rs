@@ -149,6 +149,18 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
         self.0.status.synced.load(Ordering::Acquire)
     }
 
+    /// True if the informer has synced, has not stopped, and is not behind. A reconciler checks this before it reads the
+    /// cache of [another cluster](crate::factory::FactoryOptions::member_cluster).
+    ///
+    /// A cache is behind if a new leader has started without it, or if it belongs to a member cluster and has not received
+    /// a reconcile's write in time. It stays behind until it has caught up with its server. An outage alone does not make
+    /// it behind; [`degraded_since`](Self::degraded_since) shows that.
+    ///
+    /// If this returns false on a reconciler's own task or thread, that key is reconciled again once the cache is readable.
+    pub fn is_readable(&self) -> bool {
+        self.0.status.check_readable()
+    }
+
     /// False while an [optional](super::InformerSpec::optional) resource is not installed, and before the informer has synced.
     /// During an outage it keeps its last value.
     pub fn is_installed(&self) -> bool {

@@ -4,6 +4,7 @@ use super::demand::Demand;
 use super::freshness::Freshness;
 use super::probe::Probes;
 use super::wakeups::DriverId;
+use crate::api::current_scope;
 use crate::error::Lagging;
 use crate::handler::HandlerMonitor;
 use crate::observe::tracing::SharedSpan;
@@ -163,6 +164,20 @@ impl Status {
     /// Why the informer has ended or is about to. `None` while it runs.
     pub(crate) fn ending(&self) -> Option<Ending> {
         self.ending.get().copied()
+    }
+
+    /// True if it has synced, runs, and has caught up with every round that was skipped.
+    pub(crate) fn is_readable(&self) -> bool {
+        self.synced.load(Ordering::Acquire) && !self.freshness.is_skipped() && self.ending().is_none()
+    }
+
+    /// Implements `Informer::is_readable`.
+    pub(super) fn check_readable(self: &Arc<Self>) -> bool {
+        let is_readable = self.is_readable();
+        if !is_readable && let Some(scope) = current_scope() {
+            scope.found_unreadable(self);
+        }
+        is_readable
     }
 
     pub(crate) fn has_died(&self) -> bool {

@@ -8,6 +8,7 @@ use crate::error::Error;
 use crate::factory::Lease;
 use crate::handler::HandlerLoop;
 use crate::informer::InformerHandle;
+use crate::observe::Observed;
 use crate::sync::atomic::{Ordering, StaticU64};
 use crate::sync::{Arc, Weak};
 use informer_core::__private::controller::Rerun;
@@ -97,6 +98,15 @@ impl ControllerCore {
         state.early_runs.source_added(id, running);
         drop(state);
         self.signal.notify();
+        // Before the start this is refused. Here it only warns, because released programs may rely on it.
+        if informer.0.scope.shard.is_some() {
+            self.observe(&Observed::Ignored(&format!(
+                "controller {}: the added source {} has only one shard, so the objects of other shards cause no \
+                 reconcile and look deleted; remove InformerSpec::shard, and divide the work with Manager::sharded or \
+                 Operator::sharded",
+                self.name, status.subject
+            )));
+        }
         Ok((SourceHandle { controller: Arc::downgrade(self), id }, handler))
     }
 

@@ -81,13 +81,12 @@ impl Barrier {
         // A starting server briefly refuses requests too.
         if waited >= skip_after(limits.timeout) {
             let is_plan = factory.plan.get().is_some();
-            let server = factory.config().server.to_string();
             let may_skip = |cache: &Arc<dyn AnyCache>| {
                 let status = cache.status();
                 let is_refused = status.synced.load(Ordering::Acquire) && status.is_refused();
                 let is_unrelated = || status.is_unserved() && !is_source(cache, &controllers);
                 // Neither a restart nor another replica brings back a cluster that is down.
-                let is_remote = *cache.shared().server != *server && !is_plan;
+                let is_remote = cache.shared().is_remote_from(factory.shared()) && !is_plan;
                 is_remote || (is_refused && (limits.holds_controllers || is_unrelated()))
             };
             caches.retain(|cache| !(may_skip(cache) && self.skip_if_behind(cache, factory)));
@@ -110,12 +109,31 @@ impl Barrier {
             factory.fresh.store(true, Ordering::SeqCst);
             factory.wake_controllers();
         } else if waited >= limits.timeout {
+            self.suggest_member_option(&caches, factory);
             return Err(behind);
         } else if waited >= GATE_PATIENCE && !self.reported {
             self.reported = true;
             factory.observe(&Observed::CachesBehind { informers: &behind });
+            self.suggest_member_option(&caches, factory);
         }
         Ok(())
+    }
+
+    /// Warns about each of `caches` that is awaited only because its factory has the manager's URL.
+    fn suggest_member_option(&self, caches: &[Arc<dyn AnyCache>], factory: &FactoryCore) {
+        if factory.plan.get().is_some() {
+            return;
+        }
+        for cache in caches {
+            let is_awaited = !cache.has_caught_up(self.round) && !cache.status().freshness.is_skipped();
+            if is_awaited && cache.shared().may_be_undeclared_member_of(factory.shared()) {
+                factory.observe(&Observed::Ignored(&format!(
+                    "all controllers wait for the cache of {}, whose factory has the manager's URL; if they should go on \
+                     without it, give that factory FactoryOptions::member_cluster",
+                    cache.status().subject
+                )));
+            }
+        }
     }
 
     /// True while a skipped cache of another cluster is only slow, or one that was skipped for a 503 is behind. Unlike a
@@ -124,12 +142,11 @@ impl Barrier {
         if self.awaited_by_tasks.as_ref().is_some_and(Vec::is_empty) {
             return false;
         }
-        let server = factory.config().server.to_string();
         let mut slow = Vec::new();
         for controller in factory.controllers() {
             controller.add_source_caches(&mut slow);
         }
-        slow.retain(|cache| *cache.shared().server != *server && is_slow(&**cache, timeout));
+        slow.retain(|cache| cache.shared().is_remote_from(factory.shared()) && is_slow(&**cache, timeout));
         let unavailable = self.unavailable.iter().filter_map(Weak::upgrade);
         slow.extend(unavailable.filter(|cache| may_catch_up(&**cache) && !cache.status().is_unserved()));
         // A failing cache looks slow again during each retry.
@@ -157,10 +174,12 @@ impl Barrier {
         let status = cache.status();
         let Some(lag) = cache.poll_catch_up(self.round) else { return false };
         if !status.freshness.is_skipped() {
-            factory.observe(&Observed::Ignored(&format!(
-                "the controllers that use this cache wait, and the others run: {lag} (server {})",
-                cache.shared().server
-            )));
+            let finding = if cache.shared().is_member {
+                "the leader goes on without this cache of a member cluster, which is not readable until it has caught up"
+            } else {
+                "the controllers that use this cache wait, and the others run"
+            };
+            factory.observe(&Observed::Ignored(&format!("{finding}: {lag} (server {})", cache.shared().server)));
             cache.fail_early_readers();
         }
         cache.skip(self.round);

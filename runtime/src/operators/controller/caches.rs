@@ -6,6 +6,7 @@ use crate::informer::{AnyCache, ChangeListener};
 use crate::sync::{Arc, Signal};
 use informer_core::__private::controller::{Admission, Caches, HoldReason};
 use informer_core::Key;
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 /// The caches of a controller's sources, and the namespaces that they watch.
@@ -21,6 +22,8 @@ pub(super) struct SourceCaches {
     reported: BTreeSet<String>,
     reconcile_undecodable: bool,
     pub(super) listener: Arc<ChangeListener>,
+    /// The members' caches that were marked as behind, and are not reported yet.
+    pub(super) newly_behind: RefCell<Vec<Arc<dyn AnyCache>>>,
 }
 
 impl SourceCaches {
@@ -36,6 +39,7 @@ impl SourceCaches {
             reported: BTreeSet::new(),
             reconcile_undecodable,
             listener: ChangeListener::new(Arc::clone(workers)),
+            newly_behind: RefCell::default(),
         }
     }
 
@@ -122,5 +126,13 @@ impl Caches for SourceCaches {
 
     fn catch_up(&self, write: &mut ExpectedWrite) {
         write.catch_up();
+    }
+
+    fn may_fall_behind(&self, write: &ExpectedWrite) -> bool {
+        write.is_to_member()
+    }
+
+    fn mark_behind(&self, write: &ExpectedWrite) {
+        self.newly_behind.borrow_mut().extend(write.mark_behind());
     }
 }

@@ -3,6 +3,7 @@
 use super::held_log::{INTERVAL, Summary};
 use super::own_writes::LaggingCache;
 use super::running::ControllerCore;
+use crate::informer::AnyCache;
 use crate::observe::tracing::held_keys;
 use crate::observe::{Observed, notify_observer_without_warning};
 use informer_core::Key;
@@ -30,6 +31,17 @@ impl ControllerCore {
         notify_observer_without_warning(self.observer.as_ref(), &held);
     }
 
+    /// Reports that a key goes on without the cache of a member cluster.
+    pub(super) fn report_behind(&self, cache: &dyn AnyCache) {
+        self.observe(&Observed::Ignored(&format!(
+            "controller {}: the cache of {} in the member cluster {} may lack a write, and is not readable until it has \
+             caught up",
+            self.name,
+            cache.status().subject,
+            cache.shared().server
+        )));
+    }
+
     /// Logs the counts that are due.
     pub(super) fn summarize_held(&self) {
         let summaries = self.state.lock().held_log.take_summaries(self.clock.now());
@@ -45,9 +57,9 @@ impl ControllerCore {
 
 /// Names the cache's own fault if it has one, and otherwise a write that may never have been applied.
 fn describe(key: &Key, cache: &LaggingCache) -> String {
-    let LaggingCache { api_version, lag, is_outcome_unknown } = cache;
+    let LaggingCache { api_version, lag, is_outcome_unknown, undeclared_member } = cache;
     let has_fault = lag.dead || lag.failure.is_some() || !lag.blocked_by.is_empty();
-    if *is_outcome_unknown && !has_fault {
+    let finding = if *is_outcome_unknown && !has_fault {
         format!(
             "{key} is held by the cache of {api_version} {}: a write has failed, but may have been applied, so the cache is \
              checked against the server",
@@ -55,5 +67,12 @@ fn describe(key: &Key, cache: &LaggingCache) -> String {
         )
     } else {
         format!("{key} is held by the cache of {api_version} {lag}")
+    };
+    match undeclared_member {
+        Some(server) => format!(
+            "{finding}; if the key should go on without the cluster at {server}, give that factory \
+             FactoryOptions::member_cluster"
+        ),
+        None => finding,
     }
 }

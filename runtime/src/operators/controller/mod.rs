@@ -37,6 +37,7 @@ mod term;
 mod testing;
 pub(crate) mod traced;
 mod trigger;
+mod unreadable;
 mod watchdog;
 mod workers;
 

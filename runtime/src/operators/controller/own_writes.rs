@@ -9,11 +9,48 @@ use informer_core::__private::controller::Evidence;
 use informer_core::selector::{FieldSelector, LabelSelector};
 use informer_core::{Key, Uid, Version};
 
+/// The caches of a controller's sources.
+pub(super) struct Sources {
+    /// Those from before its start, with its declared reads. The primary cache comes first.
+    pub(super) declared: Vec<Arc<dyn AnyCache>>,
+    pub(super) added: Vec<Arc<dyn AnyCache>>,
+}
+
+/// What a cache is to a controller.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    /// A source or a declared read, apart from the next two.
+    Source,
+    /// An added source of a member cluster.
+    Member,
+    /// An added source of another factory, which is not declared as a member.
+    OtherFactory,
+    /// Another informer of the controller's factory, which it may never read.
+    Unrelated,
+}
+
+impl Sources {
+    fn role_of(&self, cache: &Arc<dyn AnyCache>) -> Role {
+        let is_among = |caches: &[Arc<dyn AnyCache>]| caches.iter().any(|source| Arc::ptr_eq(source, cache));
+        let factory = cache.shared();
+        if is_among(&self.declared) {
+            Role::Source
+        } else if !is_among(&self.added) {
+            Role::Unrelated
+        } else if factory.is_member {
+            Role::Member
+        } else if self.declared.first().is_some_and(|primary| factory.may_be_undeclared_member_of(primary.shared())) {
+            Role::OtherFactory
+        } else {
+            Role::Source
+        }
+    }
+}
+
 /// A write that one cache is expected to show, and the ways to recognise its arrival.
 pub(super) struct ExpectedWrite {
     cache: Weak<dyn AnyCache>,
-    /// The cache is a source or a declared read of the controller. Any other may be unrelated to it.
-    is_source: bool,
+    role: Role,
     /// The write may not have been applied, so it may have no event.
     is_outcome_unknown: bool,
     /// Has an empty name if the write was not to one known object.
@@ -30,13 +67,15 @@ pub(super) struct LaggingCache {
     pub(super) lag: Lagging,
     /// The write may not have been applied, so its absence says nothing about the cache.
     pub(super) is_outcome_unknown: bool,
+    /// Its server, if `FactoryOptions::member_cluster` would release the key.
+    pub(super) undeclared_member: Option<Arc<str>>,
 }
 
 impl ExpectedWrite {
     /// Describes how a write will show in `cache`. Returns `None` if it cannot affect that cache.
     pub(super) fn new(
         cache: &Arc<dyn AnyCache>,
-        sources: &[Arc<dyn AnyCache>],
+        sources: &Sources,
         target: &WriteTarget,
         outcome: &WriteOutcome,
     ) -> Option<(Self, Evidence)> {
@@ -52,11 +91,10 @@ impl ExpectedWrite {
         // A manually populated cache has caught up with every round, so it gets none before the timeout.
         let round = (!status.is_manual).then(Round::now);
         let key = Key::new(&target.namespace, "");
-        let is_source = sources.iter().any(|source| Arc::ptr_eq(source, cache));
         let is_outcome_unknown = matches!(outcome, WriteOutcome::Unknown);
         let expected = ExpectedWrite {
             cache: Arc::downgrade(cache),
-            is_source,
+            role: sources.role_of(cache),
             is_outcome_unknown,
             key,
             version: None,
@@ -103,7 +141,7 @@ impl ExpectedWrite {
             || !cache.covers(namespace)
             || cache.status().cannot_sync()
             || cache.status().was_never_authenticated()
-            || (!self.is_source && cache.status().is_unserved())
+            || (self.role == Role::Unrelated && cache.status().is_unserved())
             || cache.status().ending() == Some(Ending::Requested)
     }
 
@@ -113,7 +151,21 @@ impl ExpectedWrite {
             api_version: cache.scope().resource.api_version().to_string(),
             lag: cache.status().describe_lag(),
             is_outcome_unknown: self.is_outcome_unknown,
+            undeclared_member: (self.role == Role::OtherFactory).then(|| Arc::clone(&cache.shared().server)),
         })
+    }
+
+    pub(super) fn is_to_member(&self) -> bool {
+        self.role == Role::Member
+    }
+
+    /// Marks the cache as behind until it has this write. Returns the cache if it was not behind before.
+    pub(super) fn mark_behind(&self) -> Option<Arc<dyn AnyCache>> {
+        let cache = self.cache.upgrade()?;
+        let was_behind = cache.status().freshness.is_skipped();
+        cache.fail_early_readers();
+        cache.skip(self.round.unwrap_or_else(Round::now));
+        (!was_behind).then_some(cache)
     }
 
     pub(super) fn catch_up(&mut self) {

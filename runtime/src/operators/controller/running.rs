@@ -9,6 +9,7 @@ use super::rollout::Connect;
 use super::shared::ControllerScope;
 use super::startup::{Ended, Gate, GateCheck};
 use super::trigger::{ADDED, EXTERNAL, FOLLOW_UP, PRIMARY, TIMER};
+use super::unreadable::Unreadable;
 use crate::api::plan_log::PlanLog;
 use crate::clock::Clock;
 use crate::factory::Stoppable;
@@ -109,6 +110,7 @@ pub(super) struct ControllerState {
     pub(super) failing: Failures,
     pub(super) held_log: HeldLog,
     pub(super) early_runs: EarlyRuns,
+    pub(super) unreadable: Unreadable,
     pub(super) echoes: Echoes,
     pub(super) running: Vec<Running>,
     /// How long keys have waited for a worker, and how long their reconciles took.
@@ -142,6 +144,7 @@ pub(super) struct PlanProgress {
 /// Something to pass to the observer after the lock is released.
 enum Report {
     ManyRuns,
+    MemberBehind(Arc<dyn AnyCache>),
     Undecodable(BadItem),
     WritesTimedOut { key: Key, cache: Option<LaggingCache> },
     Unwatched { source: String, key: Key },
@@ -166,6 +169,7 @@ impl ControllerState {
             failing: Failures::default(),
             held_log: HeldLog::default(),
             early_runs: EarlyRuns::default(),
+            unreadable: Unreadable::default(),
             echoes: Echoes::default(),
             running: Vec::new(),
             waited: Durations::default(),
@@ -179,7 +183,11 @@ impl ControllerState {
     fn next(&mut self, now: Time, conditions: Conditions, lowest: Priority, reports: &mut Vec<Report>) -> Option<Run> {
         let ControllerState { machine, admission, caches, .. } = self;
         let namespaces_changed = caches.report_changes(admission);
+        for key in self.unreadable.take_ready(&caches.listener) {
+            machine.enqueue_event(now, key, Priority::Low, ADDED);
+        }
         let run = admission.next(now, machine, conditions, lowest, caches);
+        reports.extend(caches.newly_behind.take().into_iter().map(Report::MemberBehind));
         let _namespaces = std::mem::take(&mut caches.guards);
         if let Some(run) = &run {
             if run.source() != FOLLOW_UP {
@@ -444,6 +452,7 @@ impl ControllerCore {
     fn report(&self, report: &Report) {
         let controller = &*self.name;
         match report {
+            Report::MemberBehind(cache) => self.report_behind(&**cache),
             Report::ManyRuns => self.warn_of_many_runs(),
             Report::Undecodable(object) => self.observe(&Observed::ReconcileSkipped { controller, object }),
             Report::Unwatched { source, key } => {

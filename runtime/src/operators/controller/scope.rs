@@ -10,7 +10,7 @@
 //!   recognised;
 //! - every write, under `read_own_writes`, so that the key does not run again before the caches contain it.
 
-use super::own_writes::ExpectedWrite;
+use super::own_writes::{ExpectedWrite, Sources};
 use super::running::{ControllerCore, ControllerState};
 use super::shared::ControllerScope;
 use crate::api::plan_log::PlanEntry;
@@ -25,6 +25,7 @@ use informer_core::__private::controller::{HoldReason, ParentWrite, RunId, messa
 use informer_core::__private::decode::Misfits;
 use informer_core::controller::Verdict;
 use informer_core::{Key, KeyRef, Resource};
+use std::any::Any;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::time::Duration;
 
@@ -39,8 +40,8 @@ pub(super) struct ReconcileScope {
     pub(super) term: u64,
     /// The run is for a timer of the library, and does not call the reconciler.
     pub(super) is_follow_up: bool,
-    /// The name of the first unsynced cache that this reconcile read. Once it is set, writes are refused and the
-    /// reconcile is retried.
+    /// Describes the first cache that this reconcile read while it was unsynced or behind. Once it is set, writes are
+    /// refused and the reconcile is retried.
     pub(super) early_read: OnceLock<String>,
     /// The `Retry-After` of the last response.
     pub(super) retry_after: Mutex<Option<Duration>>,
@@ -75,6 +76,13 @@ impl ReconcileScope {
             && primary().is_some_and(|primary| is_same_collection(&primary.scope().resource, &written.resource))
     }
 
+    /// Keeps what decides how a failure after this request is retried.
+    fn record_for_retry(&self, report: &RequestReport) {
+        *self.retry_after.lock() = report.retry_after;
+        self.run.traffic.lock().is_last_request_transient =
+            report.code.is_none_or(|code| matches!(code, 409 | 429 | 500..));
+    }
+
     /// Replaces the verdict with a retry if the reconcile read an unsynced cache, or was cancelled in a controller that
     /// can lead again. Its writes were refused, so its result cannot be trusted. A panic is kept.
     ///
@@ -85,10 +93,10 @@ impl ReconcileScope {
         }
         if matches!(verdict, Verdict::Panicked(_)) {
             verdict
-        } else if let Some(subject) = self.early_read.get() {
+        } else if let Some(cache) = self.early_read.get() {
             Verdict::Retry(format!(
-                "it read the cache of {subject}, which has not synced, so its writes were refused; make that informer a \
-                 source of the controller, or check has_synced() first"
+                "it read the cache of {cache}, so its writes were refused; check is_readable() first, or declare that \
+                 informer as a source before the controller starts"
             ))
         } else if self.shared.rejoins && self.is_cancelled() {
             Verdict::Retry(CANCELLED.into())
@@ -117,11 +125,34 @@ impl RequestScope for ReconcileScope {
     }
 
     fn read_too_early(&self, subject: &str) {
-        self.early_read.get_or_init(|| subject.into());
+        self.early_read.get_or_init(|| format!("{subject}, which has not synced"));
+    }
+
+    fn read_behind(&self, subject: &str, server: &str) {
+        self.early_read.get_or_init(|| format!("{subject}, which is behind its server {server}"));
+    }
+
+    fn found_unreadable(&self, informer: &dyn Any) {
+        let Some(controller) = self.controller.upgrade() else { return };
+        let Some(informer) = informer.downcast_ref() else { return };
+        controller.update(|state| state.unreadable.add(informer, self.run.key.clone()));
+    }
+
+    fn refusal(&self) -> Option<String> {
+        let cache = self.early_read.get()?;
+        Some(format!("writes are disabled: this reconcile has read the cache of {cache}; check is_readable() first"))
+    }
+
+    fn is_member(&self, server: &str) -> bool {
+        self.controller.upgrade().is_some_and(|controller| controller.has_member(server))
+    }
+
+    fn report_member(&self, report: &RequestReport) {
+        self.record_for_retry(report);
     }
 
     fn report(&self, report: &RequestReport) {
-        *self.retry_after.lock() = report.retry_after;
+        self.record_for_retry(report);
         if matches!(report.code, Some(401 | 403))
             && !self.run.has_ended()
             && let Some(state) = self.state()
@@ -130,8 +161,6 @@ impl RequestScope for ReconcileScope {
                 state.request_refused(&self.run.key, request);
             }
         }
-        self.run.traffic.lock().is_last_request_transient =
-            report.code.is_none_or(|code| matches!(code, 409 | 429 | 500..));
         if let Some(written) = report.written.as_ref().filter(|written| self.is_parent(written)) {
             self.run.traffic.lock().parent_version.clone_from(&written.version);
             *self.run.parent_response.lock() = None;
@@ -180,14 +209,25 @@ impl RequestScope for ReconcileScope {
 }
 
 impl ControllerCore {
+    /// True if a source is in a member cluster with this URL, and the primary resource is not.
+    fn has_member(&self, server: &str) -> bool {
+        if server == &*self.server {
+            return false;
+        }
+        let mut sources = Vec::new();
+        self.add_source_caches(&mut sources);
+        sources.iter().any(|cache| cache.shared().is_member && *cache.shared().server == *server)
+    }
+
     /// Records the outcome of a write by the reconcile of `key`. The key is held until every cache that should contain
     /// the write does.
     fn write_ended(&self, key: &Key, target: &WriteTarget, outcome: &WriteOutcome) {
         // A reconciler can read any informer of the factory through a lister.
         let mut caches = self.registry.upgrade().map(|registry| registry.caches()).unwrap_or_default();
         self.add_source_caches(&mut caches);
-        let mut sources = Vec::new();
-        self.add_source_caches(&mut sources);
+        let added = self.gate.lock().added_caches();
+        let declared = self.state.lock().caches.all.clone();
+        let sources = Sources { declared, added };
         let expected: Vec<_> =
             caches.iter().filter_map(|cache| ExpectedWrite::new(cache, &sources, target, outcome)).collect();
         let now = self.clock.now();

@@ -50,6 +50,7 @@ impl Hooks {
         let factory = FactoryOptions {
             needs_fresh_caches: options.waits_for_fresh_caches,
             rejoins: options.rejoins,
+            is_member: false,
             ..options.factory.clone()
         };
         #[cfg(feature = "http-server")]

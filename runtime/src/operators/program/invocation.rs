@@ -138,14 +138,14 @@ impl Invocation {
         self.configure_namespaces(program);
         self.configure_listener(program)?;
         tracing::info!("starting {} {}", program.name, program.version);
-        self.config()
+        self.config(program)
     }
 
     fn prepare_check(&self, program: &mut Program) -> Result<Config, BoxError> {
         let config = self.configure(program, Level::WARN)?;
         if let Some(webhooks) = &program.webhooks {
             // The operator's account, which `--as` names, may not read the server's endpoints.
-            let warnings = webhooks.check(self.own_config()?, &server_name(program), &program.definitions()?)?;
+            let warnings = webhooks.check(self.own_config(program)?, &server_name(program), &program.definitions()?)?;
             program.adjustments.push(Arc::new(move |mut options| {
                 options.needs.check_warnings.clone_from(&warnings);
                 options
@@ -166,13 +166,13 @@ impl Invocation {
             name: server_name(program),
             address,
             certificate_folder: self.line.of_command("operator-cert-dir"),
-            config: self.config(),
+            config: self.config(program),
             definitions: program.definitions()?,
         })
     }
 
-    fn config(&self) -> Result<Config, BoxError> {
-        let config = self.own_config()?;
+    fn config(&self, program: &Program) -> Result<Config, BoxError> {
+        let config = self.own_config(program)?;
         Ok(match &self.line.user {
             Some(user) => impersonate(config, user),
             None => config,
@@ -180,12 +180,16 @@ impl Invocation {
     }
 
     /// The configuration without `--as`.
-    fn own_config(&self) -> Result<Config, BoxError> {
-        Ok(match (&self.line.kubeconfig, &self.line.context) {
+    fn own_config(&self, program: &Program) -> Result<Config, BoxError> {
+        let mut config = match (&self.line.kubeconfig, &self.line.context) {
             (Some(file), context) => Config::from_kubeconfig(file, context.as_deref())?,
             (None, Some(context)) => Config::load_context(context)?,
             (None, None) => Config::load_default()?,
-        })
+        };
+        for adjust in &program.config_adjustments {
+            config = adjust(config);
+        }
+        Ok(config)
     }
 
     fn prepare_manifests(&self, program: &mut Program) -> Result<ManifestOptions, BoxError> {

@@ -42,6 +42,9 @@ use std::sync::Arc;
 /// Changes the options of a manager.
 type AdjustOptions = Arc<dyn Fn(ManagerOptions) -> ManagerOptions + Send + Sync>;
 
+/// Changes the configuration that `main` has loaded.
+type AdjustConfig = Arc<dyn Fn(Config) -> Config + Send + Sync>;
+
 /// An operator without its controllers. The adapters' `Operator` documents the fields.
 #[derive(Clone)]
 pub struct Program {
@@ -55,6 +58,8 @@ pub struct Program {
     pub has_election: bool,
     /// Applied in order, after the defaults.
     pub adjustments: Vec<AdjustOptions>,
+    /// The arguments of `Operator::config`, in order.
+    pub config_adjustments: Vec<AdjustConfig>,
     /// The resources that have a controller.
     parents: Vec<ParentKind>,
     /// The arguments of `need`.
@@ -114,6 +119,7 @@ impl Program {
             namespaces: Watched::All,
             has_election: true,
             adjustments: Vec::new(),
+            config_adjustments: Vec::new(),
             parents: Vec::new(),
             needed: Vec::new(),
             waived: Vec::new(),

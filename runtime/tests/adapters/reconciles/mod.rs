@@ -3,6 +3,7 @@
 mod by_type;
 mod departures;
 mod freshness;
+mod members;
 mod namespaces;
 mod operator;
 mod outages;

@@ -31,11 +31,11 @@ impl Cluster {
         Manager::new(self.factory.client().clone(), options.factory(observer).handle_signals(false)).unwrap()
     }
 
-    fn clear_faults(&self) {
+    pub(super) fn clear_faults(&self) {
         self.served.with(|server, _| server.clear_faults());
     }
 
-    fn set_holder(&self, holder: &str) {
+    pub(super) fn set_holder(&self, holder: &str) {
         let lease = json!({
             "metadata": {"namespace": "default", "name": "lock"},
             "spec": {"holderIdentity": holder, "leaseDurationSeconds": 3_600},

@@ -278,3 +278,16 @@ fn debounce_delays_events_but_not_the_initial_list_or_enqueue_all() {
         assert_eq!(distinct(&slow_seen), ["a 10.0.0.1", "a 10.0.0.3", "b 10.0.0.1"]);
     });
 }
+
+#[test]
+fn added_source_with_a_shard_causes_a_warning() {
+    with_cluster(|cluster| {
+        let (running, _) = cluster.start(cluster.sites());
+        running.owns(&cluster.factory.informer::<ConfigMap>()).unwrap();
+        assert_eq!(cluster.reported("has only one shard"), 0);
+        let half = cluster.factory.informer_with(InformerSpec::<ConfigMap>::new().shard("0/2".parse().unwrap()));
+        running.owns(&half).unwrap();
+        running.watches_fn(&half, |_| None).unwrap();
+        assert_eq!(cluster.reported("has only one shard"), 2);
+    });
+}

@@ -1,0 +1,66 @@
+//! A hub that copies ConfigMaps to its member clusters, and goes on when one of them fails. See `docs/several-clusters.md`.
+//!
+//! ```text
+//! cargo run --example hub                            # a demo on three simulated clusters
+//! cargo run --example hub -- run --kubeconfig FILE   # one replica, on a real hub
+//! cargo run --example hub -- manifests --image IMAGE
+//! ```
+//!
+//! It works in the namespace of its Pod or kubeconfig context, whatever `--watch-namespace` says:
+//!
+//! - A Secret with the label `hub.example.com/member` joins the cluster in its key `kubeconfig`.
+//! - A ConfigMap with the label `hub.example.com/copy` is copied to the same namespace of every member.
+
+#[path = "hub/copies.rs"]
+mod copies;
+#[path = "hub/demo.rs"]
+mod demo;
+#[path = "hub/members.rs"]
+mod members;
+
+use informer_tokio::prelude::*;
+use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
+use members::Hub;
+use std::process::ExitCode;
+use std::sync::Arc;
+
+fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
+    let runtime = tokio::runtime::Runtime::new()?;
+    if std::env::args_os().len() == 1 {
+        demo::run(&runtime, &operator())?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    Ok(runtime.block_on(operator().main()))
+}
+
+fn operator() -> Operator {
+    Operator::new("hub", env!("CARGO_PKG_VERSION")).own_namespace().setup(|manager| {
+        let secrets = labelled::<Secret>(manager.factory(), members::MEMBER_LABEL);
+        let originals = labelled::<ConfigMap>(manager.factory(), copies::COPY_LABEL);
+        let hub = Arc::new(Hub::new(originals));
+
+        // Unlike `Operator::controller`, `start` also calls its function for an object that was deleted.
+        let for_secrets = Arc::clone(&hub);
+        Controller::new(secrets)
+            .needs::<Namespace>(&["get"])
+            .needs::<ConfigMap>(&["get"]) // for the members' controllers, which do not exist yet
+            .start(move |key, cx| members::reconcile(key, cx, Arc::clone(&for_secrets)));
+
+        manager.add_leader_task("members", move |cx| {
+            let term = hub.term();
+            async move {
+                cx.stopped().await;
+                drop(term);
+                Ok(())
+            }
+        });
+        Ok(())
+    })
+}
+
+/// An informer of the objects in the hub's namespace that have this label.
+fn labelled<T: Object>(factory: &Factory, label: &str) -> Informer<T> {
+    let namespace = &factory.client().config().namespace;
+    let selector = label.parse().expect("a label's name is a selector");
+    factory.informer_with(InformerSpec::new().namespace(namespace).labels(&selector))
+}

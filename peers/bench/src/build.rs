@@ -39,6 +39,15 @@ pub(crate) fn controller_side(name: &str) -> Result<PathBuf, Unbuilt> {
     Ok(rust_with(&["informer-controller-sides"], &["--bin", name])?.join(name))
 }
 
+/// Builds `operator-trial` and the example on its default timers, and returns their paths. One call builds both, so
+/// that the library is compiled once.
+pub(crate) fn trial_and_default_operator() -> Result<[PathBuf; 2], Unbuilt> {
+    let names = ["operator-trial", "default-operator"];
+    let arguments = names.map(|name| ["--bin", name]).concat();
+    let folder = rust_with(&["informer-controller-sides", "default-operator"], &arguments)?;
+    Ok(names.map(|name| folder.join(name)))
+}
+
 /// Builds programs of `peers/informers` and their twins on kube-runtime, and returns their paths.
 pub(crate) fn watch_sides<const N: usize>(names: [&str; N]) -> Result<[PathBuf; N], Unbuilt> {
     let arguments = Vec::from_iter(names.iter().flat_map(|name| ["--bin", name]));

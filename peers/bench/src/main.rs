@@ -10,7 +10,8 @@ use std::process::ExitCode;
 const USAGE: &str = "usage: peers/run real-large|crowd|many [--quick]
        peers/run cache|link|webhook
        peers/run exporter [--rounds N]
-       peers/run operator [--apps N] [--rounds N] [--only ours,update,apply,floor] [--ours FILE] [--secrets N] [--live FILE]
+       peers/run operator [--apps N] [--rounds N] [--only ours,defaults,update,apply,floor] [--ours FILE] [--secrets N]
+                          [--live FILE [--pods ready]] [--phases convergence]
        peers/run overload [--cases queue,seats,hung,slow] [--only ours,controller-runtime] [--ours FILE]
        peers/run fleet [--apps N] [--ours FILE]
        peers/run handover [--pods N] [--rounds N]";

@@ -16,11 +16,13 @@ use std::path::{Path, PathBuf};
 pub const WORKERS: usize = 8;
 
 const OURS: &str = "ours";
+const DEFAULTS: &str = "ours, default timers";
 const UPDATE: &str = "controller-runtime, CreateOrUpdate";
 const APPLY: &str = "controller-runtime, always apply";
 const FLOOR: &str = "floor";
 /// The names for `--only`, and their columns.
-const SIDES: [(&str, &str); 4] = [("ours", OURS), ("update", UPDATE), ("apply", APPLY), ("floor", FLOOR)];
+const SIDES: [(&str, &str); 5] =
+    [("ours", OURS), ("defaults", DEFAULTS), ("update", UPDATE), ("apply", APPLY), ("floor", FLOOR)];
 
 const ROWS: [Row; 12] = [
     Row { name: "time to converge", unit: "s" },
@@ -62,13 +64,13 @@ const LIMITS: [Limit; 6] = [
     Limit { row: EDIT, with_controller_manager: 1.5, without: 1.5 },
 ];
 
-/// What `operator-trial` prints. The floor is not measured at rest or after a restart.
+/// What `operator-trial` prints. A phase that it has skipped is `None`.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Trial {
     /// From the start of the process until every App is deployed, and ready if its Pods start.
     pub converged_s: f64,
     /// The median time from an edit of one App until it is deployed.
-    pub edit_ms: f64,
+    pub edit_ms: Option<f64>,
     /// From the start of the process until it is idle.
     pub first: Usage,
     /// An interval without changes after that.
@@ -116,6 +118,7 @@ pub struct Options {
     rounds: usize,
     sides: Vec<&'static str>,
     ours: Option<PathBuf>,
+    only_convergence: bool,
 }
 
 impl Options {
@@ -126,7 +129,8 @@ impl Options {
     /// If an option is unknown or its value is invalid.
     pub fn parse(args: &[&str]) -> Result<Self, String> {
         let workload = Workload { apps: 2_000, unread_secrets: 0, controller_manager: None, pods_start: false };
-        let mut options = Options { workload, rounds: 3, sides: SIDES.map(|side| side.1).into(), ours: None };
+        let sides = SIDES.map(|side| side.1).into();
+        let mut options = Options { workload, rounds: 3, sides, ours: None, only_convergence: false };
         for [name, value] in pairs(args)? {
             match name {
                 "--apps" => options.workload.apps = positive(name, value)?,
@@ -134,6 +138,8 @@ impl Options {
                 "--live" => options.workload.controller_manager = Some(existing_file(name, value)?),
                 "--pods" if matches!(value, "ready" | "pending") => options.workload.pods_start = value == "ready",
                 "--pods" => return Err(format!("--pods is `ready` or `pending`, not {value:?}")),
+                "--phases" if matches!(value, "all" | "convergence") => options.only_convergence = value != "all",
+                "--phases" => return Err(format!("--phases is `all` or `convergence`, not {value:?}")),
                 "--rounds" => options.rounds = positive(name, value)?,
                 // `optimized` is the former name of what `ours` now measures.
                 "--only" => options.sides = select("side", &value.replace("optimized", "ours"), &SIDES)?,
@@ -159,14 +165,16 @@ pub(crate) fn existing_file(option: &str, value: &str) -> Result<PathBuf, String
 ///
 /// If a program cannot be built here.
 pub fn build(options: &Options) -> Result<Vec<(Program, Vec<String>)>, Unbuilt> {
-    let trial = build::controller_side("operator-trial")?;
+    let [trial, default_operator] = build::trial_and_default_operator()?;
+    let phases = if options.only_convergence { "convergence" } else { "all" };
     let go = || build::go("controller-runtime", "controller-runtime", ".");
     let mut trials = Vec::new();
     for &name in &options.sides {
         let (phases, file, flag) = match name {
-            OURS => ("all", options.ours.clone().map_or_else(build::example_operator, Ok)?, Some("--replica")),
+            DEFAULTS => (phases, default_operator.clone(), Some("--replica")),
+            OURS => (phases, options.ours.clone().map_or_else(build::example_operator, Ok)?, Some("--replica")),
             FLOOR => ("first", build::controller_side("operator-floor")?, None),
-            peer => ("all", go()?, (peer == APPLY).then_some("--apply")),
+            peer => (phases, go()?, (peer == APPLY).then_some("--apply")),
         };
         let mut args = vec![serde_json::json!(options.workload).to_string(), phases.into(), file.display().to_string()];
         args.extend(flag.map(String::from));
@@ -211,7 +219,7 @@ pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<R
                 restart.map(|usage| usage.cpu_s),
                 restart.map(|usage| usage.peak_mib),
                 Some(first.server_cpu_s),
-                Some(edit_ms),
+                edit_ms,
             ];
             side.values.iter_mut().zip(values).for_each(|(row, value)| row.push(value));
         }
@@ -229,20 +237,27 @@ pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<R
     Ok(Report { title, rows: ROWS.into(), sides, bounds: bounds(options) })
 }
 
-/// The bounds that can be judged with the measured sides.
-fn bounds(Options { sides, workload, .. }: &Options) -> Vec<Bound> {
+/// The bounds that can be judged with the measured sides and phases.
+fn bounds(options: &Options) -> Vec<Bound> {
+    let measured = [OURS, DEFAULTS].into_iter().filter(|side| options.sides.contains(side));
+    measured.flat_map(|side| bounds_of(side, options)).collect()
+}
+
+fn bounds_of(side: &'static str, Options { sides, workload, only_convergence, .. }: &Options) -> Vec<Bound> {
     let mut bounds = Vec::new();
-    if !sides.contains(&OURS) {
-        return bounds;
-    }
     for Limit { row, with_controller_manager, without } in LIMITS {
+        if row == EDIT && *only_convergence {
+            continue;
+        }
         let limit = if workload.controller_manager.is_some() { with_controller_manager } else { without };
         let peers: Vec<_> = [(UPDATE, row), (APPLY, row)].into_iter().filter(|peer| sides.contains(&peer.0)).collect();
         if !peers.is_empty() {
-            bounds.push(Bound::beside_least(ROWS[row].name, (OURS, row), &peers, AtMost(limit)).over((FLOOR, row)));
+            bounds.push(Bound::beside_least(ROWS[row].name, (side, row), &peers, AtMost(limit)).over((FLOOR, row)));
         }
     }
-    bounds.extend([AT_REST, AFTER_RESTART].map(|row| Bound::absolute(ROWS[row].name, (OURS, row), AtMost(0.0))));
+    if !only_convergence {
+        bounds.extend([AT_REST, AFTER_RESTART].map(|row| Bound::absolute(ROWS[row].name, (side, row), AtMost(0.0))));
+    }
     bounds
 }
 
@@ -253,7 +268,13 @@ mod tests {
     #[test]
     fn only_omits_aims_that_need_other_sides() {
         let aims = |only| bounds(&Options::parse(&["--only", only]).unwrap()).len();
-        assert_eq!(["floor,update", "ours", "apply,ours"].map(aims), [0, 2, 8]);
+        assert_eq!(["floor,update", "ours", "apply,ours", "apply,ours,defaults"].map(aims), [0, 2, 8, 16]);
+    }
+
+    #[test]
+    fn convergence_omits_aims_of_later_phases() {
+        let options = Options::parse(&["--only", "defaults,update", "--phases", "convergence"]).unwrap();
+        assert_eq!(bounds(&options).len(), 5);
     }
 
     #[test]

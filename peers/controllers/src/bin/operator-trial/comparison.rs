@@ -18,8 +18,17 @@ const EDITS: usize = 50;
 /// Lets the consequences of one edit end before the next.
 const EDIT_PAUSE: Duration = Duration::from_millis(150);
 
-/// Without `is_operator`, it skips the phases at rest and after a restart.
-pub(crate) async fn run(client: &Client, workload: &Workload, command: &[String], is_operator: bool) -> Result<Trial> {
+/// What a trial measures.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Phases {
+    All,
+    Convergence,
+    /// Convergence and edits, for a program that is not a complete operator.
+    Floor,
+}
+
+pub(crate) async fn run(client: &Client, workload: &Workload, command: &[String], phases: Phases) -> Result<Trial> {
+    let is_operator = phases != Phases::Floor;
     let count = workload.apps;
     // Several times what the slowest side needs on two cores.
     let timeout = Duration::from_secs(240 + count as u64 / 5);
@@ -48,6 +57,10 @@ pub(crate) async fn run(client: &Client, workload: &Workload, command: &[String]
     } else if apps.with(goal) != count {
         return Err(format!("an App is no longer {goal}").into());
     }
+    let first = since(before, idle);
+    if phases == Phases::Convergence {
+        return Ok(Trial { converged_s, edit_ms: None, first, rest: None, restart: None });
+    }
 
     let mut rest = None;
     if is_operator {
@@ -67,7 +80,7 @@ pub(crate) async fn run(client: &Client, workload: &Workload, command: &[String]
         restart = Some(self::restart(client, command, timeout).await?);
         workload::verify(client, count).await?;
     }
-    Ok(Trial { converged_s, edit_ms, first: since(before, idle), rest, restart })
+    Ok(Trial { converged_s, edit_ms: Some(edit_ms), first, rest, restart })
 }
 
 async fn median_edit(apps: &Apps, edits: usize, replicas: u32) -> Result<Duration> {

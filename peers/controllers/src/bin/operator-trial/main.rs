@@ -1,7 +1,7 @@
-//! `operator-trial WORKLOAD all|first|fleet|overload PROGRAM [ARG...]`: measures one operator on an empty server.
+//! `operator-trial WORKLOAD TRIAL PROGRAM [ARG...]`: measures one operator on an empty server.
 //!
-//! `all` and `first` are the trials of `peers/run operator`, and the others those of the commands with their names.
-//! The result is printed as JSON.
+//! `all`, `convergence` and `first` are the trials of `peers/run operator`. `fleet` and `overload` are those of the
+//! commands with their names. The result is printed as JSON.
 
 mod apps;
 mod comparison;
@@ -12,6 +12,7 @@ mod process;
 mod stand_ins;
 mod workload;
 
+use comparison::Phases;
 use informer_controller_sides::{Result, connect};
 use serde_json::{Value, from_str, json};
 use std::process::ExitCode;
@@ -30,12 +31,14 @@ async fn main() -> ExitCode {
 async fn run() -> Result<Value> {
     let args: Vec<_> = std::env::args().skip(1).collect();
     let [workload, phases, command @ ..] = &args[..] else {
-        return Err("usage: operator-trial WORKLOAD all|first|fleet|overload PROGRAM [ARG...]".into());
+        return Err("usage: operator-trial WORKLOAD all|convergence|first|fleet|overload PROGRAM [ARG...]".into());
     };
     let client = connect()?;
     Ok(match phases.as_str() {
         "fleet" => json!(fleet::run(&client, &from_str(workload)?, command).await?),
         "overload" => json!(overload::run(&client, &from_str(workload)?, command).await?),
-        _ => json!(comparison::run(&client, &from_str(workload)?, command, phases == "all").await?),
+        "all" => json!(comparison::run(&client, &from_str(workload)?, command, Phases::All).await?),
+        "convergence" => json!(comparison::run(&client, &from_str(workload)?, command, Phases::Convergence).await?),
+        _ => json!(comparison::run(&client, &from_str(workload)?, command, Phases::Floor).await?),
     })
 }

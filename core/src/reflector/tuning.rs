@@ -60,9 +60,17 @@ pub struct Tuning {
     pub watch_silence: Duration,
     /// After this long without an event or bookmark, across reconnects, a one-object list checks the server's version.
     /// This detects a server restored from a backup, which accepts a watch from a future version and stays silent. A
-    /// newly opened watch first gets `short_watch` to deliver something. After a broken connection or a 5xx, the probe
-    /// comes within 15 s, unless many informers of the factory need one. One that fails is repeated with backoff, or
-    /// after 70 s if only a connection broke. `Duration::MAX` disables it. Default: 10 minutes.
+    /// newly opened watch first gets `short_watch` to deliver something. `Duration::MAX` disables the probe.
+    /// Default: 10 minutes.
+    ///
+    /// After a broken connection or a 5xx, the probe comes within 15 s of the reconnect, and a probe that fails is
+    /// repeated with backoff. In two cases it comes later, when a restored server may have passed the cache's version:
+    ///
+    /// - If a connection broke without an outage, the probe gets one attempt of 5 s. If that fails or times out, the
+    ///   next attempt comes 70 s later.
+    /// - 20 informers of a factory may probe at once, or up to 40 if the further ones have newer versions. The others
+    ///   wait 70 s or more. One informer that finds a restore makes all of them list, so this delay matters if the
+    ///   kind of a waiting informer has a store of its own, and no other store was restored.
     pub version_probe: Duration,
     /// If the wall clock gains this much on the monotonic clock, the machine was suspended and the watch is reopened.
     /// Default: 5 s, more than a usual clock correction.

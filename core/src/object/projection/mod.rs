@@ -15,6 +15,9 @@ use inspect::Inspector;
 /// the other fields, which saves most of its memory and CPU time. For a built-in kind, it warns about unknown fields, and about
 /// required ones that the server omits when they are empty.
 ///
+/// That check does not cover custom kinds, the values of strings, untagged enums, or structs with `flatten`. It passes
+/// errors to your deserializers on purpose, so they must not panic on an error.
+///
 /// A `null` that a field rejects counts as absent, or as empty for a list or map of a built-in kind. The fields `apiVersion`
 /// and `kind` are always set. In a struct with `flatten`, or a tagged or untagged enum, the other nulls then count as absent
 /// too, except inside a member that is read as a `serde_json::Value`, or flattens one. About 15 such members are found in one

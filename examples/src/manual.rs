@@ -29,6 +29,7 @@ page!(namespaces, "namespaces.md");
 page!(metrics, "metrics.md");
 page!(upgrades, "upgrades.md");
 page!(operator, "operator.md");
+page!(production, "production.md");
 page!(deployment, "deployment.md");
 page!(tasks, "tasks.md");
 page!(testing, "testing.md");

@@ -53,6 +53,9 @@ macro_rules! __reconciler {
                 /// unless they hold data, and the finalizer is removed. So two installations with different members need
                 /// different field managers and finalizers. `is_member` must be quick, and depend only on the parent.
                 ///
+                /// The cleanup does not wait for a rollout. The former member keeps its last status, but the condition
+                /// `RolledOut` in that status no longer holds a slot.
+                ///
                 /// If a parent does not decode, `is_member` sees it with empty values in place of those that do not fit. That
                 /// decides only whether the error is shown on it. If an enum does not fit, and the parent has neither your status nor
                 /// your finalizer, it gets an Event and no status, because that value may assign it to another operator.
@@ -212,6 +215,16 @@ macro_rules! __reconciler {
                 ///
                 /// Use it only if the reconciler ignores such an error, goes on with **all** other namespaces, and returns
                 /// [`End::complete`]. If it leaves its loop early, the children that it has not reached are deleted.
+                ///
+                /// An unwanted child still stays if the failed child may have been meant to replace it:
+                ///
+                /// - It is in a namespace where an apply has failed.
+                /// - It is cluster-scoped.
+                /// - Its namespace has an unwanted workload, custom resource or child that holds data. That object may
+                ///   be moving to the namespace of the failure.
+                ///
+                /// No child at all is pruned after a failed read, or after a failed apply of a cluster-scoped object.
+                /// A failed apply of shared fields on a Namespace counts as a failure inside that namespace.
                 pub fn prune_other_namespaces(mut self) -> Self {
                     self.policy.prunes_other_namespaces = true;
                     self

@@ -54,6 +54,10 @@ const PERIODS_PER_TIMEOUT: u64 = 16;
 /// `Ready` of the next five waiting parents names them. A parent that was still `Repairing` does not count, because its
 /// fault is not the withdrawn release's.
 ///
+/// Deploying a withdrawn revision again can look like a rollback. Unready parents that have had that revision get it at
+/// once. So do the other unready parents, unless the revision starts with a higher version number than theirs. To avoid
+/// that, give a second attempt a new revision.
+///
 /// # When a parent fails in its slot
 ///
 /// The fault may be the release's or the parent's own. What happens depends on the parent's state before its turn:

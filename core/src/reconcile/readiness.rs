@@ -1,4 +1,24 @@
 //! The readiness of all children of a reconcile.
+//!
+//! There are two steps. The first combines the children: the result is that of the first child that has failed, or else
+//! of the first child in progress. The second step adds what the children cannot show:
+//!
+//! - The reconcile is *unfinished* if the children are not what the parent asks for, as after a failed apply.
+//! - The parent is *stalled* if something remains to be resolved, such as a child that pruning had to leave.
+//!
+//! For example, a release renames a StatefulSet to `new`. Pruning leaves the old one, because it holds data:
+//!
+//! ```text
+//! StatefulSet new    the rest of the reconcile         result
+//! in progress        pruning has left the old one      in progress, with the reason of `new`
+//! ready              pruning has left the old one      failed, LeftoverChild
+//! ready              a Service could not be applied    in progress, NotApplied
+//! failed             a Service could not be applied    failed, with the reason of `new`
+//! ready              the old one is gone               ready
+//! ```
+//!
+//! A parent that waits for its turn in a rollout differs in two ways. Its cached children count even if this reconcile
+//! has not applied them, and an unfinished reconcile is reported even if a child has failed.
 
 use super::caches::{Caches, ChildCache, ChildContent, ChildRef, ChildState, KeyAndObject};
 use super::failure::Failure;
@@ -20,46 +40,93 @@ impl Machine<'_> {
 impl Reconcile {
     /// Implements `cx.readiness`, for the parent with this `key` and `uid`.
     pub fn readiness(&self, caches: &dyn Caches, key: &Key, uid: &str, manager: &str) -> Result<Readiness, Failure> {
+        let children = self.combine_children(caches, key, uid, manager)?;
+        let stall = self.stall();
+
+        if let Some(unfinished) = self.unfinished() {
+            let reports_failed_child = children.is_failed() && !self.awaits_rollout();
+            return Ok(if reports_failed_child { children } else { unfinished });
+        }
+        match stall {
+            // Nobody must be advised to delete a leftover child while its replacement does not work.
+            Some(stall) if children.is_ready() => Ok(stall),
+            Some(_) | None => Ok(children),
+        }
+    }
+
+    /// Combines the readiness of the children. Their order decides which child the message names.
+    ///
+    /// Judging a child can also schedule the parent's next run, so a failed child does not end the loops.
+    fn combine_children(&self, caches: &dyn Caches, key: &Key, uid: &str, manager: &str) -> Result<Readiness, Failure> {
         let mut all = CombinedReadiness::default();
         let mut add = |id: &ChildRef, readiness: Readiness| all.add(caches.resource(id), &id.key, &readiness);
         for child in self.children().applied() {
             add(&child.id, caches.readiness(child)?);
         }
+
+        // A skipped child is not written, but the parent still wants it.
         for id in self.children().only_skipped() {
             match self.children().skipped_state(caches, id) {
                 Some(child) => add(id, caches.readiness(&child)?),
                 None => add(id, Readiness::in_progress("Missing", "it does not exist")),
             }
         }
+
+        // The reconciler of a waiting parent may have returned before it came to some of its children.
         if self.awaits_rollout() {
-            let mut others = self.not_applied(caches, |kind| kind.children(uid, manager))?;
-            let applied = self.children().applied().iter().map(|child| &**child);
-            if !others.iter().chain(applied).any(|child| is_workload(caches.resource(&child.id))) {
-                others.extend(self.not_applied(caches, |kind| kind.orphans(key, manager))?);
-            }
-            for child in others {
+            for child in self.other_children(caches, key, uid, manager)? {
                 add(&child.id, caches.readiness(&child)?);
             }
         }
-        let all = all.finish();
-        // Nobody must be advised to delete a leftover child while its replacement does not work.
-        let stalled = self.children().stall().or_else(|| self.turn().stall().cloned()).filter(|_| all.is_ready());
-        Ok(self.unfinished().or(stalled).filter(|_| self.awaits_rollout() || !all.is_failed()).unwrap_or(all))
+        Ok(all.finish())
+    }
+
+    /// The parent's cached children that this reconcile has not applied.
+    fn other_children(
+        &self,
+        caches: &dyn Caches,
+        key: &Key,
+        uid: &str,
+        manager: &str,
+    ) -> Result<Vec<ChildState>, Failure> {
+        let mut others = self.not_applied(caches, |kind| kind.children(uid, manager))?;
+
+        // After a restore from a backup, the parent's workloads may exist without an owner until it adopts them.
+        let applied = self.children().applied().iter().map(|child| &**child);
+        let mut owned = others.iter().chain(applied);
+        let owns_workload = owned.any(|child| is_workload(caches.resource(&child.id)));
+        if !owns_workload {
+            let orphans = self.not_applied(caches, |kind| kind.orphans(key, manager))?;
+            others.extend(orphans);
+        }
+        Ok(others)
+    }
+
+    /// Why the parent is not ready even if its children are: a terminating namespace, a leftover child, or a slot in
+    /// the rollout that the parent keeps because it has no Pods.
+    fn stall(&self) -> Option<Readiness> {
+        self.children().stall().or_else(|| self.turn().stall().cloned())
     }
 
     /// Why the children do not show what the parent asks for.
     fn unfinished(&self) -> Option<Readiness> {
-        let has_failed = !self.was_refused_a_slot() || self.has_failed_call();
-        match self.turn().obstacle() {
-            Some(obstacle) => Some(obstacle.clone()),
-            None if self.children().unfinished_calls() > 0 && has_failed => {
-                Some(Readiness::in_progress(NOT_APPLIED, "a child could not be applied"))
-            }
-            None if self.children().is_undecided() && !self.awaits_rollout() => {
-                Some(Readiness::in_progress(NOT_APPLIED, "no child was applied"))
-            }
-            None => None,
+        // The rollout withholds something that the parent needs, such as an edit of its spec.
+        if let Some(obstacle) = self.turn().obstacle() {
+            return Some(obstacle.clone());
         }
+
+        // A call that the rollout has refused is unfinished too, but waiting for a slot is no failure.
+        let is_only_waiting = self.was_refused_a_slot() && !self.has_failed_call();
+        if self.children().unfinished_calls() > 0 && !is_only_waiting {
+            return Some(Readiness::in_progress(NOT_APPLIED, "a child could not be applied"));
+        }
+
+        // An empty set of children is ready, but the reconciler may have returned before its first child. A waiting
+        // parent is judged by its cached children instead.
+        if self.children().is_undecided() && !self.awaits_rollout() {
+            return Some(Readiness::in_progress(NOT_APPLIED, "no child was applied"));
+        }
+        None
     }
 
     /// The cached objects that `select` returns, sorted by kind and key, except those that were applied.
@@ -68,12 +135,15 @@ impl Reconcile {
         caches: &dyn Caches,
         select: impl Fn(&dyn ChildCache) -> Result<Vec<KeyAndObject>, Failure>,
     ) -> Result<Vec<ChildState>, Failure> {
+        // Several informers can hold the same object, so this compares the kind's name and not its index.
         let applied = self.children().applied().iter().map(|child| (&caches.resource(&child.id).kind, &child.id.key));
         let applied: BTreeSet<_> = applied.collect();
+
         let mut children = Vec::new();
         for (kind, cache) in caches.kinds() {
             for (key, object) in select(cache)? {
-                if !applied.contains(&(&cache.resource().kind, &key)) {
+                let is_applied = applied.contains(&(&cache.resource().kind, &key));
+                if !is_applied {
                     children.push(caches.child_state(ChildRef { kind, key }, ChildContent::Cached(object)));
                 }
             }

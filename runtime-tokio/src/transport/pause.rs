@@ -1,6 +1,24 @@
 //! [`PausableTcp`]: a TCP stream that can leave tokio's reactor for a moment.
 //!
-//! The reactor wakes a thread for each packet of a registered socket, even if no task reads it.
+//! The server sends each object of a streaming list separately, and waking up for each costs more than decoding a small
+//! type. So the reader of a large list sleeps for `linger::DELAY` while more objects arrive. On HTTP/2 that is not
+//! enough, because the connection's own task goes on reading the socket. Stopping that task is not enough either: the
+//! reactor wakes a thread for each packet of a registered socket, even if no task reads it.
+//!
+//! The reader therefore has a [`ReadSwitch`], which makes the connection's task deregister the socket:
+//!
+//! ```text
+//! event                             the connection's task                      state afterwards
+//! the reader pauses, and sleeps     is not woken                               Draining
+//! object 1 arrives                  reads object 1                             Draining
+//!                                   finds the socket empty, deregisters it     Paused
+//! objects 2 to 20 arrive            is not woken; the kernel buffers them      Paused
+//! the reader drops its PauseGuard   is woken, registers the socket             Reading
+//!                                   reads objects 2 to 20 together             Reading
+//! ```
+//!
+//! Writes go on during a pause. A write that would block ends the pause early, and so does a new stream on the
+//! connection. This file has no timer: `linger` in `informer-runtime` decides when to wait, and for how long.
 //!
 //! ```text
 //! Reading ──pause──► Draining ──nothing to read──► Paused
@@ -22,10 +40,12 @@ pub(super) struct ReadSwitch(Arc<Mutex<State>>);
 
 #[derive(Default)]
 enum State {
+    /// No pause is requested.
     #[default]
     Reading,
+    /// A pause is requested. Reads go on until one finds the socket empty.
     Draining,
-    /// Has the waker of the task that owns the socket.
+    /// Reads return `Pending`. The reactor will not wake the task that owns the socket, so a resume uses this waker.
     Paused(Waker),
 }
 
@@ -42,11 +62,16 @@ impl ReadSwitch {
         PauseGuard(self)
     }
 
+    /// Ends or cancels the pause, even if its guard still exists.
     pub(super) fn resume(&self) {
         let before = mem::take(&mut *self.0.lock());
         if let State::Paused(task) = before {
             task.wake();
         }
+    }
+
+    fn is_paused(&self) -> bool {
+        matches!(*self.0.lock(), State::Paused(_))
     }
 }
 
@@ -56,10 +81,15 @@ impl Drop for PauseGuard<'_> {
     }
 }
 
-/// One task must both read and write: a pause forgets a blocked write, which that task repeats after the resume.
+/// A TCP stream whose reads a [`ReadSwitch`] can pause.
+///
+/// One task must both read and write. Deregistering loses the waker of a blocked write, and a resume wakes the task
+/// that reads. That task then repeats the write.
 pub(super) struct PausableTcp {
-    /// Both are `None` after the reactor has failed.
+    /// The socket while the reactor watches it.
     registered: Option<TcpStream>,
+    /// The socket while it is outside the reactor. If a move between the two fields fails, the socket is closed and
+    /// both are `None`.
     deregistered: Option<std::net::TcpStream>,
     switch: ReadSwitch,
 }
@@ -69,13 +99,16 @@ impl PausableTcp {
         PausableTcp { registered: Some(stream), deregistered: None, switch }
     }
 
+    /// Returns the socket, after putting it back into the reactor if necessary.
     fn register(&mut self) -> io::Result<Pin<&mut TcpStream>> {
         if let Some(stream) = self.deregistered.take() {
             self.registered = Some(TcpStream::from_std(stream)?);
         }
-        Ok(Pin::new(self.registered.as_mut().ok_or(io::ErrorKind::NotConnected)?))
+        let stream = self.registered.as_mut().ok_or(io::ErrorKind::NotConnected)?;
+        Ok(Pin::new(stream))
     }
 
+    /// Takes the socket out of the reactor. The socket stays open and non-blocking.
     fn deregister(&mut self) -> io::Result<()> {
         if let Some(stream) = self.registered.take() {
             self.deregistered = Some(stream.into_std()?);
@@ -86,19 +119,26 @@ impl PausableTcp {
 
 impl AsyncRead for PausableTcp {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let is_paused = matches!(*self.switch.0.lock(), State::Paused(_));
-        let was_registered = self.registered.is_some();
-        if !is_paused {
+        let was_paused = self.switch.is_paused();
+        if !was_paused {
+            let is_new_registration = self.registered.is_none();
             let read = self.register()?.poll_read(cx, buffer);
-            // The reactor has not looked at a new registration yet, so the socket may not be empty.
-            if read.is_ready() || !was_registered {
+            // The reactor has not looked at a new registration yet, so `Pending` does not show that the socket is
+            // empty. If that began the next pause, pauses in quick succession could keep the data from being read.
+            let is_drained = read.is_pending() && !is_new_registration;
+            if !is_drained {
                 return read;
             }
         }
+
+        // The socket is empty or paused. Another task may have used the switch since the check above.
         let mut state = self.switch.0.lock();
         match *state {
-            State::Reading if is_paused => cx.waker().wake_by_ref(),
+            // The pause has just ended. The read was skipped, so the reactor does not have this waker: poll again.
+            State::Reading if was_paused => cx.waker().wake_by_ref(),
+            // The read has left the waker with the reactor.
             State::Reading => {}
+            // Begin the pause, or continue it with the latest waker.
             State::Draining | State::Paused(_) => {
                 *state = State::Paused(cx.waker().clone());
                 drop(state);
@@ -119,8 +159,11 @@ impl AsyncWrite for PausableTcp {
         cx: &mut Context<'_>,
         bytes: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        // A write needs no reactor while the send buffer has room.
         if let Some(stream) = &mut self.deregistered {
             match stream.write_vectored(bytes) {
+                // The reactor must report when there is room again. End the pause, or the next read would deregister
+                // the socket.
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.switch.resume(),
                 written => return Poll::Ready(written),
             }

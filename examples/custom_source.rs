@@ -98,6 +98,7 @@ impl ListerWatcher for Database {
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
+    tracing_subscriber::fmt().with_writer(std::io::stderr).init(); // shows the failures of informers
     let database = Database::default();
     database.write(|table| table.set("attic", 24));
     let (sender, deletions) = channel();

@@ -22,6 +22,7 @@ fn config_maps() -> Resource {
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
+    tracing_subscriber::fmt().with_writer(std::io::stderr).init(); // shows the failures of informers
     let mut server = Server::new(informer_sim::Config::default());
     server.register_common();
     for name in ["kept", "deleted-meanwhile"] {

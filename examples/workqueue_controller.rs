@@ -45,6 +45,7 @@ fn work(queue: &WorkQueue<Key>, lister: &Lister<DynamicObject>, results: &Sender
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
+    tracing_subscriber::fmt().with_writer(std::io::stderr).init(); // shows the failures of informers
     let mut server = Server::new(informer_sim::Config::default());
     server.register_common();
     let served = Served::start(server, "127.0.0.1:0".parse()?)?;

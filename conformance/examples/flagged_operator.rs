@@ -45,7 +45,10 @@ fn operator<F: Debug>(flags: F) -> Operator {
         println!("{flags:?}");
         std::process::exit(0);
     }
-    Operator::new("flagged", "1").own_namespace()
+    Operator::new("flagged", "1").own_namespace().config(|config| match std::env::var("LEASE_NAMESPACE") {
+        Ok(namespace) => config.with_namespace(&namespace),
+        Err(_) => config,
+    })
 }
 
 fn main() -> ExitCode {

@@ -113,6 +113,8 @@ impl Hub {
         let target = Arc::new(Target { api: client.api(), copies: cache.clone(), hub_id });
         let controller = Controller::new(self.originals.clone())
             .named(&format!("copies-{}", secret.name()))
+            .read_own_writes(Duration::from_secs(5))
+            .reconcile_deadline(Duration::from_secs(60))
             .rate_limiter(RateLimiter::exponential(Duration::from_millis(200), MAX_RETRY_DELAY))
             .start(move |key, cx| copies::reconcile(key, cx, Arc::clone(&target)));
 

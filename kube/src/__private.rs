@@ -1,6 +1,6 @@
 //! What the expansion of [`adapt_kube!`](crate::adapt_kube) calls. It is not public API, and can change in any release.
 
-pub use crate::object::protobuf_spec;
+pub use crate::object::{protobuf_spec, spec};
 pub use informer_tokio::triggers::{Mapper, Predicate, When, mapped};
 pub use informer_tokio::{Controller, Informer, InformerSpec, Key, Obj, Resource};
 pub use serde::de::DeserializeOwned;

@@ -9,7 +9,7 @@
 /// |---|---|
 /// | `spec::<K>()` | `watcher(Api::<K>::all(..), ..)` with a reflector. Pass it to `factory.informer_with` |
 /// | `protobuf_spec::<K>()` | The same, but a built-in kind is read as protobuf, which is faster. It needs the feature `protobuf` of `informer-tokio` |
-/// | `metadata_spec::<K>()` | `metadata_watcher`. The objects are `PartialObjectMeta<K>` |
+/// | `metadata_spec::<K>()` | `metadata_watcher`, or a `watcher` of `Api<PartialObjectMeta<K>>`. The objects are `PartialObjectMeta<K>`. With that type, `spec` downloads whole objects, and warns |
 /// | `Store<K>`, from `Store::new(&informer)` | `reflector::Store<K>`, with `get`, `state`, `find`, `state_filter`, `state_filter_selector`, `len` and `is_empty`. A unit test builds one with `Store::default()` or `Store::from_iter(objects)` |
 /// | The trait `WatchesKube`, with `watches_kube(&informer, f)` and `watches_kube_when` | kube's `watches`. `f` must return references to the controller's kind |
 /// | `mapper(f)` | the same function, for `watches` on a running controller. Its kind is not checked |
@@ -97,7 +97,7 @@ macro_rules! adapt_kube {
             K: kube::Resource<DynamicType = (), Scope: 'static>,
             K: $crate::__private::DeserializeOwned + Send + Sync + 'static,
         {
-            $crate::__private::InformerSpec::of(resource::<K>())
+            $crate::__private::spec(resource::<K>())
         }
 
         /// Like `spec`, but a built-in kind is read as protobuf.

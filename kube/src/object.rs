@@ -1,5 +1,6 @@
 //! [`KubeObject`]: the cached form of a type from any version of kube.
 
+use informer_runtime::__private::{add_warning, resource_of};
 use informer_tokio::objects::{DecodeError, Foreign, ForeignProtobuf, LossyObjectMeta};
 use informer_tokio::{InformerSpec, Object, Resource};
 use serde::de::DeserializeOwned;
@@ -67,7 +68,26 @@ impl<K, const METADATA_ONLY: bool> fmt::Debug for KubeObject<K, METADATA_ONLY> {
     }
 }
 
+/// Describes an informer that requests JSON.
+pub fn spec<K: DeserializeOwned + Send + Sync + 'static>(resource: Resource) -> InformerSpec<KubeObject<K>> {
+    warn_if_metadata_suffices(InformerSpec::of(resource))
+}
+
 /// Describes an informer that requests protobuf.
 pub fn protobuf_spec<K: DeserializeOwned + Send + Sync + 'static>(resource: Resource) -> InformerSpec<KubeObject<K>> {
-    InformerSpec::<ForeignProtobuf<K>>::of(resource).transform(|object| Ok(KubeObject(object.into())))
+    let spec = InformerSpec::<ForeignProtobuf<K>>::of(resource).transform(|object| Ok(KubeObject(object.into())));
+    warn_if_metadata_suffices(spec)
+}
+
+/// Older versions of kube have no method that identifies a `PartialObjectMeta`. The type's name is a guess, so it only warns.
+fn warn_if_metadata_suffices<K>(mut spec: InformerSpec<KubeObject<K>>) -> InformerSpec<KubeObject<K>> {
+    if std::any::type_name::<K>().contains("::PartialObjectMeta<") {
+        let kind = resource_of(&spec).kind;
+        let warning = format!(
+            "this informer of PartialObjectMeta<{kind}> downloads whole objects; use metadata_spec::<{kind}>() to request \
+             only their metadata"
+        );
+        add_warning(&mut spec, warning);
+    }
+    spec
 }

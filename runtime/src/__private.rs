@@ -106,6 +106,11 @@ pub fn resource_of<T>(spec: &crate::informer::InformerSpec<T>) -> informer_core:
     spec.config.reflector.resource.clone()
 }
 
+/// Makes the factory log `warning` when it is asked for an informer of `spec`.
+pub fn add_warning<T>(spec: &mut crate::informer::InformerSpec<T>, warning: String) {
+    spec.ignored.push(warning);
+}
+
 /// Gives a controller's rollout the adapter's client.
 pub fn connecting<T: informer_core::Object>(
     builder: ControllerBuilder<T>,

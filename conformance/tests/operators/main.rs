@@ -4,6 +4,7 @@
 //! need a real server, and `peers/node/test` those in `node`.
 #![cfg(unix)]
 
+mod hub;
 mod needs;
 mod node;
 mod one_way;

@@ -8,7 +8,7 @@ use informer_tokio::{Client, Controller, LeaderElection, Manager, ManagerOptions
 use k8s_openapi::api::core::v1::ConfigMap;
 use std::sync::Arc;
 
-/// Runs until SIGTERM.
+/// Runs until SIGTERM, or until the manager or the server fails.
 #[tokio::main]
 pub async fn main() -> Result {
     tracing_subscriber::fmt::init();
@@ -17,8 +17,9 @@ pub async fn main() -> Result {
     let client = informer_kube::kube5::client(manager.factory().client(), kube::Config::infer().await?)?;
     Controller::new(manager.factory().informer::<Page>())
         .owns(&manager.factory().informer::<MetadataOnly<ConfigMap>>())
-        .workers(usize::MAX)
+        .workers(16)
         .start_kube(reconcile, error_policy, Arc::new(Context { client }));
+    // Do not `join!` the server with `run`. Unlike kube's, this `run` can fail, and the process must then exit.
     manager.add_task("webhooks", RunWhen::BeforeSync, |cx| webhooks::serve_until(cx.stopped()));
     manager.run().await?;
     Ok(())

@@ -33,15 +33,19 @@ pub(crate) fn operator(Flags { records, uninstall }: Flags) -> Operator {
         let for_cleanup = Arc::clone(&provider);
         services
             .only(move |service| !uninstall && service.metadata().annotation(ANNOTATION).is_some())
-            .reconcile(move |service, _| register(service, Arc::clone(&for_reconcile)))
+            .workers(16) // limits the calls to a provider that hangs
+            .supports_plan()
+            .reconcile(move |service, cx| register(service, cx, Arc::clone(&for_reconcile)))
             .finalizer("example.com/registrar", move |service, _| unregister(service, Arc::clone(&for_cleanup)))
             .without_status()
     })
 }
 
-async fn register(service: Obj<Service>, provider: Arc<Provider>) -> Result<End, ReconcileError> {
+async fn register(service: Obj<Service>, cx: Context<Service>, provider: Arc<Provider>) -> Result<End, ReconcileError> {
     let hostname = service.metadata().annotation(ANNOTATION).unwrap_or_default().to_owned();
-    spawn_blocking(move || provider.put(&record_id(&service), &hostname)).await??;
+    if !cx.is_plan() {
+        spawn_blocking(move || provider.put(&record_id(&service), &hostname)).await??;
+    }
     // No event shows a change outside the cluster.
     Ok(End::complete().requeue_after(Duration::from_secs(600)))
 }

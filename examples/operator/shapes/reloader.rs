@@ -21,6 +21,7 @@ pub(crate) fn operator() -> Operator {
                 .only(|deployment| deployment.metadata().annotation(ANNOTATION).is_some())
                 .manages_kind::<Deployment>()
                 .fetches::<Secret>()
+                .supports_plan()
                 .reconcile(reconcile)
                 .without_status()
         })

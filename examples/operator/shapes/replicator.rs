@@ -32,7 +32,7 @@ pub(crate) fn operator() -> Operator {
     Operator::new("replicator", env!("CARGO_PKG_VERSION")).crd(crd()).controller(|replications| {
         let namespaces = replications.related(InformerSpec::<Namespace>::new());
         let lister = namespaces.lister();
-        let replications = replications.reads(&namespaces).fetches::<Secret>().manages_kind::<Secret>();
+        let replications = replications.reads(&namespaces).fetches::<Secret>().manages_kind::<Secret>().supports_plan();
         replications.reconcile(move |parent, cx| reconcile(parent, cx, lister.clone())).prune_other_namespaces()
     })
 }

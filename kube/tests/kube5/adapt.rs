@@ -37,6 +37,27 @@ async fn spec_has_the_resource_and_scope_of_the_kube_type() {
     assert_eq!(*namespaces.resource(), <Namespace as Object>::resource());
 }
 
+#[tokio::test]
+async fn spec_of_partial_metadata_warns_and_names_metadata_spec() {
+    let server = Simulator::start();
+    let warnings = Seen::default();
+    let log = Arc::clone(&warnings);
+    let options = informer_tokio::FactoryOptions::observed(Arc::new(move |event| {
+        log.lock().unwrap().extend(event.is_failure().then(|| event.to_string()));
+    }));
+    let factory = Factory::with_options(server.client(), options);
+    factory.informer_with(cached::spec::<Secret>());
+    factory.informer_with(cached::metadata_spec::<Secret>());
+    assert_eq!(*warnings.lock().unwrap(), [""; 0]);
+
+    factory.informer_with(cached::spec::<PartialObjectMeta<Secret>>());
+    factory.informer_with(cached::protobuf_spec::<PartialObjectMeta<ConfigMap>>());
+    let warnings = warnings.lock().unwrap();
+    assert_eq!(warnings.len(), 2, "{warnings:?}");
+    assert!(warnings[0].contains("downloads whole objects; use metadata_spec::<Secret>()"), "{warnings:?}");
+    assert!(warnings[1].contains("metadata_spec::<ConfigMap>()"), "{warnings:?}");
+}
+
 #[test]
 fn key_names_the_object_of_a_reference() {
     assert_eq!(cached::key(&ObjectRef::<Secret>::new("a").within("web")), Key::new("web", "a"));

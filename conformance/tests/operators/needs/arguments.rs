@@ -101,3 +101,22 @@ fn container_gets_the_log_filter() {
     let (manifests, _) = run("operator", "RUST_LOG=debug", "manifests --namespace ops --image a").unwrap();
     assert_eq!(container(&manifests)["env"], json!([{"name": "RUST_LOG", "value": "debug"}]));
 }
+
+#[test]
+#[ignore = "needs the example programs"]
+fn config_hook_changes_the_client_of_main() {
+    let cluster = informer_testkit::Cluster::simulated().unwrap();
+    cluster.apply("{apiVersion: v1, kind: Namespace, metadata: {name: chosen}}").unwrap();
+    let kubeconfig = serde_json::json!({
+        "clusters": [{"name": "a", "cluster": {"server": cluster.config().server.to_string()}}],
+        "contexts": [{"name": "a", "context": {"cluster": "a"}}],
+        "current-context": "a",
+    });
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("kubeconfig");
+    std::fs::write(&file, kubeconfig.to_string()).unwrap();
+    let mut command = Command::new(EXAMPLES.join("flagged_operator"));
+    command.env_clear().env("KUBECONFIG", file).env("TOKEN", "t").env("LEASE_NAMESPACE", "chosen");
+    let operator = test_support::Process::spawn("flagged".into(), command, folder.path().join("log"));
+    test_support::eventually("the Lease", || cluster.get("leases", "chosen/flagged").unwrap().ok_or(operator.log()));
+}

@@ -73,7 +73,8 @@ pub enum DeltaKind {
     Deleted,
     /// A list returned the object.
     Replaced,
-    /// A resync repeats the unchanged object.
+    /// A resync repeats the unchanged object. With [`DeltaFifo::replaced_as_sync`] it can also be a listed object,
+    /// which may be new or changed.
     Sync,
 }
 
@@ -269,7 +270,7 @@ impl<T> DeltaFifo<T> {
     }
 
     /// Queues listed objects as `Sync` instead of `Replaced`, like client-go with `EmitDeltaTypeReplaced` off. They are
-    /// still transformed.
+    /// still transformed. [`Deltas::apply`] reports an unchanged object as a resync, and any other as an add or update.
     pub fn replaced_as_sync(mut self) -> Self {
         self.listed_kind = DeltaKind::Sync;
         self
@@ -578,15 +579,18 @@ impl<T> Deltas<T> {
     ///
     /// As in [`Store::commit`], a listed object that the store has at the same version is skipped, and a missed
     /// recreation becomes a delete and an add. The store's own version does not change.
+    ///
+    /// A `Sync` has [`Cause::Resync`] only if the store has the same uid and version. Otherwise it counts as listed.
     #[doc(alias = "HandleDeltas", alias = "processDeltas")]
     pub fn apply(&self, store: &mut Store<T>) -> Vec<Notification<T>> {
         let mut notifications = Vec::with_capacity(self.list.len());
-        for Delta { kind, object } in self.list.iter().cloned() {
+        for (at, Delta { kind, object }) in self.list.iter().cloned().enumerate() {
             let cause = match kind {
+                // A `Sync` of the first list has absorbed a change, and taken its kind.
+                DeltaKind::Added | DeltaKind::Updated if self.initial && at == 0 => Cause::List,
                 DeltaKind::Added | DeltaKind::Updated => Cause::Watch,
-                DeltaKind::Sync => Cause::Resync,
-                DeltaKind::Replaced if self.initial => Cause::List,
-                DeltaKind::Replaced => Cause::Relist,
+                DeltaKind::Replaced | DeltaKind::Sync if self.initial => Cause::List,
+                DeltaKind::Replaced | DeltaKind::Sync => Cause::Relist,
                 DeltaKind::Deleted if matches!(object, DeltaObject::Tombstone(_)) => Cause::Relist,
                 DeltaKind::Deleted => Cause::Watch,
             };
@@ -603,11 +607,19 @@ impl<T> Deltas<T> {
                 (_, DeltaObject::Object(new)) => new,
                 (_, DeltaObject::Tombstone(_)) => unreachable!("only a Deleted delta can carry a tombstone"),
             };
-            let is_unchanged = |old: &Obj<T>| Obj::is_unchanged(old, &new);
-            if kind == DeltaKind::Replaced && store.get(self.key.as_str()).is_some_and(is_unchanged) {
-                continue;
+            if let (DeltaKind::Replaced | DeltaKind::Sync, Some(old)) = (kind, store.get(self.key.as_str())) {
+                let is_unchanged = Obj::is_unchanged(old, &new);
+                // An object without a version is a repeat only if it is the store's own handle.
+                if kind == DeltaKind::Sync && (is_unchanged || Obj::ptr_eq(old, &new)) {
+                    let repeat = Notification::Updated { old: old.clone(), new: old.clone(), cause: Cause::Resync };
+                    notifications.push(repeat);
+                    continue;
+                }
+                if is_unchanged {
+                    continue;
+                }
             }
-            let initial = self.initial && matches!(kind, DeltaKind::Replaced | DeltaKind::Sync);
+            let initial = cause == Cause::List;
             match store.upsert(new.clone()) {
                 None => notifications.push(Notification::Added { object: new, initial, cause }),
                 Some(old) if same_incarnation(old.uid(), new.uid()) => {

@@ -350,3 +350,41 @@ fn closed_queue_drains_and_still_accepts_input() {
     assert!(fifo.is_closed());
     assert_eq!(popped(&mut fifo), ["[Added a@1]", "[Added b@2]"]);
 }
+
+fn applied(fifo: &mut DeltaFifo<()>, store: &mut Store<()>) -> String {
+    let notifications = core::iter::from_fn(|| fifo.pop()).flat_map(|deltas| deltas.apply(store));
+    format!("{:?}", Vec::from_iter(notifications))
+}
+
+#[test]
+fn replaced_as_sync_is_a_resync_only_for_an_unchanged_object() {
+    let mut fifo = DeltaFifo::new().replaced_as_sync();
+    let mut store = Store::new(1);
+    let recreated = Obj::new(Key::new("", "a"), Uid::new("other"), Version::new("3"), ());
+    for (listed, expected) in [
+        (pod("a", "1"), "[added a@1 by List]"),
+        (pod("a", "2"), "[updated a@2 (was 1) by Relist]"),
+        (pod("a", "2"), "[resync a@2 by Resync]"),
+        (recreated, "[deleted a@2 (final state unknown) by Relist, added a@3 by Relist]"),
+        (pod("b", ""), "[added b@ by Relist, deleted a@3 (final state unknown) by Relist]"),
+        (pod("b", ""), "[updated b@ (was ) by Relist]"),
+    ] {
+        fifo.replace([listed], &store).unwrap();
+        assert_eq!(applied(&mut fifo, &mut store), expected);
+    }
+    fifo.resync(&store);
+    assert_eq!(applied(&mut fifo, &mut store), "[resync b@ by Resync]");
+}
+
+#[test]
+fn replaced_as_sync_keeps_its_cause_when_coalesced() {
+    let mut fifo = DeltaFifo::exact(0).replaced_as_sync();
+    let mut store = Store::new(1);
+    fifo.replace([pod("a", "1")], &store).unwrap();
+    fifo.update(pod("a", "2")).unwrap();
+    assert_eq!(applied(&mut fifo, &mut store), "[added a@2 by List]");
+
+    fifo.resync(&store);
+    fifo.replace([pod("a", "3")], &store).unwrap();
+    assert_eq!(applied(&mut fifo, &mut store), "[updated a@3 (was 2) by Relist]");
+}

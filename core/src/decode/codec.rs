@@ -9,6 +9,7 @@ use crate::wire::Accept;
 use alloc::borrow::Cow;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::any::TypeId;
 use core::fmt;
 
 /// The bytes are protobuf if there is a schema, and JSON otherwise.
@@ -39,6 +40,8 @@ struct Options {
     schema: Option<Schema>,
     metadata_only: bool,
     projection: Option<Projection>,
+    /// The decoded type, if it is `Object::SAVED_IN_PART`. A transform may return that type or another.
+    saved_in_part: Option<TypeId>,
     keep_managed_fields: bool,
     /// Present if the objects are the parents of a `Reconciler`.
     parent_probe: Option<Probe>,
@@ -68,6 +71,7 @@ impl<T: Object> Codec<T> {
             schema: T::protobuf_schema(&resource),
             metadata_only: T::is_metadata_only(),
             projection: T::PROJECTION,
+            saved_in_part: T::SAVED_IN_PART.then_some(TypeId::of::<T>()),
             keep_managed_fields: true,
             parent_probe: None,
             misfits: Misfits::Reject,
@@ -181,6 +185,11 @@ pub fn decode_as_parents<T>(codec: &mut Codec<T>, probe: Probe, misfits: Misfits
 /// The projection that `codec` decodes, before any transform.
 pub fn projection_of<T>(codec: &Codec<T>) -> Option<Projection> {
     codec.options.projection
+}
+
+/// True if the values that `codec` returns are known to have fields that saved state lacks.
+pub fn is_saved_in_part<T: 'static>(codec: &Codec<T>) -> bool {
+    codec.options.saved_in_part == Some(TypeId::of::<T>())
 }
 
 /// The filter that a decode job applies before it builds an object with `codec`.

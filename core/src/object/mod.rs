@@ -113,6 +113,10 @@ pub trait Object: DeserializeOwned + Send + Sync + 'static {
     #[doc(hidden)]
     const PROJECTION: Option<projection::Projection> = None;
 
+    /// True if a value can hold fields that it does not serialize, so that saved state lacks them. Set by `Compact`.
+    #[doc(hidden)]
+    const SAVED_IN_PART: bool = false;
+
     /// The resource under which the server serves this type.
     ///
     /// # Panics

@@ -34,6 +34,7 @@ mod own_writes;
 mod preloaded;
 mod reads;
 mod recreated;
+mod saved_compact;
 mod settings;
 mod stop_one;
 mod stored_formats;
@@ -167,7 +168,7 @@ fn incarnation(name: &str, uid: &str, version: &str) -> String {
 }
 
 /// Takes a handler's pending deliveries, as strings.
-fn drain_events(deliveries: &mut Deliveries<DynamicObject>) -> Vec<String> {
+fn drain_events<T: Send + Sync + 'static>(deliveries: &mut Deliveries<T>) -> Vec<String> {
     let mut events = Vec::new();
     loop {
         match deliveries.try_next() {

@@ -7,11 +7,12 @@ mod tests;
 
 use informer_core::__private::projection::Projection;
 use informer_core::object::{DecodeError, Schema};
-use informer_core::{LossyObjectMeta, Object, Resource};
+use informer_core::{DynamicObject, LossyObjectMeta, Object, Resource};
 use packed::Packed;
 use reader::Reader;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::{Map, Value};
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -36,6 +37,8 @@ use std::marker::PhantomData;
 /// - Objects with the same first owner are compressed against one of them. Many replicas compress best; random data such as keys
 ///   does not compress. When their template changes, a changed object takes that place.
 /// - The bytes of a deleted object stay in memory while others are compressed against it. That includes a Secret's.
+/// - Saved state has only the fields of `T`. In a preloaded cache, `read` finds the other fields once the informer has
+///   synced. An object that has changed or was deleted since the save first reaches handlers as it was saved.
 pub struct Compact<T> {
     metadata: LossyObjectMeta,
     packed: Packed,
@@ -114,11 +117,24 @@ fn decode_as<T: Object>(bytes: &[u8], schema: Option<Schema>, resource: &Resourc
     }
 }
 
+/// Compares two objects in any encoding. It ignores `kind` and `apiVersion`, which a list omits.
+fn have_same_fields(first: &Packed, second: &Packed) -> bool {
+    let fields = |packed: &Packed| {
+        let object: DynamicObject = decode_as(&packed.bytes(), packed.schema(), packed.resource()).ok()?;
+        let mut fields: Map<String, Value> = object.parse().ok()?;
+        fields.remove("kind");
+        fields.remove("apiVersion");
+        Some(fields)
+    };
+    fields(first).is_some_and(|first| fields(second) == Some(first))
+}
+
 impl<T: Object> Object for Compact<T> {
     type Meta = LossyObjectMeta;
     const DYNAMIC: bool = T::DYNAMIC;
     const PROTOBUF: bool = T::PROTOBUF;
     const PROJECTION: Option<Projection> = T::PROJECTION;
+    const SAVED_IN_PART: bool = true;
 
     fn resource() -> Resource {
         T::resource()
@@ -145,7 +161,9 @@ impl<T: Object> Object for Compact<T> {
     }
 
     fn is_same(&self, other: &Self) -> bool {
+        // `read` also sees the fields that `T` lacks, except in a cache of metadata.
         self.unpack().is_same(&other.unpack())
+            && (T::is_metadata_only() || have_same_fields(&self.packed, &other.packed))
     }
 
     fn api_version_and_kind(&self) -> (String, String) {
@@ -153,7 +171,7 @@ impl<T: Object> Object for Compact<T> {
     }
 }
 
-/// Serializes the whole object, as `T` does.
+/// Serializes the object as `T` does, without the fields that `T` lacks.
 impl<T: Object + Serialize> Serialize for Compact<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.unpack().serialize(serializer)
@@ -162,7 +180,7 @@ impl<T: Object + Serialize> Serialize for Compact<T> {
 
 impl<'de, T: Object> Deserialize<'de> for Compact<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let json = serde_json::Value::deserialize(deserializer)?.to_string();
+        let json = Value::deserialize(deserializer)?.to_string();
         let resource = if T::DYNAMIC { Header::resource() } else { T::resource() };
         Compact::decode(json.as_bytes(), &resource).map_err(D::Error::custom)
     }

@@ -12,7 +12,7 @@ use crate::informer::reclaim::Replaced;
 use crate::informer::{InformerSpec, Inner};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::decode::{Filter, filter_mut};
+use informer_core::__private::decode::{Filter, filter_mut, is_saved_in_part};
 use informer_core::__private::informer::{ControlInput, MachineExt, left_out};
 use informer_core::__private::projection::{decode_unchanged_again, projection_of};
 use informer_core::decode::{Codec, DecodeJob};
@@ -28,7 +28,8 @@ use std::any::Any;
 pub(super) struct Pipeline<T> {
     machine: Machine<T>,
     codec: Quiet<Codec<T>>,
-    /// The preloaded objects may lack fields: a projection often gains some, and keeps its name.
+    /// The preloaded objects may lack fields. A projection often gains some and keeps its name, and a `Compact<T>`
+    /// saves only those of `T`.
     distrusts_preloaded: bool,
     inner: Arc<Inner<T>>,
     replaced: Replaced<T>,
@@ -179,7 +180,8 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
     pub(super) fn new(spec: InformerSpec<T>, inner: Arc<Inner<T>>) -> Self {
         // A transform's result can hold what the server does not, such as the time of its first sight.
         let caches_projection = projection_of(&spec.codec).is_some() && spec.transform.is_empty();
-        let distrusts_preloaded = spec.config.preloaded.is_some() && spec.schema.is_none() && caches_projection;
+        let may_lack_fields = (caches_projection && spec.schema.is_none()) || is_saved_in_part(&spec.codec);
+        let distrusts_preloaded = spec.config.preloaded.is_some() && may_lack_fields;
         let seed = inner.shared.fixed_seed.unwrap_or_else(random_seed);
         Pipeline {
             machine: Machine::new(spec.config, seed, inner.namespaces.clone()),

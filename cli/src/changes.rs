@@ -1,6 +1,7 @@
 //! `-o changes`: the view for people, with the time, the changed fields and their writers.
 
 mod compare;
+mod entries;
 mod page;
 #[cfg(test)]
 mod tests;
@@ -11,6 +12,7 @@ use crate::diff::{HIDDEN, LAST_APPLIED, content};
 use crate::target::Target;
 use anstyle::{AnsiColor, Style};
 use compare::{Change, Edit, compare};
+use entries::Entries;
 use informer_core::DynamicObject;
 use informer_core::listener::{Cause, Notification};
 use page::{Page, Span};
@@ -32,19 +34,25 @@ const WRITER: Style = AnsiColor::Cyan.on_default().bold();
 /// Formats the events of one watch.
 pub(crate) struct View<'a> {
     pub(crate) target: &'a Target,
+    /// An object can enter or leave the selection, which the server reports as an add or a delete.
+    pub(crate) has_selector: bool,
     pub(crate) shows_secrets: bool,
+    pub(crate) hides_status: bool,
     pub(crate) has_colour: bool,
 }
 
 impl View<'_> {
-    /// The lines for an event. `None` for an object of the first list, which has not changed.
+    /// The lines for an event. `None` for an object of the first list, which has not changed, and for an update whose
+    /// changes are all in the hidden status.
     pub(crate) fn event(&self, notification: &Notification<DynamicObject>) -> Option<String> {
         let (verb, object) = match notification {
             Notification::Added { initial: true, .. } => return None,
+            Notification::Added { object, .. } if self.has_selector => ("added, or entered the selection", object),
             Notification::Added { object, .. } => ("added", object),
             Notification::Updated { new, .. } if notification.cause() == Cause::Resync => ("resynced", new),
             Notification::Updated { old, new, .. } if old.version() == new.version() => return None,
             Notification::Updated { new, .. } => ("updated", new),
+            Notification::Deleted { object, .. } if self.has_selector => ("deleted, or left the selection", object),
             Notification::Deleted { object, .. } => ("deleted", object),
             _ => return None,
         };
@@ -52,7 +60,7 @@ impl View<'_> {
         let kind = after["kind"].as_str().unwrap_or(&self.target.resource.plural);
         let mut title = vec![now(), Span::new(BOLD, format_args!("{kind} {}", object.key())), Span::new(PLAIN, verb)];
         if let Notification::Added { .. } = notification {
-            title.extend(by(&Ownership::of(&after).managers()));
+            title.extend(self.creators(&after));
         }
         if notification.cause() == Cause::Relist {
             title.push(Span::new(DIM, "(while disconnected)"));
@@ -60,7 +68,9 @@ impl View<'_> {
         let mut page = Page::new(self.has_colour);
         page.line(0, &title);
         if let Notification::Updated { old, .. } = notification {
-            self.fields(&mut page, &content(old)?, &after);
+            let before = content(old)?;
+            let changes = self.shown_changes(&before, &after)?;
+            self.fields(&mut page, &changes, &before, &after);
         }
         Some(page.finish())
     }
@@ -78,20 +88,40 @@ impl View<'_> {
         page.finish()
     }
 
-    fn fields(&self, page: &mut Page, before: &Value, after: &Value) {
+    /// The managers of an added object. If it has only entered the selection, none of them need have caused that.
+    fn creators(&self, object: &Value) -> Option<Span> {
+        let managers = Ownership::of(object).managers();
+        if self.has_selector && !managers.is_empty() {
+            return Some(Span::new(DIM, format_args!("(owner: {})", managers.join(", "))));
+        }
+        by(&managers)
+    }
+
+    /// The changes to print. `None` if there are some, and all are in the hidden status.
+    fn shown_changes<'a>(&self, before: &'a Value, after: &'a Value) -> Option<Vec<Change<'a>>> {
         let mut changes = compare(before, after);
+        if self.hides_status && !changes.is_empty() {
+            changes.retain(|change| !change.path.starts_with(&["status"]));
+            if changes.is_empty() {
+                return None;
+            }
+        }
         // The annotation repeats the other changes.
         if changes.len() > 1 {
             changes.retain(|change| !is_last_applied(change));
         }
+        Some(changes)
+    }
+
+    fn fields(&self, page: &mut Page, changes: &[Change<'_>], before: &Value, after: &Value) {
         if changes.is_empty() {
             page.line(2, &[Span::new(DIM, "no value changed")]);
         }
         let previous = Ownership::of(before);
         let current = Ownership::of(after);
+        let entries = Entries::compare(before, after);
         for change in changes.iter().take(MAX_LINES) {
-            let writer = by(&current.writers(change, &previous));
-            self.field(page, change, writer.unwrap_or_else(|| Span::new(DIM, "(no owner)")));
+            self.field(page, change, attribution(&current.owners(change, &previous), &entries));
         }
         if changes.len() > MAX_LINES {
             page.line(2, &[Span::new(DIM, format_args!("and {} more fields", changes.len() - MAX_LINES))]);
@@ -149,6 +179,22 @@ fn is_last_applied(change: &Change<'_>) -> bool {
 
 fn now() -> Span {
     Span::new(DIM, chrono::Local::now().format("%H:%M:%S"))
+}
+
+/// Names the writer of a field that has these owners. If no owner can be the writer, it states what is known.
+fn attribution(owners: &[&str], entries: &Entries<'_>) -> Span {
+    let writers = Vec::from_iter(owners.iter().copied().filter(|owner| entries.may_have_written(owner)));
+    if let Some(writers) = by(&writers) {
+        return writers;
+    }
+    let owner = if owners.is_empty() { "no owner".to_owned() } else { format!("owner: {}", owners.join(", ")) };
+    if !entries.changed.is_empty() {
+        Span::new(WRITER, format_args!("({owner}; entry changed: {})", entries.changed.join(", ")))
+    } else if owners.is_empty() {
+        Span::new(DIM, "(no owner)")
+    } else {
+        Span::new(DIM, format_args!("({owner}; writer unknown)"))
+    }
 }
 
 fn by(writers: &[&str]) -> Option<Span> {

@@ -44,6 +44,9 @@ pub(crate) struct Details {
     /// With -o changes, print the values of Secrets, in base64
     #[arg(long)]
     show_secrets: bool,
+    /// With -o changes, leave out the fields of the status, and updates that change nothing else
+    #[arg(long)]
+    hide_status: bool,
 }
 
 impl Details {
@@ -52,6 +55,7 @@ impl Details {
         match form {
             Form::Changes if self.objects => Err("-o changes prints no whole objects: omit --objects, or use -o json"),
             Form::Table | Form::Json if self.show_secrets => Err("--show-secrets needs -o changes"),
+            Form::Table | Form::Json if self.hide_status => Err("--hide-status needs -o changes"),
             Form::Changes | Form::Table | Form::Json => Ok(()),
         }
     }
@@ -121,6 +125,8 @@ impl Sink {
 pub(crate) struct Output {
     pub(crate) sink: Arc<Sink>,
     pub(crate) target: Target,
+    /// An object can enter or leave the selection.
+    pub(crate) has_selector: bool,
     /// The namespace to offer after a 403.
     pub(crate) suggested_namespace: Option<String>,
     /// Takes each 403 and 404 if the resource's name may be their cause.
@@ -306,7 +312,13 @@ impl Output {
     }
 
     fn view(&self) -> View<'_> {
-        View { target: &self.target, shows_secrets: self.sink.details.show_secrets, has_colour: self.sink.has_colour }
+        View {
+            target: &self.target,
+            has_selector: self.has_selector,
+            shows_secrets: self.sink.details.show_secrets,
+            hides_status: self.sink.details.hide_status,
+            has_colour: self.sink.has_colour,
+        }
     }
 
     /// Prints a row of the table that is about the whole watch.

@@ -117,6 +117,8 @@ enum Strategy {
     Streaming,
     /// Only paged lists.
     Paged,
+    /// Like auto, but a streaming list accepts gzip, which Kubernetes sends from 1.37. For slow links.
+    Compressed,
 }
 
 /// The validated namespace and selectors.
@@ -124,6 +126,13 @@ struct Selection<'a> {
     namespace: Option<&'a str>,
     labels: Option<LabelSelector>,
     fields: Option<FieldSelector>,
+}
+
+impl Selection<'_> {
+    fn has_selector(&self) -> bool {
+        self.labels.as_ref().is_some_and(|labels| !labels.is_everything())
+            || self.fields.as_ref().is_some_and(|fields| !fields.is_everything())
+    }
 }
 
 impl Options {
@@ -168,6 +177,7 @@ impl Options {
             Strategy::Auto => ListStrategy::Auto,
             Strategy::Streaming => ListStrategy::Streaming,
             Strategy::Paged => ListStrategy::Paged,
+            Strategy::Compressed => ListStrategy::Compressed,
         });
         if let Some(namespace) = selection.namespace.filter(|_| target.resource.namespaced) {
             spec = spec.namespace(namespace);
@@ -221,6 +231,7 @@ impl Shared<'_> {
         let output = Arc::new(Output {
             sink: Arc::clone(&self.sink),
             target,
+            has_selector: self.selection.has_selector(),
             suggested_namespace,
             refusals,
             has_failed: false.into(),

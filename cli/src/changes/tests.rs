@@ -5,7 +5,9 @@ use unicode_width::UnicodeWidthStr;
 fn lines(before: &Value, after: &Value) -> Vec<String> {
     let target = Target { resource: "configmaps".parse().unwrap(), name: None };
     let mut page = Page::new(false);
-    View { target: &target, shows_secrets: false, has_colour: false }.fields(&mut page, before, after);
+    let view =
+        View { target: &target, has_selector: false, shows_secrets: false, hides_status: false, has_colour: false };
+    view.fields(&mut page, &compare(before, after), before, after);
     page.finish().lines().map(str::to_owned).collect()
 }
 
@@ -32,13 +34,43 @@ fn removal_has_a_writer_only_in_an_atomic_value() {
     let before = json!({"args": [1, 2, 3], "data": {"x": 1}});
     let before = owned(before, json!({"a": {"f:args": {}, "f:data": {".": {}, "f:x": {}}}}));
     let after = owned(json!({"args": [2, 3], "data": {}}), json!({"a": {"f:data": {}}, "b": {"f:args": {}}}));
-    assert_eq!(lines(&before, &after), ["  - args[0]: 1 by b", "  - data.x: 1 (no owner)"]);
+    assert_eq!(lines(&before, &after), ["  - args[0]: 1 by b", "  - data.x: 1 (no owner; entry changed: b)"]);
 }
 
 #[test]
 fn owner_of_an_empty_spec_is_not_blamed_for_scaling() {
     let object = |replicas| owned(json!({"spec": {"replicas": replicas}}), json!({"gitops": {"f:spec": {}}}));
     assert_eq!(lines(&object(1), &object(4)), ["  ~ spec.replicas: 1 -> 4 (no owner)"]);
+}
+
+/// A Secret whose `data` belongs to `patch`, and whose `stringData` to `helm`. Their entries have these seconds.
+fn secret(pin: u8, helm: u8, patch: u8) -> Value {
+    let entry = |manager: &str, field: &str, second: u8| {
+        let time = format!("2026-01-01T00:00:{second:02}Z");
+        json!({"manager": manager, "time": time, "fieldsV1": {field: {"f:pin": {}}}})
+    };
+    let entries = [entry("helm", "f:stringData", helm), entry("patch", "f:data", patch)];
+    json!({"metadata": {"managedFields": entries}, "data": {"pin": pin}})
+}
+
+#[test]
+fn owner_is_the_writer_unless_the_entries_point_to_another() {
+    for (before, after, expected) in [
+        (secret(1, 10, 20), secret(2, 10, 30), "by patch"),
+        (secret(1, 10, 20), secret(2, 10, 20), "by patch"),
+        (secret(1, 10, 20), secret(2, 30, 20), "(owner: patch; entry changed: helm)"),
+        (secret(1, 30, 20), secret(2, 30, 20), "(owner: patch; writer unknown)"),
+    ] {
+        assert_eq!(lines(&before, &after), [format!("  ~ data.pin: 1 -> 2 {expected}")]);
+    }
+}
+
+#[test]
+fn entry_shows_a_write_by_gaining_a_field_but_not_by_losing_one() {
+    let before = owned(json!({"x": 1, "y": 1}), json!({"a": {"f:x": {}}, "b": {"f:y": {}, "f:z": {}}}));
+    let lost = owned(json!({"x": 2}), json!({"a": {"f:x": {}}, "b": {"f:z": {}}}));
+    assert_eq!(lines(&before, &lost), ["  ~ x: 1 -> 2 by a", "  - y: 1 (no owner)"]);
+    assert_eq!(lines(&lost, &before), ["  ~ x: 2 -> 1 (owner: a; entry changed: b)", "  + y: 1 by b"]);
 }
 
 #[test]

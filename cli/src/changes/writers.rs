@@ -1,9 +1,9 @@
-//! Finds the writer of a change in `metadata.managedFields`.
+//! Finds the owners of a changed field in `metadata.managedFields`.
 //!
-//! A write that changes a value takes its ownership, so the owner is the writer. The timestamps of the entries do not tell:
-//! they have whole seconds, and some writes leave them as they are.
+//! A write that changes a value takes its ownership, so the owner is usually the writer. `entries` has the exceptions.
 
 use super::compare::{Change, Edit, Step};
+use super::entries::entries_of;
 use serde_json::{Map, Value};
 
 /// What each manager owns at and below one path.
@@ -21,7 +21,7 @@ impl<'a> Ownership<'a> {
     pub(super) fn of(object: &'a Value) -> Self {
         let entry =
             |it: &'a Value| Some(Entry { manager: it["manager"].as_str()?, fields: it["fieldsV1"].as_object()? });
-        Ownership(object["metadata"]["managedFields"].as_array().into_iter().flatten().filter_map(entry).collect())
+        Ownership(entries_of(object).iter().filter_map(entry).collect())
     }
 
     pub(super) fn managers(&self) -> Vec<&'a str> {
@@ -32,7 +32,7 @@ impl<'a> Ownership<'a> {
     }
 
     /// The owners of the changed field, or of the atomic list or map that contains it. `previous` is from before the change.
-    pub(super) fn writers(&self, change: &Change<'_>, previous: &Self) -> Vec<&'a str> {
+    pub(super) fn owners(&self, change: &Change<'_>, previous: &Self) -> Vec<&'a str> {
         let mut current = self.clone();
         let mut previous = previous.clone();
         for step in &change.path.0 {

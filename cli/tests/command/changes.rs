@@ -1,6 +1,7 @@
 //! `informer watch` on a cluster: writers, Secrets, kubectl's forms of arguments, and denied requests.
 
 use super::{Running, informer};
+use informer_blocking::{Client, DynamicObject, Key};
 use informer_testkit::Cluster;
 use serde_json::json;
 use std::io::{BufRead, BufReader};
@@ -42,6 +43,7 @@ fn changes_on_the_simulator() {
     served.line();
     secrets_are_hidden_and_writers_named(&kubeconfig);
     kubectl_forms_sync(&kubeconfig);
+    selector_and_hidden_status(&kubeconfig);
 }
 
 #[test]
@@ -51,7 +53,9 @@ fn changes_on_a_real_server() {
     let kubeconfig = cluster.kubeconfig().unwrap();
     secrets_are_hidden_and_writers_named(&kubeconfig);
     kubectl_forms_sync(&kubeconfig);
+    selector_and_hidden_status(&kubeconfig);
     denial_is_explained_but_not_among_json_records(&kubeconfig);
+    applied_string_data_is_not_blamed_on_an_earlier_patch(&kubeconfig);
 }
 
 fn secrets_are_hidden_and_writers_named(kubeconfig: &Path) {
@@ -96,6 +100,69 @@ fn secrets_are_hidden_and_writers_named(kubeconfig: &Path) {
         r#"~ metadata.labels.team: "a" -> "b" by team-b"#,
     ];
     assert_eq!(fields, expected);
+}
+
+/// Helm 4 sends these applies for a chart's Secret.
+fn applied_string_data_is_not_blamed_on_an_earlier_patch(kubeconfig: &Path) {
+    let client = Client::connect(informer_runtime::Config::from_kubeconfig(kubeconfig, None).unwrap()).unwrap();
+    let secrets = |manager| client.api_of::<DynamicObject>("secrets".parse().unwrap()).field_manager(manager);
+    let key = Key::new("default", "chart");
+    let secret =
+        |pin| json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "chart"}, "stringData": {"pin": pin}});
+    secrets("helm").apply(&key, &secret("1")).unwrap();
+    let mut watch = start(&mut watch(kubeconfig, "secret/chart -ochanges"));
+    read_until(&mut watch, "watching");
+    let mut next_field = || read_until(&mut watch, "data.pin").lines().last().unwrap().to_owned();
+
+    secrets("kubectl-patch").merge_patch(&key, &secret("2")).unwrap();
+    assert_eq!(next_field(), "  ~ data.pin: (hidden) by kubectl-patch");
+    for pin in ["3", "4"] {
+        // The time of an entry has whole seconds.
+        std::thread::sleep(std::time::Duration::from_secs(1));
+        secrets("helm").apply(&key, &secret(pin)).unwrap();
+        assert_eq!(next_field(), "  ~ data.pin: (hidden) (owner: kubectl-patch; entry changed: helm)");
+    }
+}
+
+fn selector_and_hidden_status(kubeconfig: &Path) {
+    let server = Endpoint(informer_runtime::Config::from_kubeconfig(kubeconfig, None).unwrap());
+    let mut node = json!({"metadata": {"name": "n", "labels": {"app": "web"}}, "status": {"phase": "Pending"}});
+    // A real server adds this taint, and a PUT without it would remove it.
+    node["spec"]["taints"] = json!([{"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}]);
+    server.must("POST", "/api/v1/nodes?fieldManager=a", &node.to_string());
+    let mut watches = ["nodes -l app=web", "node/n --hide-status"].map(|arguments| {
+        let mut watch = start(watch(kubeconfig, arguments).arg("-ochanges"));
+        read_until(&mut watch, "watching");
+        watch
+    });
+    node["status"]["phase"] = "Running".into();
+    server.must("PUT", "/api/v1/nodes/n/status?fieldManager=a", &node.to_string());
+    for app in ["db", "web"] {
+        node["metadata"]["labels"]["app"] = app.into();
+        server.must("PUT", "/api/v1/nodes/n?fieldManager=a", &node.to_string());
+    }
+    server.must("DELETE", "/api/v1/nodes/n", "");
+
+    let selected = [
+        "Node n updated",
+        r#"~ status.phase: "Pending" -> "Running" by a"#,
+        "Node n deleted, or left the selection",
+        "Node n added, or entered the selection (owner: a)",
+        "Node n deleted, or left the selection",
+    ];
+    let without_status = [
+        "Node n updated",
+        r#"~ metadata.labels.app: "web" -> "db" by a"#,
+        "Node n updated",
+        r#"~ metadata.labels.app: "db" -> "web" by a"#,
+        "Node n deleted",
+    ];
+    for (watch, lines) in watches.iter_mut().zip([selected, without_status]) {
+        for expected in lines {
+            let line = watch.line();
+            assert!(line.ends_with(expected), "{line:?} should end with {expected:?}");
+        }
+    }
 }
 
 fn kubectl_forms_sync(kubeconfig: &Path) {

@@ -150,7 +150,8 @@ fn serve_prints_its_address_and_watch_prints_events_on_both_runtimes() {
 fn bad_input_is_one_clear_error_before_any_request() {
     let url = ["--server", "http://127.0.0.1:1"];
     type Words<'a> = &'a [&'a str];
-    let cases: [(Words<'_>, Words<'_>); 7] = [
+    let cases: [(Words<'_>, Words<'_>); 8] = [
+        (&["pods", "--hide-status"], &["needs -o changes"]),
         (&["pods", "--selector", "a in (b"], &["a in (b"]),
         (&["pods", "--field-selector", "spec.nodeName>1"], &["spec.nodeName>1"]),
         (&["pods", "--namespace", "A/b"], &["A/b"]),

@@ -15,8 +15,8 @@
 //! A [flagged recreation](super::Recreated) is coalesced like any other update. The handler does not need intermediate
 //! uids that it never saw, and `old` identifies the object that it has.
 
-use super::Notification;
 use super::entry::RingEntry;
+use super::{Cause, Notification};
 
 /// The result of coalescing a new change with a key's last buffered one.
 pub(super) enum Joined<T> {
@@ -43,7 +43,9 @@ pub(super) fn join<T>(before: RingEntry<T>, after: Notification<T>) -> Joined<T>
         (RingEntry::Change(Added { object, .. }), Deleted { .. }) => {
             Joined::One(RingEntry::Nothing(object.key().to_key()))
         }
-        (RingEntry::Change(Updated { old, .. }), Updated { new, cause, .. }) => {
+        (RingEntry::Change(Updated { old, cause: earlier, .. }), Updated { new, cause, .. }) => {
+            // A resync must not make a change look like a repeat, which handlers skip.
+            let cause = if cause == Cause::Resync { earlier } else { cause };
             Joined::One(RingEntry::Change(Updated { old, new, cause }))
         }
         (RingEntry::Change(Updated { old, .. }), Deleted { object, cause, final_state_known, .. }) => {
@@ -68,7 +70,6 @@ pub(super) fn join<T>(before: RingEntry<T>, after: Notification<T>) -> Joined<T>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::listener::Cause;
     use crate::object::{Key, Obj, Uid, Version};
     use std::panic::catch_unwind;
     use std::string::{String, ToString};

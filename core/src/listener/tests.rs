@@ -176,6 +176,17 @@ fn a_resync_queues_behind_changes_and_is_skipped_while_merging() {
 }
 
 #[test]
+fn coalescing_a_pushed_resync_keeps_the_cause_of_the_change() {
+    let mut ring = Ring::new(Overflow::Coalesce { limit: 1 });
+    let changed = object("a", 2);
+    ring.push(Notification::Added { object: object("filler", 1), initial: false, cause: Cause::Watch });
+    ring.push(Notification::Updated { old: object("a", 1), new: changed.clone(), cause: Cause::Watch });
+    ring.push(Notification::Updated { old: changed.clone(), new: changed, cause: Cause::Resync });
+    let delivered: Vec<_> = core::iter::from_fn(|| ring.pop()).map(|d| format!("{d:?}")).collect();
+    assert_eq!(delivered[1..], ["Notification(updated a@2 (was 1) by Watch)"]);
+}
+
+#[test]
 fn a_handler_over_its_limit_can_be_disconnected() {
     let mut ring = Ring::new(Overflow::Disconnect { limit: 1 });
     for version in 1..=3 {

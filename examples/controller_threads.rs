@@ -11,6 +11,7 @@ use std::error::Error;
 use std::time::{Duration, Instant};
 
 fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
+    tracing_subscriber::fmt().with_writer(std::io::stderr).init(); // shows the failures of informers and reconciles
     let started = Instant::now();
     let mut world = World::from_arguments()?;
     println!("a controller on threads against {}, namespace {}", world.description(), world.namespace());

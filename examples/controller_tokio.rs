@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
+    tracing_subscriber::fmt().with_writer(std::io::stderr).init(); // shows the failures of informers and reconciles
     let started = Instant::now();
     // `World` uses the blocking client, so keep it off the async threads.
     let mut world = tokio::task::spawn_blocking(World::from_arguments).await??;

@@ -1,6 +1,22 @@
-//! Finds which items of two lists are the same item.
+//! Finds which items of two lists are the same item, so that a field that the mutator's type lacks stays with its item.
 //!
-//! Equal items pair first, and then the most similar ones. Each is compared with a bounded number of others.
+//! A list exists three times. Here the type is a sorted set of rules without the field `note`, and the mutator adds a
+//! rule and edits another:
+//!
+//! ```text
+//!    sent, in the request               before the mutator        after the mutator
+//! 0  {name: web, port: 80, note: a}     {name: ssh, port: 22}     {name: dns, port: 53}
+//! 1  {name: ssh, port: 22, note: b}     {name: web, port: 80}     {name: ssh, port: 22}
+//! 2                                                               {name: web, port: 8080}
+//!
+//! sources(before, sent)  = [1, 0]         decoding has reordered the rules
+//! origins(after, before) = [none, 0, 1]   dns is new, ssh is equal, and web is the most similar rule of its name
+//! ```
+//!
+//! `merge` follows both results back, from `after[2]` to `before[1]` to `sent[0]`, so `web` keeps `note: a`.
+//!
+//! Both functions pair the equal items first, and then the most similar of the rest. Items have no identity, so the
+//! second step is a guess. In this file, `item` is a position in the later list, and `old` one in the earlier list.
 
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -8,9 +24,15 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
-/// The items of a list share this many comparisons, within the bounds for one item.
+/// The changed items of a list share this many comparisons. A request can have 100,000 items, and comparing each with
+/// every other would outlast its timeout. Up to 1,024 changed items still get `MAX_CANDIDATES` each.
 const COMPARISONS: usize = 1 << 16;
+
+/// However long the list is, an item gets a candidate on each side of its position, since it can have moved either way.
 const MIN_CANDIDATES: usize = 2;
+
+/// A comparison takes time in proportion to the item's size, so a short list of large items needs a bound too. The
+/// candidates with the rarest values come first, so those beyond the bound are the least likely.
 const MAX_CANDIDATES: usize = 64;
 
 /// The item of the request from which a typed item was decoded.
@@ -21,144 +43,296 @@ pub(crate) struct Source {
     pub(crate) is_certain: bool,
 }
 
-/// The hashes of one value inside an item, with its path.
+/// One value inside an item, hashed with its path. Items are similar if they share features.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Feature {
-    /// Without the positions in nested lists, which may be sets.
+    /// The hash of `ports[] = 80`. It ignores the positions in nested lists, which may be sets.
     unplaced: u64,
+    /// The hash of `ports[2] = 80`.
     placed: u64,
 }
 
-/// Those of one item, sorted.
+/// The features of one item, sorted.
 type Features = Vec<Feature>;
 
-/// For each item, the position of its partner in the earlier list.
+/// The pairs that have been found so far.
 struct Pairs {
+    /// For each item, the position of its partner in the earlier list.
     partners: Vec<Option<usize>>,
+    /// For each item of the earlier list, whether it has a partner.
     is_taken: Vec<bool>,
+}
+
+/// A possible pair. The best one sorts first, so the order of the fields matters.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    similarity: Reverse<Similarity>,
+    places_moved: usize,
+    item: usize,
+    old: usize,
+}
+
+/// How much two items have in common. The first field counts most.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Similarity {
+    shared_values: usize,
+    /// The shared values that also have the same positions in nested lists.
+    unmoved_values: usize,
+}
+
+/// How the members of an object differ from those of an earlier object.
+struct Edit {
+    kept: usize,
+    added: usize,
+    /// Changed or removed.
+    altered: usize,
 }
 
 /// Pairs typed items with those of the request. Decoding drops and adds members, and a set reorders its items.
 pub(crate) fn sources(typed: &[&RawValue], sent: &[&RawValue]) -> Vec<Option<Source>> {
-    let mut lists = [typed, sent].map(|list| Vec::from_iter(list.iter().map(|item| features(&parse(item)))));
-    let [in_typed, in_sent] = lists.each_ref().map(|list| count(list.iter().flatten().map(|it| it.unplaced)));
-    // A value that decoding has dropped is unknown, and one that it has added is a default. Neither identifies an item.
-    for item in lists.iter_mut().flatten() {
-        item.retain(|Feature { unplaced, .. }| (Some(&1)..=in_sent.get(unplaced)).contains(&in_typed.get(unplaced)));
+    let mut items = Vec::from_iter(typed.iter().map(|item| features(&parse(item))));
+    let mut earlier = Vec::from_iter(sent.iter().map(|item| features(&parse(item))));
+    keep_decoded_values(&mut items, &mut earlier);
+
+    let mut pairs = Pairs::of_equal(&items, &earlier);
+    pairs.add_similar(&items, &earlier, |_, _| true);
+
+    // Two different items can be left with the same features. Either source would then fit either item.
+    let copies = count(texts(typed));
+    let typed_lookalikes = count(&items);
+    let sent_lookalikes = count(&earlier);
+    let mut sources = Vec::new();
+    for (item, partner) in pairs.partners.into_iter().enumerate() {
+        let features = &items[item];
+        let own_copies = copies.get(typed[item].get());
+        let is_distinct = typed_lookalikes.get(features) == own_copies && sent_lookalikes.get(features) == own_copies;
+        sources.push(partner.map(|at| Source { at, is_certain: is_distinct && *features == earlier[at] }));
     }
-    let [items, earlier] = &lists;
-    let mut pairs = Pairs::of_equal(items, earlier);
-    pairs.add_similar(items, earlier, |_, _| true);
-    let copies = count(typed.iter().map(|item| item.get()));
-    let lookalikes = lists.each_ref().map(|list| count(list.iter()));
-    let source = |(item, partner): (usize, Option<usize>)| {
-        let is_distinct = lookalikes.iter().all(|counts| counts.get(&items[item]) == copies.get(typed[item].get()));
-        partner.map(|at| Source { at, is_certain: is_distinct && items[item] == earlier[at] })
-    };
-    pairs.partners.into_iter().enumerate().map(source).collect()
+    sources
+}
+
+/// Removes the values that decoding has dropped or added, since they make an item differ from its own source.
+fn keep_decoded_values(typed: &mut [Features], sent: &mut [Features]) {
+    let in_typed = count(typed.iter().flatten().map(|feature| feature.unplaced));
+    let in_sent = count(sent.iter().flatten().map(|feature| feature.unplaced));
+    for features in typed.iter_mut().chain(sent) {
+        features.retain(|feature| {
+            let times_typed = in_typed.get(&feature.unplaced).copied().unwrap_or(0);
+            let times_sent = in_sent.get(&feature.unplaced).copied().unwrap_or(0);
+            let was_dropped = times_typed == 0;
+            let is_default = times_typed > times_sent;
+            !was_dropped && !is_default
+        });
+    }
 }
 
 /// Finds the position in `before` of each item that a mutator has left. A new item has none.
 pub(crate) fn origins(after: &[&RawValue], before: &[&RawValue]) -> Vec<Option<usize>> {
-    let texts = [after, before].map(|list| Vec::from_iter(list.iter().map(|item| item.get())));
-    let mut pairs = Pairs::of_equal(&texts[0], &texts[1]);
-    let [after, before] = [after, before].map(|list| Vec::from_iter(list.iter().map(|item| parse(item))));
-    let [items, earlier] = [&after, &before].map(|list| Vec::from_iter(list.iter().map(features)));
-    let in_earlier = count(earlier.iter().flatten());
+    // One serializer has written both lists, so an unchanged item has the same text.
+    let mut pairs = Pairs::of_equal(&texts(after), &texts(before));
+
+    // An insertion or a removal shifts the items behind it, but they still follow the same unchanged item.
     let anchors = last_unchanged(pairs.partners.iter().copied());
-    let old_anchors = last_unchanged(pairs.is_taken.iter().zip(0..).map(|(is_taken, at)| is_taken.then_some(at)));
-    pairs.add_similar(&items, &earlier, |item, old| {
-        if let Some(name) = before[old].get("name") {
-            return after[item]["name"] == *name;
+    let old_anchors = last_unchanged((0..before.len()).map(|old| pairs.is_taken[old].then_some(old)));
+
+    let values = Vec::from_iter(after.iter().map(|item| parse(item)));
+    let old_values = Vec::from_iter(before.iter().map(|item| parse(item)));
+    let items = Vec::from_iter(values.iter().map(features));
+    let earlier = Vec::from_iter(old_values.iter().map(features));
+    let in_earlier = count(earlier.iter().flatten());
+
+    // An edited item keeps its unknown fields, but a replacement must not inherit them.
+    let may_be_edit = |item: usize, old: usize| {
+        if let Some(name) = old_values[old].get("name") {
+            return values[item]["name"] == *name;
         }
-        // Without a name, an edit must be told from a replacement, which inherits no unknown fields.
-        let (Some(members), Some(old_members)) = (after[item].as_object(), before[old].as_object()) else {
-            return item == old;
-        };
-        let kept = members.iter().filter(|(name, value)| old_members.get(*name) == Some(value)).count();
-        let added = members.keys().filter(|name| !old_members.contains_key(*name)).count();
-        let altered = old_members.len() - kept;
-        // Many equal members prove nothing, because they may be defaults.
-        let is_small_edit = altered == 0 || altered + added == 1;
-        if item == old || anchors[item] == old_anchors[old] {
-            return is_small_edit;
+        let Some(edit) = Edit::between(&old_values[old], &values[item]) else { return item == old };
+        let is_in_place = item == old || anchors[item] == old_anchors[old];
+        if is_in_place {
+            return edit.is_small();
         }
+
+        // An item that has both changed and moved needs more evidence: a value that no other earlier item had.
         let identifies = |feature| in_earlier.get(feature) == Some(&1) && earlier[old].binary_search(feature).is_ok();
-        is_small_edit && kept > altered + added && items[item].iter().any(identifies)
-    });
+        edit.is_small() && edit.keeps_most() && items[item].iter().any(identifies)
+    };
+    pairs.add_similar(&items, &earlier, may_be_edit);
     pairs.partners
 }
 
+/// A hash without a random seed, so that all replicas pair a list in the same way.
 pub(crate) fn hash(value: impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
 
 impl Pairs {
-    /// Repeated items keep their order. If their number has changed, their neighbours or their places decide.
+    /// Pairs the equal items. The last step would do, if no item were repeated; the others choose among copies.
     fn of_equal<K: Hash + Eq>(items: &[K], earlier: &[K]) -> Pairs {
         let mut pairs = Pairs { partners: vec![None; items.len()], is_taken: vec![false; earlier.len()] };
-        let is_equal = |(item, old): &(usize, usize)| items[*item] == earlier[*old];
-        let same_places = (0..items.len()).zip(0..earlier.len());
-        pairs.add(same_places.clone().take_while(is_equal));
-        // Removing duplicates keeps the first.
-        let is_first = |(_, old): &(usize, usize)| earlier[..*old].last() != Some(&earlier[*old]);
-        pairs.add((0..items.len()).rev().zip((0..earlier.len()).rev()).take_while(is_equal).take_while(is_first));
-        let [copies, old_copies] = [items, earlier].map(|list| count(list.iter()));
-        pairs.add(same_places.filter(is_equal).filter(|(at, _)| copies[&items[*at]] != old_copies[&items[*at]]));
-        let mut free = HashMap::<&K, Vec<usize>>::new();
-        for old in (0..earlier.len()).rev().filter(|old| !pairs.is_taken[*old]) {
-            free.entry(&earlier[old]).or_default().push(old);
-        }
-        pairs.add(pairs.unpaired().into_iter().filter_map(|item| Some((item, free.get_mut(&items[item])?.pop()?))));
+        pairs.add_common_start(items, earlier);
+        pairs.add_common_end(items, earlier);
+        pairs.add_copies_in_place(items, earlier);
+        pairs.add_equal_in_order(items, earlier);
         pairs
     }
 
-    /// An item's candidates are the one in its place, and the nearest that have its rarest values.
+    fn add_common_start<K: Eq>(&mut self, items: &[K], earlier: &[K]) {
+        for at in 0..items.len().min(earlier.len()) {
+            if items[at] != earlier[at] {
+                break;
+            }
+            self.add(at, at);
+        }
+    }
+
+    fn add_common_end<K: Eq>(&mut self, items: &[K], earlier: &[K]) {
+        for (item, old) in (0..items.len()).rev().zip((0..earlier.len()).rev()) {
+            // Removing duplicates keeps the first copy, and pairing from the end would choose the last.
+            let is_duplicate = old > 0 && earlier[old - 1] == earlier[old];
+            if items[item] != earlier[old] || is_duplicate {
+                break;
+            }
+            self.add(item, old);
+        }
+    }
+
+    /// Pairs copies by position if their number has changed: from `[a, a]` to `[b, a]`, the second `a` has stayed.
+    fn add_copies_in_place<K: Hash + Eq>(&mut self, items: &[K], earlier: &[K]) {
+        let copies = count(items);
+        let old_copies = count(earlier);
+        for (at, (value, old_value)) in items.iter().zip(earlier).enumerate() {
+            if value == old_value && copies[value] != old_copies[value] {
+                self.add(at, at);
+            }
+        }
+    }
+
+    /// Gives each unpaired item the first free item that equals it, so that copies keep their order.
+    fn add_equal_in_order<K: Hash + Eq>(&mut self, items: &[K], earlier: &[K]) {
+        let mut free_copies = HashMap::<&K, Vec<usize>>::new();
+        for old in self.free().into_iter().rev() {
+            free_copies.entry(&earlier[old]).or_default().push(old);
+        }
+        for item in self.unpaired() {
+            if let Some(old) = free_copies.get_mut(&items[item]).and_then(Vec::pop) {
+                self.add(item, old);
+            }
+        }
+    }
+
+    /// Pairs the remaining items that `may_pair` allows. The best pairs of the whole list go first, so that an early
+    /// item cannot take the partner that fits a later item better.
     fn add_similar(&mut self, items: &[Features], earlier: &[Features], may_pair: impl Fn(usize, usize) -> bool) {
+        let holders = self.free_holders(earlier);
+        let unpaired = self.unpaired();
+        let limit = (COMPARISONS / unpaired.len().max(1)).clamp(MIN_CANDIDATES, MAX_CANDIDATES);
+
+        let mut candidates = Vec::new();
+        for item in unpaired {
+            let mut positions = nearest_holders(item, &items[item], &holders, limit);
+            // An edit in place can have changed every value.
+            if item < earlier.len() {
+                positions.insert(item);
+            }
+            for old in positions {
+                if !self.is_taken[old] && may_pair(item, old) {
+                    let similarity = Reverse(Similarity::of(&items[item], &earlier[old]));
+                    candidates.push(Candidate { similarity, places_moved: item.abs_diff(old), item, old });
+                }
+            }
+        }
+
+        candidates.sort_unstable();
+        for candidate in candidates {
+            self.add(candidate.item, candidate.old);
+        }
+    }
+
+    /// For each value, the ascending positions of the free earlier items that have it.
+    fn free_holders(&self, earlier: &[Features]) -> HashMap<u64, Vec<usize>> {
         let mut holders = HashMap::<u64, Vec<usize>>::new();
-        for old in (0..earlier.len()).filter(|old| !self.is_taken[*old]) {
+        for old in self.free() {
             for repeats in earlier[old].chunk_by(|a, b| a.unplaced == b.unplaced) {
                 holders.entry(repeats[0].unplaced).or_default().push(old);
             }
         }
-        let unpaired = self.unpaired();
-        let limit = (COMPARISONS / unpaired.len().max(1)).clamp(MIN_CANDIDATES, MAX_CANDIDATES);
-        let mut ranked = Vec::new();
-        for item in unpaired {
-            let mut groups = Vec::from_iter(items[item].iter().filter_map(|it| holders.get(&it.unplaced)));
-            groups.sort_by_key(|group| group.len());
-            let start = |group: &[usize]| group.partition_point(|old| *old < item).saturating_sub(limit / 2);
-            let nearest = groups.iter().flat_map(|group| &group[start(group)..]).copied().take(limit);
-            for old in BTreeSet::from_iter(nearest.chain((item < earlier.len()).then_some(item))) {
-                if !self.is_taken[old] && may_pair(item, old) {
-                    ranked.push((distance(&items[item], &earlier[old]), item.abs_diff(old), item, old));
-                }
-            }
-        }
-        ranked.sort_unstable();
-        self.add(ranked.into_iter().map(|(.., item, old)| (item, old)));
+        holders
     }
 
-    /// Skips a pair if either of its items has a partner.
-    fn add(&mut self, pairs: impl Iterator<Item = (usize, usize)>) {
-        for (item, old) in pairs {
-            if self.partners[item].is_none() && !self.is_taken[old] {
-                self.partners[item] = Some(old);
-                self.is_taken[old] = true;
-            }
+    /// Does nothing if either item has a partner.
+    fn add(&mut self, item: usize, old: usize) {
+        if self.can_add(item, old) {
+            self.partners[item] = Some(old);
+            self.is_taken[old] = true;
         }
     }
 
+    fn can_add(&self, item: usize, old: usize) -> bool {
+        self.partners[item].is_none() && !self.is_taken[old]
+    }
+
+    /// The items of the later list that have no partner.
     fn unpaired(&self) -> Vec<usize> {
         (0..self.partners.len()).filter(|item| self.partners[*item].is_none()).collect()
     }
+
+    /// The items of the earlier list that have no partner.
+    fn free(&self) -> Vec<usize> {
+        (0..self.is_taken.len()).filter(|old| !self.is_taken[*old]).collect()
+    }
 }
 
-/// Less with more shared values, and then with more of them in their old positions.
-fn distance(item: &Features, old: &Features) -> impl Ord + use<> {
-    let shared = item.iter().filter(|it| old.binary_search_by_key(&it.unplaced, |old| old.unplaced).is_ok()).count();
-    let unmoved = item.iter().filter(|it| old.binary_search(it).is_ok()).count();
-    (Reverse(shared), Reverse(unmoved))
+/// Up to `limit` earlier items that share a value with `item`.
+fn nearest_holders(
+    item: usize,
+    features: &Features,
+    holders: &HashMap<u64, Vec<usize>>,
+    limit: usize,
+) -> BTreeSet<usize> {
+    // A rare value, such as a port, says more than one that every item has, such as a protocol.
+    let mut groups = Vec::from_iter(features.iter().filter_map(|feature| holders.get(&feature.unplaced)));
+    groups.sort_by_key(|group| group.len());
+
+    // Items seldom move far, so a large group contributes the holders around the item's own position.
+    let mut nearest = Vec::new();
+    for group in groups {
+        let middle = group.partition_point(|old| *old < item);
+        let start = middle.saturating_sub(limit / 2);
+        let room = limit - nearest.len();
+        nearest.extend(group[start..].iter().copied().take(room));
+    }
+    BTreeSet::from_iter(nearest)
+}
+
+impl Similarity {
+    fn of(item: &Features, old: &Features) -> Self {
+        let is_shared = |feature: &&Feature| old.binary_search_by_key(&feature.unplaced, |it| it.unplaced).is_ok();
+        let is_unmoved = |feature: &&Feature| old.binary_search(feature).is_ok();
+        Similarity {
+            shared_values: item.iter().filter(is_shared).count(),
+            unmoved_values: item.iter().filter(is_unmoved).count(),
+        }
+    }
+}
+
+impl Edit {
+    /// `None` unless both values are objects.
+    fn between(old: &Value, new: &Value) -> Option<Self> {
+        let old = old.as_object()?;
+        let new = new.as_object()?;
+        let kept = new.iter().filter(|(name, value)| old.get(*name) == Some(value)).count();
+        let added = new.keys().filter(|name| !old.contains_key(*name)).count();
+        Some(Edit { kept, added, altered: old.len() - kept })
+    }
+
+    /// True for additions alone, or for a single change. Many kept members prove nothing, because they may be defaults.
+    fn is_small(&self) -> bool {
+        self.altered == 0 || self.altered + self.added == 1
+    }
+
+    fn keeps_most(&self) -> bool {
+        self.kept > self.altered + self.added
+    }
 }
 
 /// For each place, the earlier position of the last unchanged item up to there.
@@ -170,6 +344,10 @@ fn last_unchanged(positions: impl Iterator<Item = Option<usize>>) -> Vec<Option<
     anchors
 }
 
+fn texts<'a>(list: &[&'a RawValue]) -> Vec<&'a str> {
+    list.iter().map(|item| item.get()).collect()
+}
+
 /// An item without its `null` members.
 fn parse(item: &RawValue) -> Value {
     let mut item: Value = serde_json::from_str(item.get()).unwrap_or_default();
@@ -179,6 +357,7 @@ fn parse(item: &RawValue) -> Value {
     item
 }
 
+/// One feature for each scalar and each object in `item`, at any depth.
 fn features(item: &Value) -> Features {
     let mut found = Vec::new();
     let mut pending = vec![(item, Feature { unplaced: 0, placed: 0 })];
@@ -187,12 +366,17 @@ fn features(item: &Value) -> Features {
         match value {
             Value::Null => {}
             Value::Bool(_) | Value::Number(_) | Value::String(_) => found.push(with(hash(value))),
-            Value::Array(items) => {
-                pending.extend(items.iter().zip((0..).map(|at| Feature { placed: with(at).placed, ..path })));
+            Value::Array(elements) => {
+                for (at, element) in (0..).zip(elements) {
+                    pending.push((element, Feature { unplaced: path.unplaced, placed: with(at).placed }));
+                }
             }
             Value::Object(members) => {
+                // Even an empty object can tell two items apart, as `emptyDir: {}` does.
                 found.push(path);
-                pending.extend(members.iter().map(|(name, member)| (member, with(hash(name)))));
+                for (name, member) in members {
+                    pending.push((member, with(hash(name))));
+                }
             }
         }
     }
@@ -200,7 +384,7 @@ fn features(item: &Value) -> Features {
     found
 }
 
-fn count<K: Hash + Eq>(keys: impl Iterator<Item = K>) -> HashMap<K, usize> {
+fn count<K: Hash + Eq>(keys: impl IntoIterator<Item = K>) -> HashMap<K, usize> {
     let mut counts = HashMap::new();
     for key in keys {
         *counts.entry(key).or_default() += 1;

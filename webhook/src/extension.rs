@@ -85,6 +85,11 @@ async fn serve(webhooks: Webhooks, options: ServeOptions) -> Result<(), BoxError
     let address = options.address.unwrap_or((Ipv6Addr::UNSPECIFIED, WEBHOOK_PORT).into());
     let listener = bind(address).map_err(|error| format!("cannot listen on {address}: {error}"))?;
     tracing::info!("serving webhooks on {}", listener.local_addr()?);
+    if webhooks.guards_versions
+        && let Err(error) = &client
+    {
+        tracing::warn!("guard_versions cannot check the CRDs: {error}");
+    }
     let (sender, obstacle) = tokio::sync::watch::channel(None);
     match client.clone().ok().filter(|_| webhooks.guards_versions) {
         Some(client) => _ = tokio::spawn(StartupCheck { webhooks: webhooks.clone(), client, service }.run(sender)),

@@ -22,7 +22,10 @@ pub(crate) async fn warnings(client: &Client, name: &str, definitions: &[Value])
         services.extend(found.iter().filter_map(|configuration| service_of(&configuration["webhooks"][0])));
     }
     for own in definitions.iter().map(Definition) {
-        services.extend(read_installed(client, own).await.and_then(|it| Definition(&it).converter_service()));
+        match read_installed(client, own.name()).await {
+            Ok(installed) => services.extend(installed.and_then(|it| Definition(&it).converter_service())),
+            Err(error) => tracing::info!("the CRD {} is not checked: {error}", own.name()),
+        }
     }
     let mut warnings = Vec::new();
     for service in services.iter().filter(|service| service.name() == name) {

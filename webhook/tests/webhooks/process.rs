@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use test_support::{Process, eventually};
 
 pub(crate) struct Served {
-    process: Process,
+    pub(crate) process: Process,
     folder: TempDir,
     pub(crate) address: String,
     trusted: CertificateDer<'static>,

@@ -6,7 +6,7 @@ use crate::{FIRST_RELEASE, example};
 use informer_testkit::Cluster;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
-use test_support::eventually;
+use test_support::{Network, Proxy, eventually};
 
 const SERVER: &str = "queue-operator-webhooks";
 const LAST_RELEASE: &str = "queues_releases --release 5";
@@ -20,6 +20,13 @@ fn is_ready(server: &Served) -> bool {
     let is_ready = response.contains("200 OK");
     assert!(is_ready || response.contains("cannot convert queues.example.com between"), "{response}");
     is_ready
+}
+
+fn await_warning(server: &Served, part: &str) {
+    eventually(part, || {
+        let log = server.process.log();
+        log.lines().any(|line| line.contains("WARN") && line.contains(part)).then_some(()).ok_or(log)
+    });
 }
 
 fn kubeconfig_of(cluster: &Cluster, account: &str) -> PathBuf {
@@ -82,6 +89,38 @@ fn slow_starting_server_is_unready_only_while_its_crd_needs_a_converter_that_it_
 }
 
 #[test]
+#[ignore = "needs a real API server"]
+fn slow_stalled_server_stays_unready_through_failed_reads_until_its_crd_is_gone() {
+    let cluster = Cluster::real().unwrap();
+    apply_manifests(&cluster, "queues");
+    let kubeconfig = kubeconfig_of(&cluster, SERVER);
+    let mut config: Value = serde_json::from_slice(&std::fs::read(&kubeconfig).unwrap()).unwrap();
+    let url = &mut config["clusters"][0]["cluster"]["server"];
+    let proxy = Proxy::to(url.as_str().unwrap().trim_start_matches("https://").parse().unwrap());
+    *url = format!("https://{}", proxy.address()).into();
+    std::fs::write(&kubeconfig, config.to_string()).unwrap();
+    let rolled_back = start(FIRST_RELEASE, &kubeconfig);
+    assert!(!is_ready(&rolled_back));
+
+    proxy.set(Network::StallAfter(0));
+    await_warning(&rolled_back, "stays unready until it can read the CRD queues.example.com again: no response");
+    assert!(!is_ready(&rolled_back));
+
+    let bind = |subjects: Value| {
+        cluster.patch("clusterrolebindings", &format!("{SERVER}:default"), &json!({"subjects": subjects})).unwrap();
+    };
+    bind(json!([]));
+    proxy.set(Network::Good);
+    proxy.cut();
+    await_warning(&rolled_back, "is forbidden");
+    assert!(!is_ready(&rolled_back));
+
+    cluster.delete("customresourcedefinitions", "queues.example.com").unwrap();
+    bind(json!([{"kind": "ServiceAccount", "namespace": "default", "name": SERVER}]));
+    eventually("readiness without the CRD", || is_ready(&rolled_back));
+}
+
+#[test]
 fn only_a_server_that_guards_versions_needs_a_cluster_role() {
     for (program, expected) in [(FIRST_RELEASE, 2), (LAST_RELEASE, 0)] {
         let mut objects = print(program, "manifests --namespace default --image i").unwrap();
@@ -100,7 +139,9 @@ fn server_becomes_ready_if_the_api_server_does_not_respond() {
     });
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, config.to_string()).unwrap();
-    assert!(is_ready(&start(FIRST_RELEASE, file.path())));
+    let server = start(FIRST_RELEASE, file.path());
+    assert!(is_ready(&server));
+    await_warning(&server, "guard_versions cannot check the CRD queues.example.com: no response");
     silent.set_nonblocking(true).unwrap();
     silent.accept().expect("the server has tried to read its CRD");
 }

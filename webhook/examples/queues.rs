@@ -69,6 +69,7 @@ fn validate(queue: &Queue, review: &Review<Queue>) -> Result<(), BoxError> {
     Ok(())
 }
 
+/// It takes the whole `Pod`. With a smaller type, an edit of a list could lose or swap the fields that the type lacks.
 pub(crate) fn add_sidecar(pod: &mut Pod, _: &Review<Pod>) -> Result<(), BoxError> {
     let containers = &mut pod.spec.get_or_insert_default().containers;
     // A copy of a Pod has the sidecar already.

@@ -1,9 +1,11 @@
 //! Runs the validators or mutators of one object.
 
 use crate::conversion::{Definition, TypeName, catching_panics};
-use crate::merge::merge;
+use crate::convertible::Converted;
+use crate::merge::{Merged, merge};
 use crate::review::{Context, Host, Review, User};
 use crate::server::{ADMISSION, runtime};
+use crate::storage::add_defaults;
 use crate::{BoxError, Webhooks};
 use informer_core::Resource;
 use informer_core::object::DecodeError;
@@ -15,6 +17,9 @@ use tokio::time::Instant;
 
 /// The members of an object whose changes call no webhook.
 pub(crate) const UNCHECKED_MEMBERS: [&str; 4] = ["apiVersion", "kind", "metadata", "status"];
+
+/// How many fields a warning about a tie names. Two containers can differ in dozens.
+const MAX_NAMED_FIELDS: usize = 3;
 
 pub(crate) type Function = Arc<dyn Fn(&Call<'_>) -> Result<Option<Change>, BoxError> + Send + Sync>;
 type Read = Box<dyn Fn(&RawValue) -> Option<Value>>;
@@ -144,6 +149,7 @@ impl Webhooks {
             return Ok(Cow::Borrowed(subject.object));
         }
         let mut object = Cow::Borrowed(subject.object);
+        let mut validated = None;
         for admission in self.functions(stage, subject.name) {
             // The rules name every version, so that they fit the previous release's replicas and the next one's.
             let sent = subject.name;
@@ -152,50 +158,49 @@ impl Webhooks {
             let old = subject.old.map(|old| catching_panics(|| self.convert_raw(old, sent, typed)));
             let old = readable_old(old, context);
             let change = (admission.function)(&Call { admission, object: &converted, old: old.as_deref(), context })?;
-            let Some(change) = change.filter(|change| change.before.get() != change.after.get()) else { continue };
-            let mut changed = merge(&converted, &change.before, &change.after, &change.read)?;
-            if sent != typed {
-                let unchanged = self.convert_raw(&converted, typed, sent)?;
-                let read = |object: &RawValue| (change.read)(&self.convert_raw(object, sent, typed).ok()?);
-                changed = merge(&object, &unchanged, &self.convert_raw(&changed, typed, sent)?, &read)?;
+            if stage == Stage::Validate && sent != typed {
+                validated = Some(Converted { name: typed.clone(), object: converted.into_owned() });
+                continue;
             }
-            object = Cow::Owned(changed);
+            let Some(change) = change.filter(|change| change.before.get() != change.after.get()) else { continue };
+            let mut merged = merge(&converted, &change.before, &change.after, &change.read)?;
+            warn_of_ties(&merged, "add it to the mutator's type", sent, context);
+            if sent != typed {
+                let [unchanged, changed] =
+                    self.convert_back([&converted, &merged.object], &admission.resource, sent)?;
+                let read = |object: &RawValue| (change.read)(&self.convert_raw(object, sent, typed).ok()?);
+                merged = merge(&object, &unchanged, &changed, &read)?;
+                warn_of_ties(&merged, "make the converter keep it", sent, context);
+            }
+            object = Cow::Owned(merged.object);
         }
         if stage == Stage::Validate {
-            self.check_convertible(subject, context)?;
+            self.check_convertible(subject, validated, context)?;
         }
         Ok(object)
     }
 
-    /// Refuses an object that would fail every list of a version in use, unless the old object does that already.
-    fn check_convertible(&self, subject: &Subject<'_>, context: &Context) -> Result<(), BoxError> {
-        let name = subject.name;
-        let converters = || self.converters_of(&name.group, &name.kind);
-        let Some(first) = converters().next() else { return Ok(()) };
-        let definition = Definition::find(&self.definitions, &first.hub);
-        let versions = || definition.into_iter().flat_map(Definition::versions);
-        let storage = name.in_version(versions().find(|it| it.is_storage).map_or(&name.version, |it| it.name));
-        let preferred = definition.and_then(Definition::preferred_version);
-        let is_read = |version| self.guards_versions || Some(version) == preferred || version == first.hub.version;
-        let is_used = |version: &&str| match versions().find(|it| it.name == *version) {
-            Some(version) => version.is_storage || version.is_served && is_read(version.name),
-            None => self.guards_versions,
+    /// Converts the object from before and after a mutator to the version of the request.
+    fn convert_back(
+        &self,
+        objects: [&RawValue; 2],
+        typed: &Resource,
+        sent: &TypeName,
+    ) -> Result<[Box<RawValue>; 2], BoxError> {
+        let convert = |object: &RawValue, schema: &Value| {
+            let mut object = serde_json::from_str(object.get())?;
+            add_defaults(&mut object, schema);
+            self.convert_to(&mut object, &sent.version)?;
+            Ok::<_, BoxError>(to_raw_value(&object)?)
         };
-        for version in converters().map(|it| &*it.version).chain([&*first.hub.version]).filter(is_used) {
-            // The API server converts an object to the storage version, and from there to that of each reader.
-            let store_and_read = |object| {
-                let stored = self.convert_raw(object, name, &storage)?;
-                self.convert_raw(&stored, &storage, &name.in_version(version)).map(drop)
-            };
-            let Err(error) = catching_panics(|| store_and_read(subject.object)) else { continue };
-            let message = format!("this {} cannot be converted to {version}: {error}", name.kind);
-            let is_in_definition = versions().any(|it| it.name == version);
-            if is_in_definition && subject.old.is_none_or(|old| catching_panics(|| store_and_read(old)).is_ok()) {
-                return Err(message.into());
-            }
-            context.warn(message);
-        }
-        Ok(())
+        let convert_both = |schema| Ok([convert(objects[0], schema)?, convert(objects[1], schema)?]);
+
+        // A converter may rely on the defaults of the type's version. They are a last resort, because they would hide
+        // that the mutator has set a field to its default.
+        catching_panics(|| convert_both(&Value::Null)).or_else(|error| {
+            let version = Definition::find(&self.definitions, typed).and_then(|it| it.version(&typed.version));
+            convert_both(version.ok_or(error)?.schema)
+        })
     }
 
     fn functions(&self, stage: Stage, name: &TypeName) -> impl Iterator<Item = &Admission> {
@@ -236,6 +241,22 @@ impl Call<'_> {
         let old = self.old.map(|old| decode(old.get().as_bytes(), &self.admission.resource));
         Review { old: readable_old(old, self.context), context: Arc::clone(self.context) }
     }
+}
+
+/// Also logs the warning, because a controller creates most Pods, and no user sees the responses that it gets.
+fn warn_of_ties(merged: &Merged, fix: &str, name: &TypeName, context: &Context) {
+    if merged.tied_fields.is_empty() {
+        return;
+    }
+    // The names come from the request, and could have a line break.
+    let named = merged.tied_fields.iter().take(MAX_NAMED_FIELDS).map(|field| field.escape_debug().to_string());
+    let mut fields = Vec::from_iter(named).join(", ");
+    if merged.tied_fields.len() > MAX_NAMED_FIELDS {
+        fields += &format!(" and {} more", merged.tied_fields.len() - MAX_NAMED_FIELDS);
+    }
+    let message = format!("a field may now be on the wrong list item of this {}; {fix}: {fields}", name.kind);
+    tracing::warn!("{message}");
+    context.warn(message);
 }
 
 /// An old object that does not convert or decode counts as none, so that it can be repaired.

@@ -231,6 +231,10 @@ impl<'a> Definition<'a> {
         self.0["spec"]["names"]["kind"].as_str().unwrap_or_default()
     }
 
+    pub(crate) fn version(self, name: &str) -> Option<Version<'a>> {
+        self.versions().find(|version| version.name == name)
+    }
+
     pub(crate) fn versions(self) -> impl Iterator<Item = Version<'a>> {
         self.0["spec"]["versions"].as_array().into_iter().flatten().map(|version| Version {
             name: version["name"].as_str().unwrap_or_default(),

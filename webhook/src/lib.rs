@@ -2,7 +2,7 @@
 //!
 //! Collect your functions in [`Webhooks`], and pass that to [`WithWebhooks::webhooks`]. The operator's program then has the
 //! command `webhooks`, which serves them, and its command `manifests` prints a second Deployment that runs it. The page
-//! "Webhooks" of the adapter's manual says how to install and upgrade them.
+//! "Running webhooks" of the adapter's manual says how to install and upgrade them.
 //!
 //! ```text
 //! server (TLS, limits) ─► pool (threads, timeout) ─► protocol ─► admission ─► your function ─► merge ─► JSON Patch
@@ -13,6 +13,7 @@ mod admission;
 mod body;
 mod certificate;
 mod conversion;
+mod convertible;
 mod extension;
 mod field_errors;
 mod manifests;
@@ -25,8 +26,10 @@ mod readiness;
 mod review;
 mod round_trips;
 mod server;
+mod storage;
 #[cfg(feature = "testkit")]
 mod testkit;
+mod unknown_fields;
 mod violations;
 mod webhooks;
 

@@ -3,14 +3,17 @@
 //! A typed object lacks the fields that its type does not know, and has zero values that the request lacks. So only its
 //! difference from before the mutator counts. Members whose text is equal are not parsed.
 
-use crate::pairing::{Source, hash, origins, sources};
+use crate::pairing::{Pairing, Source, hash, origins, sources};
+use crate::round_trips::join;
+use crate::unknown_fields::UnknownFields;
 use serde::Deserialize;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Result, Value};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
 
-type Members<'a> = BTreeMap<String, &'a RawValue>;
+pub(crate) type Members<'a> = BTreeMap<String, &'a RawValue>;
 
 /// How much of the typed object a merge writes where it would have to guess.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -26,6 +29,14 @@ enum Caution {
 struct Merger {
     caution: Caution,
     has_guessed: bool,
+    tied_fields: BTreeSet<String>,
+}
+
+/// The result of a merge.
+pub(crate) struct Merged {
+    pub(crate) object: Box<RawValue>,
+    /// The paths of unknown fields that a tie may have put on the wrong item of a list.
+    pub(crate) tied_fields: BTreeSet<String>,
 }
 
 /// Returns `sent` with the changes from `before` to `after`.
@@ -36,19 +47,20 @@ pub(crate) fn merge(
     before: &RawValue,
     after: &RawValue,
     read: &dyn Fn(&RawValue) -> Option<Value>,
-) -> Result<Box<RawValue>> {
+) -> Result<Merged> {
     let meaning = |object: &RawValue| read(object).as_ref().map(unordered_hash);
-    let mut merger = Merger { caution: Caution::OnlyChanges, has_guessed: false };
-    let smallest = merger.values(Some(sent), Some(before), after)?;
+    let mut merger = Merger::new(Caution::OnlyChanges);
+    let smallest = merger.values("", Some(sent), Some(before), after)?;
     if merger.has_guessed && meaning(&smallest) != meaning(after) {
         for caution in [Caution::WholeDefaults, Caution::WholeItems] {
-            let merged = Merger { caution, ..merger }.values(Some(sent), Some(before), after)?;
-            if meaning(&merged) == meaning(after) {
-                return Ok(merged);
+            let mut merger = Merger::new(caution);
+            let object = merger.values("", Some(sent), Some(before), after)?;
+            if meaning(&object) == meaning(after) {
+                return Ok(Merged { object, tied_fields: merger.tied_fields });
             }
         }
     }
-    Ok(smallest)
+    Ok(Merged { object: smallest, tied_fields: merger.tied_fields })
 }
 
 /// The JSON Patch from `sent` to `changed`.
@@ -58,7 +70,7 @@ pub(crate) fn patch(sent: &RawValue, changed: &RawValue) -> Result<json_patch::P
 }
 
 /// The members or elements of a value, or none if it has another type.
-fn parts<'a, P: Default + Deserialize<'a>>(value: Option<&'a RawValue>) -> P {
+pub(crate) fn parts<'a, P: Default + Deserialize<'a>>(value: Option<&'a RawValue>) -> P {
     value.and_then(|value| serde_json::from_str(value.get()).ok()).unwrap_or_default()
 }
 
@@ -73,9 +85,14 @@ fn changed_names<'a>(before: &'a Members<'_>, after: &'a Members<'_>) -> impl It
 }
 
 impl Merger {
+    fn new(caution: Caution) -> Self {
+        Merger { caution, has_guessed: false, tied_fields: BTreeSet::new() }
+    }
+
     /// `None` stands for a missing member.
     fn values(
         &mut self,
+        path: &str,
         sent: Option<&RawValue>,
         before: Option<&RawValue>,
         after: &RawValue,
@@ -85,19 +102,28 @@ impl Merger {
         match after.get().as_bytes().first() {
             Some(b'{') => {
                 self.has_guessed |= is_default;
-                self.objects(parts(sent), &parts(before), &parts(Some(after)))
+                self.objects(path, parts(sent), &parts(before), &parts(Some(after)))
             }
-            Some(b'[') => self.lists(&parts::<Vec<_>>(sent), &parts::<Vec<_>>(before), &parts::<Vec<_>>(Some(after))),
+            Some(b'[') => {
+                self.lists(path, &parts::<Vec<_>>(sent), &parts::<Vec<_>>(before), &parts::<Vec<_>>(Some(after)))
+            }
             _ => Ok(after.to_owned()),
         }
     }
 
-    fn objects(&mut self, sent: Members<'_>, before: &Members<'_>, after: &Members<'_>) -> Result<Box<RawValue>> {
+    fn objects(
+        &mut self,
+        path: &str,
+        sent: Members<'_>,
+        before: &Members<'_>,
+        after: &Members<'_>,
+    ) -> Result<Box<RawValue>> {
         let mut merged = BTreeMap::from_iter(sent.iter().map(|(name, value)| (name, Cow::Borrowed(*value))));
         for name in changed_names(before, after) {
             match member(after, name) {
                 Some(new) => {
-                    merged.insert(name, Cow::Owned(self.values(member(&sent, name), member(before, name), new)?))
+                    let value = self.values(&join(path, name), member(&sent, name), member(before, name), new)?;
+                    merged.insert(name, Cow::Owned(value))
                 }
                 None => merged.remove(name),
             };
@@ -105,28 +131,59 @@ impl Merger {
         to_raw_value(&merged)
     }
 
-    fn lists(&mut self, sent: &[&RawValue], before: &[&RawValue], after: &[&RawValue]) -> Result<Box<RawValue>> {
+    fn lists(
+        &mut self,
+        path: &str,
+        sent: &[&RawValue],
+        before: &[&RawValue],
+        after: &[&RawValue],
+    ) -> Result<Box<RawValue>> {
+        let path = &format!("{path}[]");
         // Appending, the most common change, needs no pairing.
         let unchanged = before.iter().zip(after).take_while(|(old, new)| old.get() == new.get()).count();
         if unchanged == before.len() && unchanged == sent.len() {
-            let added = after[unchanged..].iter().map(|item| self.values(None, None, item));
+            let added = after[unchanged..].iter().map(|item| self.values(path, None, None, item));
             return to_raw_value(
                 &sent.iter().map(|&item| Ok(item.to_owned())).chain(added).collect::<Result<Vec<_>>>()?,
             );
         }
         let sources = sources(before, sent);
+        let origins = origins(after, before);
+        let tied = tied_fields(sent, before, &sources, &origins);
+        self.tied_fields.extend(tied.iter().map(|field| format!("{path}{field}")));
+
+        let sources = sources.partners;
         self.has_guessed |= sources.iter().flatten().any(|source| !source.is_certain);
         let mut merged = Vec::new();
-        for (item, origin) in after.iter().zip(origins(after, before)) {
+        for (item, origin) in after.iter().zip(origins.partners) {
             let is_trusted = |source: &Source| source.is_certain || self.caution != Caution::WholeItems;
             merged.push(match origin.zip(origin.and_then(|at| sources[at]).filter(is_trusted)) {
                 Some((origin, source)) if before[origin].get() == item.get() => sent[source.at].to_owned(),
-                Some((origin, source)) => self.values(Some(sent[source.at]), Some(before[origin]), item)?,
-                None => self.values(None, None, item)?,
+                Some((origin, source)) => self.values(path, Some(sent[source.at]), Some(before[origin]), item)?,
+                None => self.values(path, None, None, item)?,
             });
         }
         to_raw_value(&merged)
     }
+}
+
+/// The unknown fields that would differ if a tie had gone the other way. One such tie in a list is enough to warn.
+fn tied_fields(
+    sent: &[&RawValue],
+    before: &[&RawValue],
+    sources: &Pairing<Source>,
+    origins: &Pairing<usize>,
+) -> BTreeSet<String> {
+    // Most items are in no tie, and some are in many.
+    let cache = Vec::from_iter(sent.iter().map(|_| OnceCell::new()));
+    let of_sent = |at: usize, typed: usize| cache[at].get_or_init(|| UnknownFields::of(sent[at], before[typed]));
+    let none = UnknownFields::default();
+    let of_typed = |typed: usize| sources.partners[typed].map_or(&none, |source| of_sent(source.at, typed));
+    let of_mutated = |item: usize| origins.partners[item].map_or(&none, of_typed);
+
+    let of_mutator = origins.ties.iter().map(|tie| of_mutated(tie.item).differences(of_typed(tie.old)));
+    let of_decoding = sources.ties.iter().map(|tie| of_typed(tie.item).differences(of_sent(tie.old, tie.item)));
+    of_mutator.chain(of_decoding).find(|fields| !fields.is_empty()).unwrap_or_default()
 }
 
 /// Ignores `null` members, and the order of lists, which differs between two equal `HashSet`s.

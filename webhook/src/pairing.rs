@@ -16,7 +16,9 @@
 //! `merge` follows both results back, from `after[2]` to `before[1]` to `sent[0]`, so `web` keeps `note: a`.
 //!
 //! Both functions pair the equal items first, and then the most similar of the rest. Items have no identity, so the
-//! second step is a guess. In this file, `item` is a position in the later list, and `old` one in the earlier list.
+//! second step is a guess. Where two partners fit equally well, positions decide, and the result has a `Tie`.
+//!
+//! In this file, `item` is a position in the later list, and `old` one in the earlier list.
 
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -34,6 +36,18 @@ const MIN_CANDIDATES: usize = 2;
 /// A comparison takes time in proportion to the item's size, so a short list of large items needs a bound too. The
 /// candidates with the rarest values come first, so those beyond the bound are the least likely.
 const MAX_CANDIDATES: usize = 64;
+
+/// The partner of each item of the later list, and the pairs that would have fitted as well.
+pub(crate) struct Pairing<P> {
+    pub(crate) partners: Vec<Option<P>>,
+    pub(crate) ties: Vec<Tie>,
+}
+
+/// A pair that has lost to another one only by the positions of its items.
+pub(crate) struct Tie {
+    pub(crate) item: usize,
+    pub(crate) old: usize,
+}
 
 /// The item of the request from which a typed item was decoded.
 #[derive(Clone, Copy)]
@@ -61,6 +75,7 @@ struct Pairs {
     partners: Vec<Option<usize>>,
     /// For each item of the earlier list, whether it has a partner.
     is_taken: Vec<bool>,
+    ties: Vec<Tie>,
 }
 
 /// A possible pair. The best one sorts first, so the order of the fields matters.
@@ -89,7 +104,7 @@ struct Edit {
 }
 
 /// Pairs typed items with those of the request. Decoding drops and adds members, and a set reorders its items.
-pub(crate) fn sources(typed: &[&RawValue], sent: &[&RawValue]) -> Vec<Option<Source>> {
+pub(crate) fn sources(typed: &[&RawValue], sent: &[&RawValue]) -> Pairing<Source> {
     let mut items = Vec::from_iter(typed.iter().map(|item| features(&parse(item))));
     let mut earlier = Vec::from_iter(sent.iter().map(|item| features(&parse(item))));
     keep_decoded_values(&mut items, &mut earlier);
@@ -108,7 +123,10 @@ pub(crate) fn sources(typed: &[&RawValue], sent: &[&RawValue]) -> Vec<Option<Sou
         let is_distinct = typed_lookalikes.get(features) == own_copies && sent_lookalikes.get(features) == own_copies;
         sources.push(partner.map(|at| Source { at, is_certain: is_distinct && *features == earlier[at] }));
     }
-    sources
+
+    // `merge` checks uncertain sources by decoding its result. That cannot show which of two copies a set has dropped.
+    pairs.ties.retain(|tie| !pairs.is_taken[tie.old]);
+    Pairing { partners: sources, ties: pairs.ties }
 }
 
 /// Removes the values that decoding has dropped or added, since they make an item differ from its own source.
@@ -127,7 +145,7 @@ fn keep_decoded_values(typed: &mut [Features], sent: &mut [Features]) {
 }
 
 /// Finds the position in `before` of each item that a mutator has left. A new item has none.
-pub(crate) fn origins(after: &[&RawValue], before: &[&RawValue]) -> Vec<Option<usize>> {
+pub(crate) fn origins(after: &[&RawValue], before: &[&RawValue]) -> Pairing<usize> {
     // One serializer has written both lists, so an unchanged item has the same text.
     let mut pairs = Pairs::of_equal(&texts(after), &texts(before));
 
@@ -157,7 +175,8 @@ pub(crate) fn origins(after: &[&RawValue], before: &[&RawValue]) -> Vec<Option<u
         edit.is_small() && edit.keeps_most() && items[item].iter().any(identifies)
     };
     pairs.add_similar(&items, &earlier, may_be_edit);
-    pairs.partners
+    pairs.forget_ties_of_equal_items(&texts(after));
+    Pairing { partners: pairs.partners, ties: pairs.ties }
 }
 
 /// A hash without a random seed, so that all replicas pair a list in the same way.
@@ -166,13 +185,15 @@ pub(crate) fn hash(value: impl Hash) -> u64 {
 }
 
 impl Pairs {
-    /// Pairs the equal items. The last step would do, if no item were repeated; the others choose among copies.
+    /// Pairs the equal items. The steps before `add_equal_in_order` only choose among the copies of a repeated item.
     fn of_equal<K: Hash + Eq>(items: &[K], earlier: &[K]) -> Pairs {
-        let mut pairs = Pairs { partners: vec![None; items.len()], is_taken: vec![false; earlier.len()] };
+        let mut pairs =
+            Pairs { partners: vec![None; items.len()], is_taken: vec![false; earlier.len()], ties: Vec::new() };
         pairs.add_common_start(items, earlier);
         pairs.add_common_end(items, earlier);
         pairs.add_copies_in_place(items, earlier);
         pairs.add_equal_in_order(items, earlier);
+        pairs.note_ties_of_copies(items, earlier);
         pairs
     }
 
@@ -220,6 +241,35 @@ impl Pairs {
         }
     }
 
+    /// From `[a, a]` to `[a]`, either copy may be the one that has stayed.
+    fn note_ties_of_copies<K: Hash + Eq>(&mut self, items: &[K], earlier: &[K]) {
+        // One tie for each copy links them all. A tie for each pair of copies would take quadratic time.
+        let remaining = HashMap::<&K, usize>::from_iter(items.iter().zip(0..));
+        let mut missing = HashMap::new();
+        for old in self.free() {
+            if let Some(&item) = remaining.get(&earlier[old]) {
+                self.ties.push(Tie { item, old });
+                missing.insert(&earlier[old], old);
+            }
+        }
+        for (item, value) in items.iter().enumerate() {
+            if let Some(&old) = missing.get(value) {
+                self.ties.push(Tie { item, old });
+            }
+        }
+    }
+
+    /// Two items that have ended up equal could swap their partners, and the list would have the same items.
+    fn forget_ties_of_equal_items(&mut self, items: &[&str]) {
+        let mut winners = vec![None; self.is_taken.len()];
+        for (item, partner) in items.iter().zip(&self.partners) {
+            if let Some(old) = *partner {
+                winners[old] = Some(*item);
+            }
+        }
+        self.ties.retain(|tie| winners[tie.old] != Some(items[tie.item]));
+    }
+
     /// Pairs the remaining items that `may_pair` allows. The best pairs of the whole list go first, so that an early
     /// item cannot take the partner that fits a later item better.
     fn add_similar(&mut self, items: &[Features], earlier: &[Features], may_pair: impl Fn(usize, usize) -> bool) {
@@ -243,8 +293,16 @@ impl Pairs {
         }
 
         candidates.sort_unstable();
-        for candidate in candidates {
-            self.add(candidate.item, candidate.old);
+        for equally_similar in candidates.chunk_by(|a, b| a.similarity == b.similarity) {
+            // A candidate that has lost to a more similar one is no tie.
+            let open = Vec::from_iter(equally_similar.iter().filter(|it| self.can_add(it.item, it.old)));
+            for &Candidate { item, old, .. } in open {
+                if self.can_add(item, old) {
+                    self.add(item, old);
+                } else {
+                    self.ties.push(Tie { item, old });
+                }
+            }
         }
     }
 

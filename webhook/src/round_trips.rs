@@ -1,14 +1,14 @@
 //! Checks in a test that conversions lose no field.
 
 use crate::conversion::{Definition, TypeName, Version};
-use crate::violations::{Violation, violations};
+use crate::violations::{Violation, check_converted_metadata, violations};
 use crate::{BoxError, Webhooks};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// The members that the server keeps without a schema, in an object and in one that is embedded.
-const IMPLICIT_MEMBERS: [&str; 3] = ["apiVersion", "kind", "metadata"];
+pub(crate) const IMPLICIT_MEMBERS: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
 impl Webhooks {
     /// Converts each example to every other version of `crd` and back, for a test. An example is a whole object in any version.
@@ -21,6 +21,9 @@ impl Webhooks {
     /// A converted example must also have its version's types and unique list keys. A violation of an enum, a bound, a pattern
     /// or a required field is a warning on stderr, because a server accepts it from a converter.
     /// A kind of rule that the example itself breaks is skipped, so it may be partial. CEL rules are not evaluated.
+    ///
+    /// A label or an annotation that a converter writes must be a string with a valid key. A label's value must be
+    /// valid too.
     pub fn check_round_trips(&self, crd: &impl Serialize, examples: &[Value]) -> Result<(), BoxError> {
         let crd = serde_json::to_value(crd)?;
         let versions = Vec::from_iter(Definition(&crd).versions());
@@ -61,16 +64,23 @@ impl Webhooks {
         Ok(())
     }
 
+    /// Converts `object`, and checks its metadata as the API server does with a converter's response.
+    fn convert_as_server(&self, object: &Value, version: &str) -> Result<Value, BoxError> {
+        let mut converted = object.clone();
+        self.convert_to(&mut converted, version)?;
+        check_converted_metadata(object, &converted)
+            .map_err(|error| format!("after the conversion to {version}, {error}"))?;
+        Ok(converted)
+    }
+
     /// Adds the fields that `example` has in the version `via` to `covered`.
     fn round_trip(&self, example: &Value, via: &Version<'_>, covered: &mut BTreeSet<String>) -> Result<(), BoxError> {
         let own_version = TypeName::of(example).version;
-        let mut converted = example.clone();
-        self.convert_to(&mut converted, via.name)?;
+        let converted = self.convert_as_server(example, via.name)?;
         if let Some(field) = find_dropped(&converted, via.schema, "", covered) {
             return Err(format!("{field} is lost, because the schema of {} lacks it", via.name).into());
         }
-        let mut returned = converted.clone();
-        self.convert_to(&mut returned, &own_version)?;
+        let returned = self.convert_as_server(&converted, &own_version)?;
         if let Some(difference) = json_patch::diff(example, &returned).first() {
             let field = difference.path().as_str().trim_start_matches('/').replace('/', ".");
             return Err(format!("{field} differs after a conversion to {} and back", via.name).into());
@@ -79,8 +89,8 @@ impl Webhooks {
             let bare = json!({"apiVersion": object["apiVersion"], "kind": object["kind"], "metadata": {}});
             let mut with_spec = bare.clone();
             with_spec["spec"] = json!({});
-            for mut part in [bare, with_spec] {
-                let result = self.convert_to(&mut part, version);
+            for part in [bare, with_spec] {
+                let result = self.convert_as_server(&part, version);
                 result.map_err(|error| format!("server-side apply converts objects without their fields: {error}"))?;
             }
         }

@@ -1,6 +1,8 @@
 //! Checks a value against the schema of a CRD, apart from CEL rules, formats and alternatives such as `oneOf`.
+//! Labels and annotations have no schema there, so their rules are built in.
 
 use crate::round_trips::join;
+use informer_core::selector::LabelSelector;
 use regex_lite::Regex;
 use serde_json::Value;
 use std::collections::HashSet;
@@ -30,6 +32,30 @@ pub(crate) fn violations<'a>(value: &Value, schema: &'a Value, path: &str) -> Ve
         found.extend(violations(item, &schema["items"], &format!("{path}[]")));
     }
     found
+}
+
+/// Fails if a converter has written a label or an annotation for which the API server rejects its response.
+pub(crate) fn check_converted_metadata(original: &Value, converted: &Value) -> Result<(), String> {
+    for map in ["labels", "annotations"] {
+        let old_entries = &original["metadata"][map];
+        let entries = &converted["metadata"][map];
+        if entries.is_null() || entries == old_entries {
+            continue;
+        }
+        let entries = entries.as_object().ok_or_else(|| format!("metadata.{map} must be a map"))?;
+        for (key, value) in entries.iter().filter(|(key, value)| old_entries.get(key) != Some(value)) {
+            let field = format!("metadata.{map}[{key}]");
+            let value = value.as_str().ok_or_else(|| format!("{field} must be a string"))?;
+            if map == "labels" && LabelSelector::eq(key, value).is_err() {
+                return Err(format!("{field} is not a valid label"));
+            }
+            // An annotation's key has the syntax of a label's, in any case.
+            if map == "annotations" && LabelSelector::eq(&key.to_lowercase(), "").is_err() {
+                return Err(format!("{field} has an invalid key"));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// `None` if the keyword is not checked, or is for another type.

@@ -101,6 +101,14 @@ impl Webhooks {
     /// Adds a mutator of the custom resource `T`. Only what it changes is patched, so the fields that `T` lacks stay.
     ///
     /// An object that does not fit `T` passes unchanged, because the server's check of the schema follows.
+    ///
+    /// To keep those fields in a list, each item that the mutator leaves is paired with an earlier item: an equal one,
+    /// or else the most similar one with the same `name`. An item without a name is paired if it has only gained
+    /// members, or differs in one member. If it has moved too, it must keep most members, and a value that no other
+    /// item had. An item without a partner counts as new, and has only the fields of `T`.
+    ///
+    /// Positions decide between partners that fit equally well. If these differ in a field that `T` lacks, the
+    /// response and the log have a warning that names the field.
     pub fn mutate<T: Object + Serialize>(
         self,
         mutate: impl Fn(&mut T, &Review<T>) -> Result<(), BoxError> + Send + Sync + 'static,
@@ -179,9 +187,15 @@ impl Webhooks {
     /// Keeps every served version of the operator's CRDs readable. Call it from the first release, which a rollback may start.
     ///
     /// - A starting server stays unready while a CRD names its Service, and serves or has stored a version that it cannot
-    ///   convert. For that, its manifests have a ClusterRole with `get` on those CRDs.
+    ///   convert. For that, its manifests have a ClusterRole with `get` on those CRDs. If the first read of a CRD
+    ///   fails or takes 4 s, the server starts with a warning. A server that has found such a version reads the CRD
+    ///   every 2 s, and stays unready through failed reads.
     /// - Validation refuses an object that some served version cannot hold. Without this, it does so only for the storage
     ///   version, that of the converter's type, and the one that kubectl and the namespace controller prefer.
+    ///
+    /// Like the API server, validation prunes and defaults the object by the storage version's schema before it
+    /// converts the object for a reader, and checks the labels and annotations of the result. A failure that only these
+    /// steps cause is a refusal for the request's own version, and a warning for another.
     pub fn guard_versions(mut self) -> Self {
         self.guards_versions = true;
         self

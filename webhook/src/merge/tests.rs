@@ -46,9 +46,40 @@ fn only_the_changes_reach_the_object_and_its_patch() {
     });
     for (case, values) in cases.as_object().unwrap() {
         let [sent, before, after] = [0, 1, 2].map(|at| to_raw_value(&values[at]).unwrap());
-        let merged = merge(&sent, &before, &after, &|_| None).unwrap();
+        let merged = merge(&sent, &before, &after, &|_| None).unwrap().object;
         let mut patched = values[0].clone();
         json_patch::patch(&mut patched, &patch(&sent, &merged).unwrap()).unwrap();
         assert_eq!(patched, values[3], "{case}");
+    }
+}
+
+#[test]
+fn tie_names_the_unknown_fields_that_it_decides() {
+    let two = json!([{"name": "a", "k": 1, "x": 1, "y": 0}, {"name": "a", "k": 2, "x": 2, "y": 0}]);
+    let typed = json!([{"name": "a", "k": 1}, {"name": "a", "k": 2}]);
+    let edited = json!([{"name": "a", "k": 3}, {"name": "a", "k": 4}]);
+    let copies = json!([{"k": 1, "x": 1}, {"k": 1, "x": 2}]);
+    let cases = json!({
+        "two edits": [two, typed, edited, ["[].x"]],
+        "an edit and a removal": [two, typed, [edited[0]], ["[].x"]],
+        "an edit and a new item of its name": [[two[0]], [typed[0]], edited, ["[].x", "[].y"]],
+        "one edit": [two, typed, [typed[1], edited[0]], []],
+        "edits that keep what tells the items apart": [
+            two, typed, [{"name": "a", "k": 2, "v": 1}, {"name": "a", "k": 1, "v": 1}], [],
+        ],
+        "no unknown fields": [typed, typed, edited, []],
+        "equal unknown fields": [[two[0], {"name": "a", "k": 2, "x": 1, "y": 0, "z": null}], typed, edited, []],
+        "a removed copy": [copies, [{"k": 1}, {"k": 1}], [{"k": 1}], ["[].x"]],
+        "a copy that a set drops": [copies, [{"k": 1}], [{"k": 1}, {"k": 2}], ["[].x"]],
+        "an insertion before copies": [copies, [{"k": 1}, {"k": 1}], [{"k": 0}, {"k": 1}, {"k": 1}], []],
+        "the same edit of all copies": [copies, [{"k": 1}, {"k": 1}], [{"k": 2}, {"k": 2}], []],
+        "a nested field": [
+            [{"l": [copies[0]]}, {"l": [copies[1]]}], [{"l": [{"k": 1}]}, {"l": [{"k": 1}]}], [{"l": [{"k": 1}]}],
+            ["[].l[].x"],
+        ],
+    });
+    for (case, values) in cases.as_object().unwrap() {
+        let [sent, before, after] = [0, 1, 2].map(|at| to_raw_value(&values[at]).unwrap());
+        assert_eq!(json!(merge(&sent, &before, &after, &|_| None).unwrap().tied_fields), values[3], "{case}");
     }
 }

@@ -11,6 +11,7 @@ mod process;
 mod queues;
 mod real;
 mod startup;
+mod stored;
 mod tls;
 
 use informer_tokio::prelude::*;

@@ -4,12 +4,14 @@ use crate::{pod, queue};
 use informer_testkit::Cluster;
 use informer_tokio::prelude::*;
 use informer_webhook::{Review, Webhooks, WithWebhooks, install};
+use k8s_openapi::api::core::v1::{Pod, VolumeMount};
 use proptest::prelude::{Strategy, any, prop_assert_eq, proptest};
 use proptest::{collection::vec, option};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::{BTreeSet, HashSet};
 use std::net::Ipv6Addr;
+use std::process::Command;
 
 #[derive(Deserialize, Serialize)]
 struct Firewall {
@@ -220,4 +222,69 @@ fn slow_server_stores_the_right_item_of_a_set_and_of_two_mounts() {
         cluster.get("pods", "true").unwrap().unwrap()["spec"]["containers"][0]["volumeMounts"][0],
         json!({"name": "data", "mountPath": "/b", "subPath": "b", "readOnly": true})
     );
+}
+
+const TIE_WARNING: &str = "a field may now be on the wrong list item of this Pod; add it to the mutator's type: \
+    spec.containers[].volumeMounts[].subPath";
+
+fn pod_with_two_mounts() -> Value {
+    let mut pod = pod("true");
+    pod["spec"]["volumes"] = json!([{"name": "data", "emptyDir": {}}, {"name": "cache", "emptyDir": {}}]);
+    pod["spec"]["containers"][0]["volumeMounts"] =
+        json!(["db", "logs"].map(|path| json!({"name": "data", "mountPath": format!("/{path}"), "subPath": path})));
+    pod
+}
+
+fn moving_mounts() -> Webhooks {
+    Webhooks::new().mutate_pods("example.com/inject", |pod: &mut Mounts, _: &Review<Mounts>| {
+        let mounts = &mut pod.spec.containers[0].volume_mounts;
+        for mount in mounts.iter_mut() {
+            mount.mount_path.insert_str(0, "/mnt");
+        }
+        mounts.insert(0, Mount { name: "cache".into(), mount_path: "/cache".into(), read_only: None });
+        Ok(())
+    })
+}
+
+#[test]
+fn tie_between_two_mounts_warns_in_the_response_and_the_log() {
+    // `admit` has a thread of its own, so only a global subscriber gets its log.
+    let log = tempfile::NamedTempFile::new().unwrap();
+    tracing_subscriber::fmt().with_writer(log.reopen().unwrap()).with_max_level(tracing::Level::WARN).init();
+    assert_eq!(moving_mounts().admit(&pod_with_two_mounts(), None).unwrap().warnings, [TIE_WARNING]);
+    assert!(std::fs::read_to_string(&log).unwrap().contains(TIE_WARNING));
+}
+
+#[test]
+fn tie_is_harmless_if_the_type_has_every_field() {
+    let webhooks = Webhooks::new().mutate_pods("example.com/inject", |pod: &mut Pod, _: &Review<Pod>| {
+        let mounts = pod.spec.as_mut().unwrap().containers[0].volume_mounts.as_mut().unwrap();
+        for mount in mounts.iter_mut() {
+            mount.mount_path.insert_str(0, "/mnt");
+        }
+        mounts.insert(0, VolumeMount { name: "cache".into(), mount_path: "/cache".into(), ..Default::default() });
+        Ok(())
+    });
+    let admitted = webhooks.admit(&pod_with_two_mounts(), None).unwrap();
+    let expected = json!([
+        {"name": "cache", "mountPath": "/cache"},
+        {"name": "data", "mountPath": "/mnt/db", "subPath": "db"},
+        {"name": "data", "mountPath": "/mnt/logs", "subPath": "logs"},
+    ]);
+    assert_eq!(admitted.object["spec"]["containers"][0]["volumeMounts"], expected);
+    assert_eq!(admitted.warnings, [""; 0]);
+}
+
+#[test]
+#[ignore = "needs a real API server and kubectl"]
+fn slow_kubectl_shows_the_warning_of_a_tie() {
+    let cluster = Cluster::real().unwrap();
+    let _server = install(&cluster, &Operator::new("mounts", "1").webhooks(moving_mounts())).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("pod.json"), pod_with_two_mounts().to_string()).unwrap();
+    let mut kubectl = Command::new("kubectl");
+    kubectl.args(["create", "-f", "pod.json", "--cache-dir", ".", "--kubeconfig"]).arg(cluster.kubeconfig().unwrap());
+    let output = kubectl.current_dir(&folder).output().unwrap();
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.success() && stderr.contains(&format!("Warning: {TIE_WARNING}\n")), "{stderr}");
 }

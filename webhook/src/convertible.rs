@@ -1,0 +1,112 @@
+//! Refuses an object that the API server could store, but not convert for its readers.
+//!
+//! ```text
+//! request ─convert─► storage version ─prune, add defaults─► stored object ─convert─► each version in use
+//! ```
+
+use crate::admission::Subject;
+use crate::conversion::{Definition, TypeName, catching_panics};
+use crate::review::Context;
+use crate::storage::read_back;
+use crate::violations::check_converted_metadata;
+use crate::{BoxError, Webhooks};
+use serde_json::Value;
+use serde_json::value::RawValue;
+use std::cell::LazyCell;
+
+/// The request's object in another version, as a validator has received it.
+pub(crate) struct Converted {
+    pub(crate) name: TypeName,
+    pub(crate) object: Box<RawValue>,
+}
+
+/// The way of one kind's objects into storage and back.
+struct Storage<'a> {
+    webhooks: &'a Webhooks,
+    version: &'a str,
+    schema: &'a Value,
+}
+
+/// An object in the storage version, or why it has none.
+type Written = Result<Value, String>;
+
+impl Webhooks {
+    /// Refuses an object that would fail every list of a version in use, unless the old object does that already.
+    pub(crate) fn check_convertible(
+        &self,
+        subject: &Subject<'_>,
+        validated: Option<Converted>,
+        context: &Context,
+    ) -> Result<(), BoxError> {
+        let name = subject.name;
+        let Some(converter) = self.converters_of(&name.group, &name.kind).next() else { return Ok(()) };
+        let definition = Definition::find(&self.definitions, &converter.hub);
+        let storage = match definition.and_then(|it| it.versions().find(|version| version.is_storage)) {
+            Some(version) => Storage { webhooks: self, version: version.name, schema: version.schema },
+            None => Storage { webhooks: self, version: &name.version, schema: &Value::Null },
+        };
+        let written = match validated {
+            Some(validated) if validated.name.version == storage.version => storage.write(&validated.object),
+            _ => storage.write(subject.object),
+        };
+        let old = LazyCell::new(|| subject.old.map(|old| storage.write(old)));
+
+        for version in self.versions_in_use(name, &converter.hub.version, definition) {
+            let Err(error) = storage.read(&written, version) else { continue };
+            let message = format!("this {} cannot be converted to {version}: {error}", name.kind);
+            let is_in_definition = definition.is_some_and(|it| it.version(version).is_some());
+            let failed_before = old.as_ref().is_some_and(|old| storage.read(old, version).is_err());
+            // The response to this write needs the request's version. For another version, a failure that arises
+            // only in our imitation of the API server is no reason to block a write that would succeed.
+            let is_proven = version == name.version || !storage.converts_as_written(&written, version);
+            if is_in_definition && is_proven && !failed_before {
+                return Err(message.into());
+            }
+            context.warn(message);
+        }
+        Ok(())
+    }
+
+    /// The versions that this server converts, and in which objects must stay readable.
+    fn versions_in_use<'a>(
+        &'a self,
+        name: &TypeName,
+        hub: &'a str,
+        definition: Option<Definition<'_>>,
+    ) -> Vec<&'a str> {
+        let preferred = definition.and_then(Definition::preferred_version);
+        let converters = self.converters.iter().filter(|converter| name.is_kind_of(&converter.hub));
+        let mut versions = Vec::from_iter(converters.map(|converter| &*converter.version).chain([hub]));
+        versions.retain(|&version| {
+            let Some(declared) = definition.and_then(|it| it.version(version)) else { return self.guards_versions };
+            let is_read = self.guards_versions || Some(version) == preferred || version == hub;
+            declared.is_storage || declared.is_served && is_read
+        });
+        versions
+    }
+}
+
+impl Storage<'_> {
+    fn write(&self, object: &RawValue) -> Written {
+        self.convert(serde_json::from_str(object.get()).map_err(|error| error.to_string())?, self.version)
+    }
+
+    /// Fails if the API server could not serve the object in `version`.
+    fn read(&self, written: &Written, version: &str) -> Result<(), String> {
+        let written = written.as_ref()?;
+        if version == self.version {
+            return Ok(());
+        }
+        let served = self.convert(read_back(written.clone(), self.schema), version)?;
+        check_converted_metadata(written, &served)
+    }
+
+    fn converts_as_written(&self, written: &Written, version: &str) -> bool {
+        written.as_ref().is_ok_and(|object| self.convert(object.clone(), version).is_ok())
+    }
+
+    fn convert(&self, mut object: Value, version: &str) -> Result<Value, String> {
+        catching_panics(|| self.webhooks.convert_to(&mut object, version)).map_err(|error| error.to_string())?;
+        Ok(object)
+    }
+}

@@ -1,0 +1,73 @@
+//! What the API server does to an object between storing it and converting it for a reader: it prunes the fields that
+//! the storage version's schema lacks, and adds that schema's defaults.
+
+use crate::round_trips::IMPLICIT_MEMBERS;
+use serde_json::Value;
+
+/// The object that a converter gets when `object` is read from storage. Without a schema, nothing changes.
+pub(crate) fn read_back(mut object: Value, schema: &Value) -> Value {
+    prune(&mut object, schema, Keep::ImplicitMembers);
+    add_defaults(&mut object, schema);
+    object
+}
+
+/// What a value keeps because of its place, besides what its own schema says.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Keep {
+    NothingElse,
+    /// It is the whole object.
+    ImplicitMembers,
+    /// It is an item of a list that preserves unknown fields.
+    UnknownMembers,
+}
+
+fn prune(value: &mut Value, schema: &Value, keep: Keep) {
+    if !schema.is_object() {
+        return;
+    }
+    let keeps_unknown = keep == Keep::UnknownMembers || schema["x-kubernetes-preserve-unknown-fields"] == true;
+    let keeps_implicit = keep == Keep::ImplicitMembers || schema["x-kubernetes-embedded-resource"] == true;
+    for item in value.as_array_mut().into_iter().flatten() {
+        prune(item, &schema["items"], if keeps_unknown { Keep::UnknownMembers } else { Keep::NothingElse });
+    }
+
+    let Some(members) = value.as_object_mut() else { return };
+    members.retain(|name, member| {
+        if keeps_implicit && IMPLICIT_MEMBERS.contains(&name.as_str()) {
+            return true;
+        }
+        let Some(declared) = member_schema(schema, name) else { return keeps_unknown };
+        prune(member, declared, Keep::NothingElse);
+        !is_forbidden_null(member, declared) || !declared["default"].is_null()
+    });
+}
+
+/// Sets the missing fields that have a default, also inside another default.
+pub(crate) fn add_defaults(value: &mut Value, schema: &Value) {
+    if is_forbidden_null(value, schema) {
+        *value = schema["default"].clone();
+    }
+    for item in value.as_array_mut().into_iter().flatten() {
+        add_defaults(item, &schema["items"]);
+    }
+
+    let Some(members) = value.as_object_mut() else { return };
+    for (name, declared) in schema["properties"].as_object().into_iter().flatten() {
+        if !members.contains_key(name) && !declared["default"].is_null() {
+            members.insert(name.clone(), declared["default"].clone());
+        }
+    }
+    for (name, member) in members {
+        if let Some(declared) = member_schema(schema, name) {
+            add_defaults(member, declared);
+        }
+    }
+}
+
+fn member_schema<'a>(schema: &'a Value, name: &str) -> Option<&'a Value> {
+    schema["properties"].get(name).or(schema.get("additionalProperties"))
+}
+
+fn is_forbidden_null(value: &Value, schema: &Value) -> bool {
+    value.is_null() && schema.is_object() && schema["nullable"] != true
+}

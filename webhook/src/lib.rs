@@ -49,3 +49,11 @@ pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 #[cfg(doctest)]
 #[doc = include_str!("../../docs/webhooks.md")]
 struct Manual;
+
+#[cfg(doctest)]
+#[doc = include_str!("../../docs/conversion.md")]
+struct ConversionManual;
+
+#[cfg(doctest)]
+#[doc = include_str!("../../docs/running-webhooks.md")]
+struct OperationManual;

@@ -16,7 +16,7 @@ const SERVER_PODS: &str = "-n ops -l app.kubernetes.io/name=queue-operator-webho
 const NO_ERRORS: [&str; 0] = [];
 
 // The parts by which the manual's recipes are found.
-const APPLY_SERVER: &str = "component=webhook-server";
+const APPLY_SERVER: &str = "until old=";
 const APPLY_REST: &str = "--server-side -f all.yaml &&";
 const REMOVE_OPERATOR: &str = "site:1 | kubectl delete";
 const NEW_CERTIFICATE: &str = "openssl req";

@@ -1,12 +1,12 @@
 //! [`Site`]: an administrator's shell, which runs the commands of the manual.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
-const PAGES: [&str; 4] = ["webhooks.md", "lifecycle.md", "deployment.md", "crd-design.md"];
+const PAGES: [&str; 4] = ["running-webhooks.md", "lifecycle.md", "deployment.md", "crd-design.md"];
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The manual's placeholders, and the names of its other examples.
@@ -28,16 +28,29 @@ pub(crate) struct Site {
     /// What each call of `operator` adds.
     pub(crate) flags: &'static str,
     pub(crate) folder: TempDir,
-    _node: MutexGuard<'static, ()>,
+    /// `None` on the node, which sets `KUBECONFIG` itself.
+    kubeconfig: Option<PathBuf>,
+    _node: Option<MutexGuard<'static, ()>>,
 }
 
 impl Site {
-    /// Creates the namespaces `ops` and `shop`.
+    /// A shell on the node.
     pub(crate) fn new() -> Site {
         // Anywhere else, kubectl would reach the developer's own cluster.
         assert!(std::env::var_os("INFORMER_ON_NODE").is_some(), "run this test with peers/node/test-webhooks");
         let node = NODE.lock().expect("a failed test leaves its objects behind");
-        let site = Site { release: 1, flags: "", folder: tempfile::tempdir().unwrap(), _node: node };
+        Site::start(None, Some(node))
+    }
+
+    /// A shell for a cluster that the test has started.
+    #[allow(dead_code, reason = "for the tests in `../webhooks`")]
+    pub(crate) fn of(kubeconfig: PathBuf) -> Site {
+        Site::start(Some(kubeconfig), None)
+    }
+
+    /// Creates the namespaces `ops` and `shop`.
+    fn start(kubeconfig: Option<PathBuf>, node: Option<MutexGuard<'static, ()>>) -> Site {
+        let site = Site { release: 1, flags: "", folder: tempfile::tempdir().unwrap(), kubeconfig, _node: node };
         site.run("kubectl create namespace ops; kubectl create namespace shop");
         site.run("kubectl label namespace ops pod-security.kubernetes.io/enforce=restricted");
         site
@@ -67,7 +80,12 @@ impl Site {
         let mut shell = Command::new("timeout");
         shell.arg(TIMEOUT.as_secs().to_string()).args(["bash", "-euo", "pipefail", "-c"]);
         // kubectl caches the served versions in its home folder.
-        shell.arg(format!("export PATH=$ADD_ONS/bin:$PATH HOME=$PWD; {operator}\n{script}")).current_dir(&self.folder);
+        shell
+            .arg(format!("export PATH=${{ADD_ONS:+$ADD_ONS/bin:}}$PATH HOME=$PWD; {operator}\n{script}"))
+            .current_dir(&self.folder);
+        if let Some(kubeconfig) = &self.kubeconfig {
+            shell.env("KUBECONFIG", kubeconfig);
+        }
         let output = shell.output().unwrap();
         let [out, error] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         if output.status.success() { Ok(out.trim().into()) } else { Err(format!("{script}\n{out}{error}")) }

@@ -2,6 +2,7 @@
 #![cfg(unix)]
 
 mod functions;
+mod helm;
 mod manifests;
 mod options;
 mod patches;
@@ -10,6 +11,9 @@ mod process;
 #[allow(dead_code, reason = "its main")]
 mod queues;
 mod real;
+#[path = "../node/site.rs"]
+#[allow(dead_code, reason = "what only the node needs")]
+mod site;
 mod startup;
 mod stored;
 mod tls;

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 
 #[test]
 fn troubleshooting_quotes_real_messages() {
+    let webhooks: String = files("webhook/src").into_iter().map(read).collect();
     // A backslash at the end of a line continues a string literal.
-    let source: String = libraries().split("\\\n").map(str::trim_start).collect();
+    let source: String = (libraries() + &webhooks).split("\\\n").map(str::trim_start).collect();
     let quotes = first_column("docs/troubleshooting.md", "Message");
     assert!(quotes.len() > 20, "{quotes:?}");
     let parts = quotes.iter().flat_map(|quote| quote.split('…')).map(str::trim);

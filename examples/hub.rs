@@ -3,7 +3,7 @@
 //! ```text
 //! cargo run --example hub                            # a demo on three simulated clusters
 //! cargo run --example hub -- run --kubeconfig FILE   # one replica, on a real hub
-//! cargo run --example hub -- manifests --image IMAGE
+//! cargo run --example hub -- manifests --namespace NAMESPACE --image IMAGE
 //! ```
 //!
 //! It works in the namespace of its Pod or kubeconfig context, whatever `--watch-namespace` says:
@@ -17,6 +17,8 @@ mod copies;
 mod demo;
 #[path = "hub/members.rs"]
 mod members;
+#[path = "hub/metrics.rs"]
+mod metrics;
 
 use informer_tokio::prelude::*;
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
@@ -27,27 +29,33 @@ use std::sync::Arc;
 fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
     let runtime = tokio::runtime::Runtime::new()?;
     if std::env::args_os().len() == 1 {
-        demo::run(&runtime, &operator())?;
+        demo::run(&runtime, operator)?;
         return Ok(ExitCode::SUCCESS);
     }
     Ok(runtime.block_on(operator().main()))
 }
 
 fn operator() -> Operator {
-    Operator::new("hub", env!("CARGO_PKG_VERSION")).own_namespace().setup(|manager| {
+    let hub = Arc::new(Hub::default());
+    let for_metrics = Arc::clone(&hub);
+    let operator = Operator::new("hub", env!("CARGO_PKG_VERSION"))
+        .own_namespace()
+        .options(move |options| options.registry(metrics::registry(&for_metrics)));
+
+    operator.setup(move |manager| {
         let secrets = labelled::<Secret>(manager.factory(), members::MEMBER_LABEL);
         let originals = labelled::<ConfigMap>(manager.factory(), copies::COPY_LABEL);
-        let hub = Arc::new(Hub::new(originals));
 
         // Unlike `Operator::controller`, `start` also calls its function for an object that was deleted.
         let for_secrets = Arc::clone(&hub);
         Controller::new(secrets)
             .needs::<Namespace>(&["get"])
             .needs::<ConfigMap>(&["get"]) // for the members' controllers, which do not exist yet
-            .start(move |key, cx| members::reconcile(key, cx, Arc::clone(&for_secrets)));
+            .start(move |key, cx| members::reconcile(key, cx, Arc::clone(&for_secrets), originals.clone()));
 
+        let for_terms = Arc::clone(&hub);
         manager.add_leader_task("members", move |cx| {
-            let term = hub.term();
+            let term = for_terms.term();
             async move {
                 cx.stopped().await;
                 drop(term);

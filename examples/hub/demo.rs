@@ -15,7 +15,7 @@ type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 const TIMEOUT: Duration = Duration::from_secs(90);
 
-pub(crate) fn run(runtime: &Runtime, operator: &Operator) -> Result {
+pub(crate) fn run(runtime: &Runtime, operator: fn() -> Operator) -> Result {
     let hub = Cluster::simulated()?;
     let east = Cluster::simulated()?;
     let west = Cluster::simulated()?;
@@ -65,8 +65,8 @@ struct Replica {
 }
 
 impl Replica {
-    fn start(runtime: &Runtime, operator: &Operator, hub: &Cluster) -> Result<Replica> {
-        let operator = operator.clone().options(|options| options.handle_signals(false));
+    fn start(runtime: &Runtime, operator: fn() -> Operator, hub: &Cluster) -> Result<Replica> {
+        let operator = operator().options(|options| options.handle_signals(false));
         let manager = operator.manager(Client::connect(hub.config())?)?;
         Ok(Replica { handle: manager.handle(), task: runtime.spawn(manager.run()) })
     }

@@ -20,8 +20,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// The clusters that this replica has joined.
+#[derive(Default)]
 pub(crate) struct Hub {
-    originals: Informer<ConfigMap>,
     /// By the key of their Secret.
     members: Mutex<BTreeMap<Key, Member>>,
 }
@@ -55,7 +55,12 @@ impl Drop for Term {
 }
 
 /// Makes the membership of one cluster match its Secret. It sends nothing to that cluster, which may be down.
-pub(crate) async fn reconcile(key: Key, cx: Context<Secret>, hub: Arc<Hub>) -> Result<Outcome, ReconcileError> {
+pub(crate) async fn reconcile(
+    key: Key,
+    cx: Context<Secret>,
+    hub: Arc<Hub>,
+    originals: Informer<ConfigMap>,
+) -> Result<Outcome, ReconcileError> {
     let secret = cx.get(&key);
     let kubeconfig = secret.as_deref().and_then(kubeconfig_of);
     let is_unchanged = hub.members().get(&key).is_some_and(|member| Some(&*member.kubeconfig) == kubeconfig);
@@ -64,7 +69,9 @@ pub(crate) async fn reconcile(key: Key, cx: Context<Secret>, hub: Arc<Hub>) -> R
     }
 
     // Leave first, so that the old credentials are not used even if the new ones are invalid.
-    hub.members().remove(&key);
+    if hub.members().remove(&key).is_some() {
+        tracing::info!("left the cluster, which cancels its running reconciles");
+    }
     if secret.is_none() {
         return Ok(Outcome::done());
     }
@@ -75,7 +82,8 @@ pub(crate) async fn reconcile(key: Key, cx: Context<Secret>, hub: Arc<Hub>) -> R
     let namespace = cx.client().api::<Namespace>().get(&Key::new("", key.namespace())).await?;
     let hub_id = namespace.metadata.uid.ok_or_else(|| ReconcileError::retry("the namespace has no uid"))?;
 
-    let member = hub.join(&key, kubeconfig, hub_id)?;
+    let member = Member::join(&key, kubeconfig, hub_id, originals)?;
+    tracing::info!("joined the cluster at {}", member.factory.client().config().server);
     hub.members().insert(key, member);
     Ok(Outcome::done())
 }
@@ -86,8 +94,9 @@ fn kubeconfig_of(secret: &Secret) -> Option<&str> {
 }
 
 impl Hub {
-    pub(crate) fn new(originals: Informer<ConfigMap>) -> Self {
-        Hub { originals, members: Mutex::default() }
+    /// Whether each member's cache has synced and follows its server, by the name of its Secret.
+    pub(crate) fn health(&self) -> BTreeMap<String, bool> {
+        self.members().iter().map(|(key, member)| (key.name().into(), member.factory.health().is_healthy())).collect()
     }
 
     pub(crate) fn term(self: &Arc<Self>) -> Term {
@@ -97,8 +106,15 @@ impl Hub {
     fn members(&self) -> MutexGuard<'_, BTreeMap<Key, Member>> {
         self.members.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
 
-    fn join(&self, secret: &Key, kubeconfig: &str, hub_id: String) -> Result<Member, ReconcileError> {
+impl Member {
+    fn join(
+        secret: &Key,
+        kubeconfig: &str,
+        hub_id: String,
+        originals: Informer<ConfigMap>,
+    ) -> Result<Member, ReconcileError> {
         // This refuses a kubeconfig that would run a program or read a file in our Pod.
         let config = Config::from_kubeconfig_str(kubeconfig, None).map_err(ReconcileError::give_up)?;
         let client = Client::connect(config)?.timeout(REQUEST_TIMEOUT);
@@ -111,7 +127,7 @@ impl Hub {
 
         // Each member has a controller of its own, so one that hangs occupies only its own workers.
         let target = Arc::new(Target { api: client.api(), copies: cache.clone(), hub_id });
-        let controller = Controller::new(self.originals.clone())
+        let controller = Controller::new(originals)
             .named(&format!("copies-{}", secret.name()))
             .read_own_writes(Duration::from_secs(5))
             .reconcile_deadline(Duration::from_secs(60))

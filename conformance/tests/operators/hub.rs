@@ -2,6 +2,7 @@
 
 use informer_testkit::Cluster;
 use serde_json::{Value, json};
+use std::io::Write;
 use std::path::Path;
 use std::process::Command;
 use std::thread::sleep;
@@ -82,10 +83,16 @@ fn set_original(hub: &Cluster, name: &str, value: &str) {
     hub.apply(&map.to_string()).unwrap();
 }
 
-fn start_replica(name: &str, program: &Path, kubeconfig: &Path) -> Process {
+fn start_replica(name: &str, program: &Path, kubeconfig: &Path, listen: &str) -> Process {
     let mut command = Command::new(program);
-    command.args(["run", "--listen", "off", "--kubeconfig"]).arg(kubeconfig);
+    command.args(["run", "--listen", listen, "--kubeconfig"]).arg(kubeconfig);
     Process::spawn(name.into(), command, kubeconfig.with_file_name(name))
+}
+
+fn scrape(address: &str) -> String {
+    let mut stream = std::net::TcpStream::connect(address).unwrap();
+    stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+    std::io::read_to_string(stream).unwrap()
 }
 
 #[test]
@@ -103,7 +110,7 @@ fn slow_kubectl_changes_reach_one_member_while_the_other_is_silent_refusing_or_r
     kubectl(&west.cluster, "create configmap banner --from-literal=value=local");
     kubectl(&west.cluster, "create configmap foreign --from-literal=value=theirs");
     kubectl(&west.cluster, "label configmap foreign hub.example.com/copied-by=another-hub");
-    let mut leader = start_replica("leader", &program, &kubeconfig);
+    let mut leader = start_replica("leader", &program, &kubeconfig, "off");
     east.join_as("first", &hub);
     west.join_as("first", &hub);
     for name in ["banner", "limits", "settings"] {
@@ -115,7 +122,8 @@ fn slow_kubectl_changes_reach_one_member_while_the_other_is_silent_refusing_or_r
     }
     let uids = || [&east, &west].map(|member| member.field("settings", "/metadata/uid"));
     let first_uids = uids();
-    let mut standby = start_replica("standby", &program, &kubeconfig);
+    let address = test_support::free_address().to_string();
+    let mut standby = start_replica("standby", &program, &kubeconfig, &address);
 
     // West applies this write, but neither its response nor its event arrives.
     west.proxy.set(Network::StallAfter(0));
@@ -134,6 +142,10 @@ fn slow_kubectl_changes_reach_one_member_while_the_other_is_silent_refusing_or_r
     east.expect("banner", None);
     east.expect("limits", None);
     assert!(west.field("limits", "/data/value").is_some());
+    let metrics = scrape(&address);
+    for series in ["hub_member_up{member=\"east\"} 1", "hub_member_up{member=\"west\"} 0"] {
+        assert!(metrics.contains(series), "{metrics}");
+    }
     west.proxy.set(Network::Good);
     west.expect("limits", None);
 
@@ -151,7 +163,6 @@ fn slow_kubectl_changes_reach_one_member_while_the_other_is_silent_refusing_or_r
     west.expect("settings", Some("5"));
     standby.signal("TERM");
     assert!(standby.child.wait().unwrap().success(), "{}", standby.log());
-    println!("{}\n{}", leader.log(), standby.log());
 
     east.expect("settings", Some("4"));
     west.expect("banner", Some("local"));

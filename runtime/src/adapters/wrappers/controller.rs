@@ -534,8 +534,9 @@ macro_rules! controller_methods {
                 /// reconcile would loop. Inside a reconcile, `cx.controller()` returns the running controller.
                 ///
                 /// The controller holds no keys for the source's namespaces, but waits for its own writes in it. Under a manager,
-                /// the source counts for failover; an informer of another factory that is added after that is only as fresh as its
-                /// watch. `manages` and `reads` cannot be added later, so declare them at the start, with an optional informer if
+                /// the source counts for failover. If it is added after the failover, an informer of a member cluster is behind
+                /// until it has caught up, and one of any other factory is only as fresh as its watch.
+                /// `manages` and `reads` cannot be added later, so declare them at the start, with an optional informer if
                 /// necessary.
                 ///
                 /// If the informer watches another cluster, whose failure must not stop the controller, give its factory

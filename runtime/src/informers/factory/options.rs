@@ -77,7 +77,7 @@ impl FactoryOptions {
     /// - A write to the member holds its key for the `read_own_writes` timeout at most. A cache that still lacks the
     ///   write is *behind* until it has caught up with its server.
     /// - A new leader waits 10 s for the member's caches, even if the member has the hub's own URL. After that they are
-    ///   behind too.
+    ///   behind too. So is a cache that was running before the failover, and becomes a source after it.
     /// - The member's responses are not taken for the hub's. Its 403 is no missing permission of the operator, and an
     ///   object with the parent's kind and name is not the parent.
     ///
@@ -85,7 +85,7 @@ impl FactoryOptions {
     ///
     /// Check [`is_readable`](crate::informer::InformerHandle::is_readable) before you read such a cache. A reconcile
     /// that reads a cache that is behind cannot write, and is retried. **That guard misses a read on a spawned task or
-    /// thread**, which can then create a duplicate.
+    /// thread**, which can then create a duplicate. An informer that is no source is not guarded at all.
     ///
     /// A controller still waits for a source that was declared before its start. A manager's own factory ignores this
     /// option.

@@ -7,7 +7,7 @@ use super::trigger::ADDED;
 use crate::error::Error;
 use crate::factory::Lease;
 use crate::handler::HandlerLoop;
-use crate::informer::InformerHandle;
+use crate::informer::{AnyCache, InformerHandle};
 use crate::observe::Observed;
 use crate::sync::atomic::{Ordering, StaticU64};
 use crate::sync::{Arc, Weak};
@@ -92,6 +92,7 @@ impl ControllerCore {
         }
         gate.added.insert(id, added);
         drop(gate);
+        self.confirm_member(&*informer.0);
         // The handler's loop has not begun, so `added_source_synced` comes after this.
         let mut state = self.state.lock();
         let running: Vec<_> = state.running.iter().map(|run| run.key.clone()).collect();
@@ -108,6 +109,18 @@ impl ControllerCore {
             )));
         }
         Ok((SourceHandle { controller: Arc::downgrade(self), id }, handler))
+    }
+
+    /// A new leader confirms only the sources that it has. A member's informer that was running then, and becomes a source
+    /// later, may lack the old leader's writes. So it is behind until it has caught up.
+    fn confirm_member(&self, cache: &dyn AnyCache) {
+        let Some(round) = self.registry.upgrade().and_then(|registry| *registry.term_round.lock()) else { return };
+        // A later start begins with a consistent list.
+        let has_started = cache.status().started.load(Ordering::Acquire);
+        if cache.shared().is_member && has_started && !cache.has_caught_up(round) {
+            cache.fail_early_readers();
+            cache.skip(round);
+        }
     }
 
     pub(super) fn added_source_synced(&self, id: u64) {

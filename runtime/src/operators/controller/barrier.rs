@@ -56,6 +56,7 @@ pub(crate) struct Barrier {
 
 impl Barrier {
     pub(crate) fn new(factory: &FactoryCore, round: Round) -> Self {
+        *factory.registry().term_round.lock() = factory.needs_fresh_caches.then_some(round);
         Barrier {
             round,
             since: factory.clock().now(),

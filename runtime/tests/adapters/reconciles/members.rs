@@ -215,6 +215,32 @@ fn member_with_the_hubs_url_is_skipped_at_a_failover_only_if_it_is_declared() {
 }
 
 #[test]
+fn member_that_ran_on_the_standby_and_becomes_a_source_later_has_to_catch_up() {
+    with_hub_and_member(|hub, remote| {
+        hub.site("a", "10.0.0.1");
+        let member = Member::declared(&remote);
+        member.factory.start();
+        until(|| member.maps.is_readable());
+        remote.hold_watches::<ConfigMap>();
+        remote.child("by-the-old-leader", "");
+
+        let manager = hub.observed_manager(elected());
+        let running =
+            Controller::new(manager.factory().informer::<Site>()).start(|_, _| reconcile!(Ok(Outcome::done())));
+        let (handle, run) = spawn_run(manager);
+        until(|| running.counts().done > 0);
+        member.join(&running);
+        assert_eq!(member.maps.lister().len(), 1);
+
+        remote.fail_reads(503);
+        running.watches_fn(&member.maps, |_| None).unwrap();
+        assert!(member.maps.is_readable(), "it catches up once in a term");
+        handle.stop();
+        run.join().unwrap().unwrap();
+    });
+}
+
+#[test]
 fn member_syncs_from_a_consistent_list_and_is_unreadable_before_and_after_it_runs() {
     with_cluster(|remote| {
         remote.child("old", "");

@@ -9,6 +9,9 @@ use alloc::vec::Vec;
 /// Long enough for the event of a healthy watch.
 const FILTERED_DELAY: Duration = Duration::from_millis(250);
 
+/// How long a cache that may fall behind gets to catch up. Without it, each 500 would make a healthy cache unreadable.
+const CATCH_UP_GRACE: Duration = Duration::from_secs(3);
+
 /// How often the writes of keys that were not enqueued again are freed.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -145,6 +148,7 @@ impl<W> KeyWrites<W> {
             let may_expire = caches.may_fall_behind(&expected.write);
             if expected.due.take_if(|due| *due <= now).is_some() {
                 check.timed_out |= !may_expire && matches!(expected.evidence, Evidence::Event | Evidence::Unknown);
+                expected.expires = expected.expires.max(now + CATCH_UP_GRACE);
                 caches.catch_up(&mut expected.write);
                 if caches.contains(&expected.write) {
                     continue;

@@ -400,7 +400,7 @@ macro_rules! controller_methods {
                 /// Of several namespaces, only the written one catches up. While a cache cannot catch up, the key waits, the
                 /// cache's errors are logged and the status page lists the key. An informer that has never synced because of a
                 /// 403 or 404 is not waited for. An added source of a [member cluster](crate::FactoryOptions::member_cluster)
-                /// is waited for only until `timeout`.
+                /// gets only 3 s to catch up.
                 #[doc(alias = "expectations")]
                 #[must_use]
                 pub fn read_own_writes(mut self, timeout: Duration) -> Self {

@@ -74,8 +74,8 @@ impl FactoryOptions {
     ///
     /// Add the factory's informers to a *running* controller, with `RunningController::watches`. Then:
     ///
-    /// - A write to the member holds its key for the `read_own_writes` timeout at most. A cache that still lacks the
-    ///   write is *behind* until it has caught up with its server.
+    /// - A write to the member holds its key for the `read_own_writes` timeout, and for 3 s more in which the cache
+    ///   can catch up with its server. A cache that still lacks the write is *behind* until it has caught up.
     /// - A new leader waits 10 s for the member's caches, even if the member has the hub's own URL. After that they are
     ///   behind too. So is a cache that was running before the failover, and becomes a source after it.
     /// - The member's responses are not taken for the hub's. Its 403 is no missing permission of the operator, and an
@@ -87,8 +87,8 @@ impl FactoryOptions {
     /// that reads a cache that is behind cannot write, and is retried. **That guard misses a read on a spawned task or
     /// thread**, which can then create a duplicate. An informer that is no source is not guarded at all.
     ///
-    /// A controller still waits for a source that was declared before its start. A manager's own factory ignores this
-    /// option.
+    /// A controller still waits for a source that was declared before its start, and a key for its writes in a
+    /// multi-namespace informer. A manager's own factory ignores this option.
     #[must_use]
     pub fn member_cluster(self) -> Self {
         FactoryOptions { is_member: true, ..self }

@@ -157,6 +157,7 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
     /// it behind; [`degraded_since`](Self::degraded_since) shows that.
     ///
     /// If this returns false on a reconciler's own task or thread, that key is reconciled again once the cache is readable.
+    /// A plan is marked as incomplete instead.
     pub fn is_readable(&self) -> bool {
         self.0.status.check_readable()
     }

@@ -99,16 +99,29 @@ impl ControllerCore {
         state.early_runs.source_added(id, running);
         drop(state);
         self.signal.notify();
+        self.warn_if_unsuitable(&*informer.0);
+        Ok((SourceHandle { controller: Arc::downgrade(self), id }, handler))
+    }
+
+    fn warn_if_unsuitable(&self, cache: &dyn AnyCache) {
         // Before the start this is refused. Here it only warns, because released programs may rely on it.
-        if informer.0.scope.shard.is_some() {
+        if cache.scope().shard.is_some() {
             self.observe(&Observed::Ignored(&format!(
                 "controller {}: the added source {} has only one shard, so the objects of other shards cause no \
                  reconcile and look deleted; remove InformerSpec::shard, and divide the work with Manager::sharded or \
                  Operator::sharded",
-                self.name, status.subject
+                self.name,
+                cache.status().subject
             )));
         }
-        Ok((SourceHandle { controller: Arc::downgrade(self), id }, handler))
+        if cache.shared().is_member && cache.namespaces().is_some() {
+            self.observe(&Observed::Ignored(&format!(
+                "controller {}: the added source {} has several namespaces, so a key that writes to it waits while that \
+                 member cluster is down; use one informer for each namespace, or one for the whole cluster",
+                self.name,
+                cache.status().subject
+            )));
+        }
     }
 
     /// A new leader confirms only the sources that it has. A member's informer that was running then, and becomes a source

@@ -56,7 +56,10 @@ pub(crate) struct Barrier {
 
 impl Barrier {
     pub(crate) fn new(factory: &FactoryCore, round: Round) -> Self {
-        *factory.registry().term_round.lock() = factory.needs_fresh_caches.then_some(round);
+        // A plan runs each key once, so it could not wait for a cache that it has marked as behind.
+        if factory.needs_fresh_caches && factory.plan.get().is_none() {
+            *factory.registry().term_round.lock() = Some(round);
+        }
         Barrier {
             round,
             since: factory.clock().now(),

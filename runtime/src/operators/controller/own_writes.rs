@@ -37,6 +37,9 @@ impl Sources {
             Role::Source
         } else if !is_among(&self.added) {
             Role::Unrelated
+        } else if cache.namespaces().is_some() {
+            // It catches up without its forbidden namespaces, so it would become readable without the write.
+            Role::Source
         } else if factory.is_member {
             Role::Member
         } else if self.declared.first().is_some_and(|primary| factory.may_be_undeclared_member_of(primary.shared())) {

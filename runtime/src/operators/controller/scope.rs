@@ -17,6 +17,7 @@ use crate::api::plan_log::PlanEntry;
 use crate::api::server_wait::ServerWait;
 use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget, Written};
 use crate::error::Error;
+use crate::informer::Status;
 use crate::reconcile::run::RunState;
 use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::Ordering;
@@ -134,7 +135,11 @@ impl RequestScope for ReconcileScope {
 
     fn found_unreadable(&self, informer: &dyn Any) {
         let Some(controller) = self.controller.upgrade() else { return };
-        let Some(informer) = informer.downcast_ref() else { return };
+        let Some(informer) = informer.downcast_ref::<Arc<Status>>() else { return };
+        if let Some(plan) = &self.run.plan {
+            plan.mark_incomplete(&format!("the cache of {} was not readable", informer.subject));
+            return;
+        }
         controller.update(|state| state.unreadable.add(informer, self.run.key.clone()));
     }
 

@@ -186,6 +186,60 @@ fn member_is_not_behind_before_the_timeout_although_it_catches_up_at_once() {
 }
 
 #[test]
+fn member_that_can_catch_up_stays_readable_after_a_failed_write() {
+    with_hub_and_member(|hub, remote| {
+        let member = Member::declared(&remote);
+        let (_, seen) = start_creator(hub.sites().read_own_writes(OWN_WRITES_TIMEOUT), &member, true);
+        remote.inject(Fault::fail(500).method("POST"));
+        hub.site("a", "10.0.0.1");
+        hub.factory.start();
+        until(|| has(&seen, "found"));
+        assert!(has(&seen, "500") && !has(&seen, "skipped"), "{seen:?}");
+    });
+}
+
+#[test]
+fn member_with_several_namespaces_warns_and_holds_the_key() {
+    with_hub_and_member(|hub, remote| {
+        let factory = Member::declared(&remote).factory;
+        let (maps, _namespaces) = factory.multi_namespace(fast_retries(), ["ns", "other"]).unwrap();
+        let member = Member { factory, maps };
+        let (running, _) = start_creator(hub.sites().read_own_writes(OWN_WRITES_TIMEOUT), &member, true);
+        assert_eq!(hub.reported("use one informer for each namespace"), 1);
+        remote.fail_reads(403);
+        hub.site("a", "10.0.0.1");
+        hub.factory.start();
+        until(|| hub.reported("it is held") == 1);
+        assert_eq!(running.counts().reconciles, 1);
+    });
+}
+
+#[test]
+fn member_in_a_plan_is_readable_if_it_has_synced_and_otherwise_makes_the_plan_incomplete() {
+    for has_synced in [true, false] {
+        with_hub_and_member(|hub, remote| {
+            hub.site("a", "10.0.0.1");
+            let member = Member::declared(&remote);
+            if has_synced {
+                member.factory.start();
+                until(|| member.maps.is_readable());
+            }
+            remote.fail_reads(503);
+            let manager = hub.observed_manager(ManagerOptions::new());
+            let maps = member.maps.clone();
+            Controller::new(manager.factory().informer::<Site>()).supports_plan().start(move |_, cx| {
+                cx.controller().unwrap().watches_fn(&maps, |_| None).unwrap();
+                maps.is_readable();
+                reconcile!(Ok(Outcome::done()))
+            });
+            let plan = background!(wait!(manager.plan())).join().unwrap().unwrap();
+            assert_eq!(plan.is_complete(), has_synced, "{plan}");
+            assert_eq!(plan.to_string().contains("configmaps was not readable"), !has_synced, "{plan}");
+        });
+    }
+}
+
+#[test]
 fn member_with_the_hubs_url_is_skipped_at_a_failover_only_if_it_is_declared() {
     for is_declared in [true, false] {
         with_cluster(|hub| {

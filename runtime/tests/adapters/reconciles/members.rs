@@ -328,10 +328,17 @@ fn member_object_with_the_parents_name_is_not_taken_for_the_parent() {
         for host in 0..20 {
             remote.site("a", &format!("10.0.1.{host}"));
         }
-        member.join(&reconciler.start());
+        let running = reconciler.start();
+        member.join(&running);
         hub.factory.start();
         let parent = || json!(parents.lister().get(&Key::new("ns", "a")).as_deref());
-        until(|| parent()["status"]["conditions"][0]["status"] == "True");
+        until(|| parent()["status"]["conditions"][0]["status"] == "True" && running.is_idle());
+
+        // An unchanged status costs no request, unless the cached parent seems to be stale.
+        hub.inject(Fault::fail(500).resource("widgets").name("a").always());
+        let before = running.counts().reconciles;
+        running.enqueue(Key::new("ns", "a"));
+        until(|| running.counts().reconciles > before && running.is_idle());
         assert_eq!(hub.failures.lines(), [""; 0]);
     });
 }

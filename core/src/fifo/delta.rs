@@ -270,7 +270,8 @@ impl<T> DeltaFifo<T> {
     }
 
     /// Queues listed objects as `Sync` instead of `Replaced`, like client-go with `EmitDeltaTypeReplaced` off. They are
-    /// still transformed. [`Deltas::apply`] reports an unchanged object as a resync, and any other as an add or update.
+    /// still transformed. [`Deltas::apply`] reports an object with the stored uid and version as a resync, and any
+    /// other as an add or update.
     pub fn replaced_as_sync(mut self) -> Self {
         self.listed_kind = DeltaKind::Sync;
         self
@@ -581,11 +582,12 @@ impl<T> Deltas<T> {
     /// recreation becomes a delete and an add. The store's own version does not change.
     ///
     /// A `Sync` has [`Cause::Resync`] only if the store has the same uid and version. Otherwise it counts as listed.
+    /// In both cases its value is stored and delivered, because a transform may have given another result.
     #[doc(alias = "HandleDeltas", alias = "processDeltas")]
     pub fn apply(&self, store: &mut Store<T>) -> Vec<Notification<T>> {
         let mut notifications = Vec::with_capacity(self.list.len());
         for (at, Delta { kind, object }) in self.list.iter().cloned().enumerate() {
-            let cause = match kind {
+            let mut cause = match kind {
                 // A `Sync` of the first list has absorbed a change, and taken its kind.
                 DeltaKind::Added | DeltaKind::Updated if self.initial && at == 0 => Cause::List,
                 DeltaKind::Added | DeltaKind::Updated => Cause::Watch,
@@ -611,11 +613,8 @@ impl<T> Deltas<T> {
                 let is_unchanged = Obj::is_unchanged(old, &new);
                 // An object without a version is a repeat only if it is the store's own handle.
                 if kind == DeltaKind::Sync && (is_unchanged || Obj::ptr_eq(old, &new)) {
-                    let repeat = Notification::Updated { old: old.clone(), new: old.clone(), cause: Cause::Resync };
-                    notifications.push(repeat);
-                    continue;
-                }
-                if is_unchanged {
+                    cause = Cause::Resync;
+                } else if is_unchanged {
                     continue;
                 }
             }

@@ -388,3 +388,18 @@ fn replaced_as_sync_keeps_its_cause_when_coalesced() {
     fifo.replace([pod("a", "3")], &store).unwrap();
     assert_eq!(applied(&mut fifo, &mut store), "[updated a@3 (was 2) by Relist]");
 }
+
+#[test]
+fn replaced_as_sync_stores_and_delivers_a_new_value_at_the_same_version() {
+    let listed = |value| [Obj::new(Key::new("", "a"), Uid::new("u"), Version::new("5"), value)];
+    let mut fifo = DeltaFifo::new().replaced_as_sync();
+    let mut store = Store::new(1);
+    fifo.replace(listed("first"), &store).unwrap();
+    fifo.pop().unwrap().apply(&mut store);
+
+    fifo.replace(listed("second"), &store).unwrap();
+    let notifications = fifo.pop().unwrap().apply(&mut store);
+    let [Notification::Updated { old, new, cause }] = &notifications[..] else { panic!("{notifications:?}") };
+    assert_eq!((**old, **new, *cause), ("first", "second", Cause::Resync));
+    assert_eq!(**store.get("a").unwrap(), "second");
+}

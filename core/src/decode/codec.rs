@@ -9,7 +9,6 @@ use crate::wire::Accept;
 use alloc::borrow::Cow;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::any::TypeId;
 use core::fmt;
 
 /// The bytes are protobuf if there is a schema, and JSON otherwise.
@@ -40,8 +39,8 @@ struct Options {
     schema: Option<Schema>,
     metadata_only: bool,
     projection: Option<Projection>,
-    /// The decoded type, if it is `Object::SAVED_IN_PART`. A transform may return that type or another.
-    saved_in_part: Option<TypeId>,
+    /// `Object::is_saved_in_part` of the decoded type, and false after a transform.
+    saved_in_part: bool,
     keep_managed_fields: bool,
     /// Present if the objects are the parents of a `Reconciler`.
     parent_probe: Option<Probe>,
@@ -71,7 +70,7 @@ impl<T: Object> Codec<T> {
             schema: T::protobuf_schema(&resource),
             metadata_only: T::is_metadata_only(),
             projection: T::PROJECTION,
-            saved_in_part: T::SAVED_IN_PART.then_some(TypeId::of::<T>()),
+            saved_in_part: T::is_saved_in_part(),
             keep_managed_fields: true,
             parent_probe: None,
             misfits: Misfits::Reject,
@@ -105,7 +104,8 @@ impl<T: 'static> Codec<T> {
             // A transform's result need not be comparable.
             same: |_, _| false,
             filter: self.filter,
-            options: self.options,
+            // A transform's saved result can hold what the server does not, so it must not be decoded again.
+            options: Options { saved_in_part: false, ..self.options },
         }
     }
 }
@@ -187,9 +187,9 @@ pub fn projection_of<T>(codec: &Codec<T>) -> Option<Projection> {
     codec.options.projection
 }
 
-/// True if the values that `codec` returns are known to have fields that saved state lacks.
-pub fn is_saved_in_part<T: 'static>(codec: &Codec<T>) -> bool {
-    codec.options.saved_in_part == Some(TypeId::of::<T>())
+/// True if `codec` has no transform, and its values can have fields that saved state lacks.
+pub fn is_saved_in_part<T>(codec: &Codec<T>) -> bool {
+    codec.options.saved_in_part
 }
 
 /// The filter that a decode job applies before it builds an object with `codec`.

@@ -115,7 +115,9 @@ pub trait Object: DeserializeOwned + Send + Sync + 'static {
 
     /// True if a value can hold fields that it does not serialize, so that saved state lacks them. Set by `Compact`.
     #[doc(hidden)]
-    const SAVED_IN_PART: bool = false;
+    fn is_saved_in_part() -> bool {
+        false
+    }
 
     /// The resource under which the server serves this type.
     ///

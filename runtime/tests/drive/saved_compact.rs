@@ -73,7 +73,7 @@ fn preloaded<T: Object>(spec: InformerSpec<T>, file: &str) -> InformerSpec<T> {
 #[test]
 fn first_list_restores_the_fields_without_an_extra_event() {
     let plain: fn() -> InformerSpec<Compact<Pod>> = compact;
-    for spec in [plain, || compact().schema("pods v1"), || compact().transform(Ok)] {
+    for spec in [plain, || compact().schema("pods v1")] {
         let file = save(spec(), &[scheduled("same", "3"), scheduled("changed", "4"), scheduled("gone", "5")]);
         assert!(!file.contains("node-1"), "{file}");
 
@@ -114,4 +114,36 @@ fn object_that_lacks_nothing_gets_no_update_even_without_a_hash() {
     }
     check::<MetadataOnly<Pod>>();
     check::<DynamicObject>();
+}
+
+#[test]
+fn saved_result_of_a_transform_stays_without_an_update() {
+    fn check<T: Object + Serialize>() {
+        let stamping = |stamp: &'static str| {
+            let transform = move |_| Compact::<T>::decode(object("a", "3", stamp).as_bytes(), &pods());
+            compact::<T>().transform(transform)
+        };
+        let items = [scheduled("a", "3")];
+        let file = save(stamping("first run"), &items);
+        let (cache, events) = run(preloaded(stamping("second run"), &file), &items);
+        assert_eq!(cache.objects()[0].metadata().labels.get("l"), Some("first run"));
+        assert_eq!(events, ["added web/a@3", "synced"]);
+    }
+    check::<Pod>();
+    check::<DynamicObject>();
+}
+
+#[test]
+fn object_that_lacks_nothing_is_not_decoded_again() {
+    fn is_kept<T: Object + Serialize>() -> bool {
+        let items = [scheduled("a", "3")];
+        let file = save(compact::<T>(), &items);
+        let saved = compact::<T>().read_saved(file.lines(), |json| Ok(serde_json::from_str(json)?)).unwrap();
+        let loaded = saved.objects()[0].clone();
+        let (cache, _) = run(compact().preloaded(saved), &items);
+        Obj::ptr_eq(&cache.objects()[0], &loaded)
+    }
+    assert!(is_kept::<DynamicObject>());
+    assert!(is_kept::<MetadataOnly<Pod>>());
+    assert!(!is_kept::<Pod>());
 }

@@ -13,6 +13,7 @@ use reader::Reader;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
+use std::any::TypeId;
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -39,6 +40,7 @@ use std::marker::PhantomData;
 /// - The bytes of a deleted object stay in memory while others are compressed against it. That includes a Secret's.
 /// - Saved state has only the fields of `T`. In a preloaded cache, `read` finds the other fields once the informer has
 ///   synced. An object that has changed or was deleted since the save first reaches handlers as it was saved.
+///   With a transform, the saved value stays until the object changes, and lacks the other fields until then.
 pub struct Compact<T> {
     metadata: LossyObjectMeta,
     packed: Packed,
@@ -134,7 +136,12 @@ impl<T: Object> Object for Compact<T> {
     const DYNAMIC: bool = T::DYNAMIC;
     const PROTOBUF: bool = T::PROTOBUF;
     const PROJECTION: Option<Projection> = T::PROJECTION;
-    const SAVED_IN_PART: bool = true;
+
+    fn is_saved_in_part() -> bool {
+        // A projection can leave out some of the metadata too.
+        let is_whole_metadata = T::is_metadata_only() && T::PROJECTION.is_none();
+        !is_whole_metadata && TypeId::of::<T>() != TypeId::of::<DynamicObject>()
+    }
 
     fn resource() -> Resource {
         T::resource()
@@ -161,9 +168,9 @@ impl<T: Object> Object for Compact<T> {
     }
 
     fn is_same(&self, other: &Self) -> bool {
-        // `read` also sees the fields that `T` lacks, except in a cache of metadata.
+        // `read` also sees the fields that `T` lacks.
         self.unpack().is_same(&other.unpack())
-            && (T::is_metadata_only() || have_same_fields(&self.packed, &other.packed))
+            && (!Self::is_saved_in_part() || have_same_fields(&self.packed, &other.packed))
     }
 
     fn api_version_and_kind(&self) -> (String, String) {

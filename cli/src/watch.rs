@@ -129,9 +129,11 @@ struct Selection<'a> {
 }
 
 impl Selection<'_> {
+    /// True if an object can enter or leave the selection. Its name and namespace cannot change.
     fn has_selector(&self) -> bool {
+        let mut fields = self.fields.iter().flat_map(FieldSelector::requirements);
         self.labels.as_ref().is_some_and(|labels| !labels.is_everything())
-            || self.fields.as_ref().is_some_and(|fields| !fields.is_everything())
+            || fields.any(|requirement| !matches!(requirement.field(), "metadata.name" | "metadata.namespace"))
     }
 }
 
@@ -339,5 +341,22 @@ fn store_printer() -> impl Fn(&[Watch]) -> Receiver<()> {
         // The send cannot fail, because the thread runs until this channel closes.
         let _ = printer.send(Job { stores, printed });
         is_printed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn object_cannot_leave_a_selection_by_name_or_namespace() {
+        for (fields, can_leave) in [
+            ("metadata.name=d", false),
+            ("metadata.name=d,metadata.namespace!=p", false),
+            ("metadata.name=d,status.phase=Running", true),
+        ] {
+            let selection = Selection { namespace: None, labels: None, fields: Some(fields.parse().unwrap()) };
+            assert_eq!(selection.has_selector(), can_leave, "{fields}");
+        }
     }
 }

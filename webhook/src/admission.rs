@@ -5,7 +5,7 @@ use crate::convertible::Converted;
 use crate::merge::{Merged, merge};
 use crate::review::{Context, Host, Review, User};
 use crate::server::{ADMISSION, runtime};
-use crate::storage::add_defaults;
+use crate::storage::with_defaults;
 use crate::{BoxError, Webhooks};
 use informer_core::Resource;
 use informer_core::object::DecodeError;
@@ -188,18 +188,17 @@ impl Webhooks {
         sent: &TypeName,
     ) -> Result<[Box<RawValue>; 2], BoxError> {
         let convert = |object: &RawValue, schema: &Value| {
-            let mut object = serde_json::from_str(object.get())?;
-            add_defaults(&mut object, schema);
+            let mut object = with_defaults(serde_json::from_str(object.get())?, schema);
             self.convert_to(&mut object, &sent.version)?;
             Ok::<_, BoxError>(to_raw_value(&object)?)
         };
         let convert_both = |schema| Ok([convert(objects[0], schema)?, convert(objects[1], schema)?]);
 
-        // A converter may rely on the defaults of the type's version. They are a last resort, because they would hide
-        // that the mutator has set a field to its default.
+        // A converter may rely on the defaults of the storage version. They are a last resort, because they would hide
+        // that the mutator has set a field to its default. In another version, the API server would not restore it.
         catching_panics(|| convert_both(&Value::Null)).or_else(|error| {
             let version = Definition::find(&self.definitions, typed).and_then(|it| it.version(&typed.version));
-            convert_both(version.ok_or(error)?.schema)
+            convert_both(version.filter(|it| it.is_storage).ok_or(error)?.schema)
         })
     }
 

@@ -7,7 +7,7 @@
 use crate::admission::Subject;
 use crate::conversion::{Definition, TypeName, catching_panics};
 use crate::review::Context;
-use crate::storage::read_back;
+use crate::storage::{read_back, with_defaults};
 use crate::violations::check_converted_metadata;
 use crate::{BoxError, Webhooks};
 use serde_json::Value;
@@ -52,13 +52,16 @@ impl Webhooks {
         let old = LazyCell::new(|| subject.old.map(|old| storage.write(old)));
 
         for version in self.versions_in_use(name, &converter.hub.version, definition) {
-            let Err(error) = storage.read(&written, version) else { continue };
+            let Err(error) = storage.read(&written, version, read_back) else { continue };
             let message = format!("this {} cannot be converted to {version}: {error}", name.kind);
             let is_in_definition = definition.is_some_and(|it| it.version(version).is_some());
-            let failed_before = old.as_ref().is_some_and(|old| storage.read(old, version).is_err());
+            // The installed CRD may be newer than ours, and keep a field that we prune.
+            let fails_unpruned = storage.read(&written, version, with_defaults).is_err();
+            let failed_before = old.as_ref().is_some_and(|old| storage.read(old, version, with_defaults).is_err());
             // The response to this write needs the request's version. For another version, a failure that arises
             // only in our imitation of the API server is no reason to block a write that would succeed.
-            let is_proven = version == name.version || !storage.converts_as_written(&written, version);
+            let is_proven =
+                fails_unpruned && (version == name.version || !storage.converts_as_written(&written, version));
             if is_in_definition && is_proven && !failed_before {
                 return Err(message.into());
             }
@@ -91,13 +94,13 @@ impl Storage<'_> {
         self.convert(serde_json::from_str(object.get()).map_err(|error| error.to_string())?, self.version)
     }
 
-    /// Fails if the API server could not serve the object in `version`.
-    fn read(&self, written: &Written, version: &str) -> Result<(), String> {
+    /// Fails if the API server could not serve the object in `version`, once `load` has applied the schema to it.
+    fn read(&self, written: &Written, version: &str, load: fn(Value, &Value) -> Value) -> Result<(), String> {
         let written = written.as_ref()?;
         if version == self.version {
             return Ok(());
         }
-        let served = self.convert(read_back(written.clone(), self.schema), version)?;
+        let served = self.convert(load(written.clone(), self.schema), version)?;
         check_converted_metadata(written, &served)
     }
 

@@ -131,6 +131,10 @@ pub(crate) fn convert(webhooks: &Webhooks, body: &[u8]) -> Result<Vec<u8>, Refus
             tracing::warn!("cannot convert a {name} from {from:?} to {version:?}; a `kubectl get` shows the cause");
             return Err(format!("{key}: {error}").into());
         }
+        // Server-side apply sends parts of objects without metadata, and rejects a response without it.
+        if let Some(members) = object.as_object_mut() {
+            members.entry("metadata").or_insert_with(|| json!({}));
+        }
         Ok(to_raw_value(&object)?)
     });
     let (result, converted_objects) = match converted.collect() {

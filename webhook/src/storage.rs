@@ -7,6 +7,11 @@ use serde_json::Value;
 /// The object that a converter gets when `object` is read from storage. Without a schema, nothing changes.
 pub(crate) fn read_back(mut object: Value, schema: &Value) -> Value {
     prune(&mut object, schema, Keep::ImplicitMembers);
+    with_defaults(object, schema)
+}
+
+/// Like `read_back`, but prunes nothing.
+pub(crate) fn with_defaults(mut object: Value, schema: &Value) -> Value {
     add_defaults(&mut object, schema);
     object
 }
@@ -43,7 +48,7 @@ fn prune(value: &mut Value, schema: &Value, keep: Keep) {
 }
 
 /// Sets the missing fields that have a default, also inside another default.
-pub(crate) fn add_defaults(value: &mut Value, schema: &Value) {
+fn add_defaults(value: &mut Value, schema: &Value) {
     if is_forbidden_null(value, schema) {
         *value = schema["default"].clone();
     }

@@ -20,6 +20,9 @@ impl UnknownFields {
 
     /// The paths at which two items have different values, or only one has a value.
     pub(crate) fn differences(&self, other: &Self) -> BTreeSet<String> {
+        if self.0 == other.0 {
+            return BTreeSet::new();
+        }
         let paths = self.0.keys().chain(other.0.keys());
         paths.filter(|path| self.0.get(*path) != other.0.get(*path)).cloned().collect()
     }

@@ -194,8 +194,9 @@ impl Webhooks {
     ///   version, that of the converter's type, and the one that kubectl and the namespace controller prefer.
     ///
     /// Like the API server, validation prunes and defaults the object by the storage version's schema before it
-    /// converts the object for a reader, and checks the labels and annotations of the result. A failure that only these
-    /// steps cause is a refusal for the request's own version, and a warning for another.
+    /// converts the object for a reader, and checks the labels and annotations of the result. A failure that only the
+    /// pruning causes is a warning, because the installed CRD may be newer and keep the field. A failure that only the
+    /// defaults, labels or annotations cause is a refusal for the request's own version, and a warning for another.
     pub fn guard_versions(mut self) -> Self {
         self.guards_versions = true;
         self

@@ -67,6 +67,9 @@ fn tie_names_the_unknown_fields_that_it_decides() {
         "edits that keep what tells the items apart": [
             two, typed, [{"name": "a", "k": 2, "v": 1}, {"name": "a", "k": 1, "v": 1}], [],
         ],
+        "a field that the type skips when serializing": [
+            [{"name": "a", "k": 1, "readOnly": false}, typed[1]], typed, edited, ["[].readOnly"],
+        ],
         "no unknown fields": [typed, typed, edited, []],
         "equal unknown fields": [[two[0], {"name": "a", "k": 2, "x": 1, "y": 0, "z": null}], typed, edited, []],
         "a removed copy": [copies, [{"k": 1}, {"k": 1}], [{"k": 1}], ["[].x"]],

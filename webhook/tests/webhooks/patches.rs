@@ -255,6 +255,17 @@ fn tie_between_two_mounts_warns_in_the_response_and_the_log() {
     assert!(std::fs::read_to_string(&log).unwrap().contains(TIE_WARNING));
 }
 
+/// The manual states this limit.
+#[test]
+fn item_that_is_edited_to_equal_another_takes_its_unknown_fields_without_a_warning() {
+    let mut pod = pod_with_two_mounts();
+    pod["spec"]["containers"][0]["volumeMounts"][1]["mountPath"] = "/mnt/db".into();
+    let admitted = moving_mounts().admit(&pod, None).unwrap();
+    let edited = &admitted.object["spec"]["containers"][0]["volumeMounts"][1];
+    assert_eq!(*edited, json!({"name": "data", "mountPath": "/mnt/db", "subPath": "logs"}));
+    assert_eq!(admitted.warnings, [""; 0]);
+}
+
 #[test]
 fn tie_is_harmless_if_the_type_has_every_field() {
     let webhooks = Webhooks::new().mutate_pods("example.com/inject", |pod: &mut Pod, _: &Review<Pod>| {

@@ -5,7 +5,16 @@ use informer_testkit::Cluster;
 use informer_tokio::prelude::*;
 use informer_webhook::{BoxError, Installed, Review, Webhooks, WithWebhooks, install};
 use serde_json::{Value, json};
+use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+
+#[derive(serde::Deserialize, serde::Serialize)]
+struct QueueWithAnySpec {
+    metadata: LossyObjectMeta,
+    spec: Value,
+}
+impl_object!(QueueWithAnySpec, Resource::namespaced("example.com", "v1", "queues", "Queue"), LossyObjectMeta);
 
 /// Both versions have `spec.topic`. Only `v1`, which is stored, has `spec.extra` with this schema.
 fn crd(extra: Value) -> Value {
@@ -44,15 +53,11 @@ fn create(cluster: &Cluster, version: &'static str, topic: &str) -> Result<Value
 #[test]
 #[ignore = "needs a real API server"]
 fn converter_may_rely_on_a_default_of_the_storage_version() {
-    let up = |object: &mut Value| {
-        object["spec"]["undeclared"] = true.into();
-        Ok(())
-    };
+    let up = |_: &mut Value| Ok(());
     let down = |object: &mut Value| {
         let spec = &object["spec"];
         match spec["topic"].as_str() {
             Some("bad") => Err("a bad topic".into()),
-            Some("pruned") if spec["undeclared"].is_null() => Err("no undeclared field".into()),
             Some("without-default") if spec["extra"] == 3 => Err("a default".into()),
             Some("plain" | "mutate" | "mutated") if spec["extra"] != 3 => Err("no extra".into()),
             _ => Ok(()),
@@ -68,12 +73,102 @@ fn converter_may_rely_on_a_default_of_the_storage_version() {
     let _server = serve(&cluster, crd(json!({"type": "integer", "default": 3})), webhooks);
     assert_eq!(create(&cluster, "v1beta1", "plain").unwrap()["spec"], json!({"topic": "plain"}));
     assert_eq!(create(&cluster, "v1beta1", "mutate").unwrap()["spec"], json!({"topic": "mutated"}));
-    for (topic, cause) in [("bad", "a bad topic"), ("pruned", "no undeclared field"), ("without-default", "a default")]
-    {
+    for (topic, cause) in [("bad", "a bad topic"), ("without-default", "a default")] {
         let error = create(&cluster, "v1beta1", topic).unwrap_err();
         assert!(error.contains(&format!("this Queue cannot be converted to v1beta1: {cause}")), "{error}");
     }
     assert_eq!(cluster.list("queues.v1beta1.example.com").unwrap().len(), 2);
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn defaults_of_a_version_that_is_not_stored_do_not_hide_a_change_of_the_mutator() {
+    let mut crd = crd(json!({"type": "integer", "default": 3}));
+    for version in crd["spec"]["versions"].as_array_mut().unwrap() {
+        version["storage"] = (version["name"] == "v1beta1").into();
+    }
+    let down = |object: &mut Value| match object["spec"]["extra"] {
+        Value::Null => Err("no extra".into()),
+        _ => Ok(()),
+    };
+    let set_to_default = |queue: &mut QueueWithAnySpec, _: &Review<QueueWithAnySpec>| {
+        queue.spec["extra"] = 3.into();
+        Ok(())
+    };
+    let cluster = Cluster::real().unwrap();
+    let _server =
+        serve(&cluster, crd, validating().convert::<Queue>("v1beta1", |_| Ok(()), down).mutate(set_to_default));
+    let error = create(&cluster, "v1beta1", "a").unwrap_err();
+    assert!(error.contains("denied the request") && error.contains("no extra"), "{error}");
+}
+
+#[test]
+#[ignore = "needs a real API server and kubectl"]
+fn slow_field_that_only_a_newer_crd_keeps_gives_a_warning() {
+    let with_providers = |providers: Value| crd(json!({"type": "object", "properties": providers}));
+    let up = |object: &mut Value| {
+        if let Some(provider) = object["spec"]["topic"].as_str() {
+            object["spec"]["extra"] = json!({provider: "bucket"});
+        }
+        Ok(())
+    };
+    let down = |object: &mut Value| match object["spec"]["extra"].as_object() {
+        Some(providers) if providers.is_empty() => Err("no provider".into()),
+        _ => Ok(()),
+    };
+    let string = json!({"type": "string"});
+    let cluster = Cluster::real().unwrap();
+    let _server =
+        serve(&cluster, with_providers(json!({"s3": string})), validating().convert::<Queue>("v1beta1", up, down));
+    cluster.apply(&with_providers(json!({"s3": string, "gcs": string})).to_string()).unwrap();
+    let probe = queue("v1", json!({"topic": "probe", "extra": {"s3": "bucket", "gcs": "bucket"}})).to_string();
+    test_support::eventually("the API server uses the newer CRD", || cluster.apply(&probe).is_ok());
+    cluster.delete("queues", "a").unwrap();
+
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("queue.json"), queue("v1beta1", json!({"topic": "gcs"})).to_string()).unwrap();
+    let mut kubectl = Command::new("kubectl");
+    kubectl.args(["create", "-f", "queue.json", "--cache-dir", ".", "--kubeconfig"]).arg(cluster.kubeconfig().unwrap());
+    let output = kubectl.current_dir(&folder).output().unwrap();
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.success(), "{stderr}");
+    assert!(stderr.contains("Warning: this Queue cannot be converted to v1beta1: no provider"), "{stderr}");
+    assert_eq!(cluster.get("queues", "a").unwrap().unwrap()["spec"]["extra"], json!({"gcs": "bucket"}));
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn apply_succeeds_when_the_server_converts_a_part_without_metadata() {
+    static LACKED_METADATA: AtomicBool = AtomicBool::new(false);
+    let convert = |object: &mut Value| {
+        LACKED_METADATA.fetch_or(object.get("metadata").is_none(), Ordering::SeqCst);
+        Ok(())
+    };
+    let cluster = Cluster::real().unwrap();
+    let webhooks = Webhooks::new().convert::<Queue>("v1beta1", convert, convert);
+    let mut crd = crd(json!({"type": "integer"}));
+    for version in crd["spec"]["versions"].as_array_mut().unwrap() {
+        version["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]["extra"] = json!({"type": "integer"});
+    }
+    let _server = serve(&cluster, crd, webhooks);
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        // A manager that owns a label moves to another version, while a second manager owns a part of the spec.
+        let mut labelled = queue("v1", json!({"topic": "first"}));
+        labelled["metadata"]["labels"] = json!({"app": "web"});
+        for (manager, version, object) in [
+            ("other", "v1", queue("v1", json!({"extra": 1}))),
+            ("moving", "v1", labelled),
+            ("moving", "v1beta1", queue("v1beta1", json!({"topic": "orders"}))),
+        ] {
+            let client = Client::connect(cluster.config()).unwrap().with_field_manager(manager);
+            let resource = Resource::namespaced("example.com", version, "queues", "Queue");
+            client.api_of::<DynamicObject>(resource).apply(&Key::new("default", "a"), &object).await.unwrap();
+        }
+    });
+    assert!(LACKED_METADATA.load(Ordering::SeqCst));
+    let stored = cluster.get("queues", "a").unwrap().unwrap();
+    assert_eq!(stored["metadata"]["labels"], Value::Null);
+    assert_eq!(stored["spec"], json!({"topic": "orders", "extra": 1}));
 }
 
 #[test]

@@ -7,6 +7,7 @@
 //!
 //! `MODEL_SEEDS=START..END` selects the random histories. A failure prints its troubles and one informer's requests.
 
+mod bounds;
 mod cases;
 mod exceptions;
 mod history;
@@ -23,7 +24,7 @@ use std::prelude::rust_2024::*;
 use std::println;
 
 fn seeds() -> Range<u64> {
-    let Ok(range) = std::env::var("MODEL_SEEDS") else { return 0..40 };
+    let Ok(range) = std::env::var("MODEL_SEEDS") else { return bounds::DEFAULT_SEEDS };
     let (start, end) = range.split_once("..").expect("MODEL_SEEDS is START..END");
     start.parse().unwrap()..end.parse().unwrap()
 }
@@ -31,7 +32,7 @@ fn seeds() -> Range<u64> {
 #[test]
 fn random_histories_do_no_harm() {
     let mut failed = Vec::new();
-    let mut excused = BTreeMap::<_, Vec<u64>>::new();
+    let mut excused = BTreeMap::<_, bounds::Excused>::new();
     for seed in seeds() {
         let history = History::random(seed);
         let traces = informers::run(&history);
@@ -41,14 +42,14 @@ fn random_histories_do_no_harm() {
                 failed.push(seed);
                 break;
             };
-            let seeds = excused.entry(exception).or_default();
-            if seeds.last() != Some(&seed) {
-                seeds.push(seed);
-            }
+            *excused.entry(exception).or_default().entry(seed).or_default() += 1;
         }
     }
-    for (exception, seeds) in excused {
-        println!("{exception:?} in {} histories: {seeds:?}", seeds.len());
+    let mut exceeded = Vec::new();
+    for (exception, by_seed) in excused {
+        println!("{exception:?} in {} histories; findings by seed: {by_seed:?}", by_seed.len());
+        exceeded.extend(bounds::exceeded(exception, &by_seed));
     }
     assert_eq!(failed, [0_u64; 0], "these seeds fail");
+    assert!(exceeded.is_empty(), "exceptions excuse more than bounds.rs allows:\n{}", exceeded.join("\n"));
 }

@@ -1,18 +1,18 @@
 //! An informer through a broken connection and an expired resource version, on a simulated API server.
 //!
 //! ```text
-//! cargo run --example recovery
+//! cargo run -p recovery
 //! ```
 
 use informer_blocking::monitoring::{Notice, Observed};
 use informer_blocking::prelude::*;
 use informer_sim::{Served, Server};
-use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 use std::sync::Arc;
 
 type Failure = Box<dyn std::error::Error>;
 
+const CONFIG_MAPS: Resource = Resource::namespaced("", "v1", "configmaps", "ConfigMap");
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn main() -> Result<(), Failure> {
@@ -30,7 +30,8 @@ fn main() -> Result<(), Failure> {
         }
     };
     let factory = Factory::with_options(client, FactoryOptions::observed(Arc::new(observer)));
-    let maps = factory.informer::<ConfigMap>();
+    // With the feature `k8s-openapi`, `factory.informer::<ConfigMap>()` caches typed objects.
+    let maps = factory.informer_of::<DynamicObject>(CONFIG_MAPS);
     let (sender, events) = std::sync::mpsc::channel();
     maps.handle(move |event| _ = sender.send(event.to_string()));
     let print_event = || events.recv_timeout(TIMEOUT).map(|event| println!("handler:  {event}"));
@@ -42,7 +43,7 @@ fn main() -> Result<(), Failure> {
     println!("server:   goes down, deletes a, changes b, and forgets its history");
     served.down();
     failures.recv_timeout(TIMEOUT)?;
-    served.with(|server, _| server.delete(&ConfigMap::resource(), &Key::new("web", "a")));
+    served.with(|server, _| server.delete(&CONFIG_MAPS, &Key::new("web", "a")));
     let version = put(&served, "b", 2)?;
     served.with(|server, _| server.compact());
     served.up()?;
@@ -60,5 +61,5 @@ fn main() -> Result<(), Failure> {
 /// Returns the version of the write.
 fn put(served: &Served, name: &str, value: u32) -> Result<u64, Failure> {
     let map = json!({"metadata": {"namespace": "web", "name": name}, "data": {"value": value.to_string()}});
-    Ok(served.with(|server, _| server.put(&ConfigMap::resource(), &map.to_string()))?)
+    Ok(served.with(|server, _| server.put(&CONFIG_MAPS, &map.to_string()))?)
 }

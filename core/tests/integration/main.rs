@@ -13,3 +13,4 @@ mod steady_state;
 mod store;
 #[path = "../../src/tests.rs"]
 mod tests;
+mod types;

@@ -117,6 +117,8 @@ enum Strategy {
     Streaming,
     /// Only paged lists.
     Paged,
+    /// Like auto, but a streaming list accepts gzip, which Kubernetes sends from 1.37. For slow links.
+    Compressed,
 }
 
 /// The validated namespace and selectors.
@@ -124,6 +126,15 @@ struct Selection<'a> {
     namespace: Option<&'a str>,
     labels: Option<LabelSelector>,
     fields: Option<FieldSelector>,
+}
+
+impl Selection<'_> {
+    /// True if an object can enter or leave the selection. Its name and namespace cannot change.
+    fn has_selector(&self) -> bool {
+        let mut fields = self.fields.iter().flat_map(FieldSelector::requirements);
+        self.labels.as_ref().is_some_and(|labels| !labels.is_everything())
+            || fields.any(|requirement| !matches!(requirement.field(), "metadata.name" | "metadata.namespace"))
+    }
 }
 
 impl Options {
@@ -168,6 +179,7 @@ impl Options {
             Strategy::Auto => ListStrategy::Auto,
             Strategy::Streaming => ListStrategy::Streaming,
             Strategy::Paged => ListStrategy::Paged,
+            Strategy::Compressed => ListStrategy::Compressed,
         });
         if let Some(namespace) = selection.namespace.filter(|_| target.resource.namespaced) {
             spec = spec.namespace(namespace);
@@ -221,6 +233,7 @@ impl Shared<'_> {
         let output = Arc::new(Output {
             sink: Arc::clone(&self.sink),
             target,
+            has_selector: self.selection.has_selector(),
             suggested_namespace,
             refusals,
             has_failed: false.into(),
@@ -328,5 +341,22 @@ fn store_printer() -> impl Fn(&[Watch]) -> Receiver<()> {
         // The send cannot fail, because the thread runs until this channel closes.
         let _ = printer.send(Job { stores, printed });
         is_printed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn object_cannot_leave_a_selection_by_name_or_namespace() {
+        for (fields, can_leave) in [
+            ("metadata.name=d", false),
+            ("metadata.name=d,metadata.namespace!=p", false),
+            ("metadata.name=d,status.phase=Running", true),
+        ] {
+            let selection = Selection { namespace: None, labels: None, fields: Some(fields.parse().unwrap()) };
+            assert_eq!(selection.has_selector(), can_leave, "{fields}");
+        }
     }
 }

@@ -39,6 +39,8 @@ struct Options {
     schema: Option<Schema>,
     metadata_only: bool,
     projection: Option<Projection>,
+    /// `Object::is_saved_in_part` of the decoded type, and false after a transform.
+    saved_in_part: bool,
     keep_managed_fields: bool,
     /// Present if the objects are the parents of a `Reconciler`.
     parent_probe: Option<Probe>,
@@ -68,6 +70,7 @@ impl<T: Object> Codec<T> {
             schema: T::protobuf_schema(&resource),
             metadata_only: T::is_metadata_only(),
             projection: T::PROJECTION,
+            saved_in_part: T::is_saved_in_part(),
             keep_managed_fields: true,
             parent_probe: None,
             misfits: Misfits::Reject,
@@ -101,7 +104,8 @@ impl<T: 'static> Codec<T> {
             // A transform's result need not be comparable.
             same: |_, _| false,
             filter: self.filter,
-            options: self.options,
+            // A transform's saved result can hold what the server does not, so it must not be decoded again.
+            options: Options { saved_in_part: false, ..self.options },
         }
     }
 }
@@ -181,6 +185,11 @@ pub fn decode_as_parents<T>(codec: &mut Codec<T>, probe: Probe, misfits: Misfits
 /// The projection that `codec` decodes, before any transform.
 pub fn projection_of<T>(codec: &Codec<T>) -> Option<Projection> {
     codec.options.projection
+}
+
+/// True if `codec` has no transform, and its values can have fields that saved state lacks.
+pub fn is_saved_in_part<T>(codec: &Codec<T>) -> bool {
+    codec.options.saved_in_part
 }
 
 /// The filter that a decode job applies before it builds an object with `codec`.

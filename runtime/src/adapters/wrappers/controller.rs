@@ -400,7 +400,7 @@ macro_rules! controller_methods {
                 /// Of several namespaces, only the written one catches up. While a cache cannot catch up, the key waits, the
                 /// cache's errors are logged and the status page lists the key. An informer that has never synced because of a
                 /// 403 or 404 is not waited for. An added source of a [member cluster](crate::FactoryOptions::member_cluster)
-                /// is waited for only until `timeout`.
+                /// gets only 3 s to catch up.
                 #[doc(alias = "expectations")]
                 #[must_use]
                 pub fn read_own_writes(mut self, timeout: Duration) -> Self {
@@ -534,8 +534,9 @@ macro_rules! controller_methods {
                 /// reconcile would loop. Inside a reconcile, `cx.controller()` returns the running controller.
                 ///
                 /// The controller holds no keys for the source's namespaces, but waits for its own writes in it. Under a manager,
-                /// the source counts for failover; an informer of another factory that is added after that is only as fresh as its
-                /// watch. `manages` and `reads` cannot be added later, so declare them at the start, with an optional informer if
+                /// the source counts for failover. If it is added after the failover, an informer of a member cluster is behind
+                /// until it has caught up, and one of any other factory is only as fresh as its watch.
+                /// `manages` and `reads` cannot be added later, so declare them at the start, with an optional informer if
                 /// necessary.
                 ///
                 /// If the informer watches another cluster, whose failure must not stop the controller, give its factory

@@ -89,7 +89,7 @@ fn defaults_of_a_version_that_is_not_stored_do_not_hide_a_change_of_the_mutator(
     }
     let down = |object: &mut Value| match object["spec"]["extra"] {
         Value::Null => Err("no extra".into()),
-        _ => Ok(()),
+        Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) | Value::Object(_) => Ok(()),
     };
     let set_to_default = |queue: &mut QueueWithAnySpec, _: &Review<QueueWithAnySpec>| {
         queue.spec["extra"] = 3.into();

@@ -196,15 +196,18 @@ fn compact_pods_work_with_indexes_controllers_and_saved_state() {
 
     let lines: Vec<_> =
         compact.saved().unwrap().lines(|pod| Ok(serde_json::to_string(pod)?)).map(Result::unwrap).collect();
-    for (defaults, is_kept) in [(InformerDefaults::new(), true), (InformerDefaults::new().json_only(), false)] {
+    for (defaults, expected_updates) in [(InformerDefaults::new(), 0), (InformerDefaults::new().json_only(), 1)] {
         let next = factory(&cluster, defaults.strategy(ListStrategy::Paged));
         let saved =
             spec().read_saved(lines.iter().map(String::as_str), |json| Ok(serde_json::from_str(json)?)).unwrap();
-        let lister = next.informer_with(spec().preloaded(saved)).lister();
-        let before = lister.get(&key).unwrap();
+        let preloaded = next.informer_with(spec().preloaded(saved));
+        let (sender, events) = std::sync::mpsc::channel();
+        preloaded.handle(move |event| _ = sender.send(event.to_string()));
         sync(&next);
-        let after = lister.get(&key).unwrap();
-        assert_eq!((Obj::ptr_eq(&before, &after), &after.unpack()), (is_kept, &expected));
+        _ = preloaded.save(PATIENCE).unwrap(); // waits for the handler
+        // The first list decodes the Pod again. That is an update only if the encoding has changed.
+        let updates = events.try_iter().filter(|event| event.starts_with("updated")).count();
+        assert_eq!((updates, &preloaded.lister().get(&key).unwrap().unpack()), (expected_updates, &expected));
     }
     let next = factory(&cluster, InformerDefaults::new());
     let whole = InformerSpec::<Compact<Pod>>::new().namespace(&namespace);

@@ -4,7 +4,7 @@ use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use crate::sync::DEFINITIONS;
 use informer_blocking::{
     Client, Compact, Controller, DecodeError, DynamicObject, Factory, FactoryOptions, InformerDefaults, InformerSpec,
-    Key, ListStrategy, Lister, LossyObjectMeta, MetadataOnly, Obj, Object, Outcome, Resource,
+    Key, ListStrategy, Lister, LossyObjectMeta, MetadataOnly, Object, Outcome, Resource,
 };
 use informer_core::object::Schema;
 use k8s_openapi::api::core::v1::{Pod, Secret};

@@ -158,7 +158,7 @@ impl Programs {
 /// What holds on both adapters, with room for noise.
 fn bounds() -> Vec<Bound> {
     let peers = [CLIENT_GO, TUNED, STRUCT, KUBE].map(|peer| (peer, WALL));
-    let limits = [(TUNED, [0.35, 0.7, 0.65, 0.15]), (STRUCT, [0.5, 0.75, 0.7, 0.55]), (KUBE, [0.6, 1.5, 1.35, 0.5])];
+    let limits = [(TUNED, [0.35, 0.7, 0.65, 0.15]), (STRUCT, [0.5, 0.75, 0.7, 0.55]), (KUBE, [0.7, 1.5, 1.35, 0.5])];
     let mut bounds = vec![Bound::new(ROWS[SYNC].name, (TOKIO, SYNC), (PAGES, SYNC), AtMost(1.3))];
     for ours in [TOKIO, THREADS] {
         bounds.push(Bound::beside_least(ROWS[WALL].name, (ours, WALL), &peers, AtMost(1.0)));

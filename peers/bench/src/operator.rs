@@ -64,9 +64,6 @@ const LIMITS: [Limit; 6] = [
     Limit { row: EDIT, with_controller_manager: 1.5, without: 1.5 },
 ];
 
-/// The limit for CPU time while Pods do not start, because only our side lists them to find the cause.
-const PENDING_CPU_LIMIT: f64 = 1.5;
-
 /// What `operator-trial` prints. A phase that it has skipped is `None`.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Trial {
@@ -252,11 +249,7 @@ fn bounds_of(side: &'static str, Options { sides, workload, only_convergence, ..
         if row == EDIT && *only_convergence {
             continue;
         }
-        let limit = match workload.controller_manager {
-            Some(_) if row == CPU && !workload.pods_start => PENDING_CPU_LIMIT,
-            Some(_) => with_controller_manager,
-            None => without,
-        };
+        let limit = if workload.controller_manager.is_some() { with_controller_manager } else { without };
         let peers: Vec<_> = [(UPDATE, row), (APPLY, row)].into_iter().filter(|peer| sides.contains(&peer.0)).collect();
         if !peers.is_empty() {
             bounds.push(Bound::beside_least(ROWS[row].name, (side, row), &peers, AtMost(limit)).over((FLOOR, row)));

@@ -21,7 +21,7 @@ const LOADS: [(&str, usize); 2] = [("validate", 20_000), ("mutate-pods", 4_000)]
 
 /// Two rows for each load and one for the memory, each with the limit of our ratio to the peer.
 const ROWS: [(Row, f64); 5] = [
-    (Row { name: "validator, CPU", unit: "µs" }, 0.65),
+    (Row { name: "validator, CPU", unit: "µs" }, 0.6),
     (Row { name: "validator, 99th percentile", unit: "ms" }, 1.0),
     (Row { name: "Pod mutator, CPU", unit: "µs" }, 0.6),
     (Row { name: "Pod mutator, 99th percentile", unit: "ms" }, 1.0),

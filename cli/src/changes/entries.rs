@@ -1,7 +1,7 @@
 //! Compares the entries of `metadata.managedFields` before and after an update, to find who has written.
 //!
 //! The owner of a field is not always its writer. Helm applies a Secret's `stringData`, the server copies that to
-//! `data`, and whoever patched `data` earlier still owns it. Only the time of Helm's entry shows the write.
+//! `data`, and the manager that patched `data` still owns it. Only the time of Helm's entry shows the write.
 //!
 //! An unchanged entry does not rule out a write: times have whole seconds, and an entry for `scale` may have none.
 

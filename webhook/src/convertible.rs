@@ -7,7 +7,7 @@
 use crate::admission::Subject;
 use crate::conversion::{Definition, TypeName, catching_panics};
 use crate::review::Context;
-use crate::storage::{read_back, with_defaults};
+use crate::storage::{pruned, with_defaults};
 use crate::violations::check_converted_metadata;
 use crate::{BoxError, Webhooks};
 use serde_json::Value;
@@ -29,6 +29,13 @@ struct Storage<'a> {
 
 /// An object in the storage version, or why it has none.
 type Written = Result<Value, String>;
+
+/// Whether the API server could serve an object in one version.
+struct Readable {
+    pruned: Result<(), String>,
+    /// The installed CRD may be newer than ours, and keep a field that we prune.
+    unpruned: Result<(), String>,
+}
 
 impl Webhooks {
     /// Refuses an object that would fail every list of a version in use, unless the old object does that already.
@@ -52,16 +59,15 @@ impl Webhooks {
         let old = LazyCell::new(|| subject.old.map(|old| storage.write(old)));
 
         for version in self.versions_in_use(name, &converter.hub.version, definition) {
-            let Err(error) = storage.read(&written, version, read_back) else { continue };
+            let Readable { pruned, unpruned } = storage.read(&written, version);
+            let Err(error) = pruned.as_ref().and(unpruned.as_ref()) else { continue };
             let message = format!("this {} cannot be converted to {version}: {error}", name.kind);
             let is_in_definition = definition.is_some_and(|it| it.version(version).is_some());
-            // The installed CRD may be newer than ours, and keep a field that we prune.
-            let fails_unpruned = storage.read(&written, version, with_defaults).is_err();
-            let failed_before = old.as_ref().is_some_and(|old| storage.read(old, version, with_defaults).is_err());
+            let failed_before = old.as_ref().is_some_and(|old| storage.read(old, version).unpruned.is_err());
             // The response to this write needs the request's version. For another version, a failure that arises
             // only in our imitation of the API server is no reason to block a write that would succeed.
-            let is_proven =
-                fails_unpruned && (version == name.version || !storage.converts_as_written(&written, version));
+            let fails_response = version == name.version && pruned.is_err();
+            let is_proven = unpruned.is_err() && (fails_response || !storage.converts_as_written(&written, version));
             if is_in_definition && is_proven && !failed_before {
                 return Err(message.into());
             }
@@ -94,14 +100,25 @@ impl Storage<'_> {
         self.convert(serde_json::from_str(object.get()).map_err(|error| error.to_string())?, self.version)
     }
 
-    /// Fails if the API server could not serve the object in `version`, once `load` has applied the schema to it.
-    fn read(&self, written: &Written, version: &str, load: fn(Value, &Value) -> Value) -> Result<(), String> {
-        let written = written.as_ref()?;
-        if version == self.version {
-            return Ok(());
+    /// Converts the object to `version`. It does so twice if the schema lacks one of the object's fields.
+    fn read(&self, written: &Written, version: &str) -> Readable {
+        let either_way = |result: Result<(), String>| Readable { pruned: result.clone(), unpruned: result };
+        let written = match written {
+            Err(error) => return either_way(Err(error.clone())),
+            Ok(_) if version == self.version => return either_way(Ok(())),
+            Ok(written) => written,
+        };
+        let serve = |stored: Value| {
+            let served = self.convert(with_defaults(stored, self.schema), version)?;
+            check_converted_metadata(written, &served)
+        };
+
+        let stored = pruned(written.clone(), self.schema);
+        if stored == *written {
+            either_way(serve(stored))
+        } else {
+            Readable { pruned: serve(stored), unpruned: serve(written.clone()) }
         }
-        let served = self.convert(load(written.clone(), self.schema), version)?;
-        check_converted_metadata(written, &served)
     }
 
     fn converts_as_written(&self, written: &Written, version: &str) -> bool {

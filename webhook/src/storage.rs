@@ -4,13 +4,13 @@
 use crate::round_trips::IMPLICIT_MEMBERS;
 use serde_json::Value;
 
-/// The object that a converter gets when `object` is read from storage. Without a schema, nothing changes.
-pub(crate) fn read_back(mut object: Value, schema: &Value) -> Value {
+/// `object` without the fields that `schema` lacks. Without a schema, nothing changes.
+pub(crate) fn pruned(mut object: Value, schema: &Value) -> Value {
     prune(&mut object, schema, Keep::ImplicitMembers);
-    with_defaults(object, schema)
+    object
 }
 
-/// Like `read_back`, but prunes nothing.
+/// `object` with the defaults of `schema`. The API server adds them after it has pruned.
 pub(crate) fn with_defaults(mut object: Value, schema: &Value) -> Value {
     add_defaults(&mut object, schema);
     object

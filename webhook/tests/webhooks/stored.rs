@@ -138,6 +138,29 @@ fn slow_field_that_only_a_newer_crd_keeps_gives_a_warning() {
 
 #[test]
 #[ignore = "needs a real API server"]
+fn slow_field_that_only_a_newer_crd_keeps_is_refused_if_it_does_not_convert() {
+    let with_providers = |providers: Value| crd(json!({"type": "object", "properties": providers}));
+    let down = |object: &mut Value| match object["spec"]["extra"].get("gcs") {
+        Some(_) => Err("an unknown provider".into()),
+        None => Ok(()),
+    };
+    let string = json!({"type": "string"});
+    let cluster = Cluster::real().unwrap();
+    let webhooks = validating().convert::<Queue>("v1beta1", |_| Ok(()), down);
+    let _server = serve(&cluster, with_providers(json!({"s3": string})), webhooks);
+    cluster.apply(&with_providers(json!({"s3": string, "gcs": string, "azure": string})).to_string()).unwrap();
+    let apply = |provider: &str| {
+        cluster.apply(&queue("v1", json!({"topic": "orders", "extra": {provider: "bucket"}})).to_string())
+    };
+    test_support::eventually("the API server uses the newer CRD", || apply("azure").is_ok());
+
+    let error = apply("gcs").unwrap_err().to_string();
+    assert!(error.contains("this Queue cannot be converted to v1beta1: an unknown provider"), "{error}");
+    assert_eq!(cluster.list("queues.v1beta1.example.com").unwrap().len(), 1);
+}
+
+#[test]
+#[ignore = "needs a real API server"]
 fn apply_succeeds_when_the_server_converts_a_part_without_metadata() {
     static LACKED_METADATA: AtomicBool = AtomicBool::new(false);
     let convert = |object: &mut Value| {
@@ -173,7 +196,7 @@ fn apply_succeeds_when_the_server_converts_a_part_without_metadata() {
 
 #[test]
 #[ignore = "needs a real API server"]
-fn slow_validation_converts_once_each_way_and_prunes_and_defaults_as_the_server_does() {
+fn slow_validation_repeats_no_conversion_and_prunes_and_defaults_as_the_server_does() {
     let number = json!({"type": "integer", "default": 1});
     let item = json!({"type": "object", "default": {}, "properties": {"n": number}});
     let schema = json!({"type": "object", "properties": {
@@ -208,8 +231,10 @@ fn slow_validation_converts_once_each_way_and_prunes_and_defaults_as_the_server_
 
     let stored = cluster.get("queues.v1.example.com", "a").unwrap().unwrap()["spec"]["extra"].take();
     assert_eq!(stored["list"], json!([{"n": 1}, {"n": 1}, {"n": 2}]));
-    // Validation converts up and down, and then the API server does.
-    let inputs = inputs.lock().unwrap().clone();
+    // Validation converts up, and down with and without pruning. Then the API server converts up and down.
+    let mut inputs = inputs.lock().unwrap().clone();
+    let unpruned = inputs.remove(2);
+    assert_eq!(unpruned["list"], json!([{"n": 1}, {"x": 1, "n": 1}, {"n": 2}]));
     assert_eq!(inputs[..4], [Value::Null, stored.clone(), Value::Null, stored]);
     assert_eq!(inputs.iter().filter(|input| input.is_null()).count(), 2);
 }

@@ -176,6 +176,11 @@ pub(crate) fn origins(after: &[&RawValue], before: &[&RawValue]) -> Pairing<usiz
     };
     pairs.add_similar(&items, &earlier, may_be_edit);
     pairs.forget_ties_of_equal_items(&texts(after));
+
+    // Most mutators edit items in place, such as the image of each container. They must not warn for every object.
+    if pairs.keeps_every_position() {
+        pairs.ties.clear();
+    }
     Pairing { partners: pairs.partners, ties: pairs.ties }
 }
 
@@ -268,6 +273,11 @@ impl Pairs {
             }
         }
         self.ties.retain(|tie| winners[tie.old] != Some(items[tie.item]));
+    }
+
+    /// True if the lists have the same length, and each item's partner has the item's own position.
+    fn keeps_every_position(&self) -> bool {
+        self.partners.iter().copied().eq((0..self.is_taken.len()).map(Some))
     }
 
     /// Pairs the remaining items that `may_pair` allows. The best pairs of the whole list go first, so that an early

@@ -108,7 +108,8 @@ impl Webhooks {
     /// item had. An item without a partner counts as new, and has only the fields of `T`.
     ///
     /// Positions decide between partners that fit equally well. If these differ in a field that `T` lacks, the
-    /// response and the log have a warning that names the field.
+    /// response and the log have a warning that names the field. A list counts as edited in place, with no warning, if
+    /// it keeps its length and every item is paired with its own position.
     pub fn mutate<T: Object + Serialize>(
         self,
         mutate: impl Fn(&mut T, &Review<T>) -> Result<(), BoxError> + Send + Sync + 'static,
@@ -195,8 +196,9 @@ impl Webhooks {
     ///
     /// Like the API server, validation prunes and defaults the object by the storage version's schema before it
     /// converts the object for a reader, and checks the labels and annotations of the result. A failure that only the
-    /// pruning causes is a warning, because the installed CRD may be newer and keep the field. A failure that only the
-    /// defaults, labels or annotations cause is a refusal for the request's own version, and a warning for another.
+    /// pruning causes is a warning, because the installed CRD may be newer and keep the field. For the same reason, the
+    /// object must convert without pruning too. A failure that only the defaults, labels or annotations cause is a
+    /// refusal for the request's own version, and a warning for another.
     pub fn guard_versions(mut self) -> Self {
         self.guards_versions = true;
         self

@@ -58,9 +58,15 @@ fn tie_names_the_unknown_fields_that_it_decides() {
     let two = json!([{"name": "a", "k": 1, "x": 1, "y": 0}, {"name": "a", "k": 2, "x": 2, "y": 0}]);
     let typed = json!([{"name": "a", "k": 1}, {"name": "a", "k": 2}]);
     let edited = json!([{"name": "a", "k": 3}, {"name": "a", "k": 4}]);
+    let shifted = json!([{"name": "new"}, edited[0], edited[1]]);
     let copies = json!([{"k": 1, "x": 1}, {"k": 1, "x": 2}]);
     let cases = json!({
-        "two edits": [two, typed, edited, ["[].x"]],
+        "two edits and an insertion": [two, typed, shifted, ["[].x"]],
+        "two edits in place": [two, typed, edited, []],
+        "the images of containers whose type has no name": [
+            [{"name": "a", "image": "a"}, {"name": "b", "image": "b"}], [{"image": "a"}, {"image": "b"}],
+            [{"image": "mirror/a"}, {"image": "mirror/b"}], [],
+        ],
         "an edit and a removal": [two, typed, [edited[0]], ["[].x"]],
         "an edit and a new item of its name": [[two[0]], [typed[0]], edited, ["[].x", "[].y"]],
         "one edit": [two, typed, [typed[1], edited[0]], []],
@@ -68,10 +74,10 @@ fn tie_names_the_unknown_fields_that_it_decides() {
             two, typed, [{"name": "a", "k": 2, "v": 1}, {"name": "a", "k": 1, "v": 1}], [],
         ],
         "a field that the type skips when serializing": [
-            [{"name": "a", "k": 1, "readOnly": false}, typed[1]], typed, edited, ["[].readOnly"],
+            [{"name": "a", "k": 1, "readOnly": false}, typed[1]], typed, shifted, ["[].readOnly"],
         ],
-        "no unknown fields": [typed, typed, edited, []],
-        "equal unknown fields": [[two[0], {"name": "a", "k": 2, "x": 1, "y": 0, "z": null}], typed, edited, []],
+        "no unknown fields": [typed, typed, shifted, []],
+        "equal unknown fields": [[two[0], {"name": "a", "k": 2, "x": 1, "y": 0, "z": null}], typed, shifted, []],
         "a removed copy": [copies, [{"k": 1}, {"k": 1}], [{"k": 1}], ["[].x"]],
         "a copy that a set drops": [copies, [{"k": 1}], [{"k": 1}, {"k": 2}], ["[].x"]],
         "an insertion before copies": [copies, [{"k": 1}, {"k": 1}], [{"k": 0}, {"k": 1}, {"k": 1}], []],

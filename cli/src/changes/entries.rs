@@ -35,12 +35,14 @@ impl<'a> Entries<'a> {
 
     /// False if the entries point to another writer than `manager`.
     pub(super) fn may_have_written(&self, manager: &str) -> bool {
+        let mut own = self.current.iter().filter(|entry| entry["manager"] == manager);
         if !self.changed.is_empty() {
-            return self.changed.contains(&manager);
+            // A repeated scale leaves no trace, and after a relist the same update has the controller's write too.
+            let hides_writes = |entry: &Value| entry["subresource"] == "scale" && entry["time"].is_null();
+            return self.changed.contains(&manager) || own.any(hides_writes);
         }
         // Someone has written twice in one second, so the writer's time is the latest. Times in UTC sort as text.
         let latest = self.current.iter().filter_map(|entry| entry["time"].as_str()).max();
-        let mut own = self.current.iter().filter(|entry| entry["manager"] == manager);
         own.any(|entry| entry["time"].is_null() || entry["time"].as_str() == latest)
     }
 }

@@ -66,6 +66,18 @@ fn owner_is_the_writer_unless_the_entries_point_to_another() {
 }
 
 #[test]
+fn repeated_scale_keeps_its_writer_when_the_update_also_has_a_status_write() {
+    let deployment = |replicas: u8| {
+        let entries = json!([
+            {"manager": "kubectl", "subresource": "scale", "fieldsV1": {"f:spec": {"f:replicas": {}}}},
+            {"manager": "controller", "time": format!("2026-01-01T00:00:0{replicas}Z"), "fieldsV1": {"f:status": {}}},
+        ]);
+        json!({"metadata": {"managedFields": entries}, "spec": {"replicas": replicas}})
+    };
+    assert_eq!(lines(&deployment(2), &deployment(3)), ["  ~ spec.replicas: 2 -> 3 by kubectl"]);
+}
+
+#[test]
 fn entry_shows_a_write_by_gaining_a_field_but_not_by_losing_one() {
     let before = owned(json!({"x": 1, "y": 1}), json!({"a": {"f:x": {}}, "b": {"f:y": {}, "f:z": {}}}));
     let lost = owned(json!({"x": 2}), json!({"a": {"f:x": {}}, "b": {"f:z": {}}}));

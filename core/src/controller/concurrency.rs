@@ -88,8 +88,19 @@ struct Running {
     priority: Priority,
     /// Its requests to its own API server that have no response yet.
     requests: usize,
+    /// When `requests` last rose from zero.
+    waiting_since: Time,
+    /// How long it had waited for that server before.
+    earlier_waits: Duration,
     /// See [`Concurrency::keep_live`].
     stays_live: bool,
+}
+
+impl Running {
+    /// How long it has had a request without a response.
+    fn waited_for_server(&self, now: Time) -> Duration {
+        if self.requests > 0 { self.earlier_waits + now.since(self.waiting_since) } else { self.earlier_waits }
+    }
 }
 
 impl Concurrency {
@@ -133,6 +144,8 @@ impl Concurrency {
             started: run.started(),
             priority: run.priority,
             requests: 0,
+            waiting_since: run.started(),
+            earlier_waits: Duration::ZERO,
             stays_live: false,
         });
     }
@@ -165,28 +178,35 @@ impl Concurrency {
     }
 
     /// The run `id` sends a request to its own API server. It is ignored if the run has ended.
-    pub fn request_started(&mut self, id: RunId) {
-        if let Some(run) = self.runs.iter_mut().find(|run| run.id == id) {
-            run.requests += 1;
+    pub fn request_started(&mut self, now: Time, id: RunId) {
+        let Some(run) = self.runs.iter_mut().find(|run| run.id == id) else { return };
+        if run.requests == 0 {
+            run.waiting_since = now;
         }
+        run.requests += 1;
     }
 
     /// A request of the run `id` has got its response, or was cancelled. Returns true if the workers have to be woken.
-    pub fn request_ended(&mut self, id: RunId) -> bool {
+    pub fn request_ended(&mut self, now: Time, id: RunId) -> bool {
         let Some(run) = self.runs.iter_mut().find(|run| run.id == id) else { return false };
+        if run.requests == 1 {
+            run.earlier_waits = run.waited_for_server(now);
+        }
         run.requests -= 1;
         run.requests == 0 && mem::take(&mut self.has_blocked_worker)
     }
 
     /// Records the end of `run`. Returns true if the workers have to be woken.
     ///
-    /// A slow failure is retried with the backlog, or a few parents that hang would keep taking all the room. Call this before
-    /// `Echoes::run_ended`, which enqueues the edits of the parent, and so promotes the key again.
+    /// A run that fails after a long wait for its server is retried with the backlog, or a few parents that hang would
+    /// keep taking all the room. A wait for anything else takes no room.
+    ///
+    /// Call this before `Echoes::run_ended`, which enqueues the edits of the parent, and so promotes the key again.
     pub fn run_ended(&mut self, now: Time, controller: &mut Controller, run: &Run, verdict: &Verdict) -> bool {
         let Some(position) = self.runs.iter().position(|it| it.id == RunId::of(run)) else { return false };
         let ended = self.runs.swap_remove(position);
         let is_retried = !verdict.is_success() && !matches!(verdict, Verdict::GiveUp(_));
-        if is_retried && now.since(run.started()) > NEW_FOR && !ended.stays_live {
+        if is_retried && ended.waited_for_server(now) > NEW_FOR && !ended.stays_live {
             controller.demote(run);
         }
         mem::take(&mut self.has_blocked_worker)

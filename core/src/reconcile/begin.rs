@@ -9,7 +9,7 @@
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
-use super::io::{Request, dynamic};
+use super::io::{Notice, Request, dynamic};
 use super::machine::{Machine, Outcome, Procedure};
 use super::report::WriteReport;
 use super::rollout::creation_note;
@@ -18,7 +18,7 @@ use super::status_memory::UnsavedReport;
 use crate::controller::End;
 use crate::object::{DynamicObject, Meta, Obj, Object};
 use crate::operator::Readiness;
-use crate::operator::rollout::{CREATION_NOTE, ROLLOUT_FIELDS};
+use crate::operator::rollout::{CANARY, CREATION_NOTE, ROLLOUT_ANNOTATION, ROLLOUT_FIELDS};
 use crate::operator::status::StatusReport;
 use crate::operator::view::metadata;
 use alloc::boxed::Box;
@@ -72,6 +72,10 @@ impl<'a> Begin<'a> {
             if let Some(fleet) = machine.caches.fleet() {
                 fleet.with_slots(&mut |slots, _| slots.forget(&machine.parent.key));
             }
+        }
+        if machine.caches.fleet().is_some() && cached.label(ROLLOUT_ANNOTATION) == Some(CANARY) {
+            // A failed run has no rank. In the backlog, its retry could come after the first slot is given out.
+            machine.notify(Notice::UrgentRetry);
         }
         let mut begin = Begin { cached, newer: None, state: State::Done };
         begin.state = begin.save_earlier_report(machine)?;

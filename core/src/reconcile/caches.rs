@@ -220,6 +220,7 @@ pub trait Cached: Send + Sync {
     fn identity(&self) -> (UidRef<'_>, VersionRef<'_>);
     fn has_controller(&self) -> bool;
     fn finalizers(&self) -> Vec<&str>;
+    fn label(&self, name: &str) -> Option<&str>;
     /// The fields of `mask`, which must include a part of the metadata, and the uid and version.
     fn masked(&self, mask: FieldMask) -> Result<Value, Failure>;
 
@@ -239,6 +240,10 @@ impl<K: Object + Serialize> Cached for Obj<K> {
 
     fn finalizers(&self) -> Vec<&str> {
         self.metadata().finalizers().collect()
+    }
+
+    fn label(&self, name: &str) -> Option<&str> {
+        self.metadata().label(name)
     }
 
     fn masked(&self, mask: FieldMask) -> Result<Value, Failure> {

@@ -84,9 +84,10 @@ impl<'a> Conclude<'a> {
     fn after_cleanup(&self, parent: &Obj<DynamicObject>, machine: &mut Machine<'_>) -> Result<AfterCleanup, Failure> {
         let deleted_at = metadata(&parent.to_json()?).deleted().seconds();
         let deleted_for = deleted_at.map(|at| machine.clocks.unix.saturating_sub(Duration::from_secs(at)));
-        let tried_for = machine.memory.cleaning_up(machine.clocks.now);
+        let time = machine.memory.cleaning_up(machine.clocks.now);
+        let deleted_for = deleted_for.map_or(time.tried_for(), |elapsed| time.without_waits(elapsed));
         let deadline = machine.rules.policy.cleanup_deadline;
-        Ok(self.conclusion.after_cleanup(deadline, deleted_for.unwrap_or(tried_for), tried_for))
+        Ok(self.conclusion.after_cleanup(deadline, deleted_for, time.tried_for()))
     }
 
     /// Starts the library's own part of a cleanup, unless that of the user has to run again.
@@ -106,10 +107,6 @@ impl<'a> Conclude<'a> {
                 machine.send(warning, State::Warning(parent))
             }
             AfterCleanup::Wait(left) => {
-                if left.is_some() {
-                    // In the backlog, the deadline could pass before the next attempt.
-                    machine.notify(Notice::UrgentRetry);
-                }
                 machine.run_after(left);
                 State::Ending(None)
             }

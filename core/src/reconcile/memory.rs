@@ -1,10 +1,11 @@
 //! [`ParentMemory`]: what a controller remembers about one parent between reconciles. It is lost in a restart.
 
 use super::caches::{Cached, ChildRef};
+use super::cleanup_time::CleanupTime;
 use super::status_memory::StatusMemory;
 use super::warnings::Warnings;
-use crate::controller::Verdict;
 use crate::controller::outcome::describe_failure;
+use crate::controller::{Run, Verdict};
 use crate::object::{KeyRef, Uid};
 use crate::operator::children::{ChildMemory, Churn, CreatedChildren, Parent};
 use crate::operator::pods::Inquiry;
@@ -35,8 +36,8 @@ pub struct ParentMemory {
     failing_since: Option<Time>,
     /// The uid of a member that has had the finalizer. `kubectl replace` can remove that together with the membership.
     owes_cleanup: Option<Uid>,
-    /// When this process first ran the cleanup.
-    cleanup_since: Option<Time>,
+    /// Set once this process has run the cleanup.
+    cleanup: Option<Box<CleanupTime>>,
 }
 
 /// A call of `apply_child` that came after its reconciler had returned.
@@ -219,14 +220,24 @@ impl ParentMemory {
         self.owes_cleanup = None;
     }
 
-    /// Returns how long ago this process first ran the cleanup, which may be now.
-    pub(super) fn cleaning_up(&mut self, now: Time) -> Duration {
-        now.since(*self.cleanup_since.get_or_insert(now))
+    /// Records that an attempt of the cleanup begins or ends.
+    pub(super) fn cleaning_up(&mut self, now: Time) -> &CleanupTime {
+        let time = self.cleanup.get_or_insert_with(|| Box::new(CleanupTime::new(now)));
+        time.mark_active(now);
+        time
+    }
+
+    /// Leaves the time that `run` has waited for a worker out of the cleanup's deadline. The wait for the first attempt
+    /// still counts, because a standby can have queued the parent long before it led.
+    pub fn left_queue(&mut self, run: &Run) {
+        if let Some(time) = &mut self.cleanup {
+            time.left_queue(run.queued_at, run.started());
+        }
     }
 
     /// The parent is not leaving, or no longer.
     pub(super) fn cancel_cleanup(&mut self) {
-        self.cleanup_since = None;
+        self.cleanup = None;
     }
 
     /// Records a call of `apply_child` after the reconciler has returned. Returns false if one is recorded already.

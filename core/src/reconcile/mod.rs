@@ -18,6 +18,7 @@ mod begin;
 mod caches;
 mod children;
 mod claims;
+mod cleanup_time;
 mod conclude;
 mod diagnose;
 mod failure;

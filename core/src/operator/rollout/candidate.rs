@@ -1,8 +1,8 @@
 //! [`Candidate`]: a parent and its children, as a rollout sees them.
 
-use super::ROLLOUT_ANNOTATION;
 use super::creation::{CREATION_NOTE, created_at};
 use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
+use super::{CANARY, ROLLOUT_ANNOTATION};
 use crate::object::Resource;
 use crate::operator::children::{content_hash, is_built_in_group, is_workload};
 use crate::operator::field_mask::FieldMask;
@@ -143,7 +143,7 @@ impl Candidate {
             version: metadata.resource_version().unwrap_or_default().into(),
             generation: metadata.generation(),
             annotation: metadata.annotation(ROLLOUT_ANNOTATION).unwrap_or_default().into(),
-            is_canary: metadata.label(ROLLOUT_ANNOTATION) == Some("canary"),
+            is_canary: metadata.label(ROLLOUT_ANNOTATION) == Some(CANARY),
             is_noted_as_waiting: ReadyNotes::read(parent, ready_type).is_waiting,
             ready: condition(parent, ready_type).0.clone(),
             ..Candidate::default()

@@ -42,3 +42,6 @@ pub(crate) use stuck_pod::{StuckPod, blocking_pods, stuck_pod_selector};
 
 /// With the annotation, an administrator holds or releases one parent. With the label, it marks a canary.
 pub const ROLLOUT_ANNOTATION: &str = "informer-rollout";
+
+/// The value of the label [`ROLLOUT_ANNOTATION`] on a canary.
+pub(crate) const CANARY: &str = "canary";

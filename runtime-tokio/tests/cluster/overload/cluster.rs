@@ -135,6 +135,13 @@ impl Cluster {
         request
     }
 
+    /// Sends a write that succeeds after `delay`.
+    pub(super) async fn slow_request(&self, delay: Duration) {
+        let request = self.request(OWN_SERVER);
+        sleep(delay).await;
+        request.finish(Some(&http::Response::new(()).into_parts().0), b"{}");
+    }
+
     /// A reconciler that writes its parent's Deployment.
     pub(super) async fn deploy(self: Arc<Self>, parent: usize) -> Result<End, ReconcileError> {
         let request = self.request(OWN_SERVER);

@@ -167,7 +167,7 @@ async fn fast_retry_and_timer_after_a_slow_failure_go_ahead_of_the_backlog() {
     let running =
         cluster.start(cluster.controller(), async |cluster, parent| match (parent, cluster.runs_of(parent)) {
             (0, 1) => {
-                pass(1.0).await;
+                cluster.slow_request(Duration::from_secs(1)).await;
                 Err("slow".into())
             }
             (0, 2) => Err(ReconcileError::retry_after("fast", Duration::from_secs(5))),
@@ -186,6 +186,32 @@ async fn fast_retry_and_timer_after_a_slow_failure_go_ahead_of_the_backlog() {
     assert_eq!(cluster.runs_of(0), before + 1);
     pass(60.0).await;
     assert_eq!(cluster.runs_of(0), before + 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_waits_for_its_own_server_send_a_failure_to_the_backlog() {
+    let cluster = Cluster::new();
+    cluster.start(cluster.controller(), async |cluster, parent| {
+        let request = || cluster.slow_request(Duration::from_millis(300));
+        match (parent, cluster.runs_of(parent)) {
+            (0, 1) => {
+                request().await;
+                pass(2.0).await;
+            }
+            (1, 1) => _ = tokio::join!(request(), request()),
+            (2, 1) => {
+                request().await;
+                request().await;
+            }
+            _ => {
+                pass(1.0).await;
+                return Ok(End::complete());
+            }
+        }
+        Err("once".into())
+    });
+    pass(4.0).await;
+    assert_eq!([0, 1, 2].map(|parent| cluster.runs_of(parent)), [2, 2, 1]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -123,6 +123,9 @@ impl ControllerCore {
             fleet.enter_term(scope.term, &self.selection);
             self.wait_for_queued_parents(fleet);
         }
+        if let Some(state) = &state {
+            self.extend_cleanup_deadline(state, run);
+        }
         let context = Context {
             attempt: run.attempt(),
             deadline: self.until(run),

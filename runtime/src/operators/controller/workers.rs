@@ -8,8 +8,9 @@
 use super::running::{ControllerCore, ControllerState, SLOW_RECONCILE};
 use crate::api::server_wait::ServerWait;
 use crate::observe::Observed;
+use crate::reconcile::state::OperatorState;
 use informer_core::__private::controller::{MANY_RUNS, RunId};
-use informer_core::controller::ControllerConfig;
+use informer_core::controller::{ControllerConfig, Run};
 use std::time::Duration;
 
 /// The limit of a controller that replaces slow workers. On threads, each hung reconcile keeps one.
@@ -73,13 +74,26 @@ impl ControllerCore {
         if server != &*self.server {
             return None;
         }
-        self.state.lock().concurrency.as_mut()?.request_started(run);
+        self.state.lock().concurrency.as_mut()?.request_started(self.clock.now(), run);
         let controller = self.this.clone();
         Some(ServerWait::new(move || {
             if let Some(controller) = controller.upgrade() {
-                controller.update(|state| state.concurrency.as_mut().is_some_and(|limit| limit.request_ended(run)));
+                let now = controller.clock.now();
+                controller
+                    .update(|state| state.concurrency.as_mut().is_some_and(|limit| limit.request_ended(now, run)));
             }
         }))
+    }
+
+    /// Leaves the time that `run` has spent in the queue out of its cleanup's deadline. Behind the default limits, a
+    /// healthy cleanup could otherwise be abandoned for lack of attempts.
+    pub(super) fn extend_cleanup_deadline(&self, operator: &OperatorState, run: &Run) {
+        if operator.rules.policy.cleanup_deadline.is_none() || self.state.lock().concurrency.is_none() {
+            return;
+        }
+        if let Some(memory) = operator.known_memory(run.key()) {
+            memory.lock().left_queue(run);
+        }
     }
 
     pub(super) fn warn_of_many_runs(&self) {

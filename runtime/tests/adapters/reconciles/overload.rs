@@ -53,7 +53,7 @@ fn client_rate_limit_does_not_limit_the_reconciles() {
 }
 
 #[test]
-fn cleanup_with_a_deadline_is_retried_ahead_of_the_backlog() {
+fn cleanup_that_fails_at_an_outside_system_is_retried_ahead_of_the_backlog() {
     with_cluster(|cluster| {
         for number in 0..12 {
             cluster.put::<Widget>(&format!("hung-{number}"), json!({}));
@@ -88,6 +88,87 @@ fn cleanup_with_a_deadline_is_retried_ahead_of_the_backlog() {
         cluster.delete::<Widget>("leaves");
         until(|| attempts.len() >= 2);
         running.abort();
+    });
+}
+
+#[test]
+fn wait_for_a_worker_does_not_use_up_the_deadline_of_a_cleanup() {
+    const DEADLINE: Duration = Duration::from_secs(5);
+    with_cluster(|cluster| {
+        cluster.put::<Widget>("leaves", json!({"metadata": {"finalizers": ["example.com/cleanup"]}}));
+        cluster.inject(Fault::delay(DEADLINE + Duration::from_secs(2)).resource("configmaps").always());
+        let api = cluster.factory.client().api::<ConfigMap>();
+        let steps = Log::default();
+        let log = steps.clone();
+        let running = Controller::new(cluster.factory.informer::<Widget>())
+            .field_manager("test")
+            .reconcile(move |parent, _| {
+                let api = api.clone();
+                reconcile!({
+                    if parent.key().name() != "leaves" {
+                        _ = wait!(api.get(&parent.key()));
+                    }
+                    Ok(End::complete())
+                })
+            })
+            .finalizer("example.com/cleanup", move |_, _| {
+                log.add("step");
+                let end = match log.len() {
+                    1 => End::waiting("Deleting", "the files").requeue_after(Duration::from_secs(1)),
+                    2 => End::waiting("Deleting", "the bucket").requeue_after(Duration::from_millis(1)),
+                    _ => End::complete(),
+                };
+                reconcile!(Ok(end))
+            })
+            .cleanup_deadline(DEADLINE)
+            .without_status()
+            .start();
+        cluster.factory.start();
+        until(|| running.counts().done >= 1);
+        cluster.delete::<Widget>("leaves");
+        until(|| steps.len() >= 1);
+        // These take every place until the deadline has passed.
+        for number in 0..24 {
+            cluster
+                .put::<Widget>(&format!("slow-{number}"), json!({"metadata": {"finalizers": ["example.com/cleanup"]}}));
+        }
+        until(|| cluster.served.with(|server, _| server.count(&Widget::resource())) == 24);
+        running.abort();
+        assert_eq!(steps.len(), 3);
+    });
+}
+
+#[test]
+fn canary_that_fails_at_a_slow_server_is_retried_ahead_of_the_backlog() {
+    with_cluster(|cluster| {
+        for number in 0..13 {
+            cluster.put::<Widget>(&format!("hung-{number}"), json!({}));
+        }
+        cluster.inject(Fault::delay(HOUR).resource("configmaps").always());
+        let client = cluster.factory.client().clone();
+        let attempts = Log::default();
+        let log = attempts.clone();
+        let running = Controller::new(cluster.factory.informer::<Widget>())
+            .field_manager("test")
+            .rollout(Rollout::new("v1"))
+            .reconcile(move |parent, _| {
+                log.add(parent.key().name());
+                let timeout = if parent.key().name().starts_with("hung") { HOUR } else { Duration::from_millis(600) };
+                let api = client.clone().timeout(timeout).api::<ConfigMap>();
+                reconcile!({
+                    wait!(api.get(&parent.key()))?;
+                    Ok(End::complete())
+                })
+            })
+            .start();
+        cluster.factory.start();
+        until(|| attempts.len() >= 12);
+        cluster.put::<Widget>("ordinary", json!({}));
+        cluster.put::<Widget>("canary", json!({"metadata": {"labels": {"informer-rollout": "canary"}}}));
+        let attempts_of = |name: &str| attempts.lines().iter().filter(|line| *line == name).count();
+        until(|| attempts_of("canary") >= 3);
+        running.abort();
+        assert_eq!(attempts_of("ordinary"), 1);
     });
 }
 

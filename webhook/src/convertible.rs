@@ -7,7 +7,7 @@
 use crate::admission::Subject;
 use crate::conversion::{Definition, TypeName, catching_panics};
 use crate::review::Context;
-use crate::storage::{pruned, with_defaults};
+use crate::storage::{pruned, with_defaults, with_status_defaults};
 use crate::violations::check_converted_metadata;
 use crate::{BoxError, Webhooks};
 use serde_json::Value;
@@ -25,6 +25,8 @@ struct Storage<'a> {
     webhooks: &'a Webhooks,
     version: &'a str,
     schema: &'a Value,
+    /// The request has this version, so the API server has already added the defaults of the installed CRD.
+    is_defaulted: bool,
 }
 
 /// An object in the storage version, or why it has none.
@@ -48,10 +50,11 @@ impl Webhooks {
         let name = subject.name;
         let Some(converter) = self.converters_of(&name.group, &name.kind).next() else { return Ok(()) };
         let definition = Definition::find(&self.definitions, &converter.hub);
-        let storage = match definition.and_then(|it| it.versions().find(|version| version.is_storage)) {
-            Some(version) => Storage { webhooks: self, version: version.name, schema: version.schema },
-            None => Storage { webhooks: self, version: &name.version, schema: &Value::Null },
+        let (version, schema) = match definition.and_then(|it| it.versions().find(|version| version.is_storage)) {
+            Some(version) => (version.name, version.schema),
+            None => (&*name.version, &Value::Null),
         };
+        let storage = Storage { webhooks: self, version, schema, is_defaulted: version == name.version };
         let written = match validated {
             Some(validated) if validated.name.version == storage.version => storage.write(&validated.object),
             _ => storage.write(subject.object),
@@ -108,8 +111,9 @@ impl Storage<'_> {
             Ok(_) if version == self.version => return either_way(Ok(())),
             Ok(written) => written,
         };
+        let add_defaults = if self.is_defaulted { with_status_defaults } else { with_defaults };
         let serve = |stored: Value| {
-            let served = self.convert(with_defaults(stored, self.schema), version)?;
+            let served = self.convert(add_defaults(stored, self.schema), version)?;
             check_converted_metadata(written, &served)
         };
 

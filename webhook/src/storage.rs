@@ -16,6 +16,15 @@ pub(crate) fn with_defaults(mut object: Value, schema: &Value) -> Value {
     object
 }
 
+/// Like `with_defaults`, for the status alone. The API server removes a new object's status before validation.
+pub(crate) fn with_status_defaults(mut object: Value, schema: &Value) -> Value {
+    let status = with_defaults(object["status"].clone(), &schema["properties"]["status"]);
+    if let Some(members) = object.as_object_mut().filter(|_| !status.is_null()) {
+        members.insert("status".into(), status);
+    }
+    object
+}
+
 /// What a value keeps because of its place, besides what its own schema says.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Keep {

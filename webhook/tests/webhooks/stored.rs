@@ -82,6 +82,33 @@ fn converter_may_rely_on_a_default_of_the_storage_version() {
 
 #[test]
 #[ignore = "needs a real API server"]
+fn slow_write_in_the_storage_version_is_refused_if_the_installed_crd_lacks_a_default() {
+    let with_status = |extra: Value| {
+        let mut crd = crd(extra);
+        for version in crd["spec"]["versions"].as_array_mut().unwrap() {
+            version["subresources"] = json!({"status": {}});
+            version["schema"]["openAPIV3Schema"]["properties"]["status"] = json!({"type": "object", "default": {}});
+        }
+        crd
+    };
+    let down = |object: &mut Value| {
+        if object["spec"]["extra"].is_null() || object["status"].is_null() { Err("no default".into()) } else { Ok(()) }
+    };
+    let cluster = Cluster::real().unwrap();
+    let webhooks = validating().convert::<Queue>("v1beta1", |_| Ok(()), down);
+    let _server = serve(&cluster, with_status(json!({"type": "integer", "default": 3})), webhooks);
+    create(&cluster, "v1", "first").unwrap();
+
+    cluster.apply(&with_status(json!({"type": "integer"})).to_string()).unwrap();
+    // Until the API server uses that CRD, validation passes and the name is taken.
+    test_support::eventually("validation refuses the Queue", || {
+        create(&cluster, "v1", "first").unwrap_err().contains("cannot be converted to v1beta1: no default")
+    });
+    assert_eq!(cluster.list("queues.v1beta1.example.com").unwrap().len(), 1);
+}
+
+#[test]
+#[ignore = "needs a real API server"]
 fn defaults_of_a_version_that_is_not_stored_do_not_hide_a_change_of_the_mutator() {
     let mut crd = crd(json!({"type": "integer", "default": 3}));
     for version in crd["spec"]["versions"].as_array_mut().unwrap() {

@@ -71,12 +71,24 @@ impl Room {
     pub const ANY: Room = Room { lowest: Some(Priority::Low), recheck_at: None };
 }
 
+/// The wait of one run for a worker.
+#[derive(Clone, Copy)]
+pub struct QueueWait {
+    pub(crate) from: Time,
+    pub(crate) until: Time,
+    /// For how long the controller's server had been slow in all, when the wait ended.
+    pub(crate) server_slow_for: Duration,
+}
+
 /// The running reconciles of one controller.
 #[derive(Default)]
 pub struct Concurrency {
     runs: Vec<Running>,
     /// A worker has found too many reconciles waiting for the server, and has not been woken since.
     has_blocked_worker: bool,
+    /// The total time in which over [`MAX_NEW`] reconciles waited for the server, up to `measured_until`.
+    server_slow_for: Duration,
+    measured_until: Time,
     next_warning: Time,
     next_report: Time,
 }
@@ -150,6 +162,25 @@ impl Concurrency {
         });
     }
 
+    /// Describes the wait of `run`, which has just started.
+    pub fn queue_wait(&mut self, run: &Run) -> QueueWait {
+        self.measure(run.started());
+        QueueWait { from: run.queued_at, until: run.started(), server_slow_for: self.server_slow_for }
+    }
+
+    /// Brings `server_slow_for` up to date. Call it before the number of waiting reconciles changes.
+    fn measure(&mut self, now: Time) {
+        if self.waiting() > MAX_NEW {
+            self.server_slow_for += now.since(self.measured_until);
+        }
+        self.measured_until = self.measured_until.max(now);
+    }
+
+    /// How many reconciles wait for a response from their server.
+    fn waiting(&self) -> usize {
+        self.runs.iter().filter(|run| run.requests > 0).count()
+    }
+
     /// Keeps `key` out of the backlog if its current run fails. Call it for a live event, but not for one of a child, which the
     /// run's own writes cause.
     pub fn keep_live(&mut self, key: &Key) {
@@ -169,7 +200,7 @@ impl Concurrency {
 
     /// Returns how many reconciles wait for the server, if they can keep others from starting and it is time to log that.
     pub fn take_report(&mut self, now: Time) -> Option<usize> {
-        let waiting = self.runs.iter().filter(|run| run.requests > 0).count();
+        let waiting = self.waiting();
         if waiting < MAX_WAITING_FROM_BACKLOG || now < self.next_report {
             return None;
         }
@@ -179,6 +210,7 @@ impl Concurrency {
 
     /// The run `id` sends a request to its own API server. It is ignored if the run has ended.
     pub fn request_started(&mut self, now: Time, id: RunId) {
+        self.measure(now);
         let Some(run) = self.runs.iter_mut().find(|run| run.id == id) else { return };
         if run.requests == 0 {
             run.waiting_since = now;
@@ -188,6 +220,7 @@ impl Concurrency {
 
     /// A request of the run `id` has got its response, or was cancelled. Returns true if the workers have to be woken.
     pub fn request_ended(&mut self, now: Time, id: RunId) -> bool {
+        self.measure(now);
         let Some(run) = self.runs.iter_mut().find(|run| run.id == id) else { return false };
         if run.requests == 1 {
             run.earlier_waits = run.waited_for_server(now);
@@ -199,10 +232,11 @@ impl Concurrency {
     /// Records the end of `run`. Returns true if the workers have to be woken.
     ///
     /// A run that fails after a long wait for its server is retried with the backlog, or a few parents that hang would
-    /// keep taking all the room. A wait for anything else takes no room.
+    /// keep taking all the room. A run that waits for anything else is replaced after half a second.
     ///
     /// Call this before `Echoes::run_ended`, which enqueues the edits of the parent, and so promotes the key again.
     pub fn run_ended(&mut self, now: Time, controller: &mut Controller, run: &Run, verdict: &Verdict) -> bool {
+        self.measure(now);
         let Some(position) = self.runs.iter().position(|it| it.id == RunId::of(run)) else { return false };
         let ended = self.runs.swap_remove(position);
         let is_retried = !verdict.is_success() && !matches!(verdict, Verdict::GiveUp(_));

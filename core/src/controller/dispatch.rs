@@ -127,7 +127,7 @@ pub struct Run {
     pub(super) priority: Priority,
     deadline: Option<Time>,
     source: u16,
-    pub(crate) queued_at: Time,
+    pub(super) queued_at: Time,
     started: Time,
     min_retry_delay: Duration,
 }

@@ -73,7 +73,7 @@ impl<'a> Begin<'a> {
                 fleet.with_slots(&mut |slots, _| slots.forget(&machine.parent.key));
             }
         }
-        if machine.caches.fleet().is_some() && cached.label(ROLLOUT_ANNOTATION) == Some(CANARY) {
+        if is_outdated_canary(machine, cached) {
             // A failed run has no rank. In the backlog, its retry could come after the first slot is given out.
             machine.notify(Notice::UrgentRetry);
         }
@@ -122,6 +122,9 @@ impl<'a> Begin<'a> {
         let may_be_hidden = cached.is_empty() && machine.parent.is_terminating;
         let has_cleanup = machine.rules.policy.finalizers().any(|own| may_be_hidden || cached.contains(&own.as_str()));
         if (has_cleanup || owes_cleanup(machine)) && !machine.run.is_plan() {
+            if let Some(wait) = machine.run.queue_wait {
+                machine.memory.cleanup_time().left_queue(wait);
+            }
             return machine.send(Request::ReadParent, State::FindingFinalizers);
         }
         self.report_finalizers(machine, &cached)
@@ -136,7 +139,7 @@ impl<'a> Begin<'a> {
         } else if !owes_cleanup(machine) {
             return self.report_finalizers(machine, &present);
         }
-        machine.memory.cleaning_up(machine.clocks.now);
+        machine.memory.cleanup_time().mark_active(machine.clocks.now);
         machine.run.leave(Task::Cleanup(live.clone()));
         self.newer = Some(live);
         State::Done
@@ -264,6 +267,14 @@ impl Procedure for Begin<'_> {
             };
         }
     }
+}
+
+/// True for a canary that has yet to complete the controller's revision.
+fn is_outdated_canary(machine: &Machine<'_>, cached: &dyn Cached) -> bool {
+    let Some(fleet) = machine.caches.fleet() else { return false };
+    cached.label(ROLLOUT_ANNOTATION) == Some(CANARY)
+        && !machine.is_leaving()
+        && !fleet.state(&machine.parent.key).is_some_and(|state| fleet.rules().has_completed(&state))
 }
 
 fn owes_cleanup(machine: &Machine<'_>) -> bool {

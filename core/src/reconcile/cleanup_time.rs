@@ -1,39 +1,44 @@
 //! [`CleanupTime`]: how much of its deadline a cleanup has used.
+//!
+//! Behind a slow API server, the default limits keep parents in the queue. If that used up the deadline, healthy
+//! cleanups would be abandoned for lack of attempts. So a wait for a worker extends the deadline, but by no more than
+//! the server has been slow since the parent's last attempt began.
 
+use crate::controller::concurrency::QueueWait;
 use crate::time::{Duration, Time};
 
 /// The attempts of this process to clean up after one parent.
+#[derive(Default)]
 pub(super) struct CleanupTime {
-    first_active: Time,
+    /// The start of the first attempt, plus the extensions since then.
+    tried_since: Option<Time>,
     last_active: Time,
-    /// How long the parent has waited for a worker between the attempts.
-    queued_for: Duration,
+    extension: Duration,
+    /// The [`QueueWait::server_slow_for`] of the last attempt.
+    server_slow_for: Duration,
 }
 
 impl CleanupTime {
-    pub(super) fn new(now: Time) -> Self {
-        CleanupTime { first_active: now, last_active: now, queued_for: Duration::ZERO }
-    }
-
-    /// An attempt begins or ends.
-    pub(super) fn mark_active(&mut self, now: Time) {
+    /// An attempt begins or ends. Returns the time since the first one began, without the extensions.
+    pub(super) fn mark_active(&mut self, now: Time) -> Duration {
         self.last_active = now;
+        now.since(*self.tried_since.get_or_insert(now))
     }
 
-    /// A worker has taken the parent. An event can have queued it while the last attempt still ran, which was no wait.
-    pub(super) fn left_queue(&mut self, queued_at: Time, now: Time) {
-        self.queued_for += now.since(queued_at.max(self.last_active));
-        self.last_active = now;
+    /// A worker has taken the parent.
+    pub(super) fn left_queue(&mut self, wait: QueueWait) {
+        // An event can have queued the parent while the last attempt still ran.
+        let waited = wait.until.since(wait.from.max(self.last_active));
+        let extension = waited.min(wait.server_slow_for.saturating_sub(self.server_slow_for));
+
+        self.extension += extension;
+        self.tried_since = self.tried_since.map(|since| since + extension);
+        self.server_slow_for = wait.server_slow_for;
     }
 
-    /// The time since the first attempt, without the waits for a worker.
-    pub(super) fn tried_for(&self) -> Duration {
-        self.without_waits(self.last_active.since(self.first_active))
-    }
-
-    /// Subtracts the waits for a worker from `elapsed`.
-    pub(super) fn without_waits(&self, elapsed: Duration) -> Duration {
-        elapsed.saturating_sub(self.queued_for)
+    /// How much later the deadline is.
+    pub(super) fn extension(&self) -> Duration {
+        self.extension
     }
 }
 
@@ -41,20 +46,34 @@ impl CleanupTime {
 mod tests {
     use super::*;
 
-    #[test]
-    fn attempts_and_delays_count_and_waits_for_a_worker_do_not() {
-        let at = Time::from_millis;
-        let mut time = CleanupTime::new(at(100));
-        time.mark_active(at(110));
-        // The retry is due after 5 ms.
-        time.left_queue(at(115), at(200));
-        time.mark_active(at(210));
-        assert_eq!(time.tried_for(), Duration::from_millis(25));
+    fn wait(from: u64, until: u64, server_slow_for: u64) -> QueueWait {
+        let server_slow_for = Duration::from_millis(server_slow_for);
+        QueueWait { from: Time::from_millis(from), until: Time::from_millis(until), server_slow_for }
+    }
 
+    /// Makes an attempt of 10 ms. Returns how long the cleanup has been tried, and the extension.
+    fn attempt(time: &mut CleanupTime, wait: QueueWait) -> [u128; 2] {
+        time.left_queue(wait);
+        time.mark_active(wait.until);
+        let tried_for = time.mark_active(wait.until + Duration::from_millis(10));
+        [tried_for.as_millis(), time.extension().as_millis()]
+    }
+
+    #[test]
+    fn waits_behind_a_slow_server_extend_the_deadline_but_attempts_and_delays_do_not() {
+        let mut time = CleanupTime::default();
+        assert_eq!(attempt(&mut time, wait(20, 100, 100)), [10, 80]);
+        // The retry is due after 5 ms.
+        assert_eq!(attempt(&mut time, wait(115, 200, 200)), [25, 165]);
         // A child has changed during the second attempt.
-        time.left_queue(at(201), at(300));
-        time.mark_active(at(310));
-        assert_eq!(time.tried_for(), Duration::from_millis(35));
-        assert_eq!(time.without_waits(Duration::from_millis(310)), Duration::from_millis(135));
+        assert_eq!(attempt(&mut time, wait(201, 300, 300)), [35, 255]);
+    }
+
+    #[test]
+    fn waits_on_a_standby_or_behind_a_fast_server_do_not_extend_the_deadline() {
+        let mut time = CleanupTime::default();
+        assert_eq!(attempt(&mut time, wait(0, 1_000, 0)), [10, 0]);
+        assert_eq!(attempt(&mut time, wait(1_010, 1_100, 30)), [80, 30]);
+        assert_eq!(attempt(&mut time, wait(1_110, 1_200, 30)), [180, 30]);
     }
 }

@@ -84,10 +84,11 @@ impl<'a> Conclude<'a> {
     fn after_cleanup(&self, parent: &Obj<DynamicObject>, machine: &mut Machine<'_>) -> Result<AfterCleanup, Failure> {
         let deleted_at = metadata(&parent.to_json()?).deleted().seconds();
         let deleted_for = deleted_at.map(|at| machine.clocks.unix.saturating_sub(Duration::from_secs(at)));
-        let time = machine.memory.cleaning_up(machine.clocks.now);
-        let deleted_for = deleted_for.map_or(time.tried_for(), |elapsed| time.without_waits(elapsed));
+        let time = machine.memory.cleanup_time();
+        let tried_for = time.mark_active(machine.clocks.now);
+        let deleted_for = deleted_for.map_or(tried_for, |elapsed| elapsed.saturating_sub(time.extension()));
         let deadline = machine.rules.policy.cleanup_deadline;
-        Ok(self.conclusion.after_cleanup(deadline, deleted_for, time.tried_for()))
+        Ok(self.conclusion.after_cleanup(deadline, deleted_for, tried_for))
     }
 
     /// Starts the library's own part of a cleanup, unless that of the user has to run again.

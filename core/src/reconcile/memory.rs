@@ -4,8 +4,8 @@ use super::caches::{Cached, ChildRef};
 use super::cleanup_time::CleanupTime;
 use super::status_memory::StatusMemory;
 use super::warnings::Warnings;
+use crate::controller::Verdict;
 use crate::controller::outcome::describe_failure;
-use crate::controller::{Run, Verdict};
 use crate::object::{KeyRef, Uid};
 use crate::operator::children::{ChildMemory, Churn, CreatedChildren, Parent};
 use crate::operator::pods::Inquiry;
@@ -36,7 +36,7 @@ pub struct ParentMemory {
     failing_since: Option<Time>,
     /// The uid of a member that has had the finalizer. `kubectl replace` can remove that together with the membership.
     owes_cleanup: Option<Uid>,
-    /// Set once this process has run the cleanup.
+    /// Set once a cleanup is due.
     cleanup: Option<Box<CleanupTime>>,
 }
 
@@ -220,19 +220,9 @@ impl ParentMemory {
         self.owes_cleanup = None;
     }
 
-    /// Records that an attempt of the cleanup begins or ends.
-    pub(super) fn cleaning_up(&mut self, now: Time) -> &CleanupTime {
-        let time = self.cleanup.get_or_insert_with(|| Box::new(CleanupTime::new(now)));
-        time.mark_active(now);
-        time
-    }
-
-    /// Leaves the time that `run` has waited for a worker out of the cleanup's deadline. The wait for the first attempt
-    /// still counts, because a standby can have queued the parent long before it led.
-    pub fn left_queue(&mut self, run: &Run) {
-        if let Some(time) = &mut self.cleanup {
-            time.left_queue(run.queued_at, run.started());
-        }
+    /// The clock of the parent's cleanup.
+    pub(super) fn cleanup_time(&mut self) -> &mut CleanupTime {
+        self.cleanup.get_or_insert_default()
     }
 
     /// The parent is not leaving, or no longer.

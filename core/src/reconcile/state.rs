@@ -7,6 +7,7 @@ use super::io::Notice;
 use super::memory::ParentMemory;
 use super::status_memory::UnsavedReport;
 use super::turn::Turn;
+use crate::controller::concurrency::QueueWait;
 use crate::controller::ending::ReconcileFacts;
 use crate::controller::outcome::describe_failure;
 use crate::controller::{End, Verdict};
@@ -45,6 +46,8 @@ pub struct Reconcile {
     /// [`Caches::install_changes`] at the start.
     install_changes: u64,
     notices: Vec<Notice>,
+    /// Set if the wait for a worker can extend the deadline of a cleanup.
+    pub queue_wait: Option<QueueWait>,
 }
 
 /// What a reconcile is for.

@@ -231,10 +231,12 @@ impl RolloutRules {
 
     /// True if the parent has completed this revision. The decision about it then needs no children.
     pub fn is_current(&self, parent: &Candidate) -> bool {
-        parent
-            .state
-            .as_ref()
-            .is_some_and(|state| state.phase == RolloutPhase::Complete && state.completed == self.revision())
+        parent.state.as_ref().is_some_and(|state| self.has_completed(state))
+    }
+
+    /// Like [`is_current`](Self::is_current), for a parent in this `state`.
+    pub(crate) fn has_completed(&self, state: &RolloutState) -> bool {
+        state.phase == RolloutPhase::Complete && state.completed == self.revision()
     }
 
     /// The phase in which a parent is counted. One that has not been decided about counts as waiting.

@@ -123,8 +123,9 @@ impl ControllerCore {
             fleet.enter_term(scope.term, &self.selection);
             self.wait_for_queued_parents(fleet);
         }
-        if let Some(state) = &state {
-            self.extend_cleanup_deadline(state, run);
+        if state.as_ref().is_some_and(|state| state.rules.policy.cleanup_deadline.is_some()) {
+            let wait = self.queue_wait(run);
+            scope.run.machine.lock().queue_wait = wait;
         }
         let context = Context {
             attempt: run.attempt(),

@@ -8,8 +8,7 @@
 use super::running::{ControllerCore, ControllerState, SLOW_RECONCILE};
 use crate::api::server_wait::ServerWait;
 use crate::observe::Observed;
-use crate::reconcile::state::OperatorState;
-use informer_core::__private::controller::{MANY_RUNS, RunId};
+use informer_core::__private::controller::{MANY_RUNS, QueueWait, RunId};
 use informer_core::controller::{ControllerConfig, Run};
 use std::time::Duration;
 
@@ -85,15 +84,9 @@ impl ControllerCore {
         }))
     }
 
-    /// Leaves the time that `run` has spent in the queue out of its cleanup's deadline. Behind the default limits, a
-    /// healthy cleanup could otherwise be abandoned for lack of attempts.
-    pub(super) fn extend_cleanup_deadline(&self, operator: &OperatorState, run: &Run) {
-        if operator.rules.policy.cleanup_deadline.is_none() || self.state.lock().concurrency.is_none() {
-            return;
-        }
-        if let Some(memory) = operator.known_memory(run.key()) {
-            memory.lock().left_queue(run);
-        }
+    /// The wait of `run` for a worker, unless the controller has `workers`.
+    pub(super) fn queue_wait(&self, run: &Run) -> Option<QueueWait> {
+        Some(self.state.lock().concurrency.as_mut()?.queue_wait(run))
     }
 
     pub(super) fn warn_of_many_runs(&self) {

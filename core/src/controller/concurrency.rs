@@ -76,6 +76,8 @@ impl Room {
 pub struct QueueWait {
     pub(crate) from: Time,
     pub(crate) until: Time,
+    /// A slow failure has sent the key to the backlog.
+    pub(crate) was_demoted: bool,
     /// For how long the controller's server had been slow in all, when the wait ended.
     pub(crate) server_slow_for: Duration,
 }
@@ -165,7 +167,12 @@ impl Concurrency {
     /// Describes the wait of `run`, which has just started.
     pub fn queue_wait(&mut self, run: &Run) -> QueueWait {
         self.measure(run.started());
-        QueueWait { from: run.queued_at, until: run.started(), server_slow_for: self.server_slow_for }
+        QueueWait {
+            from: run.queued_at,
+            until: run.started(),
+            was_demoted: run.was_demoted,
+            server_slow_for: self.server_slow_for,
+        }
     }
 
     /// Brings `server_slow_for` up to date. Call it before the number of waiting reconciles changes.

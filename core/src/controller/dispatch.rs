@@ -125,6 +125,8 @@ pub struct Run {
     pub(super) serial: u64,
     /// The priority with which the key has waited.
     pub(super) priority: Priority,
+    /// The key has waited with the backlog because of its last failure.
+    pub(super) was_demoted: bool,
     deadline: Option<Time>,
     source: u16,
     pub(super) queued_at: Time,
@@ -395,6 +397,7 @@ impl Controller {
         };
         self.follow_ups.cancel_delay_of(&key);
         let priority = self.queue.priority(&ticket);
+        let was_demoted = self.queue.is_demoted(&ticket);
         self.queue.end_demotion(&key);
         let attempt = self.queue.retries(&key).saturating_add(1);
         self.counts.reconciles += 1;
@@ -407,6 +410,7 @@ impl Controller {
             number,
             serial: self.counts.reconciles,
             priority,
+            was_demoted,
             deadline,
             source,
             queued_at,

@@ -366,6 +366,11 @@ impl<K> WorkQueue<K> {
         self.entries[ticket.slot as usize].rank.priority()
     }
 
+    /// True if the key of a new ticket has waited with low priority because of [`demote`](Self::demote).
+    pub(crate) fn is_demoted(&self, ticket: &Ticket) -> bool {
+        self.entries[ticket.slot as usize].rank == Rank::Demoted
+    }
+
     /// Makes a key that is being processed return with low priority, unless it is added with normal priority after this call.
     pub(crate) fn demote(&mut self, ticket: &Ticket) {
         self.entries[ticket.slot as usize].rank = Rank::Demoted;

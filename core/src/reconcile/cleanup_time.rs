@@ -1,8 +1,11 @@
 //! [`CleanupTime`]: how much of its deadline a cleanup has used.
 //!
 //! Behind a slow API server, the default limits keep parents in the queue. If that used up the deadline, healthy
-//! cleanups would be abandoned for lack of attempts. So a wait for a worker extends the deadline, but by no more than
-//! the server has been slow since the parent's last attempt began.
+//! cleanups would be abandoned for lack of attempts. So the waits that these limits cause extend the deadline:
+//!
+//! - A retry that a slow failure has sent to the backlog gets its whole wait.
+//! - Any other attempt gets at most the time in which the server was slow since the last attempt began. For the first
+//!   attempt, that is since the controller's start.
 
 use crate::controller::concurrency::QueueWait;
 use crate::time::{Duration, Time};
@@ -29,7 +32,8 @@ impl CleanupTime {
     pub(super) fn left_queue(&mut self, wait: QueueWait) {
         // An event can have queued the parent while the last attempt still ran.
         let waited = wait.until.since(wait.from.max(self.last_active));
-        let extension = waited.min(wait.server_slow_for.saturating_sub(self.server_slow_for));
+        let slow_for = wait.server_slow_for.saturating_sub(self.server_slow_for);
+        let extension = if wait.was_demoted { waited } else { waited.min(slow_for) };
 
         self.extension += extension;
         self.tried_since = self.tried_since.map(|since| since + extension);
@@ -48,7 +52,12 @@ mod tests {
 
     fn wait(from: u64, until: u64, server_slow_for: u64) -> QueueWait {
         let server_slow_for = Duration::from_millis(server_slow_for);
-        QueueWait { from: Time::from_millis(from), until: Time::from_millis(until), server_slow_for }
+        QueueWait {
+            from: Time::from_millis(from),
+            until: Time::from_millis(until),
+            was_demoted: false,
+            server_slow_for,
+        }
     }
 
     /// Makes an attempt of 10 ms. Returns how long the cleanup has been tried, and the extension.
@@ -67,6 +76,13 @@ mod tests {
         assert_eq!(attempt(&mut time, wait(115, 200, 200)), [25, 165]);
         // A child has changed during the second attempt.
         assert_eq!(attempt(&mut time, wait(201, 300, 300)), [35, 255]);
+    }
+
+    #[test]
+    fn retry_in_the_backlog_extends_the_deadline_on_a_fast_server_too() {
+        let mut time = CleanupTime::default();
+        assert_eq!(attempt(&mut time, wait(0, 0, 0)), [10, 0]);
+        assert_eq!(attempt(&mut time, QueueWait { was_demoted: true, ..wait(15, 1_000, 0) }), [25, 985]);
     }
 
     #[test]

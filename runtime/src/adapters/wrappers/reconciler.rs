@@ -181,7 +181,7 @@ macro_rules! __reconciler {
                 ///
                 /// After a restart, it first tries for a minute, or for `deadline` if that is shorter. A paused cleanup does not
                 /// give up. Unless `workers` is set, waits for a worker extend the deadline if the API server is slow,
-                /// which means that over eight reconciles wait for it.
+                /// which means that over eight reconciles wait for it. So does the wait of a retry in the backlog.
                 pub fn cleanup_deadline(mut self, deadline: Duration) -> Self {
                     self.policy.cleanup_deadline = Some(deadline);
                     self

@@ -323,11 +323,11 @@ impl Controller {
         }
         let now = self.clock.advance(now);
         self.queue.advance(now);
-        self.queue.end_demotion(&key);
         // A run that has not started yet will see this event too.
         if self.queue.state(&key).is_some_and(|state| matches!(state.place, Place::Ready | Place::ProcessingAgain)) {
             return self.enqueue_from(now, key, priority, source);
         }
+        self.queue.end_demotion(&key);
         let added = self.queue.add_after(now, key.clone(), debounce);
         if added {
             self.debounced.entry(key).or_insert(source);
@@ -397,7 +397,7 @@ impl Controller {
         };
         self.follow_ups.cancel_delay_of(&key);
         let priority = self.queue.priority(&ticket);
-        let was_demoted = self.queue.is_demoted(&ticket);
+        let was_demoted = self.queue.was_demoted(&ticket);
         self.queue.end_demotion(&key);
         let attempt = self.queue.retries(&key).saturating_add(1);
         self.counts.reconciles += 1;

@@ -340,7 +340,7 @@ impl<K> WorkQueue<K> {
             }
             Place::Ready if source == FOLLOW_UP => return,
             Place::Ready if (entry.rank.priority(), priority) == (Priority::Low, Priority::Normal) => {
-                entry.rank = Rank::Normal;
+                entry.rank = if entry.rank == Rank::Demoted { Rank::Promoted } else { Rank::Normal };
                 entry.source = source;
                 return self.ready.promote(entry.ticket);
             }
@@ -366,9 +366,9 @@ impl<K> WorkQueue<K> {
         self.entries[ticket.slot as usize].rank.priority()
     }
 
-    /// True if the key of a new ticket has waited with low priority because of [`demote`](Self::demote).
-    pub(crate) fn is_demoted(&self, ticket: &Ticket) -> bool {
-        self.entries[ticket.slot as usize].rank == Rank::Demoted
+    /// True if the key of a new ticket began its wait with low priority because of [`demote`](Self::demote).
+    pub(crate) fn was_demoted(&self, ticket: &Ticket) -> bool {
+        matches!(self.entries[ticket.slot as usize].rank, Rank::Demoted | Rank::Promoted)
     }
 
     /// Makes a key that is being processed return with low priority, unless it is added with normal priority after this call.

@@ -20,12 +20,14 @@ pub(super) enum Rank {
     Low,
     /// Like `Low`, but the end of a delay or of the key's processing does not raise it. Only an add does.
     Demoted,
+    /// Like `Normal`, for a key that was ready and `Demoted` when an add raised it.
+    Promoted,
 }
 
 impl Rank {
     pub(super) fn priority(self) -> Priority {
         match self {
-            Rank::Normal => Priority::Normal,
+            Rank::Normal | Rank::Promoted => Priority::Normal,
             Rank::Low | Rank::Demoted => Priority::Low,
         }
     }
@@ -33,7 +35,7 @@ impl Rank {
     /// The priority with which the key returns to the queue if it is not added.
     pub(super) fn returning(self) -> Priority {
         match self {
-            Rank::Normal | Rank::Low => Priority::Normal,
+            Rank::Normal | Rank::Low | Rank::Promoted => Priority::Normal,
             Rank::Demoted => Priority::Low,
         }
     }
@@ -42,7 +44,7 @@ impl Rank {
     pub(super) fn after_add(self, priority: Priority) -> Rank {
         match (priority, self) {
             (Priority::Normal, _) => Rank::Normal,
-            (Priority::Low, Rank::Normal | Rank::Low) => Rank::Low,
+            (Priority::Low, Rank::Normal | Rank::Low | Rank::Promoted) => Rank::Low,
             (Priority::Low, Rank::Demoted) => Rank::Demoted,
         }
     }

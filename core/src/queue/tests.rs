@@ -2,7 +2,7 @@
 //!
 //! A prefix such as `trap_78` or `b147` is the rule in `conformance/rules.tsv` that the test covers.
 
-use super::{Bucket, Limiter, Place, QueueConfig, WorkQueue};
+use super::{Bucket, Limiter, Place, Priority, QueueConfig, WorkQueue};
 use crate::object::Key;
 use crate::time::{Duration, Time};
 use std::string::ToString;
@@ -338,4 +338,26 @@ fn order_is_independent_of_seed() {
         drain(&mut queue, ms(10))
     };
     assert_eq!(order(1), order(2));
+}
+
+#[test]
+fn promoted_key_keeps_the_start_and_the_cause_of_its_wait_for_one_run() {
+    let mut queue = queue();
+    queue.add(ms(0), "a");
+    let (_, ticket) = queue.get(ms(0)).unwrap();
+    queue.demote(&ticket);
+    queue.add_after(ms(0), "a", secs(1));
+    queue.done(ms(0), ticket);
+    assert!(queue.get_at_least(ms(2_000), Priority::Normal).is_none());
+
+    queue.add(ms(70_000), "a");
+    let (_, ticket) = queue.get_at_least(ms(70_000), Priority::Normal).unwrap();
+    assert!(queue.was_demoted(&ticket));
+    assert_eq!(queue.origin(&ticket).1, ms(1_000));
+
+    queue.add_after(ms(70_000), "a", secs(1));
+    queue.done(ms(70_000), ticket);
+    let (_, ticket) = queue.get_at_least(ms(71_000), Priority::Normal).unwrap();
+    assert!(!queue.was_demoted(&ticket));
+    queue.done(ms(71_000), ticket);
 }

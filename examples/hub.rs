@@ -10,6 +10,8 @@
 //!
 //! - A Secret with the label `hub.example.com/member` joins the cluster in its key `kubeconfig`.
 //! - A ConfigMap with the label `hub.example.com/copy` is copied to the same namespace of every member.
+//!
+//! The value `false` acts like a missing label.
 
 #[path = "hub/copies.rs"]
 mod copies;
@@ -66,9 +68,9 @@ fn operator() -> Operator {
     })
 }
 
-/// An informer of the objects in the hub's namespace that have this label.
+/// An informer of the objects in the hub's namespace that have this label, with any value but `false`.
 fn labelled<T: Object>(factory: &Factory, label: &str) -> Informer<T> {
     let namespace = &factory.client().config().namespace;
-    let selector = label.parse().expect("a label's name is a selector");
+    let selector = format!("{label},{label}!=false").parse().expect("the label's name is valid");
     factory.informer_with(InformerSpec::new().namespace(namespace).labels(&selector))
 }

@@ -22,8 +22,8 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
 /// The clusters that this replica has joined.
 #[derive(Default)]
 pub(crate) struct Hub {
-    /// By the key of their Secret.
-    members: Mutex<BTreeMap<Key, Member>>,
+    /// By the key of their Secret. A cluster that could not be joined is `None`, so that the metrics still show it.
+    members: Mutex<BTreeMap<Key, Option<Member>>>,
 }
 
 /// A joined cluster. Dropping it leaves the cluster, and keeps the copies there.
@@ -63,13 +63,16 @@ pub(crate) async fn reconcile(
 ) -> Result<Outcome, ReconcileError> {
     let secret = cx.get(&key);
     let kubeconfig = secret.as_deref().and_then(kubeconfig_of);
-    let is_unchanged = hub.members().get(&key).is_some_and(|member| Some(&*member.kubeconfig) == kubeconfig);
+    let is_unchanged =
+        hub.members().get(&key).and_then(Option::as_ref).is_some_and(|member| Some(&*member.kubeconfig) == kubeconfig);
     if is_unchanged {
         return Ok(Outcome::done());
     }
 
     // Leave first, so that the old credentials are not used even if the new ones are invalid.
-    if hub.members().remove(&key).is_some() {
+    let previous = if secret.is_some() { hub.members().insert(key.clone(), None) } else { hub.members().remove(&key) };
+    if let Some(member) = previous.flatten() {
+        drop(member);
         tracing::info!("left the cluster, which cancels its running reconciles");
     }
     if secret.is_none() {
@@ -84,7 +87,7 @@ pub(crate) async fn reconcile(
 
     let member = Member::join(&key, kubeconfig, hub_id, originals)?;
     tracing::info!("joined the cluster at {}", member.factory.client().config().server);
-    hub.members().insert(key, member);
+    hub.members().insert(key, Some(member));
     Ok(Outcome::done())
 }
 
@@ -96,14 +99,18 @@ fn kubeconfig_of(secret: &Secret) -> Option<&str> {
 impl Hub {
     /// Whether each member's cache has synced and follows its server, by the name of its Secret.
     pub(crate) fn health(&self) -> BTreeMap<String, bool> {
-        self.members().iter().map(|(key, member)| (key.name().into(), member.factory.health().is_healthy())).collect()
+        let is_healthy = |member: &Member| member.factory.health().is_healthy();
+        self.members()
+            .iter()
+            .map(|(key, member)| (key.name().into(), member.as_ref().is_some_and(is_healthy)))
+            .collect()
     }
 
     pub(crate) fn term(self: &Arc<Self>) -> Term {
         Term(Arc::clone(self))
     }
 
-    fn members(&self) -> MutexGuard<'_, BTreeMap<Key, Member>> {
+    fn members(&self) -> MutexGuard<'_, BTreeMap<Key, Option<Member>>> {
         self.members.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -14,7 +14,7 @@ pub(crate) fn registry(hub: &Arc<Hub>) -> Registry {
     registry
 }
 
-/// Reads the members at each scrape, so one that has left keeps no series.
+/// Reads the members at each scrape, so one whose Secret is gone keeps no series.
 struct MemberHealth(Arc<Hub>);
 
 impl Collector for MemberHealth {

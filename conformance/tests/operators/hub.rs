@@ -1,4 +1,4 @@
-//! The example `hub` on three real servers, with its printed role and the manual's permissions in each member.
+//! The example `hub`. The first test has three real servers, with its printed role and the manual's permissions in each member.
 
 use informer_testkit::Cluster;
 use serde_json::{Value, json};
@@ -168,4 +168,126 @@ fn slow_kubectl_changes_reach_one_member_while_the_other_is_silent_refusing_or_r
     west.expect("banner", Some("local"));
     west.expect("foreign", Some("theirs"));
     assert_eq!(uids(), first_uids, "no copy was deleted and created again");
+}
+
+/// One replica with the member `east`, which has a copy of `settings`.
+struct Pair {
+    replica: Process,
+    address: String,
+    hub: Cluster,
+    east: Cluster,
+    _folder: tempfile::TempDir,
+}
+
+impl Pair {
+    /// Uses real servers if the test kit has them.
+    fn start() -> Pair {
+        let program = build_programs(&["--example", "hub"]).join("examples/hub");
+        let hub = Cluster::new().unwrap();
+        let east = Cluster::new().unwrap();
+        hub.apply("{apiVersion: v1, kind: Namespace, metadata: {name: default}}").unwrap();
+        let secret = json!({
+            "apiVersion": "v1", "kind": "Secret", "stringData": {"kubeconfig": inline_kubeconfig(&east)},
+            "metadata": {"name": "east", "labels": {"hub.example.com/member": "yes"}},
+        });
+        hub.apply(&secret.to_string()).unwrap();
+        set_original(&hub, "settings", "1");
+
+        let folder = tempfile::tempdir().unwrap();
+        let kubeconfig = folder.path().join("kubeconfig");
+        std::fs::write(&kubeconfig, inline_kubeconfig(&hub)).unwrap();
+        let address = test_support::free_address().to_string();
+        let replica = start_replica("hub", &program, &kubeconfig, &address);
+        let pair = Pair { replica, address, hub, east, _folder: folder };
+        eventually("the first copy", || (!pair.copy("settings").is_null()).then_some(()).ok_or(pair.replica.log()));
+        pair
+    }
+
+    fn copy(&self, name: &str) -> Value {
+        self.east.get("configmaps", name).unwrap().unwrap_or_default()
+    }
+
+    /// Clones the copy of `settings`, with these annotations.
+    fn clone_copy(&self, name: &str, annotations: &Value) -> Value {
+        let mut clone = self.copy("settings");
+        clone["metadata"] = json!({"name": name, "labels": clone["metadata"]["labels"], "annotations": annotations});
+        self.east.apply(&clone.to_string()).unwrap();
+        self.await_log(name, "kept a ConfigMap");
+        self.copy(name)
+    }
+
+    #[track_caller]
+    fn await_log(&self, name: &str, message: &str) {
+        eventually(message, || {
+            let log = self.replica.log();
+            log.lines().any(|line| line.contains(name) && line.contains(message)).then_some(()).ok_or(log)
+        });
+    }
+}
+
+fn inline_kubeconfig(cluster: &Cluster) -> String {
+    let server = cluster.config().server.to_string();
+    if std::env::var_os("KUBEBUILDER_ASSETS").is_some() {
+        return kubectl(cluster, "config view --raw --flatten --minify -o json");
+    }
+    let config = json!({
+        "clusters": [{"name": "test", "cluster": {"server": server}}],
+        "users": [{"name": "test", "user": {"token": "test"}}],
+        "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
+        "current-context": "test",
+    });
+    config.to_string()
+}
+
+#[test]
+fn clone_of_a_copy_is_neither_deleted_nor_overwritten() {
+    let pair = Pair::start();
+    let backup = pair.clone_copy("backup", &pair.copy("settings")["metadata"]["annotations"]);
+    assert_eq!(backup["data"]["value"], "1");
+    set_original(&pair.hub, "backup", "2");
+    pair.await_log("backup", "a ConfigMap of its own");
+
+    pair.hub.delete("configmaps", "settings").unwrap();
+    pair.await_log("settings", "deleted the copy");
+    assert_eq!(pair.copy("settings"), Value::Null);
+    assert_eq!(pair.copy("backup"), backup);
+}
+
+#[test]
+fn copy_without_the_annotation_gains_it_and_can_then_be_deleted() {
+    let pair = Pair::start();
+    let old = pair.clone_copy("earlier", &json!({}));
+    set_original(&pair.hub, "earlier", "1");
+    let annotation = || pair.copy("earlier")["metadata"]["annotations"]["hub.example.com/copy-name"].take();
+    eventually("the annotation", || annotation() == "earlier");
+    set_original(&pair.hub, "earlier", "2");
+    eventually("the update", || pair.copy("earlier")["data"]["value"] == "2");
+    assert_eq!(pair.copy("earlier")["metadata"]["uid"], old["metadata"]["uid"]);
+
+    pair.hub.delete("configmaps", "earlier").unwrap();
+    eventually("the deletion", || pair.copy("earlier").is_null());
+}
+
+#[test]
+fn label_that_is_false_acts_like_a_missing_one() {
+    let pair = Pair::start();
+    let turn_off = |label: &str| json!({"metadata": {"labels": {label: "false"}}});
+    pair.hub.patch("configmaps", "settings", &turn_off("hub.example.com/copy")).unwrap();
+    eventually("the deletion", || pair.copy("settings").is_null());
+
+    pair.hub.patch("secrets", "east", &turn_off("hub.example.com/member")).unwrap();
+    pair.await_log("east", "left the cluster");
+    assert!(!scrape(&pair.address).contains("member=\"east\""));
+}
+
+#[test]
+fn member_with_a_refused_kubeconfig_is_down_until_its_secret_is_deleted() {
+    let pair = Pair::start();
+    assert!(scrape(&pair.address).contains("hub_member_up{member=\"east\"} 1"));
+    pair.hub.patch("secrets", "east", &json!({"stringData": {"kubeconfig": "{}"}})).unwrap();
+    pair.await_log("east", "left the cluster");
+    assert!(scrape(&pair.address).contains("hub_member_up{member=\"east\"} 0"));
+
+    pair.hub.delete("secrets", "east").unwrap();
+    eventually("the series ends", || !scrape(&pair.address).contains("member=\"east\""));
 }

@@ -180,7 +180,7 @@ struct Pair {
 }
 
 impl Pair {
-    /// Uses real servers if the test kit has them.
+    /// Uses real servers if `INFORMER_TEST_SERVER` says so.
     fn start() -> Pair {
         let program = build_programs(&["--example", "hub"]).join("examples/hub");
         let hub = Cluster::new().unwrap();
@@ -227,7 +227,7 @@ impl Pair {
 
 fn inline_kubeconfig(cluster: &Cluster) -> String {
     let server = cluster.config().server.to_string();
-    if std::env::var_os("KUBEBUILDER_ASSETS").is_some() {
+    if cluster.kubeconfig().is_ok() {
         return kubectl(cluster, "config view --raw --flatten --minify -o json");
     }
     let config = json!({

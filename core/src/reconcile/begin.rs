@@ -18,6 +18,7 @@ use super::status_memory::UnsavedReport;
 use crate::controller::End;
 use crate::object::{DynamicObject, Meta, Obj, Object};
 use crate::operator::Readiness;
+use crate::operator::children::Parent;
 use crate::operator::rollout::{CANARY, CREATION_NOTE, ROLLOUT_ANNOTATION, ROLLOUT_FIELDS};
 use crate::operator::status::StatusReport;
 use crate::operator::view::metadata;
@@ -255,10 +256,7 @@ impl Procedure for Begin<'_> {
                 }
                 State::RestoringNotes => ready!(machine.response()).map(|_| State::Done)?,
                 State::FindingFinalizers => match ready!(machine.stored_parent())? {
-                    // Unlike a deletion, leaving can be taken back.
-                    Some(live) if !parent.is_terminating && parent.confirm(&live).is_none() => {
-                        Err(machine.parent_changed())?
-                    }
+                    Some(live) if !is_still_leaving(parent, &live) => Err(machine.parent_changed())?,
                     Some(live) => self.finalizers_found(machine, to_object(machine, &live)?),
                     None => self.report_finalizers(machine, &[]),
                 },
@@ -275,6 +273,11 @@ fn is_outdated_canary(machine: &Machine<'_>, cached: &dyn Cached) -> bool {
     cached.label(ROLLOUT_ANNOTATION) == Some(CANARY)
         && !machine.is_leaving()
         && !fleet.state(&machine.parent.key).is_some_and(|state| fleet.rules().has_completed(&state))
+}
+
+/// An edit can make a parent a member again, and a restore of etcd can undo its deletion.
+fn is_still_leaving(parent: &Parent, live: &Value) -> bool {
+    if parent.is_terminating { parent.confirm_deletion(Some(live)).is_some() } else { parent.confirm(live).is_some() }
 }
 
 fn owes_cleanup(machine: &Machine<'_>) -> bool {

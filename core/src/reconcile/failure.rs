@@ -69,6 +69,10 @@ impl Failure {
         self.class() == class
     }
 
+    pub(super) fn is_forbidden(&self) -> bool {
+        self.response().is_some_and(|(status, _)| status.code == 403)
+    }
+
     pub(super) fn response(&self) -> Option<(&Status, &Refusal)> {
         if let Failure::Driver(error) = self { error.response() } else { None }
     }

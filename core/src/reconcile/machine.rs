@@ -162,7 +162,7 @@ impl<'a> Machine<'a> {
     /// The list in the response, or `None` if an optional permission is missing. The manager warns about that.
     pub(super) fn list_if_permitted(&mut self) -> Outcome<Option<Value>> {
         Poll::Ready(match ready!(self.object()) {
-            Err(failure) if failure.response().is_some_and(|(status, _)| status.code == 403) => Ok(None),
+            Err(failure) if failure.is_forbidden() => Ok(None),
             result => result.map(Some),
         })
     }
@@ -193,6 +193,16 @@ impl<'a> Machine<'a> {
     pub(super) fn confirmed_parent(&mut self) -> Outcome<ConfirmedParent> {
         let live = ready!(self.stored_parent())?;
         Poll::Ready(live.and_then(|live| self.parent.confirm(&live)).ok_or_else(|| self.parent_changed()))
+    }
+
+    /// Like [`confirmed_parent`](Self::confirmed_parent), for a parent that the cache shows as being deleted.
+    pub(super) fn confirmed_deletion(&mut self) -> Outcome<ConfirmedParent> {
+        let live = match ready!(self.stored_parent()) {
+            // A role may lack `get`, and its deletions must still finish.
+            Err(failure) if failure.is_forbidden() => None,
+            result => result?,
+        };
+        Poll::Ready(self.parent.confirm_deletion(live.as_ref()).ok_or_else(|| self.parent_changed()))
     }
 
     /// True if the parent is being deleted, or is not a member.

@@ -97,9 +97,16 @@ impl Prune {
         }
         machine.run.children_mut().begin_pruning();
         spare_after_failure(machine, &mut candidates);
-        let parent = machine.parent.confirm_deletion();
         let state = State::ReadingSkipped(ReadSkipped::start(machine));
-        Ok(Prune { candidates, state, parent, conflicts: 0, terminating: None, awaits_deletions: false, failure: None })
+        Ok(Prune {
+            candidates,
+            state,
+            parent: None,
+            conflicts: 0,
+            terminating: None,
+            awaits_deletions: false,
+            failure: None,
+        })
     }
 
     /// Sends the request for the first candidate that needs one. An object that is no longer ours counts as gone.
@@ -219,6 +226,10 @@ impl Procedure for Prune {
                 }
                 State::ListingPods(inputs) => {
                     ready!(inputs.advance(machine, &mut self.candidates))?;
+                    self.settle(machine)?
+                }
+                State::ConfirmingParent if machine.parent.is_terminating => {
+                    self.parent = Some(ready!(machine.confirmed_deletion())?);
                     self.settle(machine)?
                 }
                 State::ConfirmingParent => {

@@ -16,6 +16,7 @@ mod pace;
 mod pruning;
 mod refusals;
 mod requests;
+mod restores;
 mod runtimes;
 mod shapes;
 mod statuses;

@@ -8,6 +8,7 @@ use crate::object::{
     stored_version,
 };
 use crate::operator::json::hash;
+use crate::operator::view::metadata;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -74,9 +75,11 @@ impl Parent {
         self.is_current(&metadata).then_some(ConfirmedParent { is_terminating: false })
     }
 
-    /// Confirms a parent that is being deleted. That cannot be taken back, so it needs no request.
-    pub fn confirm_deletion(&self) -> Option<ConfirmedParent> {
-        self.is_terminating.then_some(ConfirmedParent { is_terminating: true })
+    /// Checks a parent that is being deleted against `live`, the server's object with its uid. `None` if that object is not
+    /// being deleted, because a restore of etcd has undone the deletion.
+    pub fn confirm_deletion(&self, live: Option<&Value>) -> Option<ConfirmedParent> {
+        let is_restored = live.is_some_and(|live| !metadata(live).is_terminating());
+        (self.is_terminating && !is_restored).then_some(ConfirmedParent { is_terminating: true })
     }
 
     pub(super) fn is_current(&self, live: &LossyObjectMeta) -> bool {

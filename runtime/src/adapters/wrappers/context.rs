@@ -156,7 +156,8 @@ macro_rules! __context_ext {
                 /// # Errors
                 ///
                 /// If a request fails, or `parent` is not being deleted. [`Error::TryAgain`] while a finalizer or grace period
-                /// holds a child; its removal runs the reconciler again.
+                /// holds a child; its removal runs the reconciler again. It is also returned, before any delete, if a restore of
+                /// etcd has undone the parent's deletion.
                 fn delete_children(&self, parent: &Obj<T>) -> $crate::__context_ext!(@returns () $(, $await)?);
 
                 /// Returns true if this reconcile may disrupt `parent`. Otherwise, return early; the key runs again when its turn

@@ -78,7 +78,7 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
         FinalizerEdit { annotation: Some((name, value)), ..self }
     }
 
-    /// Finds out whether the object on the server still has the finalizer.
+    /// Finds out whether the object on the server still has the finalizer. It counts as absent if a deletion was undone.
     pub fn check(verbs: &'a Verbs, object: &'a Obj<T>, name: &'a str) -> Self {
         Self::new(verbs, object, name, Goal::Check)
     }
@@ -173,6 +173,10 @@ impl<'a, T: Object> FinalizerEdit<'a, T> {
     fn received(&mut self, Stored { metadata, object }: Stored<T>) -> Result<Next, Error> {
         let uid = self.object.uid();
         if self.goal != Goal::Add && !uid.is_empty() && uid != *metadata.uid {
+            return Ok(self.gone());
+        }
+        // A restore of etcd has undone the deletion, so there is nothing to clean up.
+        if self.goal == Goal::Check && self.object.metadata().is_terminating() && !metadata.is_terminating() {
             return Ok(self.gone());
         }
         // The server responds alike to a failed test and to an invalid object. The first test can also fail on a list

@@ -402,6 +402,7 @@ macro_rules! __api_type {
             ///   if that succeeds, and returns `None`. `cleanup` may write to the object. It runs again after a failure
             ///   or a crash, so it must be idempotent.
             /// - If it is being deleted without the finalizer, or turns out to be gone, returns `None`.
+            /// - If a restore of etcd has undone the deletion that `object` shows, keeps the finalizer and returns `None`.
             ///
             /// # Errors
             ///

@@ -41,7 +41,13 @@ const MAX_WAITING_FROM_BACKLOG: usize = 12;
 /// More reconciles than this at once cause a warning, because they may overload an outside system.
 pub const MANY_RUNS: usize = 64;
 
-/// That number of reconciles may be intended, so the warning is rare.
+/// More reconciles than this with a [`LONG_WAIT`] cause a warning. Only those that send their requests late can be so many.
+const MANY_WAITING: usize = 24;
+
+/// A healthy server responds well within this time.
+const LONG_WAIT: Duration = Duration::from_secs(1);
+
+/// Those numbers of reconciles may be intended, so each warning is rare.
 const WARNING_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// How often the log says that keys wait because of the server.
@@ -92,6 +98,7 @@ pub struct Concurrency {
     server_slow_for: Duration,
     measured_until: Time,
     next_warning: Time,
+    next_overload_warning: Time,
     next_report: Time,
 }
 
@@ -203,6 +210,17 @@ impl Concurrency {
             self.next_warning = now + WARNING_INTERVAL;
         }
         is_due
+    }
+
+    /// Returns how many reconciles have waited a second for the server, if they may overload it and it is time to warn.
+    pub fn take_overload_warning(&mut self, now: Time) -> Option<usize> {
+        let waits_long = |run: &&Running| run.requests > 0 && now.since(run.waiting_since) >= LONG_WAIT;
+        let waiting = self.runs.iter().filter(waits_long).count();
+        if waiting <= MANY_WAITING || now < self.next_overload_warning {
+            return None;
+        }
+        self.next_overload_warning = now + WARNING_INTERVAL;
+        Some(waiting)
     }
 
     /// Returns how many reconciles wait for the server, if they can keep others from starting and it is time to log that.

@@ -17,6 +17,7 @@ mod front;
 mod http2;
 mod informer;
 mod manager;
+mod one_thread;
 mod overload;
 mod panics;
 mod paused;

@@ -35,6 +35,8 @@ pub(super) struct State {
     free_at: Option<Instant>,
     /// The webhook never responds about the parents below this number.
     pub(super) hung_below: usize,
+    /// Added to [`SERVICE_TIME`].
+    pub(super) extra_service_time: Duration,
     secret: u64,
     /// The version of the Secret that each parent's Deployment has.
     written: BTreeMap<usize, u64>,
@@ -165,7 +167,8 @@ impl Cluster {
             sleep(WEBHOOK_TIMEOUT).await;
             return false;
         }
-        let done_at = self.state().free_at.unwrap_or_else(Instant::now).max(Instant::now()) + SERVICE_TIME;
+        let service_time = SERVICE_TIME + self.state().extra_service_time;
+        let done_at = self.state().free_at.unwrap_or_else(Instant::now).max(Instant::now()) + service_time;
         self.state().free_at = Some(done_at);
         timeout(WEBHOOK_TIMEOUT, sleep_until(done_at)).await.is_ok()
     }

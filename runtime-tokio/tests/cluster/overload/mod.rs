@@ -314,3 +314,22 @@ async fn held_keys_are_counted_in_the_log_and_all_are_observed() {
     let count = |line: &String| line.split_once("held: ")?.1.split_once(" more waits")?.0.parse::<usize>().ok();
     assert_eq!(warnings[3..].iter().filter_map(count).sum::<usize>(), 797);
 }
+
+#[tokio::test(start_paused = true)]
+async fn late_writes_that_overload_the_webhook_cause_one_warning() {
+    for (name, outside_call, is_overloaded) in [("late-writer", 2.0, true), ("prompt-writer", 0.0, false)] {
+        let warnings = || warnings_with(&format!("controller {name}: "));
+        assert!(warnings().is_empty());
+        let cluster = Cluster::new();
+        cluster.state().extra_service_time = Duration::from_millis(200);
+        cluster.start(cluster.controller().named(name), move |cluster, parent| async move {
+            pass(outside_call).await;
+            cluster.deploy(parent).await
+        });
+        cluster.run_beside_bystander(120).await;
+
+        assert_eq!(cluster.state().bystander_refusals > 0, is_overloaded);
+        let is_about_waits = |line: &&String| line.contains("waited over a second") && line.contains("workers()");
+        assert_eq!(warnings().iter().filter(is_about_waits).count(), usize::from(is_overloaded));
+    }
+}

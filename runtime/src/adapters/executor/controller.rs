@@ -2,6 +2,7 @@
 
 use super::shared::AsyncFactory;
 use super::task::Executor;
+use super::time_slice::TimeSlice;
 use crate::controller::{Context, ControllerBuilder, ControllerCore, Work};
 use crate::guard::{self, Quiet};
 use crate::handler::HandlerLoop;
@@ -13,8 +14,10 @@ use informer_core::{Key, Object};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
+use std::time::Instant;
 
-/// Reconciles after which a worker yields. A reconciler that never waits would otherwise starve the informers.
+/// Reconciles after which a worker yields, unless its [`TimeSlice`] ends first. A reconciler that never waits would
+/// otherwise starve the informers.
 const BURST: usize = 64;
 
 /// The tasks of a started controller.
@@ -146,31 +149,37 @@ where
 {
     let Pool { core, executor, primary, reconcile, .. } = &*pool;
     loop {
+        let mut slice = TimeSlice::start(*executor);
         for _ in 0..BURST {
             match core.next() {
                 Work::Run(run) => {
                     if core.needs_worker() {
                         add_worker(&pool);
                         // The new task may be bound to this thread, and a reconciler that blocks would keep it from running.
-                        executor.yield_to_woken().await;
+                        slice.run(pin!(executor.yield_to_woken())).await;
                     }
                     let timeout = core.until(&run).map(|deadline| executor.sleep_until(deadline));
-                    core.reconcile_async(primary, run, &**reconcile, timeout).await;
+                    slice.run(pin!(core.reconcile_async(primary, run, &**reconcile, timeout))).await;
+                    if slice.is_over() {
+                        break;
+                    }
                 }
                 Work::Wait(..) if core.retires_worker() => return,
-                Work::Wait(seen, deadline) => {
-                    match deadline {
-                        None => core.signal().past(seen).await,
-                        Some(deadline) => _ = executor.timeout_at(deadline, core.signal().past(seen)).await,
-                    }
-                    // This may be the only thread that is awake. Wake another, or a reconciler that blocks would stop all timers.
-                    executor.yield_to_woken().await;
-                }
+                Work::Wait(seen, deadline) => slice.run(pin!(wait_for_work(*executor, core, seen, deadline))).await,
                 Work::Stop => return,
             }
         }
         executor.yield_now().await;
     }
+}
+
+async fn wait_for_work(executor: &'static dyn Executor, core: &ControllerCore, seen: u64, deadline: Option<Instant>) {
+    match deadline {
+        None => core.signal().past(seen).await,
+        Some(deadline) => _ = executor.timeout_at(deadline, core.signal().past(seen)).await,
+    }
+    // This may be the only thread that is awake. Wake another, or a reconciler that blocks would stop all timers.
+    executor.yield_to_woken().await;
 }
 
 /// Reports a factory that is never started. This cannot be one of the factory's tasks, since they wait for the start.
@@ -191,13 +200,17 @@ async fn forward(executor: &'static dyn Executor, core: Arc<ControllerCore>, key
     let mut keys = pin!(keys);
     let mut stopping = pin!(core.watch_signal().past(0));
     loop {
+        let mut slice = TimeSlice::start(executor);
         for _ in 0..BURST {
             let next = poll_fn(|cx| match stopping.as_mut().poll(cx) {
                 Poll::Ready(()) => Poll::Ready(None),
                 Poll::Pending => keys.as_mut().poll_next(cx),
             });
-            let Some(key) = next.await else { return };
+            let Some(key) = slice.run(pin!(next)).await else { return };
             core.enqueue(key);
+            if slice.is_over() {
+                break;
+            }
         }
         executor.yield_now().await;
     }

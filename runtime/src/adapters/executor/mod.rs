@@ -19,6 +19,7 @@ mod request;
 mod shared;
 mod socket;
 mod task;
+mod time_slice;
 
 pub use connections::{Connections, call};
 pub use controller::Workers;

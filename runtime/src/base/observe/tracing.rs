@@ -101,8 +101,8 @@ pub(crate) fn slow_server(controller: &str, queued: usize, waiting: usize) {
     });
 }
 
-/// Warns about keys that wait for their writes.
-pub(crate) fn held_keys(message: std::fmt::Arguments<'_>) {
+/// Logs a warning that no observer receives.
+pub(crate) fn log_warning(message: std::fmt::Arguments<'_>) {
     catching_panic(|| tracing::warn!(target: TARGET, "{}", Escaped(&message)));
 }
 

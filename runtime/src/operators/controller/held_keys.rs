@@ -4,7 +4,7 @@ use super::held_log::{INTERVAL, Summary};
 use super::own_writes::LaggingCache;
 use super::running::ControllerCore;
 use crate::informer::AnyCache;
-use crate::observe::tracing::held_keys;
+use crate::observe::tracing::log_warning;
 use crate::observe::{Observed, notify_observer_without_warning};
 use informer_core::Key;
 
@@ -25,7 +25,7 @@ impl ControllerCore {
 
         let Some(cache) = cache else { return };
         if is_logged {
-            held_keys(format_args!("controller of {controller}: {description}"));
+            log_warning(format_args!("controller of {controller}: {description}"));
         }
         let held = Observed::KeyHeld { controller, key, api_version: &cache.api_version, cache: &cache.lag };
         notify_observer_without_warning(self.observer.as_ref(), &held);
@@ -46,7 +46,7 @@ impl ControllerCore {
     pub(super) fn summarize_held(&self) {
         let summaries = self.state.lock().held_log.take_summaries(self.clock.now());
         for Summary { count, latest } in summaries {
-            held_keys(format_args!(
+            log_warning(format_args!(
                 "controller of {}: {count} more waits for writes to reach a cache have timed out in {INTERVAL:?}; the \
                  latest: {latest}",
                 self.name

@@ -16,6 +16,8 @@ pub(crate) mod fetch;
 mod held_keys;
 mod held_log;
 mod inferred_owner;
+#[cfg(feature = "async")]
+mod long_polls;
 mod needs;
 mod own_writes;
 mod plan;

@@ -58,7 +58,7 @@ impl ControllerCore {
             return;
         }
         let (scope, context) = self.begin(primary, &run);
-        let verdict = match scope.run(|| guard::call(|| reconciler(run.key().clone(), context))) {
+        let verdict = match self.run_timed(&scope, || guard::call(|| reconciler(run.key().clone(), context))) {
             Err(panic) => Verdict::Panicked(panic),
             // The future is dropped at the end of this block, before its key can run again.
             Ok(future) => {
@@ -90,7 +90,7 @@ impl ControllerCore {
             if scope.scope.is_cancelled() {
                 return cancelled();
             }
-            if let Poll::Ready(result) = scope.run(|| future.as_mut().poll(cx)) {
+            if let Poll::Ready(result) = self.run_timed(scope, || future.as_mut().poll(cx)) {
                 return Poll::Ready(Ok(result));
             }
             if timeout.as_mut().is_some_and(|timeout| timeout.as_mut().poll(cx).is_ready()) {
@@ -99,6 +99,15 @@ impl ControllerCore {
             if aborted.as_mut().poll(cx).is_ready() { cancelled() } else { Poll::Pending }
         })
         .await
+    }
+
+    /// Runs a part of an async reconcile in its scope, and warns if that keeps the thread for long.
+    #[cfg(feature = "async")]
+    fn run_timed<R>(&self, entered: &Entered, work: impl FnOnce() -> R) -> R {
+        let started = self.clock.now();
+        let result = entered.run(work);
+        self.check_poll(&entered.scope.run.key, started);
+        result
     }
 
     /// The context to pass to the reconciler of `run`.

@@ -109,6 +109,8 @@ pub(super) struct ControllerState {
     operator: Option<Arc<OperatorState>>,
     pub(super) failing: Failures,
     pub(super) held_log: HeldLog,
+    #[cfg(feature = "async")]
+    pub(super) next_poll_warning: Time,
     pub(super) early_runs: EarlyRuns,
     pub(super) unreadable: Unreadable,
     pub(super) echoes: Echoes,
@@ -168,6 +170,8 @@ impl ControllerState {
             operator,
             failing: Failures::default(),
             held_log: HeldLog::default(),
+            #[cfg(feature = "async")]
+            next_poll_warning: Time::ZERO,
             early_runs: EarlyRuns::default(),
             unreadable: Unreadable::default(),
             echoes: Echoes::default(),

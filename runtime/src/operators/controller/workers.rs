@@ -8,6 +8,7 @@
 use super::running::{ControllerCore, ControllerState, SLOW_RECONCILE};
 use crate::api::server_wait::ServerWait;
 use crate::observe::Observed;
+use crate::observe::tracing::log_warning;
 use informer_core::__private::controller::{MANY_RUNS, QueueWait, RunId};
 use informer_core::controller::{ControllerConfig, Run};
 use std::time::Duration;
@@ -77,6 +78,8 @@ impl ControllerCore {
         let controller = self.this.clone();
         Some(ServerWait::new(move || {
             if let Some(controller) = controller.upgrade() {
+                // Only the end of a request lowers the number of long waits, so this sees each peak.
+                controller.warn_of_overload();
                 let now = controller.clock.now();
                 controller
                     .update(|state| state.concurrency.as_mut().is_some_and(|limit| limit.request_ended(now, run)));
@@ -95,6 +98,19 @@ impl ControllerCore {
              overload an outside system, and then the API server when they all write; limit them with workers()",
             self.name
         )));
+    }
+
+    /// Warns if many reconciles have waited long for the server. The limits on starts do not prevent that.
+    fn warn_of_overload(&self) {
+        let now = self.clock.now();
+        let waiting = self.state.lock().concurrency.as_mut().and_then(|limit| limit.take_overload_warning(now));
+        if let Some(waiting) = waiting {
+            log_warning(format_args!(
+                "controller {}: {waiting} reconciles have each waited over a second for the API server; that many can \
+                 overload an admission webhook, which then refuses everyone's writes; limit them with workers()",
+                self.name
+            ));
+        }
     }
 
     fn free_workers(&self, state: &ControllerState) -> usize {

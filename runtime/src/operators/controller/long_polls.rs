@@ -1,0 +1,37 @@
+//! Warns about an async reconciler that keeps its thread. With many threads that goes unnoticed, and with one it costs the Lease.
+
+use super::running::ControllerCore;
+use crate::observe::tracing::log_warning;
+use informer_core::Key;
+use informer_core::time::{Duration, Time};
+
+/// Eight workers with polls of this length use up most of the default renew deadline.
+const LONG_POLL: Duration = Duration::from_secs(1);
+
+/// Every reconcile may be affected.
+const WARNING_INTERVAL: Duration = Duration::from_secs(600);
+
+impl ControllerCore {
+    /// Call it at the end of a poll in the reconcile of `key`.
+    pub(super) fn check_poll(&self, key: &Key, started: Time) {
+        let now = self.clock.now();
+        let duration = now.since(started);
+        if duration <= LONG_POLL {
+            return;
+        }
+
+        let mut state = self.state.lock();
+        if now < state.next_poll_warning {
+            return;
+        }
+        state.next_poll_warning = now + WARNING_INTERVAL;
+        drop(state);
+
+        log_warning(format_args!(
+            "controller {}: the reconcile of {key} kept its thread for {duration:.1?} without yielding, which can cost the \
+             Lease; either its code blocks, or the process lacks CPU; move blocking calls and computation to spawn_blocking, \
+             or raise the CPU limit",
+            self.name
+        ));
+    }
+}

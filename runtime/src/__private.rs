@@ -97,7 +97,10 @@ pub fn for_kube<T: informer_core::Object>(builder: ControllerBuilder<T>) -> Cont
 }
 
 /// Makes the library end the controller's reconciles.
-pub fn with_policy<T: informer_core::Object>(builder: ControllerBuilder<T>, policy: Policy) -> ControllerBuilder<T> {
+pub fn with_policy<T: informer_core::Object + serde::Serialize>(
+    builder: ControllerBuilder<T>,
+    policy: Policy,
+) -> ControllerBuilder<T> {
     builder.with_policy(policy)
 }
 

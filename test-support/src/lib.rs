@@ -7,6 +7,7 @@ pub mod cluster;
 pub mod http;
 mod late_watches;
 mod listener;
+mod metrics;
 mod mock_proxy;
 mod process;
 mod programs;
@@ -20,6 +21,7 @@ pub mod asynchronous;
 
 pub use late_watches::LateWatches;
 pub use listener::{Acceptor, free_address, listen};
+pub use metrics::sample;
 pub use mock_proxy::MockProxy;
 pub use process::Process;
 pub use programs::build_programs;

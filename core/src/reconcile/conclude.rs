@@ -104,6 +104,7 @@ impl<'a> Conclude<'a> {
         Ok(match self.after_cleanup(&parent, machine)? {
             AfterCleanup::RemoveFinalizer => State::Warning(parent),
             AfterCleanup::GiveUp(message) => {
+                machine.notify(Notice::CleanupAbandoned);
                 let warning = Request::Warn { reason: "CleanupAbandoned".into(), action: "Cleanup", message };
                 machine.send(warning, State::Warning(parent))
             }

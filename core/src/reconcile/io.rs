@@ -70,6 +70,8 @@ pub enum Notice {
     FollowUpAfter(Duration),
     /// If this run fails, its retry must not wait with the backlog.
     UrgentRetry,
+    /// A cleanup is past its deadline, and the finalizer is removed without it.
+    CleanupAbandoned,
     /// Something was done to a child that an administrator may want to know of.
     ChildChanged { effect: ChildEffect, kind: String, key: Key, reason: String },
     /// A child is written again and again.

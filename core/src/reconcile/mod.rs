@@ -52,6 +52,7 @@ mod status;
 mod status_change;
 mod status_memory;
 mod turn;
+mod unhealthy;
 mod volumes;
 mod warnings;
 
@@ -76,3 +77,4 @@ pub use rollout::{AskRollout, MayRollOut};
 pub use rules::{Policy, Rules};
 pub use share::ShareFields;
 pub use state::{ManualEnd, Reconcile};
+pub use unhealthy::{FalseCondition, UnhealthyGroup, UnhealthyParents};

@@ -5,6 +5,7 @@ use crate::object::{Key, Resource};
 use crate::operator::children::is_built_in_group;
 use crate::operator::volumes::is_stateful_set;
 use crate::time::Duration;
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -94,5 +95,11 @@ impl Rules {
     /// The type of the condition that says whether a parent is ready.
     pub(super) fn ready_type(&self) -> &str {
         self.policy.ready_type.as_deref().unwrap_or("Ready")
+    }
+
+    /// The type of the condition that warns about a parent's data.
+    pub(super) fn data_intact_type(&self) -> String {
+        let ready_type = self.ready_type();
+        format!("{}DataIntact", ready_type.strip_suffix("Ready").unwrap_or(ready_type))
     }
 }

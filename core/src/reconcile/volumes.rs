@@ -97,7 +97,7 @@ impl Volumes {
         let is_record_known = parent.is_some();
         let parent = parent.unwrap_or_default();
         let ready_type = machine.rules.ready_type();
-        let report_type = format!("{}DataIntact", ready_type.strip_suffix("Ready").unwrap_or(ready_type));
+        let report_type = machine.rules.data_intact_type();
         let record_type = format!("{report_type}Notes");
 
         let mut record = volumes.record(machine, condition(&parent, &record_type).message());

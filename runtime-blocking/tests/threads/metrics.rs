@@ -3,8 +3,9 @@
 use crate::support::*;
 use informer_blocking::monitoring::MetricsCollector;
 use informer_blocking::prometheus_client::{encoding::text::encode, registry::Registry};
-use informer_blocking::{Controller, Outcome, WorkQueue};
+use informer_blocking::{Controller, HandlerOptions, Outcome, Overflow, WorkQueue};
 use std::sync::{Mutex, mpsc};
+use test_support::sample;
 
 fn scrape(registry: &Registry) -> String {
     let mut text = String::new();
@@ -64,4 +65,33 @@ fn metrics_cover_factories_controllers_and_queues_while_they_run() {
     drop((in_flight, queue));
     let text = scrape(&registry);
     assert!(!text.contains("factory=") && !text.contains("\"own\""), "{text}");
+}
+
+#[test]
+fn metrics_show_a_handler_that_panics_or_pauses_its_informer() {
+    let served = serve();
+    let mut registry = Registry::default();
+    let factory = factory(&served);
+    MetricsCollector::register(&mut registry).add_factory("", &factory);
+    let value = |name: &str| sample(&scrape(&registry), &format!("informer_handler_{name}")).unwrap();
+    let maps = factory.informer::<ConfigMap>();
+    let panicking = maps.handle(|event| assert_ne!(event.key().name(), "0"));
+    let (release, released) = mpsc::channel::<()>();
+    let options = HandlerOptions::default().with_overflow(Overflow::Pause { limit: 2 });
+    let blocked = maps.handle_with(options, move |_| _ = released.recv());
+    factory.start();
+    eventually("the handlers have synced", || blocked.has_synced() && panicking.has_synced());
+    assert_eq!(["panics_total", "pending_notifications", "pause_seconds"].map(value), [0.0; 3]);
+
+    for number in 0..10 {
+        put(&served, &format!("web/{number}"), "1");
+    }
+    eventually("the pause", || value("pause_seconds") > 0.0 && value("pending_notifications") >= 2.0);
+    eventually("the panic", || value("panics_total") == 1.0);
+
+    panicking.remove();
+    drop(release);
+    eventually("the cache is complete", || maps.lister().len() == 10);
+    eventually("the pause has ended", || value("pause_seconds") == 0.0 && value("pending_notifications") == 0.0);
+    assert_eq!(value("panics_total"), 1.0, "a counter does not fall");
 }

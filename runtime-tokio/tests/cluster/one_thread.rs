@@ -40,7 +40,7 @@ impl Steps {
     }
 }
 
-fn apps(factory: &Factory, count: usize) -> (Informer<DynamicObject>, Feeder<DynamicObject>) {
+pub(crate) fn apps(factory: &Factory, count: usize) -> (Informer<DynamicObject>, Feeder<DynamicObject>) {
     let resource = Resource::namespaced("example.com", "v1", "apps", "App");
     let (informer, feeder) = factory.fed(FedSpec::of(resource.clone())).unwrap();
     let app = |number: usize| {

@@ -362,3 +362,25 @@ async fn liveness_passes_if_all_workers_are_slow_or_are_cancelled() {
     assert_eq!(run_slow_parents(five_minutes, Duration::ZERO).await, (true, None));
     assert_eq!(run_slow_parents(HOUR, five_minutes).await, (true, None));
 }
+
+#[tokio::test(start_paused = true)]
+#[cfg(feature = "metrics")]
+async fn oldest_failure_ages_although_more_keys_fail_than_are_recorded() {
+    use informer_tokio::prometheus_client::{encoding::text::encode, registry::Registry};
+
+    let factory = Factory::offline();
+    let mut registry = Registry::default();
+    informer_tokio::monitoring::MetricsCollector::register(&mut registry).add_factory("", &factory);
+    let (apps, _feeder) = crate::one_thread::apps(&factory, 1_010);
+    let delay = Duration::from_secs(700);
+    Controller::new(apps).start(move |_, _| async move {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        Err(informer_tokio::ReconcileError::retry_after("down", delay))
+    });
+    factory.start();
+    tokio::time::sleep(Duration::from_secs(1_000)).await;
+
+    let mut page = String::new();
+    encode(&mut page, &registry).unwrap();
+    assert!(test_support::sample(&page, "informer_controller_oldest_failure_seconds") > Some(999.0), "{page}");
+}

@@ -10,6 +10,7 @@ mod histories;
 mod leftovers;
 pub(crate) mod log;
 mod losses;
+mod metrics;
 mod mistakes;
 mod others;
 mod pace;

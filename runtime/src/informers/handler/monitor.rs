@@ -1,9 +1,10 @@
 //! [`HandlerMonitor`]: finds the handlers of an informer that are blocked, or have not processed a deletion.
 
+use super::any_channel::AnyChannel;
 use super::channel::HandlerShared;
 use super::progress::Marks;
-use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
+use crate::sync::{Arc, Weak};
 use informer_core::informer::HandlerId;
 use informer_core::time::{Duration, Time};
 
@@ -23,10 +24,14 @@ pub(crate) struct HandlerMonitor {
     deletions: u64,
     has_reported_deletion: bool,
     next_check: Time,
+    /// The panics of the handlers that were removed.
+    earlier_panics: u64,
 }
 
 struct Monitored {
     handler: Arc<HandlerShared>,
+    #[cfg_attr(not(feature = "metrics"), allow(dead_code))]
+    channel: Weak<dyn AnyChannel>,
     busy: Option<Busy>,
 }
 
@@ -53,18 +58,33 @@ pub(crate) enum Among {
 
 impl HandlerMonitor {
     /// Adds a handler, which the earlier deletions do not concern.
-    pub(crate) fn add(&mut self, handler: Arc<HandlerShared>) {
+    pub(crate) fn add(&mut self, channel: &Arc<dyn AnyChannel>) {
+        let handler = Arc::clone(channel.shared());
         handler.progress.advance_to(Marks { barriers: 0, deletions: self.deletions });
-        self.handlers.push(Monitored { handler, busy: None });
+        self.handlers.push(Monitored { handler, channel: Arc::downgrade(channel), busy: None });
     }
 
     /// Forgets a handler that was removed.
     pub(crate) fn remove(&mut self, id: HandlerId) {
         let Some(index) = self.handlers.iter().position(|it| it.handler.id == id) else { return };
         let handler = self.handlers.swap_remove(index).handler;
+        self.earlier_panics += handler.panics.load(Ordering::Relaxed);
         if handler.sealed.load(Ordering::Acquire) {
             self.drained.get_or_insert(handler);
         }
+    }
+
+    /// The panics of all handlers, including those that were removed.
+    #[cfg(feature = "metrics")]
+    pub(crate) fn panics(&self) -> u64 {
+        let current: u64 = self.handlers.iter().map(|it| it.handler.panics.load(Ordering::Relaxed)).sum();
+        self.earlier_panics + current
+    }
+
+    /// The handlers' channels. Read and drop them outside the monitor's lock.
+    #[cfg(feature = "metrics")]
+    pub(crate) fn channels(&self) -> Vec<Arc<dyn AnyChannel>> {
+        self.handlers.iter().filter_map(|it| it.channel.upgrade()).collect()
     }
 
     /// Counts a commit that has deleted an object, and returns the count.
@@ -91,7 +111,7 @@ impl HandlerMonitor {
             return slow;
         }
         self.next_check = now + CHECK_INTERVAL;
-        for Monitored { handler, busy } in &mut self.handlers {
+        for Monitored { handler, busy, .. } in &mut self.handlers {
             let current = handler.progress.delivery();
             match busy {
                 Some(busy) if current == Some(busy.delivery) => {

@@ -70,6 +70,8 @@ pub(crate) struct Status {
 pub(super) struct Blocker {
     id: HandlerId,
     name: String,
+    #[cfg_attr(not(feature = "metrics"), allow(dead_code))]
+    pub(super) since: Time,
 }
 
 /// Counts the cached and the quarantined objects.
@@ -231,10 +233,10 @@ impl Status {
     }
 
     /// Adds the handler to those that are blocking this informer.
-    pub(crate) fn add_blocker(&self, id: HandlerId, name: &str) {
+    pub(crate) fn add_blocker(&self, id: HandlerId, name: &str, now: Time) {
         let mut blocking_handlers = self.blocking_handlers.lock();
         if blocking_handlers.iter().all(|blocker| blocker.id != id) {
-            blocking_handlers.push(Blocker { id, name: name.to_string() });
+            blocking_handlers.push(Blocker { id, name: name.to_string(), since: now });
         }
     }
 

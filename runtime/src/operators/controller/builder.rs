@@ -271,7 +271,10 @@ impl<T: Object> ControllerBuilder<T> {
     }
 
     /// Makes the library end each reconcile, and turns on what has not been set.
-    pub(crate) fn with_policy(mut self, mut policy: Policy) -> Self {
+    pub(crate) fn with_policy(mut self, mut policy: Policy) -> Self
+    where
+        T: Serialize,
+    {
         let hides_parents = !self.predicates.iter().all(|predicate| predicate.only_filters_updates());
         let has_filter = matches!(*self.primary.0.status.demand.lock(), Demand::Filtered);
         let has_selector = self.primary.0.scope().label_selector.is_some();
@@ -298,6 +301,10 @@ impl<T: Object> ControllerBuilder<T> {
             self.primary.0.misfits.get_or_init(|| policy.misfits);
         }
         self.settings.policy = Some(policy);
+        #[cfg(feature = "metrics")]
+        {
+            self.settings.parent_health = Some(crate::reconcile::parent_health::ParentHealth::new(self.only.clone()));
+        }
         self.primary.0.parent_probe.get_or_init(|| probe::<T>);
         self
     }

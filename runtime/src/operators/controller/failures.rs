@@ -1,4 +1,4 @@
-//! The last error of each failing key, for the status page.
+//! The last error of each failing key, for the status page and the metrics.
 
 use super::trigger::TIMER;
 use informer_core::Key;
@@ -19,6 +19,8 @@ pub(super) struct Failure {
     pub(super) message: String,
     pub(super) panicked: bool,
     pub(super) due: Option<Time>,
+    /// The first failure since the key's last success. `None` if the key has not run in this term of the Lease.
+    pub(super) since: Option<Time>,
     at: Time,
 }
 
@@ -40,12 +42,11 @@ impl Failures {
                 line.strip_prefix(&format!("{}: ", finished.key)).unwrap_or(&line)
             }
         };
-        if self.0.len() == MAX_KEYS
-            && let Some(oldest) = self.iter().min_by_key(|(_, failure)| failure.at).map(|(key, _)| key.clone())
-        {
-            self.0.remove(&oldest);
+        if self.0.len() == MAX_KEYS {
+            self.evict();
         }
         let failure = Failure {
+            since: previous.as_ref().and_then(|previous| previous.since).or(Some(finished.at)),
             trigger: previous.filter(|_| trigger == TIMER).map_or(trigger, |previous| previous.trigger),
             attempts: finished.attempt,
             message: message.chars().take(MAX_MESSAGE_CHARS).collect(),
@@ -54,6 +55,22 @@ impl Failures {
             at: finished.at,
         };
         self.0.insert(finished.key.clone(), failure);
+    }
+
+    /// The key that has failed for longest stays. Otherwise keys that fail in turn would evict each other, and none would age.
+    fn evict(&mut self) {
+        let longest = self.iter().filter_map(|(key, failure)| Some((failure.since?, key))).min().map(|(_, key)| key);
+        let others = self.iter().filter(|(key, _)| Some(*key) != longest);
+        if let Some(oldest) = others.min_by_key(|(_, failure)| failure.at).map(|(key, _)| key.clone()) {
+            self.0.remove(&oldest);
+        }
+    }
+
+    /// Forgets since when the keys have failed, because another leader may reconcile them successfully.
+    pub(super) fn end_term(&mut self) {
+        for failure in self.0.values_mut() {
+            failure.since = None;
+        }
     }
 
     pub(super) fn forget(&mut self, key: &Key) {

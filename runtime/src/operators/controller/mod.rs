@@ -16,6 +16,8 @@ pub(crate) mod fetch;
 mod held_keys;
 mod held_log;
 mod inferred_owner;
+#[cfg(feature = "metrics")]
+pub(crate) mod key_health;
 #[cfg(feature = "async")]
 mod long_polls;
 mod needs;

@@ -264,6 +264,11 @@ fn attach<T: Object>(
             if let Some(fleet) = &state.fleet {
                 fleet.parent_changed(&sink.core, event);
             }
+            #[cfg(feature = "metrics")]
+            if let Some(health) = &state.parent_health {
+                let is_cached = !matches!(event, Notification::Deleted { .. });
+                health.update(event.key().to_key(), is_cached.then_some(event.object()), &state.rules);
+            }
         }
         sink.child_changed(&resource, event);
         let update = sink.parent_update(event);

@@ -42,6 +42,7 @@ impl FactoryCore {
             if let Some(operator) = controller.scope.operator.upgrade() {
                 operator.records.lock().clear();
             }
+            controller.state.lock().failing.end_term();
             controller.enqueue_selected(PRIMARY);
         }
     }

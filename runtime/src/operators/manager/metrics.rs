@@ -21,6 +21,11 @@ impl ManagerHandle {
             "Children that were deleted, recreated, adopted or repaired",
             recorder.child_changes.clone(),
         );
+        registry.register(
+            "informer_lost_leases",
+            "Terms that ended because the Lease was lost",
+            recorder.lost_leases.clone(),
+        );
         let server = &self.factory().config().server;
         let host = format!("{}:{}", server.host(), server.port());
         let client = registry.sub_registry_with_label(("host".into(), host.into()));
@@ -41,7 +46,9 @@ impl Collector for Scrape {
     fn encode(&self, mut out: DescriptorEncoder) -> fmt::Result {
         let reading = FactoryReading {
             name: String::new(),
-            informers: self.0.gather(|factory| factory.health().informers),
+            informers: self.0.gather(|factory| {
+                factory.registry().statuses().iter().map(|status| status.reading(factory.clock())).collect()
+            }),
             controllers: self.0.gather(|factory| factory.controllers()),
             now: self.0.factory().clock().instant_now(),
         };

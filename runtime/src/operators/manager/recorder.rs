@@ -2,9 +2,11 @@
 
 use crate::api::RequestHook;
 use crate::factory::FactoryOptions;
+use crate::leader::ElectionEvent;
 use crate::observe::Observed;
 use crate::sync::Arc;
 use crate::workqueue::stats::BUCKETS;
+use informer_core::leader::End;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
@@ -15,6 +17,7 @@ pub(super) struct Recorder {
     pub(super) request_duration: Family<[(&'static str, &'static str); 1], Histogram>,
     pub(super) requests: Family<[(&'static str, Cow<'static, str>); 2], Counter>,
     pub(super) child_changes: Family<[(&'static str, String); 3], Counter>,
+    pub(super) lost_leases: Family<[(&'static str, String); 1], Counter>,
 }
 
 impl Default for Recorder {
@@ -24,6 +27,7 @@ impl Default for Recorder {
             request_duration: Family::new_with_constructor(histogram),
             requests: Family::default(),
             child_changes: Family::default(),
+            lost_leases: Family::default(),
         }
     }
 }
@@ -37,7 +41,7 @@ impl Recorder {
         })
     }
 
-    /// Records a factory's changes of children and its responses. Its observer is still called.
+    /// Records a factory's changes of children, its lost Leases and its responses. Its observer is still called.
     pub(super) fn instrument(self: &Arc<Self>, mut options: FactoryOptions) -> FactoryOptions {
         let recorder = Arc::clone(self);
         let observer = options.observer.take();
@@ -49,6 +53,11 @@ impl Recorder {
                     ("action", change.action.to_string()),
                 ];
                 recorder.child_changes.get_or_create(&labels).inc();
+            }
+            if let Observed::Election { lease, event } = observed {
+                // The first event creates the series at 0, or Prometheus would see no increase at the first loss.
+                let is_lost = matches!(event, ElectionEvent::StoppedLeading(End::Expired | End::Displaced));
+                recorder.lost_leases.get_or_create(&[("name", lease.name().into())]).inc_by(is_lost.into());
             }
             if let Some(observer) = &observer {
                 observer(observed);

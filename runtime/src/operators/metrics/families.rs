@@ -1,9 +1,10 @@
 //! The metrics of informers, controllers and queues, with the names that controller-runtime and client-go use.
 
 use super::table::{Labels, Table};
+use crate::controller::key_health::KeyHealth;
 use crate::controller::rollout::RolloutStatus;
 use crate::controller::{ControllerCore, ControllerStatus};
-use crate::informer::InformerHealth;
+use crate::informer::reading::InformerReading;
 use crate::sync::Arc;
 use crate::workqueue::stats::QueueStats;
 use informer_core::__private::rollout::RolloutPhase;
@@ -16,7 +17,7 @@ use std::time::{Duration, Instant};
 pub(crate) struct FactoryReading {
     /// The value of the label `factory`. An empty one is left out.
     pub(crate) name: String,
-    pub(crate) informers: Vec<InformerHealth>,
+    pub(crate) informers: Vec<InformerReading>,
     pub(crate) controllers: Vec<Arc<ControllerCore>>,
     pub(crate) now: Instant,
 }
@@ -42,6 +43,7 @@ pub(crate) fn encode<'a>(
 ) -> fmt::Result {
     let mut statuses = Rows::new();
     let mut durations = Rows::new();
+    let mut health = Rows::new();
     let mut staged = Rows::new();
     for factory in factories {
         for controller in &factory.controllers {
@@ -50,6 +52,7 @@ pub(crate) fn encode<'a>(
             durations.push((labels.clone(), stats.worked));
             queues.push((with(&labels, "name", controller.name()), stats));
             staged.extend(controller.rollout_status().map(|rollout| (labels.clone(), rollout)));
+            health.push((labels.clone(), controller.key_health()));
             statuses.push((labels, controller.status()));
         }
     }
@@ -59,6 +62,7 @@ pub(crate) fn encode<'a>(
         "Duration of reconciles.",
         |it| *it,
     )?;
+    keys(out, health)?;
     work_queues(out, queues)?;
     rollouts(out, staged)?;
     informers(out, factories)
@@ -91,6 +95,29 @@ fn controllers(out: &mut DescriptorEncoder, statuses: Rows<'_, ControllerStatus>
     })?;
     table.sum("controller_runtime_max_concurrent_reconciles", "Workers.", |c| c.workers as f64)?;
     table.sum("controller_runtime_active_workers", "Running reconciles.", |c| c.active as f64)
+}
+
+fn keys(out: &mut DescriptorEncoder, controllers: Rows<'_, KeyHealth>) -> fmt::Result {
+    let mut groups = Rows::new();
+    for (labels, health) in &controllers {
+        for group in &health.unhealthy {
+            groups.push((with(&with(labels, "condition", group.condition), "reason", &group.reason), group));
+        }
+    }
+    let mut table = Table::new(out, groups);
+    table.sum("informer_unhealthy_parents", "Parents whose condition is false.", |g| g.parents as f64)?;
+    table.max("informer_unhealthy_parents_oldest_seconds", "Longest time for which it has been false.", |g| {
+        g.oldest.as_secs_f64()
+    })?;
+
+    let mut table = Table::new(out, controllers);
+    table.max("informer_controller_oldest_failure_seconds", "Longest time for which a key has failed.", |c| {
+        c.oldest_failure.as_secs_f64()
+    })?;
+    table.sum("informer_controller_rewriting_keys", "Keys that keep rewriting a child or their status.", |c| {
+        c.rewriting_keys as f64
+    })?;
+    table.counter("informer_abandoned_cleanups", "Cleanups that passed their deadline.", |c| c.abandoned_cleanups)
 }
 
 fn work_queues(out: &mut DescriptorEncoder, queues: Rows<'_, QueueStats>) -> fmt::Result {
@@ -129,7 +156,7 @@ fn rollouts(out: &mut DescriptorEncoder, rollouts: Rows<'_, RolloutStatus>) -> f
 
 /// An informer, and the time on its factory's clock.
 struct InformerRow<'a> {
-    health: &'a InformerHealth,
+    reading: &'a InformerReading,
     now: Instant,
 }
 
@@ -142,22 +169,33 @@ impl InformerRow<'_> {
 fn informers(out: &mut DescriptorEncoder, factories: &[FactoryReading]) -> fmt::Result {
     let mut rows = Rows::new();
     for factory in factories {
-        for health in &factory.informers {
+        for reading in &factory.informers {
             // The rest of a subject is namespaces and selectors, whose number has no bound.
-            let resource = health.subject.split([' ', ',']).next().unwrap_or_default();
-            rows.push((factory.labels("resource", resource), InformerRow { health, now: factory.now }));
+            let resource = reading.health.subject.split([' ', ',']).next().unwrap_or_default();
+            rows.push((factory.labels("resource", resource), InformerRow { reading, now: factory.now }));
         }
     }
     let mut table = Table::new(out, rows);
-    table.sum("informer_cache_objects", "Cached objects.", |i| i.health.objects as f64)?;
-    table.sum("informer_quarantined_objects", "Objects that cannot be decoded.", |i| i.health.quarantined as f64)?;
-    table.sum("informer_unsynced", "Informers without a complete list.", |i| f64::from(!i.health.synced))?;
-    table.counter("informer_relists", "Completed lists after the first.", |i| i.health.lists.saturating_sub(1))?;
+    table.sum("informer_cache_objects", "Cached objects.", |i| i.reading.health.objects as f64)?;
+    table.sum("informer_quarantined_objects", "Objects that cannot be decoded.", |i| {
+        i.reading.health.quarantined as f64
+    })?;
+    table.sum("informer_unsynced", "Informers without a complete list.", |i| f64::from(!i.reading.health.synced))?;
+    table.counter("informer_relists", "Completed lists after the first.", |i| {
+        i.reading.health.lists.saturating_sub(1)
+    })?;
     table.max("informer_staleness_seconds", "Time since the watch failed; 0 while it works.", |i| {
-        i.age(i.health.degraded_since)
+        i.age(i.reading.health.degraded_since)
+    })?;
+    table.counter("informer_handler_panics", "Handler calls that panicked.", |i| i.reading.handler_panics)?;
+    table.sum("informer_handler_pending_notifications", "Notifications in the handlers' buffers.", |i| {
+        i.reading.pending_notifications as f64
+    })?;
+    table.max("informer_handler_pause_seconds", "Time since a handler's full buffer paused the informer.", |i| {
+        i.age(i.reading.paused_since)
     })?;
     table.max("informer_last_contact_age_seconds", "Time since the server last sent data.", |i| {
-        i.age(i.health.last_contact)
+        i.age(i.reading.health.last_contact)
     })
 }
 

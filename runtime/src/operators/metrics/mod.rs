@@ -94,7 +94,7 @@ impl NamedFactory {
         let informers = self.informers.upgrade().filter(|informers| !informers.is_stopping())?;
         Some(FactoryReading {
             name: self.name.clone(),
-            informers: informers.statuses().iter().map(|status| status.report(self.clock)).collect(),
+            informers: informers.statuses().iter().map(|status| status.reading(self.clock)).collect(),
             controllers: self.dependents.upgrade()?.controllers(),
             now: self.clock.instant_now(),
         })

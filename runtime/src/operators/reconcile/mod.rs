@@ -12,6 +12,8 @@ pub(crate) mod host;
 pub(crate) mod kinds;
 mod notices;
 pub(crate) mod pace;
+#[cfg(feature = "metrics")]
+pub(crate) mod parent_health;
 pub(crate) mod read_source;
 pub(crate) mod requests;
 pub(crate) mod response;

@@ -7,6 +7,7 @@ use super::run::RunState;
 use super::state::OperatorState;
 use crate::api::plan_log::PlanEntry;
 use crate::observe::{ChildAction, ChildChange, Observed};
+use crate::sync::atomic::Ordering;
 use informer_core::__private::children::PlannedWrite;
 use informer_core::__private::plan::Effect;
 use informer_core::__private::reconcile::{ChildEffect, Notice};
@@ -20,6 +21,9 @@ pub(super) fn report(notice: Notice, host: &dyn Host, state: &OperatorState, run
         Notice::RunAfter(delay) => host.enqueue_after(key.clone(), delay),
         Notice::FollowUpAfter(delay) => host.follow_up_after(key.clone(), delay),
         Notice::UrgentRetry => host.keep_live(key),
+        Notice::CleanupAbandoned => {
+            state.abandoned_cleanups.fetch_add(1, Ordering::Relaxed);
+        }
         Notice::ChildChanged { effect, kind, key: child, reason } => {
             let change = ChildChange { action: action(effect), kind, key: child, reason };
             host.observe(&Observed::ChildChanged { controller, key, change: &change });

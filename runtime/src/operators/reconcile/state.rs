@@ -9,7 +9,7 @@ use super::run::ActiveRun;
 use super::tracker::Owner;
 use crate::error::Error;
 use crate::informer::AnyCache;
-use crate::sync::atomic::Ordering;
+use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::sync::{Arc, Mutex, OnceLock, Weak};
 use informer_core::__private::controller::{Dependencies, Query};
 use informer_core::__private::needs::Permission;
@@ -53,6 +53,10 @@ pub(crate) struct OperatorState {
     pub(crate) former_parents: Mutex<FormerParents>,
     /// Those that were reported.
     pub(crate) limitations: Mutex<BTreeSet<Limitation>>,
+    pub(crate) abandoned_cleanups: AtomicU64,
+    /// Present if the controller writes `Ready`.
+    #[cfg(feature = "metrics")]
+    pub(crate) parent_health: Option<super::parent_health::ParentHealth>,
 }
 
 /// What is kept for one key, until its object is deleted or the Lease is lost.

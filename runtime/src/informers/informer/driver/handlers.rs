@@ -48,7 +48,7 @@ impl Handlers {
         if let Some(at) = self.waiting.iter().position(|channel| channel.id() == id) {
             let channel = self.waiting.remove(at);
             begin(&*channel);
-            self.state.status.handlers.lock().add(Arc::clone(channel.shared()));
+            self.state.status.handlers.lock().add(&channel);
             self.attached.push(channel);
         }
     }
@@ -84,7 +84,7 @@ impl Handlers {
                 Pushed::Kept => {}
                 Pushed::FirstHidden => shared.report_hidden_object(status, channel.name()),
                 Pushed::Full => {
-                    status.add_blocker(channel.id(), channel.name());
+                    status.add_blocker(channel.id(), channel.name(), now);
                     machine.handle_control(now, ControlInput::Backlog { id: channel.id(), full: true });
                 }
                 Pushed::Overflowed => overflowed.push(Arc::clone(channel)),

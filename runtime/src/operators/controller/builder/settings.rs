@@ -64,6 +64,8 @@ pub(super) struct Settings {
     pub(super) policy: Option<Policy>,
     pub(super) connect: Option<Connect>,
     pub(super) event_source: Option<Arc<str>>,
+    #[cfg(feature = "metrics")]
+    pub(super) parent_health: Option<crate::reconcile::parent_health::ParentHealth>,
     /// All sources except the primary one.
     sources: Vec<PlannedSource>,
     kinds: Vec<ChildKind>,
@@ -330,6 +332,9 @@ impl Settings {
             is_duplicate,
             primary,
             field_manager: self.field_manager.take(),
+            abandoned_cleanups: AtomicU64::new(0),
+            #[cfg(feature = "metrics")]
+            parent_health: self.parent_health.take().filter(|_| rules.writes_ready()),
             rules,
             host: OnceLock::new(),
             pace: DiagnosisPace::of(factory, &self.name),

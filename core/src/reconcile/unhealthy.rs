@@ -1,0 +1,127 @@
+//! [`UnhealthyParents`]: the parents whose stored `Ready` or `DataIntact` is false. It is for metrics, and no decision reads it.
+
+use super::caches::Cached;
+use super::rules::Rules;
+use crate::object::Key;
+use crate::operator::view::condition;
+use crate::operator::volumes::RECORD_FIELDS;
+use crate::time::Duration;
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+
+/// A reconciler chooses its own reasons, and each becomes a time series.
+const MAX_REASONS: usize = 64;
+
+/// A longer reason is a message, and counts as [`OTHER`].
+const MAX_REASON_BYTES: usize = 128;
+
+/// Stands for the reasons beyond [`MAX_REASONS`].
+const OTHER: &str = "Other";
+
+/// The alerts select or exclude these, so the limit never hides them.
+const RESERVED: [&str; 7] =
+    ["ClaimDeleted", "NewPassword", "VolumeReplaced", "Held", "AwaitingRollout", "Running", OTHER];
+
+/// A condition of one parent that is false.
+pub struct FalseCondition {
+    /// `Ready` or `DataIntact`, even if the controller has renamed them.
+    name: &'static str,
+    reason: Box<str>,
+    /// Its `lastTransitionTime`, in seconds since the Unix epoch.
+    since: Option<u64>,
+}
+
+impl FalseCondition {
+    /// Those that a controller with these rules has stored on `parent`.
+    pub fn all_of(parent: &dyn Cached, rules: &Rules) -> Vec<FalseCondition> {
+        let parent = parent.masked(RECORD_FIELDS).unwrap_or_default();
+        let mut found = Vec::new();
+        for (name, type_) in [("Ready", rules.ready_type()), ("DataIntact", &rules.data_intact_type())] {
+            let stored = condition(&parent, type_);
+            if stored.is_false() {
+                let reason = if stored.reason().len() <= MAX_REASON_BYTES { stored.reason() } else { OTHER };
+                found.push(FalseCondition { name, reason: reason.into(), since: stored.last_transition().seconds() });
+            }
+        }
+        found
+    }
+}
+
+/// The false conditions of one controller's parents. A healthy parent takes no memory.
+#[derive(Default)]
+pub struct UnhealthyParents(BTreeMap<Key, Box<[FalseCondition]>>);
+
+/// The parents that have one condition false for one reason.
+pub struct UnhealthyGroup {
+    /// `Ready` or `DataIntact`.
+    pub condition: &'static str,
+    /// Several groups can have the reason `Other`.
+    pub reason: String,
+    /// How many parents there are.
+    pub parents: usize,
+    /// The longest time for which the condition has been false, for whatever reasons.
+    pub oldest: Duration,
+}
+
+impl UnhealthyParents {
+    /// Replaces what is known of one parent.
+    pub fn set(&mut self, parent: Key, conditions: Vec<FalseCondition>) {
+        if conditions.is_empty() {
+            self.0.remove(&parent);
+        } else {
+            self.0.insert(parent, conditions.into());
+        }
+    }
+
+    /// Groups the parents, with at most 64 distinct reasons. `now` is the time since the Unix epoch.
+    pub fn groups(&self, now: Duration) -> Vec<UnhealthyGroup> {
+        let mut groups = BTreeMap::new();
+        for FalseCondition { name, reason, since } in self.0.values().flatten() {
+            let group = groups.entry((name, reason)).or_insert_with(|| UnhealthyGroup {
+                condition: name,
+                reason: String::from(&**reason),
+                parents: 0,
+                oldest: Duration::ZERO,
+            });
+            let age = since.map_or(Duration::ZERO, |since| now.saturating_sub(Duration::from_secs(since)));
+            group.parents += 1;
+            group.oldest = group.oldest.max(age);
+        }
+
+        // The oldest groups keep their reasons, so that new reasons do not take the series of an alert that fires.
+        let mut groups: Vec<UnhealthyGroup> = groups.into_values().collect();
+        groups.sort_by_key(|group| Reverse(group.oldest));
+        let unreserved = groups.iter_mut().filter(|group| !RESERVED.contains(&group.reason.as_str()));
+        for group in unreserved.skip(MAX_REASONS - RESERVED.len()) {
+            group.reason = OTHER.into();
+        }
+        groups
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::collections::BTreeSet;
+    use alloc::{format, vec};
+
+    #[test]
+    fn limit_keeps_the_oldest_and_the_reserved_reasons_and_every_parent() {
+        let mut parents = UnhealthyParents::default();
+        let reasons = (0..200).map(|number| format!("Own{number}")).chain(RESERVED.map(String::from));
+        for (reason, since) in reasons.zip(0..) {
+            let key = Key::new("web", &reason);
+            parents.set(key, vec![FalseCondition { name: "Ready", reason: reason.into(), since: Some(since) }]);
+        }
+
+        let groups = parents.groups(Duration::from_secs(1_000));
+        let reasons: BTreeSet<_> = groups.iter().map(|group| group.reason.as_str()).collect();
+        assert_eq!(reasons.len(), 64);
+        assert!(RESERVED.iter().all(|reason| reasons.contains(reason)));
+        assert!(reasons.contains("Own56") && !reasons.contains("Own57"));
+        assert_eq!(groups.iter().map(|group| group.parents).sum::<usize>(), 207);
+    }
+}

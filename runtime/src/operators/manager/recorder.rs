@@ -2,8 +2,7 @@
 
 use crate::api::RequestHook;
 use crate::factory::FactoryOptions;
-use crate::leader::ElectionEvent;
-use crate::observe::Observed;
+use crate::observe::{ElectionEvent, Observed};
 use crate::sync::Arc;
 use crate::workqueue::stats::BUCKETS;
 use informer_core::leader::End;

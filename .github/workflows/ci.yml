@@ -1,4 +1,4 @@
-# All checks are in .ci/run, so that they run the same way on a developer's machine.
+# Every check is a step of .ci/run, so that it runs the same way on a developer's machine.
 name: CI
 on:
   push:
@@ -11,7 +11,19 @@ on:
 permissions:
   contents: read
 jobs:
+  parts:
+    runs-on: ubuntu-latest
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v4
+      # These runners cannot run the part `node`.
+      - id: list
+        run: |
+          names=$(awk '/^[^#]/ && $1 != "node" { printf ", \"%s\"", $1 }' .ci/parts)
+          echo "names=[\"\"$names]" >>"$GITHUB_OUTPUT"
   checks:
+    needs: parts
     runs-on: ubuntu-latest
     timeout-minutes: 90
     strategy:
@@ -20,7 +32,7 @@ jobs:
         # The empty name is the default run.
         part: >-
           ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
-          && '["", "builds", "models", "large", "peers", "packages", "releases", "live", "slow", "planes", "soak", "1.30", "1.37", "1.38"]' || '[""]') }}
+          && needs.parts.outputs.names || '[""]') }}
     env:
       PART: ${{ matrix.part }}
     steps:
@@ -38,7 +50,7 @@ jobs:
         uses: actions/cache@v4
         with:
           path: ~/.cache/informer-ci
-          key: tools-${{ runner.os }}-${{ hashFiles('.ci/run', '.ci/semver', 'peers/apiserver/**') }}
+          key: tools-${{ runner.os }}-${{ hashFiles('.ci/run', '.ci/parts', '.ci/lib/**', '.ci/steps/**', '.ci/semver', 'peers/apiserver/**') }}
           # Each server and the semver checker has its version in its folder's name, so an older cache is safe.
           restore-keys: tools-${{ runner.os }}-
       - name: Cache the Rust dependencies

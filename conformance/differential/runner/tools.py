@@ -9,7 +9,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 TREE = "tree"
-# The version and the folder are those of `.ci/run`, so that both share one installation.
+# The version and the folder are those of `.ci/lib/servers.sh`, so that both share one installation.
 KUBERNETES = "1.34.3"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "informer-ci"
 # With the default members selected too, Cargo resolves the features of their build.

@@ -3,6 +3,23 @@
 //! ```text
 //! request ─convert─► storage version ─prune, add defaults─► stored object ─convert─► each version in use
 //! ```
+//!
+//! The middle step only imitates the API server, whose installed CRD may differ from ours. So a write is refused only
+//! if the [`Failure`] is proven and the version is [`Protection::Guarded`]. Any other failure is a warning.
+//!
+//! For example, Queues are stored in `v1`, whose schema defaults `size` to 500 and has no field `zone`. The converter
+//! to `v1beta1` fails for a size above 100, and for a Queue with `replicas` but no `zone`. A user creates a Queue:
+//!
+//! ```text
+//! request                                   stored spec              failure in v1beta1   result
+//! v1       {size: 200}                      {size: 200}              AsWritten            refused
+//! v1beta1  {}                               {size: 500}              InResponse           refused
+//! v1alpha1 {}                               {size: 500}              OnlyInImitation      warning
+//! v1beta1  {size: 1, replicas: 2, zone: a}  {size: 1, replicas: 2}   OnlyWhenPruned       warning
+//! ```
+//!
+//! If the first request instead edits a Queue of size 300, then `v1beta1` is [`Protection::AlreadyBroken`], and the
+//! edit is admitted with a warning.
 
 use crate::admission::Subject;
 use crate::conversion::{Definition, TypeName, catching_panics};
@@ -39,6 +56,28 @@ struct Readable {
     unpruned: Result<(), String>,
 }
 
+/// How an object fails to convert to one version. The first case that applies counts.
+enum Failure {
+    /// The object converts if it keeps the fields that our schema lacks, as it may with the installed CRD.
+    OnlyWhenPruned,
+    /// The object fails with and without pruning in the request's version, which the response to this write needs.
+    InResponse,
+    /// The object fails only with our defaults, or in our check of labels and annotations. The write may succeed.
+    OnlyInImitation,
+    /// A converter fails even without our imitation of the API server.
+    AsWritten,
+}
+
+/// Whether a refusal would protect the readers of one version.
+enum Protection {
+    /// We have no CRD with this version, so the version may have no readers.
+    Undeclared,
+    /// The old object fails too, and a refusal could block its repair.
+    AlreadyBroken,
+    /// Our CRD has this version, and the object is new or has converted until now.
+    Guarded,
+}
+
 impl Webhooks {
     /// Refuses an object that would fail every list of a version in use, unless the old object does that already.
     pub(crate) fn check_convertible(
@@ -65,16 +104,28 @@ impl Webhooks {
             let Readable { pruned, unpruned } = storage.read(&written, version);
             let Err(error) = pruned.as_ref().and(unpruned.as_ref()) else { continue };
             let message = format!("this {} cannot be converted to {version}: {error}", name.kind);
-            let is_in_definition = definition.is_some_and(|it| it.version(version).is_some());
+
             let failed_before = old.as_ref().is_some_and(|old| storage.read(old, version).unpruned.is_err());
-            // The response to this write needs the request's version. For another version, a failure that arises
-            // only in our imitation of the API server is no reason to block a write that would succeed.
-            let fails_response = version == name.version && pruned.is_err();
-            let is_proven = unpruned.is_err() && (fails_response || !storage.converts_as_written(&written, version));
-            if is_in_definition && is_proven && !failed_before {
-                return Err(message.into());
+            let protection = match definition.and_then(|it| it.version(version)) {
+                None => Protection::Undeclared,
+                Some(_) if failed_before => Protection::AlreadyBroken,
+                Some(_) => Protection::Guarded,
+            };
+            let failure = if unpruned.is_ok() {
+                Failure::OnlyWhenPruned
+            } else if version == name.version && pruned.is_err() {
+                Failure::InResponse
+            } else if storage.converts_as_written(&written, version) {
+                Failure::OnlyInImitation
+            } else {
+                Failure::AsWritten
+            };
+
+            match (protection, failure) {
+                (Protection::Guarded, Failure::InResponse | Failure::AsWritten) => return Err(message.into()),
+                (Protection::Guarded, Failure::OnlyWhenPruned | Failure::OnlyInImitation)
+                | (Protection::Undeclared | Protection::AlreadyBroken, _) => context.warn(message),
             }
-            context.warn(message);
         }
         Ok(())
     }

@@ -1,8 +1,8 @@
 //! How the settings of a spec combine with each other and with a factory's defaults.
 
 use super::*;
-use informer_core::Version;
 use informer_core::informer::InformerConfig;
+use informer_core::{Version, projection};
 use informer_runtime::cache::mutation_detector::MutationCheck;
 use informer_runtime::informer::InformerDefaults;
 use informer_runtime::informer::manual::FedSpec;
@@ -143,17 +143,37 @@ fn resync_comes_from_the_spec_then_the_resource_then_the_factory() {
         (&specific, spec().resync(seconds(4)), Some(4)),
         (&specific, spec().resync(Duration::ZERO), None),
     ] {
-        let factory = with_defaults(defaults);
-        let (_registration, mut events) = factory.informer(spec).unwrap().channel(HandlerOptions::default());
-        let mut driver = TestDriver::take(&factory);
-        driver.list(&["a"]);
-        drain_events(&mut events);
-        let first = (1..6).find(|second| {
-            driver.process_at(Time::ZERO + seconds(*second), IoEvent::Tick);
-            drain_events(&mut events) == ["resync web/a@5"]
-        });
-        assert_eq!(first, expected);
+        assert_eq!(first_resync(defaults, spec), expected);
     }
+}
+
+#[test]
+fn resync_for_overrides_the_period_of_only_its_types_resource() {
+    #[derive(serde::Deserialize)]
+    struct Pod {}
+    projection!(Pod, pods(), without metadata);
+    #[derive(serde::Deserialize)]
+    struct Service {}
+    projection!(Service, Resource::namespaced("", "v1", "services", "Service"), without metadata);
+
+    let seconds = Duration::from_secs;
+    let general = || InformerDefaults::new().resync(seconds(2));
+    assert_eq!(first_resync(&general().resync_for::<Pod>(seconds(3)), spec()), Some(3));
+    assert_eq!(first_resync(&general().resync_for::<Pod>(Duration::ZERO), spec()), None);
+    assert_eq!(first_resync(&general().resync_for::<Service>(seconds(3)), spec()), Some(2));
+}
+
+/// The second in which a handler receives its first resync, if that is within five seconds.
+fn first_resync(defaults: &InformerDefaults, spec: InformerSpec<DynamicObject>) -> Option<u64> {
+    let factory = with_defaults(defaults);
+    let (_registration, mut events) = factory.informer(spec).unwrap().channel(HandlerOptions::default());
+    let mut driver = TestDriver::take(&factory);
+    driver.list(&["a"]);
+    drain_events(&mut events);
+    (1..6).find(|second| {
+        driver.process_at(Time::ZERO + Duration::from_secs(*second), IoEvent::Tick);
+        drain_events(&mut events) == ["resync web/a@5"]
+    })
 }
 
 #[test]

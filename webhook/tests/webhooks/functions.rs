@@ -3,6 +3,7 @@
 use crate::queues::{crd, webhooks};
 use crate::{Queue, pod, queue};
 use informer_webhook::{Review, Webhooks, move_field};
+use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
 
 #[test]
@@ -54,6 +55,27 @@ async fn async_functions_run_in_order_before_the_validators() {
     };
     let webhooks = Webhooks::new().validate_async(validate).mutate_async(append("-1")).mutate_async(append("-2"));
     assert_eq!(webhooks.admit(&queue("v1", json!({"topic": "t"})), None).unwrap().warnings, ["t-1-2 seen"]);
+}
+
+#[test]
+fn mutate_pods_async_edits_or_refuses_only_a_pod_that_opts_in() {
+    let set_hostname = async |pod: &mut Pod, _: &Review<Pod>| {
+        tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+        let spec = pod.spec.get_or_insert_default();
+        if spec.hostname.is_some() {
+            return Err("the Pod has a hostname".into());
+        }
+        spec.hostname = Some("injected".into());
+        Ok::<(), informer_webhook::BoxError>(())
+    };
+    let webhooks = Webhooks::new().mutate_pods_async("example.com/inject", set_hostname);
+
+    let mut with_hostname = pod("true");
+    with_hostname["spec"]["hostname"] = "injected".into();
+    assert_eq!(webhooks.admit(&pod("true"), None).unwrap().object, with_hostname);
+    assert_eq!(webhooks.admit(&pod("false"), None).unwrap().object, pod("false"));
+    let error = webhooks.admit(&with_hostname, None).unwrap_err().to_string();
+    assert!(error.contains("the Pod has a hostname"), "{error}");
 }
 
 #[test]

@@ -466,6 +466,20 @@ mod tests {
     }
 
     #[test]
+    fn of_store_captures_the_objects_once_the_store_has_a_version() {
+        let mut store = Store::<u32>::new(7);
+        assert!(Saved::of_store("numbers", &store).is_none());
+
+        store.preload(saved().objects().iter().cloned(), Version::new("9"));
+        let captured = Saved::of_store("numbers", &store).unwrap();
+        assert_eq!(captured.of(), "numbers");
+        assert_eq!(captured.version(), &Version::new("9"));
+        let mut values: Vec<u32> = captured.objects().iter().map(|object| **object).collect();
+        values.sort_unstable();
+        assert_eq!(values, [7, 8]);
+    }
+
+    #[test]
     fn damaged_or_foreign_state_is_rejected_with_line_number() {
         let whole = lines();
         let mut odd = whole.clone();

@@ -199,6 +199,10 @@ impl Webhooks {
     /// pruning causes is a warning, because the installed CRD may be newer and keep the field. For the same reason, the
     /// object must convert without pruning too. A failure that only the defaults, labels or annotations cause is a
     /// refusal for the request's own version, and a warning for another.
+    ///
+    /// For the status, and for a write that is not in the storage version, validation takes the defaults from the CRD
+    /// that is compiled into this server. If the installed CRD lacks one of those defaults, validation can admit an
+    /// object that the API server stores but cannot convert.
     pub fn guard_versions(mut self) -> Self {
         self.guards_versions = true;
         self

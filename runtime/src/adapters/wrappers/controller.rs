@@ -351,6 +351,9 @@ macro_rules! controller_methods {
                 /// One that has just started is expected to send a request, so it counts toward the 16 for 50 ms, and toward
                 /// the 12 for half a second. If more than 12 of the backlog come to wait, they count as 12.
                 ///
+                /// The retries of a rollout's canary stay out of the backlog until the canary has completed the new revision.
+                /// Otherwise another parent could get that revision first.
+                ///
                 /// Setting `workers` turns these limits off, so a high value can overload the server. See
                 /// [Controllers](crate::manual::controllers).
                 ///

@@ -100,8 +100,20 @@ pub enum Observed<'a> {
         /// The handler's name.
         handler: &'a str,
     },
-    /// A setting has no effect: one from [the environment](crate::Config::ignored), reported when the factory is
-    /// created, or one in an [`InformerSpec`](crate::informer::InformerSpec), reported when the informer is requested.
+    /// A warning that has no variant of its own. The text is for a log, so do not match on it. It reports:
+    ///
+    /// - A setting without effect, in [the environment](crate::Config::ignored) or in an
+    ///   [`InformerSpec`](crate::informer::InformerSpec), or a controller's `workers(0)`.
+    /// - A source that was added to a running controller, and is late to sync, has only one shard, or has several
+    ///   namespaces of a member cluster.
+    /// - A cache that is slow to catch up for a new leader, and whether the controllers wait for that cache.
+    /// - A member cluster's cache that may lack a write.
+    /// - Very many reconciles at once, or a status field that each reconcile changes.
+    /// - A limitation that a reconcile has found: the server drops status fields or refuses the migration of
+    ///   `managedFields`, another manager owns `Ready`, a release changes workloads without a new revision, or a cache
+    ///   of children has no owner references.
+    ///
+    /// A failure to save refreshed OIDC tokens is logged in the same way, but reaches no observer.
     Ignored(&'a str),
     /// Something changed in a leader election.
     Election {

@@ -139,12 +139,13 @@ async fn long_poll_is_logged_once_and_a_long_wait_is_not() {
         failures.fetch_add(event.is_failure().into(), SeqCst);
     })));
     let (apps, _feeder) = apps(&factory, 4);
-    let reconciler = Controller::new(apps).named("blocker").workers(1).reconcile(async |app, _| {
-        block(900);
-        tokio::time::sleep(Duration::from_secs(5)).await;
-        block(if app.key().name() < "2" { 900 } else { 12_000 });
-        Ok(End::complete())
-    });
+    let reconciler =
+        Controller::new(apps).named("blocker").field_manager("test").workers(1).reconcile(async |app, _| {
+            block(900);
+            tokio::time::sleep(Duration::from_secs(5)).await;
+            block(if app.key().name() < "2" { 900 } else { 12_000 });
+            Ok(End::complete())
+        });
     let running = reconciler.without_status().start();
     factory.start();
     tokio::time::sleep(Duration::from_secs(100)).await;

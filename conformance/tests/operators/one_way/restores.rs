@@ -12,12 +12,12 @@ const FINALIZER: &str = "example.com/backups";
 /// What a cleanup does after it was allowed to go on.
 #[derive(Clone, Copy, PartialEq)]
 enum Cleanup {
-    Fails,
+    FailsTwice,
     Completes,
     DeletesChildren,
 }
 
-/// An operator without an election, whose parent `a` was deleted after a backup. Its first cleanup waits at the `gate`.
+/// An operator without an election, whose parent `a` was deleted after a backup. Each cleanup needs a permit of the `gate`, until that is closed.
 struct Scene {
     site: Site,
     factory: Factory,
@@ -55,13 +55,15 @@ impl Scene {
         let gate = Arc::new(Semaphore::new(0));
         let (count, permits) = (cleanups.clone(), gate.clone());
         let clean_up = move |db: Obj<Db>, cx: Context<Db>| {
-            let is_first = count.fetch_add(1, SeqCst) == 0;
+            let earlier = count.fetch_add(1, SeqCst);
             let permits = permits.clone();
             async move {
-                drop(permits.acquire().await);
+                if let Ok(permit) = permits.acquire().await {
+                    permit.forget();
+                }
                 match cleanup {
-                    Cleanup::Fails if is_first => return Err("the credentials are gone".into()),
-                    Cleanup::Fails | Cleanup::Completes => {}
+                    Cleanup::FailsTwice if earlier < 2 => return Err("the credentials are gone".into()),
+                    Cleanup::FailsTwice | Cleanup::Completes => {}
                     Cleanup::DeletesChildren => cx.delete_children(&db).await?,
                 }
                 Ok(End::complete())
@@ -125,7 +127,7 @@ impl Scene {
     /// Lets the cleanup go on, and waits until a run has succeeded, or this many have failed.
     fn resume(&self, failures: u64) {
         let before = self.controller.counts();
-        self.gate.add_permits(1);
+        self.gate.close();
         until("the runs", || {
             let counts = self.controller.counts();
             counts.done > before.done || counts.failures >= before.failures + failures
@@ -135,10 +137,11 @@ impl Scene {
     /// The parent has kept its finalizer, and a real deletion still finishes.
     fn assert_recovery(&self) {
         assert_eq!(self.site.get("dbs", "a")["metadata"]["finalizers"], json!([FINALIZER]));
+        let cleanups = self.cleanups.load(SeqCst);
         self.hold_caches(false);
         self.site.edit("a", json!({"edited": true}));
         self.site.await_ready("a", "NotBound");
-        assert_eq!(self.cleanups.load(SeqCst), 1);
+        assert_eq!(self.cleanups.load(SeqCst), cleanups);
 
         // No controller manager removes the claim's protection.
         let unprotected = json!({"metadata": {"finalizers": null}});
@@ -150,10 +153,13 @@ impl Scene {
 }
 
 fn check_retry(site: Site) {
-    let scene = Scene::new(site, Cleanup::Fails);
+    let scene = Scene::new(site, Cleanup::FailsTwice);
+    // The second failure writes no status, so its retry does not wait for the cache.
+    scene.gate.add_permits(1);
+    until("the second cleanup", || scene.cleanups.load(SeqCst) == 2);
     scene.restore();
     scene.resume(2);
-    assert_eq!(scene.cleanups.load(SeqCst), 1);
+    assert_eq!(scene.cleanups.load(SeqCst), 2);
     assert_eq!(scene.shared_field(), "ours");
     scene.assert_recovery();
 }

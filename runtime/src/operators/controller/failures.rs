@@ -26,13 +26,17 @@ pub(super) struct Failure {
 
 /// The last failure of each failing key.
 #[derive(Default)]
-pub(super) struct Failures(BTreeMap<Key, Failure>);
+pub(super) struct Failures {
+    by_key: BTreeMap<Key, Failure>,
+    /// The key that had failed for longest at the last eviction, and since when. It saves a scan for each failure.
+    longest: Option<(Time, Key)>,
+}
 
 impl Failures {
     /// Records a failed reconcile, or forgets the key after a successful one. At the limit, the oldest failure is
     /// evicted.
     pub(super) fn record(&mut self, finished: &Finished, trigger: u16) {
-        let previous = self.0.remove(&finished.key);
+        let previous = self.by_key.remove(&finished.key);
         let line;
         let message: &str = match &finished.verdict {
             Verdict::Done | Verdict::RequeueAfter(_) => return,
@@ -42,7 +46,7 @@ impl Failures {
                 line.strip_prefix(&format!("{}: ", finished.key)).unwrap_or(&line)
             }
         };
-        if self.0.len() == MAX_KEYS {
+        if self.by_key.len() == MAX_KEYS {
             self.evict();
         }
         let failure = Failure {
@@ -54,30 +58,34 @@ impl Failures {
             due: finished.due,
             at: finished.at,
         };
-        self.0.insert(finished.key.clone(), failure);
+        self.by_key.insert(finished.key.clone(), failure);
     }
 
     /// The key that has failed for longest stays. Otherwise keys that fail in turn would evict each other, and none would age.
     fn evict(&mut self) {
-        let longest = self.iter().filter_map(|(key, failure)| Some((failure.since?, key))).min().map(|(_, key)| key);
-        let others = self.iter().filter(|(key, _)| Some(*key) != longest);
-        if let Some(oldest) = others.min_by_key(|(_, failure)| failure.at).map(|(key, _)| key.clone()) {
-            self.0.remove(&oldest);
+        let still_fails = |(since, key): &(Time, Key)| self.by_key.get(key).is_some_and(|it| it.since == Some(*since));
+        if !self.longest.as_ref().is_some_and(still_fails) {
+            self.longest = self.iter().filter_map(|(key, failure)| Some((failure.since?, key.clone()))).min();
         }
+        let spared = self.longest.as_ref().and_then(|(_, key)| self.by_key.remove_entry(key));
+        if let Some(oldest) = self.iter().min_by_key(|(_, failure)| failure.at).map(|(key, _)| key.clone()) {
+            self.by_key.remove(&oldest);
+        }
+        self.by_key.extend(spared);
     }
 
     /// Forgets since when the keys have failed, because another leader may reconcile them successfully.
     pub(super) fn end_term(&mut self) {
-        for failure in self.0.values_mut() {
+        for failure in self.by_key.values_mut() {
             failure.since = None;
         }
     }
 
     pub(super) fn forget(&mut self, key: &Key) {
-        self.0.remove(key);
+        self.by_key.remove(key);
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Key, &Failure)> {
-        self.0.iter()
+        self.by_key.iter()
     }
 }

@@ -1,19 +1,27 @@
 //! [`Certificate`]: the server's certificate, which can be replaced while it runs.
 
 use crate::BoxError;
+use crate::expiry::{Reminder, Validity};
 use informer_runtime::__private::default_crypto_provider;
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use tokio::sync::watch;
 
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The TLS settings for the next connection.
-pub(crate) type Certificate = watch::Receiver<Arc<ServerConfig>>;
+/// The certificate for the next connection.
+pub(crate) type Certificate = watch::Receiver<Loaded>;
+
+/// A certificate chain that matches its key.
+pub(crate) struct Loaded {
+    pub(crate) config: Arc<ServerConfig>,
+    /// `None` if the dates cannot be read.
+    pub(crate) validity: Option<Validity>,
+}
 
 /// A certificate chain and its key, as PEM.
 #[derive(PartialEq, Eq)]
@@ -22,21 +30,27 @@ pub(crate) struct Pair {
     pub(crate) key: Vec<u8>,
 }
 
-/// Reads `tls.crt` and `tls.key`, and starts a task that follows their changes.
+/// Reads `tls.crt` and `tls.key`, and starts a task that follows their changes and warns of their expiry.
 pub(crate) fn follow(folder: PathBuf) -> Result<Certificate, BoxError> {
     let first = Pair::read(&folder)?;
-    let (sender, certificate) = watch::channel(first.config()?);
+    let (sender, certificate) = watch::channel(first.load()?);
     tokio::spawn(async move {
         let mut last = Ok(first);
+        let mut reminder = Reminder::default();
         loop {
+            let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+            let validity = sender.borrow().validity;
+            if let Some(warning) = validity.and_then(|validity| reminder.due(validity, now)) {
+                tracing::warn!("{warning}");
+            }
             tokio::time::sleep(RELOAD_INTERVAL).await;
             let pair = Pair::read(&folder);
             if pair == last {
                 continue;
             }
-            match pair.as_ref().map_err(String::clone).and_then(Pair::config) {
-                Ok(config) => {
-                    sender.send_replace(config);
+            match pair.as_ref().map_err(String::clone).and_then(Pair::load) {
+                Ok(loaded) => {
+                    sender.send_replace(loaded);
                     tracing::info!("serving a new certificate");
                 }
                 Err(error) => tracing::warn!("{error}; the last good certificate stays in use"),
@@ -56,13 +70,18 @@ impl Pair {
         Ok(Pair { chain: read("tls.crt")?, key: read("tls.key")? })
     }
 
-    pub(crate) fn config(&self) -> Result<Arc<ServerConfig>, String> {
+    pub(crate) fn load(&self) -> Result<Loaded, String> {
         let chain = certificates(&self.chain).ok_or("tls.crt has no valid PEM certificate")?;
         let key = PrivateKeyDer::from_pem_slice(&self.key).map_err(|_| "tls.key has no valid, unencrypted PEM key")?;
+        let validity = Validity::of(&chain);
         let config = ServerConfig::builder_with_provider(default_crypto_provider())
             .with_safe_default_protocol_versions()
-            .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key));
-        config.map(Arc::new).map_err(|error| format!("tls.crt and tls.key cannot be used together: {error}"))
+            .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key))
+            .map_err(|error| format!("tls.crt and tls.key cannot be used together: {error}"))?;
+        if validity.is_none() {
+            tracing::warn!("cannot read the dates in tls.crt, so nothing will warn of its expiry");
+        }
+        Ok(Loaded { config: Arc::new(config), validity })
     }
 }
 

@@ -95,7 +95,7 @@ async fn serve(webhooks: Webhooks, options: ServeOptions) -> Result<(), BoxError
         Some(client) => _ = tokio::spawn(StartupCheck { webhooks: webhooks.clone(), client, service }.run(sender)),
         None => drop(sender),
     }
-    Ok(Server::new(webhooks, client, obstacle).run(listener, certificate, terminated).await?)
+    Ok(Server::new(webhooks, client, obstacle, certificate).run(listener, terminated).await?)
 }
 
 #[cfg(unix)]

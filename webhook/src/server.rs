@@ -10,6 +10,7 @@ use crate::Webhooks;
 use crate::admission::Stage;
 use crate::body::{self, Buffered, MAX_BUFFERED};
 use crate::certificate::Certificate;
+use crate::metrics::{self, Metrics};
 use crate::pool::Pool;
 use crate::protocol::{self, Refusal};
 use crate::readiness::{self, Obstacle};
@@ -68,7 +69,9 @@ pub(crate) struct Server {
     webhooks: Webhooks,
     client: Arc<Result<Client, String>>,
     obstacle: Obstacle,
+    certificate: Certificate,
     routes: Vec<Route>,
+    metrics: Metrics,
     is_draining: AtomicBool,
     next_warning: Mutex<Instant>,
 }
@@ -81,21 +84,47 @@ struct Route {
     budget: Semaphore,
 }
 
+impl Route {
+    /// The path without its slash.
+    fn name(&self) -> &'static str {
+        self.stage.map_or(CONVERSION_PATH, Stage::name)
+    }
+}
+
+/// The body of a successful response.
+struct Content {
+    content_type: &'static str,
+    body: Vec<u8>,
+}
+
+impl Content {
+    fn json(body: Vec<u8>) -> Self {
+        Content { content_type: "application/json", body }
+    }
+}
+
 /// One thread does the IO, and the functions run on others.
 pub(crate) fn runtime() -> io::Result<Runtime> {
     Builder::new_multi_thread().worker_threads(1).thread_name("informer-webhook").enable_all().build()
 }
 
 impl Server {
-    pub(crate) fn new(webhooks: Webhooks, client: Result<Client, String>, obstacle: Obstacle) -> Arc<Self> {
+    pub(crate) fn new(
+        webhooks: Webhooks,
+        client: Result<Client, String>,
+        obstacle: Obstacle,
+        certificate: Certificate,
+    ) -> Arc<Self> {
         let stages = Stage::ALL.map(Some).into_iter().chain([None]);
+        let route = |stage| Route { stage, pool: Pool::new(), budget: Semaphore::new(MAX_BUFFERED) };
+        let routes = Vec::from_iter(stages.map(route));
         Arc::new(Server {
             webhooks,
             client: Arc::new(client),
             obstacle,
-            routes: stages
-                .map(|stage| Route { stage, pool: Pool::new(), budget: Semaphore::new(MAX_BUFFERED) })
-                .collect(),
+            certificate,
+            metrics: Metrics::new(routes.iter().map(Route::name)),
+            routes,
             is_draining: AtomicBool::new(false),
             next_warning: Mutex::new(Instant::now()),
         })
@@ -105,7 +134,6 @@ impl Server {
     pub(crate) async fn run(
         self: Arc<Self>,
         listener: std::net::TcpListener,
-        certificate: Certificate,
         terminated: impl Future<Output = ()>,
     ) -> io::Result<()> {
         listener.set_nonblocking(true)?;
@@ -125,7 +153,7 @@ impl Server {
             match accepted {
                 Ok(_) if connections.count() >= MAX_CONNECTIONS => self.warn("too many connections; closing a new one"),
                 Ok((socket, _)) => {
-                    let tls = TlsAcceptor::from(certificate.borrow().clone());
+                    let tls = TlsAcceptor::from(Arc::clone(&self.certificate.borrow().config));
                     tokio::spawn(Arc::clone(&self).serve(socket, tls, connections.watcher()));
                 }
                 Err(error) => {
@@ -157,7 +185,7 @@ impl Server {
 
     async fn respond(self: Arc<Self>, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
         let (status, content_type, body) = match self.route(request).await {
-            Ok(body) => (StatusCode::OK, "application/json", body),
+            Ok(Content { content_type, body }) => (StatusCode::OK, content_type, body),
             Err(Refusal { status, message }) => {
                 self.warn(&message);
                 (status, "text/plain; charset=utf-8", message.into())
@@ -172,7 +200,7 @@ impl Server {
         Ok(response)
     }
 
-    async fn route(self: &Arc<Self>, request: Request<Incoming>) -> Result<Vec<u8>, Refusal> {
+    async fn route(self: &Arc<Self>, request: Request<Incoming>) -> Result<Content, Refusal> {
         let path = request.uri().path().trim_start_matches('/');
         if path == "healthz" && self.routes.iter().any(|route| route.pool.is_stuck()) {
             return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "many calls of a function hang"));
@@ -183,10 +211,23 @@ impl Server {
             return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, obstacle));
         }
         if matches!(path, "healthz" | "readyz") {
-            return Ok(b"{}".into());
+            return Ok(Content::json(b"{}".into()));
         }
-        let route = self.routes.iter().find(|route| route.stage.map_or(CONVERSION_PATH, Stage::name) == path);
+        if path == "metrics" {
+            let failed = |_| Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, "a metric could not be encoded");
+            let text = self.metrics.encode(self.certificate.borrow().validity).map_err(failed)?;
+            return Ok(Content { content_type: metrics::CONTENT_TYPE, body: text.into() });
+        }
+        let route = self.routes.iter().find(|route| route.name() == path);
         let route = route.ok_or_else(|| Refusal::new(StatusCode::NOT_FOUND, "the webhook has no such path"))?;
+        let started = Instant::now();
+        let reviewed = self.review(route, request).await;
+        let status = reviewed.as_ref().err().map_or(StatusCode::OK, |refusal| refusal.status);
+        self.metrics.record(route.name(), status, started.elapsed());
+        reviewed.map(Content::json)
+    }
+
+    async fn review(self: &Arc<Self>, route: &Route, request: Request<Incoming>) -> Result<Vec<u8>, Refusal> {
         if request.method() != Method::POST {
             return Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED, "a review must be sent with POST"));
         }

@@ -56,13 +56,13 @@ pub fn install(cluster: &Cluster, operator: &impl AnyOperator) -> Result<Install
     let printer = Printer::new(webhooks, &installation, Some(&url))?;
     let definitions = printer.definitions()?;
     let configurations = printer.configurations()?;
-    let (_, certificate) = tokio::sync::watch::channel(pair.config()?);
+    let (_, certificate) = tokio::sync::watch::channel(pair.load()?);
     let (_, no_obstacle) = tokio::sync::watch::channel(None);
-    let server = Server::new(webhooks.with_definitions(&definitions), Ok(client), no_obstacle);
+    let server = Server::new(webhooks.with_definitions(&definitions), Ok(client), no_obstacle, certificate);
     let runtime = runtime()?;
     let handle = runtime.handle().clone();
     let installed = Installed(Some(runtime));
-    handle.spawn(server.run(listener, certificate, std::future::pending()));
+    handle.spawn(server.run(listener, std::future::pending()));
 
     for definition in &definitions {
         cluster.apply(&definition.to_string())?;

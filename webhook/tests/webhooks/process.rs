@@ -1,13 +1,15 @@
 //! The command `webhooks`, under bad requests, new certificates and SIGTERM.
 
 use crate::{example, queue};
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::time_provider::TimeProvider;
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use serde_json::json;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use tempfile::TempDir;
 use test_support::{Process, eventually};
 
@@ -16,6 +18,16 @@ pub(crate) struct Served {
     folder: TempDir,
     pub(crate) address: String,
     trusted: CertificateDer<'static>,
+}
+
+/// The client's clock, by which it also accepts a certificate that has expired since.
+#[derive(Debug)]
+struct In2019;
+
+impl TimeProvider for In2019 {
+    fn current_time(&self) -> Option<UnixTime> {
+        Some(UnixTime::since_unix_epoch(Duration::from_secs(1_560_000_000)))
+    }
 }
 
 /// Writes a new certificate, and returns it with its key.
@@ -55,7 +67,10 @@ impl Served {
     pub(crate) fn send(&self, request: &str) -> String {
         let mut roots = RootCertStore::empty();
         roots.add(self.trusted.clone()).unwrap();
-        let builder = ClientConfig::builder_with_provider(informer_runtime::__private::default_crypto_provider());
+        let builder = ClientConfig::builder_with_details(
+            informer_runtime::__private::default_crypto_provider(),
+            Arc::new(In2019),
+        );
         let config = builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots);
         let tls =
             ClientConnection::new(Arc::new(config.with_no_client_auth()), "localhost".try_into().unwrap()).unwrap();
@@ -108,6 +123,54 @@ fn certificate_changes_only_with_its_key() {
     std::fs::write(served.folder.path().join("tls.key"), key).unwrap();
     served.trusted = renewed;
     eventually("the new certificate", || served.admits());
+}
+
+#[test]
+fn metrics_count_reviews_and_no_other_path() {
+    let served = Served::start();
+    assert!(served.admits());
+    for path in ["/validate", "/secret", "/healthz"] {
+        served.post(path, "");
+    }
+    let metrics = served.send("GET /metrics HTTP/1.0\r\n\r\n");
+    for expected in [
+        "content-type: text/plain; version=0.0.4; charset=utf-8",
+        r#"controller_runtime_webhook_requests_total{webhook="/validate",code="200"} 1"#,
+        r#"controller_runtime_webhook_requests_total{webhook="/validate",code="400"} 1"#,
+        r#"controller_runtime_webhook_requests_total{webhook="/convert",code="500"} 0"#,
+        r#"controller_runtime_webhook_latency_seconds_count{webhook="/validate"} 2"#,
+    ] {
+        assert!(metrics.lines().any(|line| line == expected), "{expected} in\n{metrics}");
+    }
+    assert!(!metrics.contains("secret") && !metrics.contains("healthz"), "{metrics}");
+    assert!(!served.process.log().contains("tls.crt"));
+}
+
+#[test]
+fn expired_certificate_is_logged_and_exported_until_it_is_renewed() {
+    let key = rcgen::KeyPair::generate().unwrap();
+    let until = |year| {
+        let mut fields = rcgen::CertificateParams::new(["localhost".into()]).unwrap();
+        fields.not_before = rcgen::date_time_ymd(2019, 1, 1);
+        fields.not_after = rcgen::date_time_ymd(year, 1, 1);
+        fields.self_signed(&key).unwrap()
+    };
+    let expired = until(2020);
+    let mut served = Served::start_with("queues", Path::new("/dev/null"), |folder| {
+        std::fs::write(folder.join("tls.crt"), expired.pem()).unwrap();
+        std::fs::write(folder.join("tls.key"), key.serialize_pem()).unwrap();
+    });
+    eventually("the warning", || served.process.log().contains("tls.crt expired at 2020-01-01T00:00:00Z"));
+    served.trusted = expired.der().clone();
+    let scrape = |served: &Served| served.send("GET /metrics HTTP/1.0\r\n\r\n");
+    let metrics = scrape(&served);
+    assert!(metrics.contains("\ninformer_webhook_certificate_expiration_timestamp_seconds 1577836800\n"), "{metrics}");
+    assert!(metrics.contains("\ninformer_webhook_certificate_lifetime_seconds 31536000\n"), "{metrics}");
+
+    let renewed = until(2100);
+    std::fs::write(served.folder.path().join("tls.crt"), renewed.pem()).unwrap();
+    served.trusted = renewed.der().clone();
+    eventually("the new expiry", || scrape(&served).contains("expiration_timestamp_seconds 4102444800\n"));
 }
 
 #[test]

@@ -1,5 +1,5 @@
 # Keeps the renewals of the Lease from waiting behind the operator's own writes. See "Protecting the Lease" in
-# docs/operator.md. The command `manifests` does not print this object.
+# docs/operator.md. `manifests --flow-schema` prints such an object for your own operator.
 #
 # If the operator runs in another namespace, replace `default` in both places. kubectl's --namespace does not do that.
 apiVersion: flowcontrol.apiserver.k8s.io/v1

@@ -4,6 +4,7 @@
 mod functions;
 mod helm;
 mod manifests;
+mod monitoring;
 mod options;
 mod patches;
 mod process;

@@ -26,6 +26,47 @@ fn files_in_examples_deploy_are_the_printed_manifests() {
 }
 
 #[test]
+fn alerts_in_examples_deploy_are_the_printed_ones() {
+    let options = ManifestOptions { only_alerts: true, ..ManifestOptions::default() };
+    let printed = manifests(&tasks::operator(Release::new(None)), &options);
+    let file = include_str!("../../../../examples/deploy/prometheus/alerts.yaml");
+    assert!(printed == file, "put this into examples/deploy/prometheus/alerts.yaml:\n{printed}");
+}
+
+#[test]
+fn network_policy_restricts_only_the_port_of_the_metrics() {
+    for (port, open) in [(8080, vec![[1, 8079], [8081, 65535]]), (1, vec![[2, 65535]]), (65535, vec![[1, 65534]])] {
+        let address = std::net::SocketAddr::from(([0, 0, 0, 0], port));
+        let operator = Sites::new("printed").operator().own_namespace().options(move |options| options.listen(address));
+        let options = ManifestOptions { scraper_namespace: Some("monitoring".into()), ..with_image("i") };
+        let objects = parse(&manifests(&operator, &options));
+        let [.., deployment, policy] = &objects[..] else { panic!("{objects:?}") };
+
+        let scraper = json!({"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "monitoring"}}});
+        let ranges = open.iter().map(|[first, last]| json!({"protocol": "TCP", "port": first, "endPort": last}));
+        let open = Vec::from_iter(ranges.chain([json!({"protocol": "UDP"}), json!({"protocol": "SCTP"})]));
+        let expected = json!({
+            "podSelector": deployment["spec"]["selector"], "policyTypes": ["Ingress"],
+            "ingress": [{"from": [scraper], "ports": [{"protocol": "TCP", "port": port}]}, {"ports": open}],
+        });
+        assert_eq!(policy["spec"], expected);
+    }
+}
+
+#[test]
+fn flow_schema_has_the_namespaces_of_the_election_and_the_shards() {
+    let sites = Sites::new("printed");
+    let sharding = Sharding::new("sites", 4).namespace("locks");
+    let operator = sites.base().sharded(sharding, sites.spec(), |sites: Controller<_>| sites.reconcile(deploy));
+    let options = ManifestOptions { has_flow_schema: true, ..in_namespace("ops") };
+    let schema = parse(&manifests(&operator, &options)).pop().unwrap();
+    assert_eq!(schema["metadata"]["name"], "site-operator.ops");
+    let rule = &schema["spec"]["rules"][0];
+    assert_eq!(rule["subjects"][0]["serviceAccount"], json!({"name": "site-operator", "namespace": "ops"}));
+    assert_eq!(rule["resourceRules"][0]["namespaces"], json!(["locks", "ops"]));
+}
+
+#[test]
 fn stated_and_waived_verbs_change_the_roles_of_their_namespaces() {
     let sites = Sites::new("printed");
     let operator = sites
@@ -115,7 +156,10 @@ fn deployment_follows_the_options_and_printing_opens_no_port() {
 #[test]
 fn invalid_input_is_named() {
     let operator = Sites::new("printed").operator();
+    let flow_schema = |options| ManifestOptions { has_flow_schema: true, ..options };
     for (operator, options, cause) in [
+        (operator.clone().own_namespace(), flow_schema(ManifestOptions::default()), "the FlowSchema must name"),
+        (operator.clone().without_leader_election(), flow_schema(in_namespace("a")), "it has no Lease"),
         (operator.clone(), ManifestOptions::default(), "pass --namespace"),
         (operator.clone(), in_namespace("a\n---"), r#"invalid namespace "a\n---""#),
         (operator.clone(), with_image("a b"), r#"invalid image "a b""#),

@@ -55,7 +55,18 @@ pub(super) fn command(own: &Command) -> Command {
     let check = Command::new("check")
         .about("Check the permissions and CRDs. Exits 0 if they suffice, 2 if not, 3 if the check is incomplete")
         .arg(user.clone());
-    let rules = flag("operator-rules").conflicts_with("operator-image");
+    let additions = [
+        "operator-image",
+        "operator-prometheus",
+        "operator-prometheus-label",
+        "operator-network-policy",
+        "operator-flow-schema",
+    ];
+    let rules = flag("operator-rules").conflicts_with_all(additions);
+    let alerts = flag("operator-alerts").conflicts_with_all(additions).conflicts_with("operator-rules");
+    let label =
+        option("operator-prometheus-label", "KEY=VALUE").action(ArgAction::Append).requires("operator-prometheus");
+    let policy = option("operator-network-policy", "NAMESPACE");
     let manifests = Command::new("manifests")
         .about("Print the CRDs, the ServiceAccount and its roles, and with an image the Deployment")
         .arg(option("operator-namespace", "NAME").help("The namespace that the operator runs in"))
@@ -63,6 +74,11 @@ pub(super) fn command(own: &Command) -> Command {
         .arg(flag("operator-no-crds").help("Leave out the CRDs, to roll back or uninstall"))
         .arg(flag("operator-no-run-as-user").help("Leave the user id to the platform, as OpenShift requires"))
         .arg(flag("operator-no-aggregated-roles").help("Do not let every namespace's editors use the custom resources"))
+        .arg(flag("operator-prometheus").help("Add a PodMonitor and a PrometheusRule with the alerts"))
+        .arg(label.help("Give both a label by which your Prometheus selects them. Can be repeated"))
+        .arg(policy.help("Add a NetworkPolicy that lets only Pods of this namespace reach the metrics"))
+        .arg(flag("operator-flow-schema").help("Add a FlowSchema that gives the requests for Leases priority"))
+        .arg(alerts.help("Print only the alerts, as a rule file for Prometheus"))
         .arg(rules.help("Print only the operator's roles, for a chart of your own"));
     let plan = Command::new("plan")
         .long_flag(if own.get_arguments().any(|arg| has_name(arg, "plan")) { "operator-plan" } else { "plan" })
@@ -187,13 +203,19 @@ impl CommandLine {
             omits_user: flags.get_flag("operator-no-run-as-user"),
             omits_aggregated_roles: flags.get_flag("operator-no-aggregated-roles"),
             has_webhook_budget: self.of_command("operator-webhook-pdb") == Some(true),
+            only_alerts: flags.get_flag("operator-alerts"),
+            has_monitors: flags.get_flag("operator-prometheus"),
+            monitor_labels: flags.get_many("operator-prometheus-label").into_iter().flatten().cloned().collect(),
+            scraper_namespace: flags.get_one("operator-network-policy").cloned(),
+            has_flow_schema: flags.get_flag("operator-flow-schema"),
             listen_flag: Some(self.spelling("listen")),
             ..self.definition_options()?
         };
         if options.image.is_none() {
             let own_image = self.flags.given(|arg| has_name(arg, "image") && is_global(arg));
             let mistake = "--image is a flag of this operator; pass the image of its Deployment as --operator-image";
-            return if own_image.is_empty() || options.only_rules { Ok(options) } else { Err(mistake.into()) };
+            let takes_no_image = options.only_rules || options.only_alerts;
+            return if own_image.is_empty() || takes_no_image { Ok(options) } else { Err(mistake.into()) };
         }
         let (own, variables) = self.flags.for_container(command(&self.flags.own))?;
         let as_text = |it: OsString| it.into_string().map_err(|it| format!("the argument {it:?} is not valid UTF-8"));
@@ -302,6 +324,16 @@ mod tests {
             let matches = command(&own).try_get_matches_from(["operator", flag, "manifests", "--image=op:1"]);
             let options = CommandLine::of(matches.unwrap(), own.clone()).unwrap().manifest_options().unwrap();
             assert_eq!(options.arguments, [flag, "run"]);
+        }
+    }
+
+    #[test]
+    fn own_flag_keeps_a_name_that_manifests_has_too() {
+        let own = Command::new("operator").arg(Arg::new("prometheus").long("prometheus"));
+        for (flag, has_monitors) in [("--prometheus=url", false), ("--operator-prometheus", true)] {
+            let matches = command(&own).try_get_matches_from(["operator", "manifests", flag]).unwrap();
+            let options = CommandLine::of(matches, own.clone()).unwrap().manifest_options().unwrap();
+            assert_eq!(options.has_monitors, has_monitors);
         }
     }
 

@@ -196,11 +196,13 @@ impl Invocation {
         let options = self.line.manifest_options()?;
         self.configure_namespaces(program);
         match self.line.listen {
-            Listen::Off if options.image.is_some() => {
-                return Err("the probes of the Deployment need a port; do not set --listen to off".into());
+            Listen::Off => {
+                if let Some(clients) = options.port_clients() {
+                    return Err(format!("{clients} need a port; do not set --listen to off").into());
+                }
             }
             Listen::At(address) => program.adjustments.push(Arc::new(move |options| options.listen(address))),
-            Listen::Off | Listen::Default => {}
+            Listen::Default => {}
         }
         for variable in &options.variables {
             let source = format!("the key {variable} of the Secret {}{SECRET_SUFFIX}", program.name);

@@ -1,7 +1,8 @@
 //! The objects that install an operator: its CRDs, its account and roles, and its Deployment.
 
-use super::webhooks::{Installation, WEBHOOK_PORT};
-use super::{AnyOperator, Program, yaml};
+use super::alerts::{self, Component, Target};
+use super::webhooks::{Installation, WEBHOOK_PORT, server_name};
+use super::{AnyOperator, Program, policies, yaml};
 use crate::config::Config;
 use crate::guard;
 use crate::informer::namespaces::checked_names;
@@ -9,9 +10,10 @@ use crate::manager::lifecycle::exploration::AnyManager;
 use crate::manager::task::BoxError;
 use crate::manager::{ManagerCore, ManagerOptions};
 use informer_core::__private::needs::{Needs, PolicyRule, roles};
-use informer_core::selector::is_subdomain;
+use informer_core::Key;
+use informer_core::selector::{LabelSelector, is_subdomain};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -33,6 +35,8 @@ const GRACE_MARGIN: Duration = Duration::from_secs(15);
 const USER: u32 = 65532;
 
 const RBAC_VERSION: &str = "rbac.authorization.k8s.io/v1";
+
+const NAME_LABEL: &str = "app.kubernetes.io/name";
 
 /// The flags of the command `manifests`.
 #[derive(Clone, Default)]
@@ -61,6 +65,26 @@ pub struct ManifestOptions {
     pub webhook_ca: Option<Vec<u8>>,
     /// Adds a PodDisruptionBudget for the webhook server.
     pub has_webhook_budget: bool,
+    /// Prints only a rule file for Prometheus.
+    pub only_alerts: bool,
+    /// Adds PodMonitors and PrometheusRules.
+    pub has_monitors: bool,
+    /// Further labels of the PodMonitors and PrometheusRules, as `KEY=VALUE`.
+    pub monitor_labels: Vec<String>,
+    /// Adds a NetworkPolicy that lets only this namespace reach the port of the metrics.
+    pub scraper_namespace: Option<String>,
+    /// Adds a FlowSchema for the Leases.
+    pub has_flow_schema: bool,
+}
+
+impl ManifestOptions {
+    /// Names the printed clients of the port `http`, if there are any.
+    pub(super) fn port_clients(&self) -> Option<&'static str> {
+        if self.image.is_some() {
+            return Some("the probes of the Deployment");
+        }
+        (self.has_monitors || self.scraper_namespace.is_some()).then_some("the scrapes of Prometheus")
+    }
 }
 
 /// Prints the manifests of `operator`. Its declarations run on a manager that has no server, and never starts.
@@ -71,11 +95,16 @@ pub struct ManifestOptions {
 pub fn manifests<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Result<String, BoxError> {
     let mut operator = operator.clone();
     let mut printer = Printer::new(operator.program(), options)?;
+    let targets = printer.scrape_targets(operator.program());
+    if options.only_alerts {
+        return Ok(alerts::rule_file(&targets));
+    }
+    let monitors = printer.monitors(&targets)?;
     let mut manager = declare(&mut operator, printer.own_namespace())?;
     let definitions = operator.program().definitions_for(manager.parts().0)?;
     printer.definitions = operator.program().marked(definitions);
     let webhooks = printer.add_webhooks(operator.program())?;
-    Ok(printer.print(manager.parts().0)? + &yaml::documents(&webhooks)?)
+    Ok(printer.print(manager.parts().0)? + &yaml::documents(&webhooks)? + &yaml::documents_for_helm(&monitors)?)
 }
 
 /// Prints the CRDs of `operator`, as they are in its manifests.
@@ -167,15 +196,18 @@ impl<'a> Printer<'a> {
             .into());
         }
         checked_names(&options.namespace)?;
+        checked_names(&options.scraper_namespace)?;
         let is_invalid = |image: &&String| image.is_empty() || !image.chars().all(|it| it.is_ascii_graphic());
         if let Some(image) = options.image.as_ref().filter(is_invalid) {
             return Err(format!("invalid image {image:?}: use a reference such as example.com/operator:1.2").into());
         }
         let settings = program.options();
         let address = settings.address().unwrap_or((Ipv6Addr::UNSPECIFIED, DEFAULT_PORT).into());
-        if options.image.is_some() && (address.port() == 0 || !address.ip().is_unspecified()) {
+        if let Some(clients) = options.port_clients()
+            && (address.port() == 0 || !address.ip().is_unspecified())
+        {
             let fix = "set --listen or $LISTEN to a port such as :8080, which other Pods can reach too";
-            return Err(format!("the probes of the Deployment cannot reach {address}; {fix}").into());
+            return Err(format!("{clients} cannot reach {address}; {fix}").into());
         }
         Ok(Printer {
             options,
@@ -204,8 +236,60 @@ impl<'a> Printer<'a> {
         }
         objects.extend(self.account(&roles));
         objects.extend(self.aggregated_roles());
-        objects.extend(self.options.image.as_ref().map(|image| self.deployment(image, manager.has_leases())));
+        let lease_namespaces = manager.lease_namespaces();
+        objects.extend(self.options.image.as_ref().map(|image| self.deployment(image, !lease_namespaces.is_empty())));
+        if let Some(scraper) = &self.options.scraper_namespace {
+            objects.push(policies::network_policy(&self.own_metadata(), self.address.port(), scraper));
+        }
+        if self.options.has_flow_schema {
+            objects.push(self.flow_schema(&lease_namespaces)?);
+        }
         Ok(yaml::documents(&objects)?)
+    }
+
+    fn flow_schema(&self, lease_namespaces: &BTreeSet<&str>) -> Result<Value, BoxError> {
+        let Some(namespace) = &self.options.namespace else {
+            return Err("the FlowSchema must name the operator's namespace; pass --namespace".into());
+        };
+        if lease_namespaces.is_empty() {
+            return Err(
+                "this operator has neither an election nor shards, so it has no Lease; omit --flow-schema".into()
+            );
+        }
+        // Unlike that of a role, this name cannot have a colon.
+        let metadata = self.metadata(&format!("{}.{namespace}", self.name), "");
+        Ok(policies::flow_schema(&metadata, &Key::new(namespace, &self.name), lease_namespaces))
+    }
+
+    fn scrape_targets(&self, program: &Program) -> Vec<Target> {
+        let target = |component, name| Target { component, name, namespace: self.options.namespace.clone() };
+        let mut targets = vec![target(Component::Operator, self.name.clone())];
+        if program.webhooks.is_some() && !self.options.omits_definitions {
+            targets.push(target(Component::WebhookServer, server_name(program)));
+        }
+        targets
+    }
+
+    /// Each target has its own objects, so that a rollback with `--no-crds` keeps those of the webhook server.
+    fn monitors(&self, targets: &[Target]) -> Result<Vec<Value>, BoxError> {
+        let mut objects = Vec::new();
+        if !self.options.has_monitors {
+            return Ok(objects);
+        }
+        let Some(namespace) = &self.options.namespace else {
+            return Err("the scrape job in the alerts includes the operator's namespace; pass --namespace".into());
+        };
+        for target in targets {
+            let pod_labels = labels_of(&target.name);
+            let mut metadata = json!({"name": target.name, "namespace": namespace, "labels": pod_labels});
+            for label in &self.options.monitor_labels {
+                let (key, value) = parse_label(label)
+                    .map_err(|why| format!("invalid value {label:?} for --prometheus-label: {why}"))?;
+                metadata["labels"][key] = value.into();
+            }
+            objects.extend([target.pod_monitor(&metadata, &pod_labels), target.prometheus_rule(&metadata)?]);
+        }
+        Ok(objects)
     }
 
     fn account(&self, roles: &BTreeMap<String, Vec<PolicyRule>>) -> Vec<Value> {
@@ -261,9 +345,7 @@ impl<'a> Printer<'a> {
     }
 
     fn labels(&self) -> Value {
-        // A label value has at most 63 characters.
-        let name = self.name[..self.name.len().min(63)].trim_end_matches(['-', '.']);
-        json!({"app.kubernetes.io/name": name})
+        labels_of(&self.name)
     }
 
     fn own_metadata(&self) -> Value {
@@ -362,6 +444,21 @@ impl<'a> Printer<'a> {
             },
         })
     }
+}
+
+/// The labels of the Deployment `name`, its Pods and its other objects.
+fn labels_of(name: &str) -> Value {
+    // A label value has at most 63 characters.
+    json!({NAME_LABEL: name[..name.len().min(63)].trim_end_matches(['-', '.'])})
+}
+
+fn parse_label(label: &str) -> Result<(&str, &str), BoxError> {
+    let (key, value) = label.split_once('=').ok_or("use KEY=VALUE")?;
+    LabelSelector::eq(key, value)?;
+    if key == NAME_LABEL {
+        return Err("that label already has the name of the Deployment; use another key".into());
+    }
+    Ok((key, value))
 }
 
 /// The resource of a CRD, and its `scale` if it has one. The status is the operator's.

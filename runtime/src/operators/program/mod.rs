@@ -1,6 +1,8 @@
 //! The parts of an `Operator` that are the same on every runtime: its settings, its CRDs, and what its `main` does.
 
 #[cfg(feature = "main")]
+mod alerts;
+#[cfg(feature = "main")]
 mod command_line;
 mod heartbeat;
 #[cfg(feature = "main")]
@@ -11,6 +13,8 @@ mod logging;
 mod manifests;
 #[cfg(feature = "main")]
 mod own_flags;
+#[cfg(feature = "main")]
+mod policies;
 #[cfg(feature = "main")]
 mod webhooks;
 #[cfg(feature = "main")]

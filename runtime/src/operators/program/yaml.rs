@@ -18,6 +18,12 @@ pub(super) fn documents(objects: &[Value]) -> Result<String, String> {
     Ok(text)
 }
 
+/// Like [`documents`], for objects whose values have Go templates. A YAML escape hides each `{{`, which Helm would
+/// otherwise evaluate if the output is saved in a chart. Values with braces are always in double quotes.
+pub(super) fn documents_for_helm(objects: &[Value]) -> Result<String, String> {
+    Ok(documents(objects)?.replace("{{", r"{\x7b"))
+}
+
 struct Node<'a> {
     value: &'a Value,
     place: YamlContext,

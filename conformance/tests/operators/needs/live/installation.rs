@@ -34,7 +34,12 @@ fn readme_operator_runs_under_its_manifests() {
     for (own, is_cluster_wide) in [("readme-all", true), ("readme-two", false)] {
         let (watched, _) = namespaces(own, is_cluster_wide);
         let operator = if is_cluster_wide { sites.operator() } else { sites.operator().namespaces(&watched) };
-        let options = ManifestOptions { image: Some("example.com/site:2".into()), ..in_namespace(own) };
+        let options = ManifestOptions {
+            image: Some("example.com/site:2".into()),
+            scraper_namespace: Some("monitoring".into()),
+            has_flow_schema: true,
+            ..in_namespace(own)
+        };
         install(&manifests(&operator, &options));
         let config = Config::from_kubeconfig(kubeconfig_of(own, "site-operator"), None).unwrap();
         assert_eq!(

@@ -31,10 +31,11 @@ impl ManagerCore {
         Ok(needs)
     }
 
-    /// True if replicas share the work, through an election or through shards.
+    /// The namespaces of the Leases through which replicas share the work, in an election or as shards.
     #[cfg(feature = "main")]
-    pub(crate) fn has_leases(&self) -> bool {
-        self.handle.elector().is_some() || !self.groups.is_empty()
+    pub(crate) fn lease_namespaces(&self) -> std::collections::BTreeSet<&str> {
+        let election = self.handle.elector().map(|elector| elector.key().namespace());
+        self.groups.iter().map(|group| group.key().namespace()).chain(election).collect()
     }
 
     /// Starts the checks of a run, if they are on.

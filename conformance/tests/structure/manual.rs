@@ -1,6 +1,7 @@
 //! The messages, pages and files that the documentation names exist.
 
 use crate::source::{files, first_column, libraries, read, root};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 #[test]
@@ -12,6 +13,13 @@ fn troubleshooting_quotes_real_messages() {
     assert!(quotes.len() > 20, "{quotes:?}");
     let parts = quotes.iter().flat_map(|quote| quote.split('…')).map(str::trim);
     assert_eq!(parts.filter(|part| !source.contains(part)).collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn troubleshooting_has_every_alert() {
+    let rules: String = files("runtime/src/operators/program/alerts").into_iter().map(read).collect();
+    let alerts = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).map(String::from);
+    assert_eq!(BTreeSet::from_iter(first_column("docs/troubleshooting.md", "Alert")), alerts.collect());
 }
 
 fn has_heading(page: &Path, anchor: &str) -> bool {

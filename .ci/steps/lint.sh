@@ -36,6 +36,7 @@ optional "Python lint and types" python_checks
 
 alert_rules() {
     command -v promtool >/dev/null || missing "needs promtool" || return
-    promtool check rules examples/deploy/prometheus/alerts.yaml && promtool test rules examples/deploy/prometheus/alerts.test.yaml
+    promtool check rules examples/deploy/prometheus/alerts.yaml &&
+        promtool test rules {examples/deploy/prometheus,webhook/tests}/alerts.test.yaml
 }
 optional "alert rules" alert_rules

@@ -200,19 +200,27 @@ fn metrics_pass_promtool() {
 }
 
 #[test]
+#[cfg(target_os = "linux")] // for the process's start time
 fn alert_rules_use_only_exported_metrics_and_labels() {
     let served = serve();
-    let options = options().leader_election(LeaderElection::new("operator"));
+    let options = options().leader_election(LeaderElection::new("operator")).check_needs(true);
     let mut manager = Manager::new(client(&served), options).unwrap();
+    let status = json!({"conditions": [{"type": "Ready", "status": "False", "reason": "NoSecret"}]});
+    let widget = json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"namespace": "web", "name": "a"}, "status": status});
+    served.with(|server, _| server.put(&Widget::resource(), &widget.to_string()).unwrap());
+    let widgets = Controller::new(manager.factory().informer_of::<DynamicObject>(Widget::resource()));
+    _ = widgets.field_manager("test").reconcile(|_, _| Ok(End::waiting("NoSecret", "it waits"))).start();
     let start = |maps, _| {
         _ = Controller::new(maps).field_manager("test").rollout(Rollout::new("v1")).start(|_, _| Ok(Outcome::done()))
     };
     manager.sharded(Sharding::new("maps", 1), fast_retries, start).unwrap();
     let handle = manager.handle();
     let run = thread::spawn(|| manager.run());
-    eventually("the shard runs", || {
+    eventually("the controllers run", || {
         let metrics = get(&handle, "/metrics").1;
-        metrics.contains("workqueue_depth{") && metrics.contains("informer_shard_running{")
+        ["rollout_parents", "shard_running", "unhealthy_parents", "lost_leases_total"]
+            .iter()
+            .all(|name| metrics.contains(&format!("informer_{name}{{")))
     });
     let metrics = get(&handle, "/metrics").1;
     handle.stop();
@@ -227,7 +235,7 @@ fn alert_rules_use_only_exported_metrics_and_labels() {
         let labels = alert.split("$labels.").skip(1).flat_map(|rest| words(rest).next());
         let labels: Vec<_> = labels.filter(|label| *label != "instance").collect();
         for name in words(alert).filter(|word| word.contains('_') && !word.ends_with("_over_time")) {
-            let series = metrics.lines().find(|line| line.starts_with(&format!("{name}{{")));
+            let series = metrics.lines().find(|line| line.split(['{', ' ']).next() == Some(name));
             let series = series.unwrap_or_else(|| panic!("{name} is not in\n{metrics}"));
             assert!(labels.iter().all(|label| series.contains(&format!("{label}=\""))), "{labels:?} in {series}");
         }

@@ -11,6 +11,7 @@ mod resolve;
 mod running;
 mod scenario;
 mod serve;
+mod signals;
 mod target;
 mod terminal;
 mod watch;

@@ -1,6 +1,6 @@
-//! Detects a closed standard output without writing to it, so that `informer watch …
+//! Detects a closed standard output without writing to it.
 //!
-//! head -1` exits at once and not at the next event.
+//! `informer watch … | head -1` then exits at once and not at the next event.
 
 /// Calls `on_closed` on a new thread when the reader closes standard output. It is never called for a file, or on a system
 /// that cannot report that; the next write then fails instead.
@@ -11,8 +11,8 @@ pub(crate) fn when_closed(on_closed: impl FnOnce() + Send + 'static) {
 
     std::thread::spawn(move || {
         let stdout = std::io::stdout();
-        // No events are requested, because `poll` always reports errors and hang-ups.
-        let mut ends = [PollFd::new(&stdout, PollFlags::empty())];
+        // Linux always reports errors and hang-ups, but macOS watches a descriptor only if an event is requested.
+        let mut ends = [PollFd::new(&stdout, PollFlags::HUP)];
         loop {
             match poll(&mut ends, None) {
                 Err(Errno::INTR) => {}

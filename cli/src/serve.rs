@@ -1,5 +1,6 @@
 //! `informer serve`: the simulated API server on a loopback port.
 
+use crate::signals;
 use crate::{StartError, exit};
 use clap::Args;
 use informer_core::Resource;
@@ -7,8 +8,6 @@ use informer_sim::__private::{is_registered, new_cluster};
 use informer_sim::fill::{Churn, Fill};
 use informer_sim::serve::Served;
 use informer_sim::{Config, Options as SimOptions};
-use signal_hook::consts::{SIGINT, SIGTERM};
-use signal_hook::iterator::Signals;
 use std::fs;
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -97,7 +96,7 @@ pub(crate) fn run(options: Options) -> Result<u8, StartError> {
         filled.push(fill.apply(&mut server, options.seed)?);
     }
     // Handle signals only after the fill, so that Ctrl-C still kills a fill that is too slow or too large.
-    let mut signals = Signals::new([SIGINT, SIGTERM])?;
+    let mut signals = signals::receive(signals::STOP)?;
     let churns: Vec<_> = filled
         .iter()
         .filter(|_| options.churn > 0)
@@ -112,7 +111,7 @@ pub(crate) fn run(options: Options) -> Result<u8, StartError> {
     }
     let mut out = io::stdout();
     writeln!(out, "listening on {}", served.url()).and_then(|()| out.flush())?;
-    signals.forever().next();
+    signals.next();
     served.stop();
     Ok(exit::DONE)
 }

@@ -3,6 +3,7 @@
 use crate::output::{Details, Form, Output, Sink, Wake};
 use crate::resolve::{correct_on_refusal, resolve};
 use crate::running::{Running, Runtime, RuntimeName};
+use crate::signals;
 use crate::target::{self, Target};
 use crate::{StartError, exit, pipe, print_message};
 use clap::builder::NonEmptyStringValueParser;
@@ -14,8 +15,6 @@ use informer_runtime::Config;
 use informer_runtime::cache::lister::Lister;
 use informer_runtime::config::{HttpVersion, Impersonation};
 use informer_runtime::informer::InformerSpec;
-use signal_hook::consts::{SIGINT, SIGTERM, SIGUSR1};
-use signal_hook::iterator::Signals;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, Sender};
@@ -249,11 +248,11 @@ impl Shared<'_> {
 /// Watches until a signal arrives or standard output closes, and returns the exit code.
 pub(crate) fn run(options: &Options) -> Result<u8, StartError> {
     let (wake, woken) = mpsc::channel();
-    let mut signals = Signals::new([SIGINT, SIGTERM, SIGUSR1])?;
+    let received = signals::receive(&[signals::STOP, signals::SUMMARY].concat())?;
     let on_signal = wake.clone();
     thread::spawn(move || {
-        for signal in &mut signals {
-            let _ = on_signal.send(if signal == SIGUSR1 { Wake::Store } else { Wake::Stop });
+        for signal in received {
+            let _ = on_signal.send(if signals::SUMMARY.contains(&signal) { Wake::Store } else { Wake::Stop });
         }
     });
     let on_gone = wake.clone();

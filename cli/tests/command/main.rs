@@ -1,5 +1,4 @@
 //! The command as a shell sees it: exit codes, first lines, and the form of each line.
-#![cfg(unix)]
 
 mod changes;
 mod environment;
@@ -12,6 +11,9 @@ use serde_json::Value;
 use std::io::{BufRead, BufReader, Lines};
 use std::path::PathBuf;
 use std::process::{Child, ChildStdout, Command, Output, Stdio};
+
+/// Windows has no SIGTERM or SIGUSR1 that one process can send to another.
+const HAS_SIGNALS: bool = cfg!(unix);
 
 fn informer(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_informer"));
@@ -128,6 +130,9 @@ fn serve_prints_its_address_and_watch_prints_events_on_both_runtimes() {
             }
         }
         assert!(requests > 0);
+        if !HAS_SIGNALS {
+            continue;
+        }
         watch.signal("USR1");
         let store = watch.json();
         assert_eq!(store["type"], "store");
@@ -142,8 +147,10 @@ fn serve_prints_its_address_and_watch_prints_events_on_both_runtimes() {
         assert!(watch.lines.next().is_none());
         assert_eq!(watch.code(), Some(0), "{runtime}");
     }
-    served.signal("TERM");
-    assert_eq!(served.code(), Some(0));
+    if HAS_SIGNALS {
+        served.signal("TERM");
+        assert_eq!(served.code(), Some(0));
+    }
 }
 
 #[test]

@@ -116,8 +116,10 @@ fn missing_custom_resource_is_awaited_until_it_appears_or_the_command_stops() {
         if absent_for == 1 {
             line_with(&mut watch, "synced");
         }
-        watch.signal("TERM");
-        assert_eq!(watch.code(), Some(0));
+        if crate::HAS_SIGNALS {
+            watch.signal("TERM");
+            assert_eq!(watch.code(), Some(0));
+        }
     }
 }
 

@@ -34,7 +34,7 @@ use crate::outcome::Request;
 use crate::scenario::{EndKind, Verb};
 use crate::script::{Answer, Script, Timeline};
 use informer_core::wire::query_pairs;
-use informer_sim::__private::{InvalidRequest, RequestReader};
+use informer_sim::__private::{InvalidRequest, RequestReader, UntilShutdown};
 use informer_sim::HttpRequest;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read, Write};
@@ -237,7 +237,7 @@ enum AfterResponse {
 /// Serves the requests of one connection, and returns how to end it.
 fn serve(shared: &Shared, stream: &TcpStream) -> AfterResponse {
     let mut number = 0;
-    let mut reader = RequestReader::new(stream, MAX_BODY);
+    let mut reader = RequestReader::new(UntilShutdown(stream), MAX_BODY);
     loop {
         let received = match reader.next_request(|| {}) {
             Ok(Some(received)) => received,
@@ -299,9 +299,9 @@ fn record_request(shared: &Shared, received: &HttpRequest, number: &mut u64) -> 
 }
 
 /// Waits until the client closes, or the server is stopped.
-fn until_closed(mut stream: &TcpStream) -> AfterResponse {
+fn until_closed(stream: &TcpStream) -> AfterResponse {
     let mut ignored = [0; 256];
-    while matches!(stream.read(&mut ignored), Ok(1..)) {}
+    while matches!(UntilShutdown(stream).read(&mut ignored), Ok(1..)) {}
     AfterResponse::Close
 }
 

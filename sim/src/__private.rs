@@ -3,6 +3,8 @@
 pub use crate::fault::{Effect, Rules, Subject, injected_status};
 #[cfg(feature = "serve")]
 pub use crate::serve::request::{InvalidRequest, Received, RequestReader};
+#[cfg(feature = "serve")]
+pub use crate::serve::until_shutdown::UntilShutdown;
 pub use crate::server::client_log::{ClientLog, ClientRead, ClientWarning};
 pub use crate::server::observe::{Author, Write};
 use crate::{Config, Server};

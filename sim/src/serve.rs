@@ -25,6 +25,7 @@
 
 mod connection;
 pub(crate) mod request;
+pub(crate) mod until_shutdown;
 
 use crate::fill::Churn;
 use crate::message::{CallId, Input, Output};
@@ -32,7 +33,7 @@ use crate::server::Server;
 use connection::{Connection, OpenConnection};
 use informer_core::time::{Deadline, Duration, Time};
 use std::collections::HashMap;
-use std::io;
+use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
@@ -49,6 +50,12 @@ const MIN_TICK_INTERVAL: Duration = Duration::from_millis(1);
 
 /// How long clients get to read their buffered responses when the server goes down.
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The timeout of the connection that wakes the accept thread.
+const WAKE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The pause after `accept` fails, as it does while the process has no free file descriptor.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(10);
 
 /// A server listening on a local port. Dropping it stops the server.
 pub struct Served {
@@ -238,22 +245,41 @@ impl Served {
             state.server.restart();
             self.shared.drain(&mut state);
         }
-        if let Some(accept) = self.accept.take() {
-            // Connect to wake the accept thread. If that fails, the thread has already exited.
-            drop(TcpStream::connect(self.reachable()));
-            join(accept);
-        }
+        self.close_listener();
         let connections = std::mem::take(&mut self.shared.lock().connections);
         for OpenConnection { connection, .. } in &connections {
             connection.close_when_flushed();
         }
         let flush_deadline = Instant::now() + FLUSH_TIMEOUT;
-        for OpenConnection { connection, threads } in connections {
-            connection.wait_closed(flush_deadline);
+        for OpenConnection { connection, threads: [reader, writer] } in connections {
+            let is_flushed = connection.wait_closed(flush_deadline);
             connection.shut();
-            for thread in threads {
-                join(thread);
+            join(reader);
+            // On Windows, a blocked write continues until the client leaves or the write times out.
+            if is_flushed || !cfg!(windows) {
+                join(writer);
             }
+        }
+        // If the first attempt lacked a descriptor, those of the connections are free now.
+        self.close_listener();
+    }
+
+    /// Wakes the accept thread with a connection, and joins it. `listening` must be false.
+    ///
+    /// Without a free descriptor, this does nothing. The thread then ends at the next connection or the next call.
+    fn close_listener(&mut self) {
+        let Some(accept) = self.accept.take() else { return };
+        if accept.is_finished() {
+            return join(accept);
+        }
+        match TcpStream::connect_timeout(&self.reachable(), WAKE_TIMEOUT) {
+            // The server's end closes first and stays in TIME_WAIT, so Linux gives no other test this port for a minute.
+            Ok(_open_until_joined) => join(accept),
+            // Another connection has woken the thread.
+            Err(error) if matches!(error.kind(), ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset) => {
+                join(accept)
+            }
+            Err(_) => self.accept = Some(accept),
         }
     }
 
@@ -264,13 +290,15 @@ impl Served {
     /// If the port cannot be bound again.
     pub fn up(&mut self) -> io::Result<()> {
         {
-            let mut state = self.shared.lock();
+            let state = self.shared.lock();
             if state.listening || state.stopped {
                 return Ok(());
             }
-            state.listening = true;
         }
-        let listening = TcpListener::bind(self.addr).and_then(|listener| self.listen(listener));
+        self.close_listener();
+        let listener = TcpListener::bind(self.addr)?;
+        self.shared.lock().listening = true;
+        let listening = self.listen(listener);
         if listening.is_err() {
             self.shared.lock().listening = false;
         }
@@ -325,6 +353,9 @@ fn join(thread: JoinHandle<()>) {
 
 fn accept(shared: &Arc<Shared>, listener: &TcpListener) {
     for stream in listener.incoming() {
+        if stream.is_err() {
+            thread::sleep(ACCEPT_BACKOFF);
+        }
         let mut state = shared.lock();
         if !state.listening {
             return;

@@ -4,6 +4,7 @@
 //! the client has disconnected.
 
 use super::request::{Received, RequestReader};
+use super::until_shutdown::UntilShutdown;
 use super::{HIGH_WATER, LOW_WATER, Shared};
 use crate::message::{CallId, Input};
 use crate::server::MAX_BODY;
@@ -142,19 +143,20 @@ impl Connection {
         self.changed.notify_all();
     }
 
-    /// Waits until the connection is closed or `deadline` passes.
-    pub(super) fn wait_closed(&self, deadline: Instant) {
+    /// Waits until the connection is closed. Returns false if `deadline` passes first.
+    pub(super) fn wait_closed(&self, deadline: Instant) -> bool {
         let mut out = self.out();
         while !out.closed {
             let left = deadline.saturating_duration_since(Instant::now());
             if left.is_zero() {
-                return;
+                return false;
             }
             out = self.changed.wait_timeout(out, left).unwrap_or_else(PoisonError::into_inner).0;
         }
+        true
     }
 
-    /// Shuts the socket down, which interrupts a blocked read or write.
+    /// Shuts the socket down, which ends the reader. On Unix, it also interrupts a blocked write.
     pub(super) fn shut(&self) {
         // This fails if the client has already closed the connection.
         drop(self.stream.shutdown(Shutdown::Both));
@@ -239,7 +241,7 @@ fn write(shared: &Arc<Shared>, connection: &Arc<Connection>) {
 
 /// The reader thread: passes requests to the server, each after the previous response is complete.
 fn read(shared: &Arc<Shared>, connection: &Arc<Connection>) {
-    let mut reader = RequestReader::new(&connection.stream, MAX_BODY);
+    let mut reader = RequestReader::new(UntilShutdown(&connection.stream), MAX_BODY);
     let mut call = None;
     while let Some(received) = reader.next_request(|| connection.send_continue()).transpose() {
         if !connection.wait_for_response() {

@@ -322,3 +322,37 @@ fn http_1_0_body_ends_with_the_connection() {
     let (head, body) = response.split_once("\r\n\r\n").unwrap();
     assert!(!head.contains("chunked") && body.starts_with('{') && body.ends_with("}\n"));
 }
+
+#[test]
+fn down_returns_while_a_client_keeps_its_connection_open() {
+    let mut served = served(Config::default());
+    let mut client = Client::new(&served);
+    assert_eq!(client.request("GET", CM, "").0, 200);
+    served.down();
+    assert_eq!(client.0.read(&mut [0]).unwrap(), 0);
+}
+
+/// Runs in a child process, so that it takes no descriptors from other tests.
+#[cfg(unix)]
+#[test]
+fn down_returns_without_a_free_descriptor_and_up_recovers() {
+    if std::env::var_os("FEW_DESCRIPTORS").is_none() {
+        let mut child = std::process::Command::new("sh");
+        child.args(["-c", r#"ulimit -n 64 && exec "$0" down_returns_without_a_free_descriptor"#]);
+        let output = child.arg(std::env::current_exe().unwrap()).env("FEW_DESCRIPTORS", "").output().unwrap();
+        let output = String::from_utf8_lossy(&output.stdout);
+        assert!(output.contains("test result: ok. 1 passed"), "{output}");
+        return;
+    }
+    let mut served = served(Config::default());
+    // The first round has no connection whose descriptor `down` could reuse.
+    for _ in 0..2 {
+        // Lets the accept thread block. The test also passes if it has not.
+        std::thread::sleep(Duration::from_millis(50));
+        let files: Vec<_> = std::iter::from_fn(|| std::fs::File::open("/dev/null").ok()).collect();
+        served.down();
+        drop(files);
+        served.up().unwrap();
+        assert_eq!(Client::new(&served).request("GET", CM, "").0, 200);
+    }
+}

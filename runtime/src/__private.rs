@@ -28,6 +28,7 @@ pub use crate::observe::panics::PanicSite;
 pub use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
 pub use crate::program::{AnyOperator, Placement, Program, Watched, heartbeat};
 pub use crate::reconcile::{Pending, SendRequest, run_blocking};
+pub use crate::transport::socket_option::unless_reset;
 pub use crate::transport::tls::provider::default_crypto_provider;
 pub use informer_core::__private::decode::Misfits;
 pub use informer_core::__private::reconcile::Policy;

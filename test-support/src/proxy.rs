@@ -5,6 +5,7 @@
 //! Faults that count bytes count them per connection, from the moment the fault is set.
 
 use crate::eventually;
+use informer_runtime::__private::unless_reset;
 use informer_testkit::__private::stable_listener;
 use socket2::SockRef;
 use std::io::{ErrorKind, Read, Write};
@@ -204,8 +205,8 @@ impl Connection {
     fn start(shared: &Arc<Shared>, client: TcpStream, server: TcpStream) {
         for stream in [&client, &server] {
             stream.set_nonblocking(false).expect("a socket option");
-            stream.set_nodelay(true).expect("a socket option");
-            stream.set_read_timeout(Some(LOOK)).expect("a socket option");
+            unless_reset(stream.set_nodelay(true)).expect("a socket option");
+            unless_reset(stream.set_read_timeout(Some(LOOK))).expect("a socket option");
         }
         let stalled = AtomicBool::new(false);
         let over = AtomicBool::new(false);
@@ -234,7 +235,7 @@ impl Connection {
 
     /// Ends the connection so that the client sees a reset: its socket is closed with nothing left to send.
     fn reset(&self) {
-        SockRef::from(&self.client).set_linger(Some(Duration::ZERO)).expect("a socket option");
+        unless_reset(SockRef::from(&self.client).set_linger(Some(Duration::ZERO))).expect("a socket option");
         self.over.store(true, Ordering::Relaxed);
         drop(self.server.shutdown(Shutdown::Both));
     }

@@ -1,6 +1,6 @@
 //! [`Socket`]: a TCP or Unix socket whose reads and writes end at a deadline.
 
-use informer_runtime::__private::{CANCEL_POLL, Cancellation};
+use informer_runtime::__private::{CANCEL_POLL, Cancellation, unless_reset};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 #[cfg(unix)]
@@ -40,6 +40,9 @@ impl Handle {
 
 impl Read for &Handle {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        // A read that times out on Windows can lose data, so wait with a peek, which consumes none.
+        #[cfg(windows)]
+        each!(self, socket => socket.peek(&mut [0]))?;
         each!(self, socket => (&**socket).read(buffer))
     }
 }
@@ -94,8 +97,8 @@ impl Socket {
     fn clear_stale_timeouts(&self) -> io::Result<()> {
         if self.deadline.is_none() && self.io_timeout.is_none() {
             each!(&self.handle, socket => {
-                socket.set_read_timeout(None)?;
-                socket.set_write_timeout(None)?;
+                unless_reset(socket.set_read_timeout(None))?;
+                unless_reset(socket.set_write_timeout(None))?;
             });
         }
         Ok(())
@@ -119,6 +122,16 @@ impl Socket {
             Err(timed_out())
         } else {
             Ok(Some(self.io_timeout.map_or(remaining, |timeout| timeout.min(remaining))))
+        }
+    }
+
+    /// True if a read that may block for `timeout` has to wake up in between, to notice that it is cancelled.
+    fn must_poll(&self, timeout: Option<Duration>) -> bool {
+        if cfg!(windows) {
+            // There, `Handle::shut` ends later reads but does not wake a blocked one.
+            !self.nonblocking && timeout.is_none_or(|timeout| timeout > CANCEL_POLL)
+        } else {
+            self.cancellation.is_some() && timeout.is_some_and(|timeout| timeout > CANCEL_POLL)
         }
     }
 
@@ -146,9 +159,9 @@ impl Read for Socket {
                 return Err(io::Error::other("cancelled, because the Lease was lost"));
             }
             let left = self.next_timeout()?;
-            let is_sliced = self.cancellation.is_some() && left.is_some_and(|left| left > CANCEL_POLL);
+            let is_sliced = self.must_poll(left);
             if let Some(timeout) = if is_sliced { Some(CANCEL_POLL) } else { left } {
-                each!(&self.handle, socket => socket.set_read_timeout(Some(timeout)))?;
+                each!(&self.handle, socket => unless_reset(socket.set_read_timeout(Some(timeout))))?;
             }
             match (&self.handle).read(buffer) {
                 Err(error) if is_sliced && matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {}
@@ -161,7 +174,7 @@ impl Read for Socket {
 impl Write for Socket {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if let Some(timeout) = self.next_timeout()? {
-            each!(&self.handle, socket => socket.set_write_timeout(Some(timeout)))?;
+            each!(&self.handle, socket => unless_reset(socket.set_write_timeout(Some(timeout))))?;
         }
         let written = (&self.handle).write(bytes);
         self.classify_timeout(written)
@@ -169,5 +182,42 @@ impl Write for Socket {
 
     fn flush(&mut self) -> io::Result<()> {
         (&self.handle).flush()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::TcpListener;
+    use std::sync::mpsc;
+    use std::thread;
+
+    const TIMEOUT: Duration = Duration::from_secs(60);
+
+    fn pair() -> (Socket, TcpStream) {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let ours = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        (Socket::new(Handle::Tcp(ours.into()), Instant::now() + TIMEOUT), listener.accept().unwrap().0)
+    }
+
+    #[test]
+    fn shut_ends_a_blocked_read_while_the_peer_is_silent() {
+        let (mut socket, _theirs) = pair();
+        socket.set_deadline(None).unwrap();
+        let handle = socket.handle().clone();
+        let (sender, read) = mpsc::channel();
+        thread::spawn(move || sender.send(socket.read(&mut [0]).map_err(|error| error.kind())));
+        assert!(read.recv_timeout(2 * CANCEL_POLL).is_err(), "polling does not end the read");
+        handle.shut();
+        assert_eq!(read.recv_timeout(TIMEOUT), Ok(Ok(0)));
+    }
+
+    #[test]
+    fn read_after_a_reset_reports_the_reset() {
+        let (mut socket, theirs) = pair();
+        socket2::SockRef::from(&theirs).set_linger(Some(Duration::ZERO)).unwrap();
+        drop(theirs);
+        assert_eq!(socket.read(&mut [0]).unwrap_err().kind(), ErrorKind::ConnectionReset);
+        socket.set_deadline(None).unwrap();
     }
 }

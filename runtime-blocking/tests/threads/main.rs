@@ -15,7 +15,6 @@ mod manager;
 mod metrics;
 mod reconciles;
 mod sockets;
-#[cfg(target_os = "linux")]
 mod stalls;
 mod start;
 mod stop;

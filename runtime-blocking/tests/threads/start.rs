@@ -1,4 +1,5 @@
-//! Starting a factory when the system cannot create a thread.
+//! Starting a factory when the system cannot create a thread. Only Linux enforces `ulimit -v`.
+#![cfg(target_os = "linux")]
 
 use crate::support::*;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -1,6 +1,7 @@
 //! Blocking HTTP/1.1 for the proxy and the webhooks. Headers and bodies pass unchanged, so protobuf and gzip need no support.
 
 use super::{SERVER_TIMEOUT, lock};
+use informer_runtime::__private::unless_reset;
 use informer_sim::HttpRequest;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::ServerName;
@@ -92,8 +93,8 @@ impl Upstream {
         }
         drop(idle);
         let socket = TcpStream::connect(self.address)?;
-        socket.set_nodelay(true)?;
-        socket.set_read_timeout(Some(self.timeout))?;
+        unless_reset(socket.set_nodelay(true))?;
+        unless_reset(socket.set_read_timeout(Some(self.timeout)))?;
         let session = ClientConnection::new(Arc::clone(&self.tls), self.tls_name.clone());
         Ok(BufReader::new(StreamOwned::new(session.map_err(io::Error::other)?, socket)))
     }
@@ -104,7 +105,7 @@ impl Response<'_> {
     pub(super) fn make_interruptible(&mut self) -> io::Result<TcpStream> {
         self.pool = None;
         let socket = &self.connection.as_ref().ok_or(io::ErrorKind::NotConnected)?.get_ref().sock;
-        socket.set_read_timeout(None)?;
+        unless_reset(socket.set_read_timeout(None))?;
         socket.try_clone()
     }
 

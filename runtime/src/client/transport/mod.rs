@@ -13,6 +13,7 @@ pub mod request;
 pub mod reuse;
 pub mod route;
 pub(crate) mod send_gate;
+pub(crate) mod socket_option;
 pub mod stream_limit;
 pub mod tls;
 pub mod tunnel;

@@ -5,6 +5,7 @@ use super::error::Fault;
 use super::http1::{Exchange, Part};
 use super::request::{Outgoing, sensitive};
 use super::route::{Handshake, Route};
+use super::socket_option::unless_reset;
 use crate::config::auth::{Credential, Oidc, OidcState, OidcTokens, credential_error, now};
 use crate::config::kubeconfig::{lock::lock_for_refresh, oidc_tokens};
 use crate::config::{BasicAuth, Config, ConfigError, HttpVersion, MAX_CREDENTIAL_FILE, RESERVED, Secret};
@@ -157,7 +158,7 @@ fn exchange(route: &Route, outgoing: &Outgoing) -> Result<(u16, Response), Fault
     let deadline = Instant::now() + TIMEOUT;
     let tcp = dial_blocking(hop.host(), (hop.host(), hop.port()).to_socket_addrs()?, deadline);
     let tcp = tcp.map_err(|fault| route.dial_failed(fault))?;
-    tcp.set_write_timeout(Some(TIMEOUT))?;
+    unless_reset(tcp.set_write_timeout(Some(TIMEOUT)))?;
     let mut stream: Box<dyn Stream> = Box::new(Socket { tcp, deadline });
     for handshake in route.handshakes(&outgoing) {
         match handshake {
@@ -215,7 +216,7 @@ struct Socket {
 impl Read for Socket {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let left = self.deadline.checked_duration_since(Instant::now()).ok_or(io::ErrorKind::TimedOut)?;
-        self.tcp.set_read_timeout(Some(left))?;
+        unless_reset(self.tcp.set_read_timeout(Some(left)))?;
         match self.tcp.read(buffer) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(io::ErrorKind::TimedOut.into()),
             read => read,

@@ -79,7 +79,7 @@ impl Exec {
         if let Some(cluster) = &self.cluster {
             info["spec"]["cluster"] = cluster.clone();
         }
-        let child = Command::new(&self.command)
+        let child = Command::new(self.program())
             .args(&self.args)
             .envs(self.env.iter().cloned())
             .env("KUBERNETES_EXEC_INFO", info.to_string())
@@ -108,6 +108,21 @@ impl Exec {
             Err(error) => Err(error.to_string()),
         };
         output.map_err(|why| credential_error(why + &self.stderr_note()))
+    }
+
+    #[cfg(not(windows))]
+    fn program(&self) -> PathBuf {
+        self.command.clone()
+    }
+
+    /// The file to run. Like kubectl, this tries each extension in `PATHEXT`, whereas `Command` tries only `.exe`.
+    #[cfg(windows)]
+    fn program(&self) -> PathBuf {
+        let own_path = self.env.iter().rfind(|(name, _)| name.eq_ignore_ascii_case("PATH"));
+        let path = own_path.map(|(_, value)| value.into()).or_else(|| std::env::var_os("PATH"));
+        let mut found = which::which_in_global(&self.command, path).into_iter().flatten();
+        // A relative folder in PATH would run a script from the current directory, which kubectl refuses too.
+        found.find(|file| file.is_absolute()).unwrap_or_else(|| self.command.clone())
     }
 
     fn not_started(&self, error: &io::Error) -> ConfigError {

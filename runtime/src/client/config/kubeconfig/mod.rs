@@ -2,6 +2,8 @@
 
 #[cfg(all(test, unix))]
 mod exec_tests;
+#[cfg(all(test, windows))]
+mod exec_windows_tests;
 pub(crate) mod lock;
 #[cfg(test)]
 mod memory_tests;

@@ -96,6 +96,7 @@ impl World {
             None => {
                 let mut server = Server::new(SimConfig::default());
                 server.register_common();
+                server.enable_garbage_collection();
                 let served = Served::start(server, SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))?;
                 (Config::from_url(&served.url())?, Some(served))
             }
@@ -188,6 +189,7 @@ impl World {
         let earlier = Widget { metadata, spec: WidgetSpec { text: "keep this".into() } };
         let mut child = desired(&earlier);
         child.metadata.owner_references.push(controller_reference(&earlier)?);
+        println!("fault: the widget {UNDECODABLE:?} lacks a required field; expect warnings about it");
         self.protected_child = Some(self.client.api::<ConfigMap>().create(&self.namespace, &child)?.metadata.uid);
         Ok(())
     }
@@ -209,6 +211,8 @@ impl World {
         }
         for change in 0..CHANGES {
             if self.served.is_some() && change % 200 == 100 {
+                progress.end();
+                println!("fault: the server restarts; expect warnings about failed requests");
                 self.restart()?;
             }
             self.change(change)?;

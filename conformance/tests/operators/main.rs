@@ -2,7 +2,6 @@
 //!
 //! `cargo test` runs the tests on the simulator. The others are ignored: `.ci/run 'real kube|live cluster'` runs those that
 //! need a real server, and `peers/node/test` those in `node`.
-#![cfg(unix)]
 
 mod hub;
 mod needs;

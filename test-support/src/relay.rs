@@ -114,8 +114,13 @@ fn copy_available(from: &mut impl Read, to: &mut impl Write) -> io::Result<()> {
         match from.read(&mut buffer) {
             Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
             Ok(len) => to.write_all(&buffer[..len])?,
-            Err(error) if is_idle(&error) => return to.flush(),
+            Err(error) if is_idle(&error) => break,
             Err(error) => return Err(error),
         }
+    }
+    match to.flush() {
+        // During the handshake, flushing a TLS stream also reads, and that times out if the client is slow.
+        Err(error) if is_idle(&error) => Ok(()),
+        flushed => flushed,
     }
 }

@@ -72,3 +72,14 @@ pub(crate) fn changing_tls_proxy(config: Arc<Mutex<Arc<ServerConfig>>>, upstream
     });
     acceptor.detach()
 }
+
+#[test]
+fn tls_proxy_waits_for_a_slow_handshake() {
+    use std::io::ErrorKind::{TimedOut, WouldBlock};
+
+    let (_listener, upstream) = test_support::listen();
+    let client = TcpStream::connect(tls_proxy(&authority("cluster"), upstream)).unwrap();
+    client.set_read_timeout(Some(std::time::Duration::from_millis(200))).unwrap();
+    let read = client.peek(&mut [0]).map_err(|error| error.kind());
+    assert!(matches!(read, Err(TimedOut | WouldBlock)), "{read:?}");
+}

@@ -1,4 +1,5 @@
 //! `informer watch` as a process: what its standard output is connected to, and bad arguments.
+#![cfg_attr(not(unix), allow(dead_code, reason = "most helpers are for the tests with signals or `poll`"))]
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, Command, Output, Stdio};

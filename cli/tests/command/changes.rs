@@ -188,11 +188,15 @@ fn denial_is_explained_but_not_among_json_records(kubeconfig: &Path) {
     assert!(message.ends_with("pass -n default"), "{message}");
     read_until(&mut start(command().args(["--as-group", "system:masters"])), "synced");
 
-    let (reader, writer) = std::io::pipe().unwrap();
-    let child = command().stdout(writer.try_clone().unwrap()).stderr(writer).spawn().unwrap();
-    let mut merged = Running { child, lines: BufReader::new(std::os::fd::OwnedFd::from(reader).into()).lines() };
-    // `json` fails on any other line.
-    while merged.json()["repeats"] != 1 {}
+    // Only Unix can tell that both outputs are one pipe.
+    #[cfg(unix)]
+    {
+        let (reader, writer) = std::io::pipe().unwrap();
+        let child = command().stdout(writer.try_clone().unwrap()).stderr(writer).spawn().unwrap();
+        let mut merged = Running { child, lines: BufReader::new(std::os::fd::OwnedFd::from(reader).into()).lines() };
+        // `json` fails on any other line.
+        while merged.json()["repeats"] != 1 {}
+    }
 }
 
 #[test]

@@ -35,7 +35,9 @@ fn kubeconfig_str_refuses_programs_and_files_by_field() {
     for (cluster, user, field) in [
         (&*with_ca, "", "certificate-authority"),
         (&with_both, "", "certificate-authority"),
+        #[cfg(unix)]
         ("server: 'unix:/swordfish'", "", "server"),
+        #[cfg(unix)]
         ("server: ' HTTP+UNIX://%2Fswordfish'", "", "server"),
         (HTTPS, "client-certificate: /swordfish, client-key-data: S0VZ", "client-certificate"),
         (HTTPS, "client-certificate-data: Q1JU, client-key: swordfish", "client-key"),

@@ -24,6 +24,8 @@
 //! ```
 
 mod connection;
+#[cfg(unix)]
+mod descriptors;
 pub(crate) mod request;
 pub(crate) mod until_shutdown;
 
@@ -167,10 +169,14 @@ impl Shared {
 impl Served {
     /// Serves `server` on `addr` (port 0 picks a free one) and starts its threads.
     ///
+    /// If the process may open fewer than 1,024 files, as on macOS, this raises its soft limit.
+    ///
     /// # Errors
     ///
     /// If binding the address or spawning a thread fails.
     pub fn start(server: Server, addr: SocketAddr) -> io::Result<Served> {
+        #[cfg(unix)]
+        descriptors::raise_low_limit();
         let listener = TcpListener::bind(addr)?;
         let addr = listener.local_addr()?;
         let shared = Arc::new(Shared {
@@ -273,8 +279,7 @@ impl Served {
             return join(accept);
         }
         match TcpStream::connect_timeout(&self.reachable(), WAKE_TIMEOUT) {
-            // The server's end closes first and stays in TIME_WAIT, so Linux gives no other test this port for a minute.
-            Ok(_open_until_joined) => join(accept),
+            Ok(_) => join(accept),
             // Another connection has woken the thread.
             Err(error) if matches!(error.kind(), ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset) => {
                 join(accept)

@@ -332,27 +332,56 @@ fn down_returns_while_a_client_keeps_its_connection_open() {
     assert_eq!(client.0.read(&mut [0]).unwrap(), 0);
 }
 
-/// Runs in a child process, so that it takes no descriptors from other tests.
 #[cfg(unix)]
-#[test]
-fn down_returns_without_a_free_descriptor_and_up_recovers() {
-    if std::env::var_os("FEW_DESCRIPTORS").is_none() {
-        let mut child = std::process::Command::new("sh");
-        child.args(["-c", r#"ulimit -n 64 && exec "$0" down_returns_without_a_free_descriptor"#]);
-        let output = child.arg(std::env::current_exe().unwrap()).env("FEW_DESCRIPTORS", "").output().unwrap();
-        let output = String::from_utf8_lossy(&output.stdout);
-        assert!(output.contains("test result: ok. 1 passed"), "{output}");
-        return;
+mod descriptors {
+    use super::*;
+    use std::fs::File;
+    use std::process::Command;
+    use std::{env, iter, thread};
+
+    /// Runs the calling test again in a child process with these arguments of `ulimit`, and there calls `test`.
+    fn with_limit(limit: &str, test: impl FnOnce()) {
+        if env::var_os("HAS_DESCRIPTOR_LIMIT").is_some() {
+            return test();
+        }
+        let mut child = Command::new("sh");
+        child.arg("-c").arg(format!(r#"ulimit {limit} && exec "$0" --exact "$1""#));
+        child.arg(env::current_exe().unwrap()).arg(thread::current().name().unwrap());
+        let output = child.env("HAS_DESCRIPTOR_LIMIT", "").output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stdout).contains("test result: ok. 1 passed"), "{output:?}");
     }
-    let mut served = served(Config::default());
-    // The first round has no connection whose descriptor `down` could reuse.
-    for _ in 0..2 {
-        // Lets the accept thread block. The test also passes if it has not.
-        std::thread::sleep(Duration::from_millis(50));
-        let files: Vec<_> = std::iter::from_fn(|| std::fs::File::open("/dev/null").ok()).collect();
-        served.down();
-        drop(files);
-        served.up().unwrap();
-        assert_eq!(Client::new(&served).request("GET", CM, "").0, 200);
+
+    fn open_files(most: usize) -> Vec<File> {
+        iter::from_fn(|| File::open("/dev/null").ok()).take(most).collect()
+    }
+
+    #[test]
+    fn down_returns_without_a_free_descriptor_and_up_recovers() {
+        with_limit("-n 64", || {
+            let mut served = served(Config::default());
+            // Lets the accept thread block. The test also passes if it has not.
+            thread::sleep(Duration::from_millis(50));
+            let files = open_files(64);
+            served.down();
+            drop(files);
+            served.up().unwrap();
+            assert_eq!(Client::new(&served).request("GET", CM, "").0, 200);
+        });
+    }
+
+    #[test]
+    fn start_raises_the_soft_limit_of_macos() {
+        with_limit("-S -n 256", || {
+            let _served = served(Config::default());
+            assert_eq!(open_files(900).len(), 900);
+        });
+    }
+
+    #[test]
+    fn start_keeps_the_soft_limit_of_linux() {
+        with_limit("-S -n 1024", || {
+            let _served = served(Config::default());
+            assert!(open_files(1024).len() < 1024);
+        });
     }
 }

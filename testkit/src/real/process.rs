@@ -68,6 +68,7 @@ impl Processes {
     /// Creates `folder` with access only for this user, and removes it at the end.
     pub(super) fn in_temporary(folder: PathBuf) -> io::Result<Self> {
         let processes = Processes { watchdog: start_watchdog(&folder)?, folder, running: BTreeMap::new() };
+        #[cfg_attr(not(unix), allow(unused_mut))]
         let mut builder = DirBuilder::new();
         #[cfg(unix)]
         builder.mode(0o700);

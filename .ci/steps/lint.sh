@@ -1,6 +1,7 @@
 # Formatting, linters and rustdoc. Commands without -p share one build, because cargo then resolves the same features.
 
 step "format" cargo fmt --all --check
+step "file names" .ci/file-names
 step "clippy" cargo clippy -q --locked --workspace --all-targets --keep-going -- -D warnings
 step "clippy, real_apiserver" cargo clippy -q --locked --workspace --test real_apiserver -- -D warnings
 if_changed '*/cel[./]*' step "clippy, feature cel" cargo clippy -q --locked --workspace --features informer-testkit/cel --test controllers -- -D warnings
@@ -25,7 +26,7 @@ advisories() {
 optional "advisories" advisories
 
 python_checks() {
-    local scripts=(peers/protobuf/{generate,check-types} sim/tools/builtin-types peers/build-time/measure .ci/{docs-rs,prepare-publish,tutorial} conformance/{differential/runner,control-planes/planes})
+    local scripts=(peers/protobuf/{generate,check-types} sim/tools/builtin-types peers/build-time/measure .ci/{docs-rs,file-names,prepare-publish,tutorial} conformance/{differential/runner,control-planes/planes})
     local bin=$cache/python/bin
     [ -x "$bin/mypy" ] || { python3 -m venv "$cache/python" && "$bin/pip" install -q --no-compile ruff mypy; } ||
         missing "cannot install ruff and mypy" || return

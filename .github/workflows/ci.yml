@@ -1,4 +1,4 @@
-# Every check is a step of .ci/run, so that it runs the same way on a developer's machine.
+# Every check on Linux is a step of .ci/run, so that it runs the same way on a developer's machine.
 name: CI
 on:
   push:
@@ -58,5 +58,31 @@ jobs:
         with:
           # The builds of a long run would push those of the default run out of the cache.
           save-if: ${{ github.event_name == 'push' }}
+      - if: matrix.part == 'platforms'
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends wine wine64 gcc-mingw-w64-x86-64-win32
       # These runners have cgroup v2, so the steps for a real node are reported as skipped.
       - run: .ci/run ${PART:+--long "$PART"}
+  other-systems:
+    runs-on: ${{ matrix.system }}
+    # These jobs have never run. Remove this line when they pass, and update "Platforms" in docs/runtimes.md.
+    continue-on-error: true
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [macos-latest, windows-latest]
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - uses: actions/checkout@v4
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo test --locked --no-fail-fast
+        timeout-minutes: 70
+      - name: Run the README's examples
+        if: ${{ !cancelled() }}
+        timeout-minutes: 15
+        run: |
+          for example in recovery controller_threads controller_tokio exporter operator; do
+            cargo run --example "$example"
+          done

@@ -1,7 +1,7 @@
 //! A controller on async-std: one ConfigMap for each Widget.
 //!
 //! ```text
-//! cargo run --example controller_async_std                        # a simulated API server, with restarts
+//! cargo run --example controller_async_std                        # a simulated API server, with a restart
 //! cargo run --example controller_async_std -- --kubeconfig FILE   # a real cluster, in a new namespace
 //! ```
 

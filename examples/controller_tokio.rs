@@ -1,7 +1,7 @@
 //! A controller on tokio: one ConfigMap for each Widget.
 //!
 //! ```text
-//! cargo run --example controller_tokio                        # a simulated API server, with restarts
+//! cargo run --example controller_tokio                        # a simulated API server, with a restart
 //! cargo run --example controller_tokio -- --kubeconfig FILE   # a real cluster, in a new namespace
 //! ```
 

@@ -27,6 +27,9 @@ const CHANGES: usize = 600;
 /// The name of a Widget that the controller's type cannot decode. Its child must not be deleted while it exists.
 const UNDECODABLE: &str = "undecodable";
 
+/// The name of a Widget whose child shows how far the controller has come.
+const MARKER: &str = "marker";
+
 /// The timeout of each step, including its retries.
 const TIMEOUT: Duration = Duration::from_secs(40);
 
@@ -96,7 +99,6 @@ impl World {
             None => {
                 let mut server = Server::new(SimConfig::default());
                 server.register_common();
-                server.enable_garbage_collection();
                 let served = Served::start(server, SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))?;
                 (Config::from_url(&served.url())?, Some(served))
             }
@@ -205,12 +207,14 @@ impl World {
     /// If a request keeps failing for 40 s.
     pub fn run_workload(&mut self) -> Result<(), Failure> {
         let progress = Progress::new();
-        for number in 0..PARENTS {
+        self.create(MARKER)?;
+        for number in 1..PARENTS {
             self.create(&format!("widget-{number:03}"))?;
             progress.show("creating widgets", number + 1, PARENTS);
         }
         for change in 0..CHANGES {
-            if self.served.is_some() && change % 200 == 100 {
+            if self.served.is_some() && change == CHANGES / 2 {
+                self.wait_for_controller()?;
                 progress.end();
                 println!("fault: the server restarts; expect warnings about failed requests");
                 self.restart()?;
@@ -220,6 +224,26 @@ impl World {
             thread::sleep(Duration::from_millis(10));
         }
         progress.end();
+        self.wait_for_controller()
+    }
+
+    /// Waits until the controller's caches have every change so far.
+    fn wait_for_controller(&mut self) -> Result<(), Failure> {
+        let children = self.client.api::<ConfigMap>();
+        let key = Key::new(&self.namespace, MARKER);
+        let deadline = Instant::now() + TIMEOUT;
+        // The first reconcile shows that the cache of Widgets is current. The second starts only when the cache of
+        // ConfigMaps has the write of the first.
+        for _ in 0..2 {
+            let text = self.rng.below(u64::MAX).to_string();
+            self.edit(MARKER, &text)?;
+            while !children.get(&key).is_ok_and(|child| child.data.get("text") == Some(&text)) {
+                if Instant::now() >= deadline {
+                    return Err(format!("the controller has not updated the child of {key}").into());
+                }
+                thread::sleep(Duration::from_millis(5));
+            }
+        }
         Ok(())
     }
 
@@ -235,7 +259,7 @@ impl World {
 
     /// Deletes, replaces, adds or edits one Widget at random.
     fn change(&mut self, number: usize) -> Result<(), Failure> {
-        let names: Vec<String> = self.expected.keys().cloned().collect();
+        let names: Vec<String> = self.expected.keys().filter(|name| *name != MARKER).cloned().collect();
         let name = names[self.rng.below(names.len() as u64) as usize].clone();
         match self.rng.below(10) {
             0 | 1 => {
@@ -245,21 +269,36 @@ impl World {
             2 => {
                 // The new Widget has the same name but another uid.
                 self.delete(&name)?;
+                self.collect_child(&name)?;
                 self.create(&name)?;
                 self.counts.replaced += 1;
                 self.counts.created -= 1;
             }
             3 => self.create(&format!("late-{number:03}"))?,
             _ => {
-                let text = format!("change {number}");
-                let widgets = self.widgets();
-                let key = Key::new(&self.namespace, &name);
-                let patch = json!({"spec": {"text": text}});
-                retry("change a widget", || widgets.merge_patch(&key, &patch).map(drop))?;
-                self.expected.insert(name, text);
+                self.edit(&name, &format!("change {number}"))?;
                 self.counts.changed += 1;
             }
         }
+        Ok(())
+    }
+
+    /// Deletes the child of a deleted Widget, as a garbage collector would. It would block a new Widget of that name.
+    fn collect_child(&mut self, name: &str) -> Result<(), Failure> {
+        // A controller that still has the Widget in its cache would create the child again.
+        self.wait_for_controller()?;
+        let children = self.client.api::<ConfigMap>();
+        let key = Key::new(&self.namespace, name);
+        retry("delete a child", || ignore_not_found(children.delete(&key, DeleteOptions::default())))?;
+        self.wait_for_controller()
+    }
+
+    fn edit(&mut self, name: &str, text: &str) -> Result<(), Failure> {
+        let widgets = self.widgets();
+        let key = Key::new(&self.namespace, name);
+        let patch = json!({"spec": {"text": text}});
+        retry("change a widget", || widgets.merge_patch(&key, &patch).map(drop))?;
+        self.expected.insert(name.into(), text.into());
         Ok(())
     }
 
@@ -428,10 +467,11 @@ impl World {
 impl fmt::Display for World {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Counts { created, changed, deleted, replaced, restarts } = &self.counts;
+        let plural = if *restarts == 1 { "" } else { "s" };
         write!(
             f,
             "{created} widgets created, {changed} changed, {deleted} deleted, {replaced} replaced by another of the same \
-             name, {restarts} restarts of the server; one undecodable widget kept its child"
+             name, {restarts} restart{plural} of the server; one undecodable widget kept its child"
         )
     }
 }

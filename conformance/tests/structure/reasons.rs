@@ -24,7 +24,7 @@ fn computed(source: &str, argument: &str) -> Vec<String> {
         names(source, rest.split(end).next().unwrap())
     };
     match argument {
-        "self.phase.name()" => names_in("RolloutPhase::Complete => ", "}"),
+        "self.phase.name()" => names_in("str {\n        match self {\n            RolloutPhase::Complete => ", "}"),
         "failure.type_()" => names_in("const FAILURES: ", "];\n"),
         "obstacle.type_()" => names_in("const OBSTACLES: ", "];\n"),
         r#"&format!("Not{name}")"# => {

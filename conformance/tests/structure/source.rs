@@ -24,6 +24,8 @@ pub(crate) fn files(folder: impl AsRef<Path>) -> Vec<PathBuf> {
             found.push(path);
         }
     }
+    // Each file system lists a folder in its own order.
+    found.sort();
     found
 }
 

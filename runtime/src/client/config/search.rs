@@ -141,7 +141,8 @@ mod tests {
         let error = load(&Environment { home: Some("/nonexistent".into()), ..empty_environment() }, None)
             .unwrap_err()
             .to_string();
-        assert!(error.contains("KUBECONFIG is not set, there is no /nonexistent/.kube/config, and"), "{error}");
+        let file = ["/nonexistent", ".kube", "config"].join(std::path::MAIN_SEPARATOR_STR);
+        assert!(error.contains(&format!("KUBECONFIG is not set, there is no {file}, and")), "{error}");
         let error = load(&Environment { kubeconfig: Some("/no/a".into()), ..empty_environment() }, None)
             .unwrap_err()
             .to_string();

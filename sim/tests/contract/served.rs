@@ -322,3 +322,66 @@ fn http_1_0_body_ends_with_the_connection() {
     let (head, body) = response.split_once("\r\n\r\n").unwrap();
     assert!(!head.contains("chunked") && body.starts_with('{') && body.ends_with("}\n"));
 }
+
+#[test]
+fn down_returns_while_a_client_keeps_its_connection_open() {
+    let mut served = served(Config::default());
+    let mut client = Client::new(&served);
+    assert_eq!(client.request("GET", CM, "").0, 200);
+    served.down();
+    assert_eq!(client.0.read(&mut [0]).unwrap(), 0);
+}
+
+#[cfg(unix)]
+mod descriptors {
+    use super::*;
+    use std::fs::File;
+    use std::process::Command;
+    use std::{env, iter, thread};
+
+    /// Runs the calling test again in a child process with these arguments of `ulimit`, and there calls `test`.
+    fn with_limit(limit: &str, test: impl FnOnce()) {
+        if env::var_os("HAS_DESCRIPTOR_LIMIT").is_some() {
+            return test();
+        }
+        let mut child = Command::new("sh");
+        child.arg("-c").arg(format!(r#"ulimit {limit} && exec "$0" --exact "$1""#));
+        child.arg(env::current_exe().unwrap()).arg(thread::current().name().unwrap());
+        let output = child.env("HAS_DESCRIPTOR_LIMIT", "").output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stdout).contains("test result: ok. 1 passed"), "{output:?}");
+    }
+
+    fn open_files(most: usize) -> Vec<File> {
+        iter::from_fn(|| File::open("/dev/null").ok()).take(most).collect()
+    }
+
+    #[test]
+    fn down_returns_without_a_free_descriptor_and_up_recovers() {
+        with_limit("-n 64", || {
+            let mut served = served(Config::default());
+            // Lets the accept thread block. The test also passes if it has not.
+            thread::sleep(Duration::from_millis(50));
+            let files = open_files(64);
+            served.down();
+            drop(files);
+            served.up().unwrap();
+            assert_eq!(Client::new(&served).request("GET", CM, "").0, 200);
+        });
+    }
+
+    #[test]
+    fn start_raises_the_soft_limit_of_macos() {
+        with_limit("-S -n 256", || {
+            let _served = served(Config::default());
+            assert_eq!(open_files(900).len(), 900);
+        });
+    }
+
+    #[test]
+    fn start_keeps_the_soft_limit_of_linux() {
+        with_limit("-S -n 1024", || {
+            let _served = served(Config::default());
+            assert!(open_files(1024).len() < 1024);
+        });
+    }
+}

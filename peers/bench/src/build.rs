@@ -55,6 +55,12 @@ pub(crate) fn watch_sides<const N: usize>(names: [&str; N]) -> Result<[PathBuf; 
     Ok(names.map(|name| folder.join(name)))
 }
 
+/// Builds the programs of `peers/static-build` for a target triple, and returns the output folder.
+pub(crate) fn static_sides(target: &str) -> Result<PathBuf, Unbuilt> {
+    let host_folder = rust_with(&["informer-static-sides"], &["--target", target])?;
+    Ok(host_folder.with_file_name(target).join("release"))
+}
+
 /// Builds the example operator with Cargo's default release settings, and returns its path.
 pub(crate) fn example_operator() -> Result<PathBuf, Unbuilt> {
     // Without `-p`, it would get the features that the workspace's other packages turn on, such as serde_json's `preserve_order`.

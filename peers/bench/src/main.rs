@@ -4,12 +4,14 @@
 //! built.
 
 use informer_peers::build::{Unbuilt, peers};
-use informer_peers::{Report, cache, crowd, exporter, fleet, forms, handover, link, many, operator, overload, webhook};
+use informer_peers::{
+    Report, cache, crowd, exporter, fleet, forms, handover, link, many, operator, overload, static_build, webhook,
+};
 use std::process::ExitCode;
 
 const USAGE: &str = "usage: peers/run real-large|crowd|many [--quick]
        peers/run cache|link|webhook
-       peers/run exporter [--rounds N]
+       peers/run exporter|static [--rounds N]
        peers/run operator [--apps N] [--rounds N] [--only ours,defaults,update,apply,floor] [--ours FILE] [--secrets N]
                           [--live FILE [--pods ready]] [--phases convergence]
        peers/run overload [--cases queue,seats,hung,slow] [--only ours,controller-runtime] [--ours FILE]
@@ -32,6 +34,7 @@ fn run(args: &[&str]) -> u8 {
         ["crowd"] | ["crowd", "--quick"] => crowd::build().map(|built| built.measure(quick)),
         ["webhook"] => webhook::build().map(|built| built.measure()),
         ["exporter", ..] => exporter::rounds(&args[1..]).map_or_else(misused, run_exporter),
+        ["static", ..] => exporter::rounds(&args[1..]).map_or_else(misused, run_static),
         ["many"] | ["many", "--quick"] => many::build().map(|built| built.measure(quick)),
         ["operator", ..] => operator::Options::parse(&args[1..]).map_or_else(misused, run_operator),
         ["overload", ..] => overload::Options::parse(&args[1..]).map_or_else(misused, run_overload),
@@ -80,6 +83,10 @@ fn run_overload(options: overload::Options) -> Result<Result<Report, String>, Un
 
 fn run_exporter(rounds: usize) -> Result<Result<Report, String>, Unbuilt> {
     Ok(exporter::build()?.measure(rounds))
+}
+
+fn run_static(rounds: usize) -> Result<Result<Report, String>, Unbuilt> {
+    Ok(static_build::build()?.measure(rounds))
 }
 
 fn run_fleet(options: fleet::Options) -> Result<Result<Report, String>, Unbuilt> {

@@ -51,6 +51,12 @@ pub fn cpu_seconds_of(pid: u32) -> Option<f64> {
     user_and_system.map(|ticks| Some(ticks.parse::<f64>().ok()? / TICKS_PER_SECOND)).sum()
 }
 
+/// The minor page faults of another process so far, or `None` if it does not exist.
+pub(crate) fn page_faults_of(pid: u32) -> Option<f64> {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    stat.rsplit_once(')')?.1.split_whitespace().nth(7)?.parse().ok()
+}
+
 /// The peak RSS of another process in MiB, or `None` if it has exited.
 pub fn peak_mib_of(pid: u32) -> Option<f64> {
     Memory::of(pid).map(|memory| memory.peak_mib)

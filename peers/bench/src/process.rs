@@ -2,7 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::forms::CLUSTER;
-use crate::meter::{Memory, cpu_seconds_of};
+use crate::meter::{Memory, cpu_seconds_of, page_faults_of};
 use std::fs;
 use std::io::{BufRead, BufReader, Lines, Write};
 use std::path::PathBuf;
@@ -46,6 +46,10 @@ impl Process {
     /// The CPU time so far, in steps of 10 ms.
     pub(crate) fn cpu_seconds(&self) -> Result<f64, String> {
         cpu_seconds_of(self.child.id()).ok_or_else(|| self.ended())
+    }
+
+    pub(crate) fn page_faults(&self) -> Result<f64, String> {
+        page_faults_of(self.child.id()).ok_or_else(|| self.ended())
     }
 
     pub(crate) fn memory(&self) -> Result<Memory, String> {

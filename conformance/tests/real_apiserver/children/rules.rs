@@ -88,7 +88,7 @@ fn stale_or_terminating_parent_neither_prunes_nor_creates() {
     scene.set_spec(json!({"cleanup": true}));
     assert_eq!(scene.run().unwrap(), "");
     scene.send("PATCH", "Map", "parent", json!({"metadata": {"finalizers": ["example.com/a"]}}));
-    assert_eq!(scene.run().unwrap(), "DELETE");
+    assert_eq!(scene.run().unwrap(), "GET DELETE");
 }
 
 #[test]

@@ -181,5 +181,7 @@ fn cleanup_deletes_each_child_once() {
         scene.send("PATCH", "ConfigMap", name, json!({"metadata": {"finalizers": null}}));
     }
     eventually("the cleanup", || scene.result() == Some(Ok(())));
-    assert_eq!(scene.calls_since(start), ["DELETE"; 20]);
+    let calls = scene.calls_since(start);
+    assert_eq!(calls[0], "GET", "the parent is confirmed once");
+    assert_eq!(calls[1..], ["DELETE"; 20]);
 }

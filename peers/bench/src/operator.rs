@@ -12,7 +12,7 @@ use crate::run::{Program, once_with, shuffled};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
-/// How many reconciles each side runs at once.
+/// How many reconciles each side runs at once, unless it is on our default concurrency.
 pub const WORKERS: usize = 8;
 
 const OURS: &str = "ours";
@@ -176,11 +176,22 @@ pub fn build(options: &Options) -> Result<Vec<(Program, Vec<String>)>, Unbuilt> 
             FLOOR => ("first", build::controller_side("operator-floor")?, None),
             peer => (phases, go()?, (peer == APPLY).then_some("--apply")),
         };
-        let mut args = vec![serde_json::json!(options.workload).to_string(), phases.into(), file.display().to_string()];
+        let mut args = vec![serde_json::json!(options.workload).to_string(), phases.into()];
+        args.extend(with_workers(&file, (name != DEFAULTS).then_some(WORKERS)));
         args.extend(flag.map(String::from));
         trials.push((Program { name, file: trial.clone() }, args));
     }
     Ok(trials)
+}
+
+/// Returns the command line that starts an operator with a fixed number of workers, or on its default concurrency.
+/// Both operators read `APP_WORKERS`, so the caller's value must not reach them.
+pub(crate) fn with_workers(operator: &Path, workers: Option<usize>) -> Vec<String> {
+    let setting = match workers {
+        Some(workers) => format!("APP_WORKERS={workers}"),
+        None => "-uAPP_WORKERS".into(),
+    };
+    vec!["env".into(), setting, operator.display().to_string()]
 }
 
 /// Runs the trials in interleaved rounds.
@@ -197,10 +208,8 @@ pub fn measure(trials: &[(Program, Vec<String>)], options: &Options) -> Result<R
         for ((program, args), side) in shuffled(trials.iter().zip(&mut sides)) {
             eprintln!("round {round} of {rounds}: {}", side.name);
             let cluster = Cluster::empty()?;
-            let workers = WORKERS.to_string();
             // The peer discards its log too. The sides would log different things, at a cost that is not the libraries'.
-            let variables =
-                [(CLUSTER, cluster.dir.as_os_str()), ("APP_WORKERS", workers.as_ref()), ("RUST_LOG", "off".as_ref())];
+            let variables = [(CLUSTER, cluster.dir.as_os_str()), ("RUST_LOG", "off".as_ref())];
             let Trial { converged_s, edit_ms, first, rest, restart } = once_with(program, args, &variables)?;
             eprintln!(
                 "  converged in {converged_s:.1} s, with {:.2} s of CPU and {:.0} MiB",
@@ -275,6 +284,17 @@ mod tests {
     fn convergence_omits_aims_of_later_phases() {
         let options = Options::parse(&["--only", "defaults,update", "--phases", "convergence"]).unwrap();
         assert_eq!(bounds(&options).len(), 5);
+    }
+
+    #[test]
+    fn callers_workers_do_not_reach_the_operator() {
+        let seen = |workers| {
+            let line = with_workers(Path::new("printenv"), workers);
+            let mut command = std::process::Command::new(&line[0]);
+            command.args(&line[1..]).arg("APP_WORKERS").env("APP_WORKERS", "3").output().unwrap().stdout
+        };
+        assert_eq!(seen(Some(8)), b"8\n");
+        assert_eq!(seen(None), b"");
     }
 
     #[test]

@@ -10,7 +10,7 @@ pub use cases::Trouble;
 use crate::build::{self, Unbuilt};
 use crate::cluster::Cluster;
 use crate::forms::CLUSTER;
-use crate::operator::{WORKERS, existing_file};
+use crate::operator::{WORKERS, existing_file, with_workers};
 use crate::options::{pairs, select};
 use crate::report::Report;
 use crate::run::{Program, once_with};
@@ -114,7 +114,8 @@ pub struct Programs {
 ///
 /// If a program cannot be built here.
 pub fn build(options: &Options) -> Result<Programs, Unbuilt> {
-    let trial = build::controller_side("operator-trial")?;
+    // With the features of `peers/run operator`, so that both commands share one build of the library.
+    let [trial, _] = build::trial_and_default_operator()?;
     let webhook = build::go("the webhook", PEER, "./admission")?;
     let mut operators = Vec::new();
     for &name in &options.sides {
@@ -153,12 +154,10 @@ fn run_trial(programs: &Programs, case: &Case, operator: &Program) -> Result<Tri
     Ok(trial)
 }
 
-/// Both operators read `APP_WORKERS`. Ours stays on its default even if the caller has set that variable.
 fn command_line(operator: &Program) -> Vec<String> {
-    let file = operator.file.display().to_string();
     match operator.name {
-        OURS => ["env", "-u", "APP_WORKERS", &file, "--replica"].map(String::from).into(),
-        _ => vec!["env".into(), format!("APP_WORKERS={WORKERS}"), file],
+        OURS => [with_workers(&operator.file, None), vec!["--replica".into()]].concat(),
+        _ => with_workers(&operator.file, Some(WORKERS)),
     }
 }
 

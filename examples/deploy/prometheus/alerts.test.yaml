@@ -144,11 +144,11 @@ tests:
         exp_samples:
           - {labels: '{alertname="OperatorObjectKeepsFailing", controller="app", severity="warning"}', value: 1}
 
-  - name: half of the reconciles fail, each key briefly
+  - name: half of the reconciles fail, and each key recovers before the next scrape
     interval: 1m
     input_series:
       - {series: 'up{job="app-operator", instance="a"}', values: 1x90}
-      - {series: 'informer_controller_oldest_failure_seconds{job="app-operator", instance="a", controller="app"}', values: 20x29 0x30}
+      - {series: 'informer_controller_oldest_failure_seconds{job="app-operator", instance="a", controller="app"}', values: 0x60}
       - {series: 'informer_controller_oldest_failure_seconds{job="app-operator", instance="b", controller="app"}', values: 0x60}
       - {series: 'informer_controller_paused{job="app-operator", instance="a", controller="app"}', values: 0x60}
       - {series: 'informer_controller_paused{job="app-operator", instance="b", controller="app"}', values: 1x60}

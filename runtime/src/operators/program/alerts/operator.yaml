@@ -39,13 +39,15 @@ groups:
         annotations:
           summary: Some {{ $labels.resource }} cannot be decoded. The log names them.
       # The window is longer than the longest backoff, 1,000 s, so that one key that keeps failing does not make the alert flap.
-      # It is silent once no key has failed for 5 minutes. A leader of an earlier release lacks that gauge, and a standby's is 0.
+      # It is silent once no key has failed for 5 minutes. The counter shows failures between scrapes, and the gauge a key in a long backoff.
+      # A leader of an earlier release lacks that gauge, and a standby's is 0.
       - alert: OperatorReconcileErrors
         expr: >-
           sum by (job, controller) (rate(controller_runtime_reconcile_errors_total{job="JOB"}[20m]))
           / sum by (job, controller) (rate(controller_runtime_reconcile_total{job="JOB"}[20m])) > 0.1
           unless on (job, controller) (
             max by (job, controller) (max_over_time(informer_controller_oldest_failure_seconds{job="JOB"}[5m])) == 0
+            and sum by (job, controller) (rate(controller_runtime_reconcile_errors_total{job="JOB"}[5m])) == 0
             and on (job, controller) (
               informer_controller_oldest_failure_seconds{job="JOB"} and informer_controller_paused{job="JOB"} == 0
             )

@@ -22,16 +22,15 @@ pub(crate) struct Validity {
 }
 
 impl Validity {
-    /// The dates of the certificate in `chain` that expires first. This parser is stricter than the API server's, so a
-    /// certificate that it rejects is skipped, and still served.
+    /// The dates of the server's own certificate, the first of `chain`. An expired one after it proves nothing, because
+    /// the API server may not need it.
+    ///
+    /// This parser is stricter than the API server's, so a certificate that it rejects is still served.
     pub(crate) fn of(chain: &[CertificateDer<'_>]) -> Option<Self> {
-        let read = |der: &CertificateDer<'_>| {
-            let certificate = Certificate::from_der(der).ok()?;
-            let dates = certificate.tbs_certificate().validity();
-            let expiry = dates.not_after.to_unix_duration().as_secs();
-            Some(Validity { expiry, lifetime: expiry.saturating_sub(dates.not_before.to_unix_duration().as_secs()) })
-        };
-        chain.iter().filter_map(read).min_by_key(|validity| validity.expiry)
+        let certificate = Certificate::from_der(chain.first()?).ok()?;
+        let dates = certificate.tbs_certificate().validity();
+        let expiry = dates.not_after.to_unix_duration().as_secs();
+        Some(Validity { expiry, lifetime: expiry.saturating_sub(dates.not_before.to_unix_duration().as_secs()) })
     }
 }
 
@@ -67,8 +66,8 @@ impl Reminder {
 impl std::fmt::Display for Warning {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match *self {
-            Warning::ExpiresAt(time) => write!(f, "a certificate in tls.crt expires at {}", rfc3339(time))?,
-            Warning::ExpiredAt(time) => write!(f, "a certificate in tls.crt expired at {}", rfc3339(time))?,
+            Warning::ExpiresAt(time) => write!(f, "the certificate in tls.crt expires at {}", rfc3339(time))?,
+            Warning::ExpiredAt(time) => write!(f, "the certificate in tls.crt expired at {}", rfc3339(time))?,
         }
         f.write_str("; renew it, because the API server does not connect to a server with an expired one")
     }
@@ -101,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn expiry_of_a_chain_is_the_earliest_that_can_be_read() {
+    fn expiry_of_a_chain_is_that_of_its_first_certificate() {
         let until = |day| {
             let mut fields = rcgen::CertificateParams::default();
             fields.not_before = rcgen::date_time_ymd(1970, 1, 2);
@@ -109,7 +108,7 @@ mod tests {
             fields.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().der().clone()
         };
         let chain = [until(21), CertificateDer::from(vec![0]), until(11)];
-        assert_eq!(Validity::of(&chain), Some(Validity { expiry: 10 * DAY, lifetime: 9 * DAY }));
-        assert_eq!(Validity::of(&chain[1..2]), None);
+        assert_eq!(Validity::of(&chain), Some(Validity { expiry: 20 * DAY, lifetime: 19 * DAY }));
+        assert_eq!(Validity::of(&chain[1..]), None);
     }
 }

@@ -9,7 +9,7 @@ use informer_core::time::Time;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::io::{self, IsTerminal, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
@@ -79,15 +79,20 @@ impl Exec {
         if let Some(cluster) = &self.cluster {
             info["spec"]["cluster"] = cluster.clone();
         }
-        let child = Command::new(self.program())
-            .args(&self.args)
-            .envs(self.env.iter().cloned())
-            .env("KUBERNETES_EXEC_INFO", info.to_string())
-            .stdin(if interactive { Stdio::inherit() } else { Stdio::null() })
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .map_err(|error| self.not_started(&error))?;
+        let spawn = |program: &Path| {
+            Command::new(program)
+                .args(&self.args)
+                .envs(self.env.iter().cloned())
+                .env("KUBERNETES_EXEC_INFO", info.to_string())
+                .stdin(if interactive { Stdio::inherit() } else { Stdio::null() })
+                .stdout(Stdio::piped())
+                .stderr(Stdio::piped())
+                .spawn()
+        };
+        let child = spawn(&self.command);
+        #[cfg(windows)]
+        let child = child.or_else(|error| spawn(&self.find_with_pathext().ok_or(error)?));
+        let child = child.map_err(|error| self.not_started(&error))?;
 
         let captured = Arc::<Captured>::default();
         *self.captured.lock() = Arc::downgrade(&captured);
@@ -110,19 +115,14 @@ impl Exec {
         output.map_err(|why| credential_error(why + &self.stderr_note()))
     }
 
-    #[cfg(not(windows))]
-    fn program(&self) -> PathBuf {
-        self.command.clone()
-    }
-
-    /// The file to run. Like kubectl, this tries each extension in `PATHEXT`, whereas `Command` tries only `.exe`.
+    /// Finds a plugin such as `gcloud.cmd`. kubectl tries each extension in `PATHEXT`, but `Command` only `.exe`.
     #[cfg(windows)]
-    fn program(&self) -> PathBuf {
+    fn find_with_pathext(&self) -> Option<PathBuf> {
         let own_path = self.env.iter().rfind(|(name, _)| name.eq_ignore_ascii_case("PATH"));
         let path = own_path.map(|(_, value)| value.into()).or_else(|| std::env::var_os("PATH"));
         let mut found = which::which_in_global(&self.command, path).into_iter().flatten();
         // A relative folder in PATH would run a script from the current directory, which kubectl refuses too.
-        found.find(|file| file.is_absolute()).unwrap_or_else(|| self.command.clone())
+        found.find(|file| file.is_absolute())
     }
 
     fn not_started(&self, error: &io::Error) -> ConfigError {

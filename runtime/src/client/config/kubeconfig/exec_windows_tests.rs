@@ -8,6 +8,7 @@ use serde_json::json;
 fn log_in(command: &str) -> Result<String, String> {
     let dir = Scratch::new();
     dir.write("bin/cloudlogin.cmd", r#"@echo {"status": {"token": "%1"}}"#);
+    dir.write("bin/hostname.cmd", r#"@echo {"status": {"token": "%1"}}"#);
     // gcloud and npm install a script for Git Bash beside the batch file.
     dir.write("bin/cloudlogin", "#!/bin/sh\nexit 1\n");
     let exec = json!({
@@ -29,6 +30,13 @@ fn pathext_completes_a_name_or_a_path() {
     for command in ["cloudlogin", "cloudlogin.cmd", "./bin/cloudlogin", r"bin\cloudlogin"] {
         assert_eq!(log_in(command).as_deref(), Ok("Bearer abc"), "{command}");
     }
+}
+
+#[test]
+fn batch_file_does_not_replace_a_program_of_the_same_name() {
+    // The system's hostname.exe rejects the argument.
+    let error = log_in("hostname").unwrap_err();
+    assert!(error.contains("failed ("), "{error}");
 }
 
 #[test]

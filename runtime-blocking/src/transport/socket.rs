@@ -152,6 +152,13 @@ fn timed_out() -> io::Error {
     io::Error::new(ErrorKind::TimedOut, "timed out")
 }
 
+/// True if a read has failed only because [`CANCEL_POLL`] has passed. Windows reports that as `TimedOut`, like a dead
+/// connection, but the reads of a dead connection fail at once.
+fn is_end_of_slice(error: ErrorKind, waited: Duration) -> bool {
+    let is_dead = cfg!(windows) && waited < CANCEL_POLL / 2;
+    error == ErrorKind::WouldBlock || (error == ErrorKind::TimedOut && !is_dead)
+}
+
 impl Read for Socket {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
@@ -163,8 +170,9 @@ impl Read for Socket {
             if let Some(timeout) = if is_sliced { Some(CANCEL_POLL) } else { left } {
                 each!(&self.handle, socket => unless_reset(socket.set_read_timeout(Some(timeout))))?;
             }
+            let slice_start = is_sliced.then(Instant::now);
             match (&self.handle).read(buffer) {
-                Err(error) if is_sliced && matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {}
+                Err(error) if slice_start.is_some_and(|start| is_end_of_slice(error.kind(), start.elapsed())) => {}
                 read => return self.classify_timeout(read),
             }
         }
@@ -198,6 +206,13 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let ours = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         (Socket::new(Handle::Tcp(ours.into()), Instant::now() + TIMEOUT), listener.accept().unwrap().0)
+    }
+
+    #[test]
+    #[cfg(windows)]
+    fn timeout_without_a_wait_ends_the_read() {
+        assert!(is_end_of_slice(ErrorKind::TimedOut, CANCEL_POLL));
+        assert!(!is_end_of_slice(ErrorKind::TimedOut, Duration::ZERO));
     }
 
     #[test]

@@ -81,6 +81,7 @@ use std::time::Duration;
 /// - If the plugin takes longer than a request can wait, the request fails with "has not finished yet". The plugin continues, and a
 ///   later request uses its result.
 /// - The plugin is killed after 60 s, or after 5 minutes at a terminal or once it has written to stderr (`with_exec_timeout`).
+///   A plugin that is still running when the program exits may outlive it.
 /// - Its stderr is copied to the program's as it is written, with or without a terminal, so that a login prompt is seen. An error
 ///   includes the last 2,000 characters. Both mask flags and `env` values named like a secret, and the error also masks the
 ///   returned credential. Other secrets that a plugin prints cannot be recognised.

@@ -98,11 +98,13 @@ impl Exec {
         *self.captured.lock() = Arc::downgrade(&captured);
         // Prompts and device codes go to stderr, even from a plugin that reads no input.
         let secrets: Vec<_> = self.secret_settings().map(String::from).collect();
+        // A Windows console stops at the first byte that is not UTF-8, and a plugin there may use the local code page.
+        let needs_utf8 = cfg!(windows) && io::stderr().is_terminal();
         let echo = move |chunk: &[u8]| {
             let text = String::from_utf8_lossy(chunk);
             let masked = mask(&text, secrets.iter().map(String::as_str));
             // A chunk can end inside a character, which only the original bytes preserve.
-            _ = io::stderr().write_all(if masked == text { chunk } else { masked.as_bytes() });
+            _ = io::stderr().write_all(if masked == text && !needs_utf8 { chunk } else { masked.as_bytes() });
         };
         let at_terminal = interactive || io::stderr().is_terminal();
         let attended = || at_terminal || !captured.stderr.lock().is_empty();

@@ -216,7 +216,7 @@ impl World {
             if self.served.is_some() && change == CHANGES / 2 {
                 self.wait_for_controller()?;
                 progress.end();
-                println!("fault: the server restarts; expect warnings about failed requests");
+                println!("fault: the server restarts; expect warnings about refused connections and an expired version (410)");
                 self.restart()?;
             }
             self.change(change)?;
@@ -330,6 +330,7 @@ impl World {
     ///
     /// If the state is still wrong after 40 s. The error has the number of problems and the first one.
     pub fn check(&self) -> Result<Checked, Failure> {
+        println!("checking the children with new informers");
         let factory = Factory::new(self.client.clone());
         let ours = LabelSelector::eq(MANAGED_BY.0, MANAGED_BY.1)?;
         let widgets = factory.try_informer(InformerSpec::<Widget>::new().namespace(&self.namespace))?;

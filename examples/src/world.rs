@@ -216,7 +216,9 @@ impl World {
             if self.served.is_some() && change == CHANGES / 2 {
                 self.wait_for_controller()?;
                 progress.end();
-                println!("fault: the server restarts; expect warnings about refused connections and an expired version (410)");
+                println!(
+                    "fault: the server restarts; expect warnings about refused connections and an expired version (410)"
+                );
                 self.restart()?;
             }
             self.change(change)?;

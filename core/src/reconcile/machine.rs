@@ -195,16 +195,6 @@ impl<'a> Machine<'a> {
         Poll::Ready(live.and_then(|live| self.parent.confirm(&live)).ok_or_else(|| self.parent_changed()))
     }
 
-    /// Like [`confirmed_parent`](Self::confirmed_parent), for a parent that the cache shows as being deleted.
-    pub(super) fn confirmed_deletion(&mut self) -> Outcome<ConfirmedParent> {
-        let live = match ready!(self.stored_parent()) {
-            // A role may lack `get`, and its deletions must still finish.
-            Err(failure) if failure.is_forbidden() => None,
-            result => result?,
-        };
-        Poll::Ready(self.parent.confirm_deletion(live.as_ref()).ok_or_else(|| self.parent_changed()))
-    }
-
     /// True if the parent is being deleted, or is not a member.
     pub(super) fn is_leaving(&self) -> bool {
         self.parent.is_terminating || self.run.is_excluded()

@@ -171,6 +171,19 @@ impl Prune {
         Ok(self.parent.or_else(|| machine.send(Request::GetParent, None)))
     }
 
+    /// Takes the response to `GetParent`, for a parent that the cache shows as being deleted.
+    fn confirmed_deletion(&self, machine: &mut Machine<'_>) -> Outcome<ConfirmedParent> {
+        let only_withdraws = !self.awaits_deletions;
+        let live = match ready!(machine.stored_parent()) {
+            // A role may lack `get`, and its deletions must still finish.
+            Err(failure) if failure.is_forbidden() => None,
+            // With a deadline this may be the last attempt, and the shared fields would stay for good.
+            Err(_) if only_withdraws && machine.rules.policy.cleanup_deadline.is_some() => None,
+            result => result?,
+        };
+        Poll::Ready(machine.parent.confirm_deletion(live.as_ref()).ok_or_else(|| machine.parent_changed()))
+    }
+
     /// Forgets the children that are not wanted, in memory and in the parent's notes.
     fn remove_notes(&self, machine: &mut Machine<'_>) -> Result<State, Failure> {
         let notes = unwanted_notes(machine);
@@ -229,7 +242,7 @@ impl Procedure for Prune {
                     self.settle(machine)?
                 }
                 State::ConfirmingParent if machine.parent.is_terminating => {
-                    self.parent = Some(ready!(machine.confirmed_deletion())?);
+                    self.parent = Some(ready!(self.confirmed_deletion(machine))?);
                     self.settle(machine)?
                 }
                 State::ConfirmingParent => {

@@ -45,6 +45,10 @@ impl Scene {
     }
 
     fn with_spec(site: Site, cleanup: Cleanup, spec: Value) -> Scene {
+        Scene::with_deadline(site, cleanup, spec, None)
+    }
+
+    fn with_deadline(site: Site, cleanup: Cleanup, spec: Value, deadline: Option<Duration>) -> Scene {
         let mut crd = crd();
         informer_core::__private::status::complete_definition(&mut crd, true, &[]);
         site.cluster.apply(&crd.to_string()).unwrap();
@@ -73,7 +77,11 @@ impl Scene {
         let factory: Factory = site.cluster.factory().unwrap();
         let dbs = Controller::new(factory.informer::<Db>()).field_manager("db-operator");
         let dbs = dbs.manages_kind::<ConfigMap>().manages_kind::<PersistentVolumeClaim>();
-        let controller = dbs.reconcile(reconcile).finalizer(FINALIZER, clean_up).start();
+        let mut reconciler = dbs.reconcile(reconcile).finalizer(FINALIZER, clean_up);
+        if let Some(deadline) = deadline {
+            reconciler = reconciler.cleanup_deadline(deadline);
+        }
+        let controller = reconciler.start();
         factory.start();
         drop(entered);
         site.await_ready("a", "NotBound");
@@ -233,6 +241,26 @@ fn failed_read_of_the_parent_stops_pruning_unless_it_is_forbidden() {
         scene.resume(1);
         assert_eq!(scene.has_claim(), keeps_claim, "{code}");
     }
+}
+
+#[test]
+fn failed_read_of_the_parent_at_the_deadline_leaves_no_shared_field() {
+    for cleanup in [Cleanup::Completes, Cleanup::FailsTwice, Cleanup::DeletesChildren] {
+        let scene = Scene::with_deadline(Site::simulated(), cleanup, json!({"shares": true}), Some(Duration::ZERO));
+        scene.site.cluster.inject(Fault::fail(500).method("GET").resource("dbs").name("a").always());
+        scene.resume(1);
+        assert!(scene.site.list("dbs").is_empty());
+        assert_eq!(scene.shared_field(), Value::Null);
+    }
+}
+
+#[test]
+fn deadline_does_not_let_a_failed_read_delete_children() {
+    let deadline = Some(Duration::from_secs(3600));
+    let scene = Scene::with_deadline(Site::simulated(), Cleanup::DeletesChildren, json!({}), deadline);
+    scene.site.cluster.inject(Fault::fail(500).method("GET").resource("dbs").name("a").always());
+    scene.resume(1);
+    assert!(scene.has_claim());
 }
 
 #[test]

@@ -9,6 +9,7 @@
 //!
 //! The status comes last, because its `Ready` shows the rollout that a parent was ready.
 
+use super::after_cleanup::after_cleanup;
 use super::apply::late_call;
 use super::caches::Cached;
 use super::diagnose::Diagnose;
@@ -28,8 +29,6 @@ use crate::controller::outcome::message_mut;
 use crate::object::{DynamicObject, Obj};
 use crate::operator::Readiness;
 use crate::operator::rollout::RolloutEnding;
-use crate::operator::view::metadata;
-use crate::time::Duration;
 use alloc::format;
 use alloc::string::ToString;
 use core::task::{Poll, ready};
@@ -81,19 +80,9 @@ impl<'a> Conclude<'a> {
         this
     }
 
-    fn after_cleanup(&self, parent: &Obj<DynamicObject>, machine: &mut Machine<'_>) -> Result<AfterCleanup, Failure> {
-        let deleted_at = metadata(&parent.to_json()?).deleted().seconds();
-        let deleted_for = deleted_at.map(|at| machine.clocks.unix.saturating_sub(Duration::from_secs(at)));
-        let time = machine.memory.cleanup_time();
-        let tried_for = time.mark_active(machine.clocks.now);
-        let deleted_for = deleted_for.map_or(tried_for, |elapsed| elapsed.saturating_sub(time.extension()));
-        let deadline = machine.rules.policy.cleanup_deadline;
-        Ok(self.conclusion.after_cleanup(deadline, deleted_for, tried_for))
-    }
-
     /// Starts the library's own part of a cleanup, unless that of the user has to run again.
     fn release(&self, parent: Obj<DynamicObject>, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
-        if matches!(self.after_cleanup(&parent, machine)?, AfterCleanup::Wait(_)) {
+        if matches!(after_cleanup(&self.conclusion, &parent, machine)?, AfterCleanup::Wait(_)) {
             return self.end_cleanup(parent, machine);
         }
         Ok(State::Releasing(Prune::release(machine)?, parent))
@@ -101,7 +90,7 @@ impl<'a> Conclude<'a> {
 
     /// Goes on to remove the finalizers if the cleanup is complete or past its deadline.
     fn end_cleanup(&self, parent: Obj<DynamicObject>, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
-        Ok(match self.after_cleanup(&parent, machine)? {
+        Ok(match after_cleanup(&self.conclusion, &parent, machine)? {
             AfterCleanup::RemoveFinalizer => State::Warning(parent),
             AfterCleanup::GiveUp(message) => {
                 machine.notify(Notice::CleanupAbandoned);

@@ -13,6 +13,7 @@
 //!
 //! The older forms of a controller have no `Begin` or `Conclude`. [`Rules`] names the other differences.
 
+mod after_cleanup;
 mod apply;
 mod begin;
 mod caches;

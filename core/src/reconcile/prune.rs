@@ -7,6 +7,7 @@
 //!                             └───────────────────────────┘
 //! ```
 
+use super::after_cleanup::is_last_attempt;
 use super::caches::{ChildRef, Unwanted};
 use super::children::{Children, is_same_resource};
 use super::claims::FindVolumes;
@@ -177,8 +178,8 @@ impl Prune {
         let live = match ready!(machine.stored_parent()) {
             // A role may lack `get`, and its deletions must still finish.
             Err(failure) if failure.is_forbidden() => None,
-            // With a deadline this may be the last attempt, and the shared fields would stay for good.
-            Err(_) if only_withdraws && machine.rules.policy.cleanup_deadline.is_some() => None,
+            // Otherwise the shared fields would stay for good.
+            Err(_) if only_withdraws && is_last_attempt(machine)? => None,
             result => result?,
         };
         Poll::Ready(machine.parent.confirm_deletion(live.as_ref()).ok_or_else(|| machine.parent_changed()))

@@ -255,12 +255,12 @@ fn failed_read_of_the_parent_at_the_deadline_leaves_no_shared_field() {
 }
 
 #[test]
-fn deadline_does_not_let_a_failed_read_delete_children() {
+fn failed_read_of_the_parent_before_the_deadline_withdraws_nothing() {
     let deadline = Some(Duration::from_secs(3600));
-    let scene = Scene::with_deadline(Site::simulated(), Cleanup::DeletesChildren, json!({}), deadline);
+    let scene = Scene::with_deadline(Site::simulated(), Cleanup::Completes, json!({"shares": true}), deadline);
     scene.site.cluster.inject(Fault::fail(500).method("GET").resource("dbs").name("a").always());
     scene.resume(1);
-    assert!(scene.has_claim());
+    assert_eq!(scene.shared_field(), "ours");
 }
 
 #[test]

@@ -36,5 +36,7 @@ fn spawn<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> i
 }
 
 fn block_on<T>(work: impl Future<Output = T>) -> T {
+    // If a test blocks the only worker that is awake, no timer fires until a task wakes another one.
+    tokio::spawn(async {});
     tokio::runtime::Handle::current().block_on(work)
 }

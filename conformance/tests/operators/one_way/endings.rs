@@ -54,10 +54,9 @@ fn assert_each_failure_is_reported(site: &Site) {
     let cases = || {
         STEPS.into_iter().flat_map(|step| FAULTS.map(|(fault, ready)| (format!("{fault}-{step}"), step, fault, ready)))
     };
+    // One at a time, so that a busy machine still meets the deadline.
     for (name, ..) in cases() {
         site.create(&name, json!({}));
-    }
-    for (name, ..) in cases() {
         site.await_ready(&name, "True Ready");
     }
 
@@ -86,8 +85,6 @@ fn assert_each_failure_is_reported(site: &Site) {
     site.cluster.clear_faults();
     for (name, ..) in cases() {
         site.edit(&name, json!({"step": null}));
-    }
-    for (name, ..) in cases() {
         site.await_ready(&name, "True Ready");
         assert!(site.get("services", &format!("{name}-extra")).is_null(), "{name} was not pruned");
     }

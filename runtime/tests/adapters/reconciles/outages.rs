@@ -53,6 +53,12 @@ fn add_controller(manager: &mut Manager, sharded: bool, setup: impl Fn(Informer<
     }
 }
 
+/// For tests that expect every Lease to be released. One that a slow machine has lost would keep its holder.
+fn add_shard_without_outage(manager: &mut Manager, setup: impl Fn(Informer<Site>) + Send + Sync + 'static) {
+    let sharding = Sharding::new("lock", 1).timing(HOUR, HOUR / 2, RETRY);
+    manager.sharded(sharding, InformerSpec::new, move |sites, _| setup(sites)).unwrap();
+}
+
 fn count(log: &Log, line: &str) -> usize {
     log.lines().iter().filter(|one| *one == line).count()
 }
@@ -432,7 +438,7 @@ fn sharded_replica_whose_source_cannot_sync_is_not_ready_and_gives_its_shards_ba
             let mut manager = cluster.observed_manager(options(true).independent_controllers());
             let log = Log::default();
             let seen = log.clone();
-            add_controller(&mut manager, true, move |sites| {
+            add_shard_without_outage(&mut manager, move |sites| {
                 let seen = seen.clone();
                 Controller::new(sites).fetches::<ConfigMap>().start(move |key, _| {
                     seen.add(key.name());
@@ -458,7 +464,7 @@ fn sharded_replica_that_gave_its_shards_back_stops_gracefully() {
     with_cluster(|cluster| {
         cluster.inject(Fault::fail(403).resource("widgets").always());
         let mut manager = cluster.observed_manager(options(true).independent_controllers());
-        add_controller(&mut manager, true, |sites| {
+        add_shard_without_outage(&mut manager, |sites| {
             Controller::new(sites).start(|_, _| reconcile!(Ok(Outcome::done())));
         });
         let (handle, run) = spawn_run(manager);

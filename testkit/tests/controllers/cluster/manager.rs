@@ -83,7 +83,8 @@ fn wait_idle_waits_for_run_and_for_the_lease(cluster: Cluster) {
 fn wait_idle_waits_for_shards(cluster: Cluster) {
     let replica = |identity| {
         let mut manager = manager(&cluster, ManagerOptions::new());
-        let [lease, renew, retry] = [120_000, 100_000, 200].map(Duration::from_millis);
+        // `wait_idle` needs a whole check between two renewals, also on a busy machine.
+        let [lease, renew, retry] = [120, 100, 1].map(Duration::from_secs);
         let sharding = Sharding::new("marks", 4).identity(identity).timing(lease, renew, retry);
         manager.sharded(sharding, in_default, mark).unwrap();
         Running::run(manager)

@@ -14,9 +14,9 @@ pub mod world;
 #[cfg(doctest)]
 mod manual;
 
-/// Without an observer, failures, recovery and shutdown reach `tracing`. A doc test has its own process for the subscriber.
+/// Without an observer, failures, recovery and shutdown reach `tracing`. This test has its own process for the subscriber.
 ///
-/// ```
+/// ```standalone_crate
 /// use informer_blocking::prelude::*;
 /// use informer_testkit::{Cluster, Fault};
 /// use std::io::{BufRead, BufReader};

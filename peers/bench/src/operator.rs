@@ -48,20 +48,23 @@ const AFTER_RESTART: usize = 7;
 const SERVER_CPU: usize = 10;
 const EDIT: usize = 11;
 
-/// The largest ratio to the better peer in one row: what was measured, and a margin for the machine's noise.
+/// The largest ratio to the better peer in one row, as a guard against regressions. It is the worst measured round, and a
+/// margin of up to a fifth for the machine's noise. The rounds with Pods have 500 Apps.
 struct Limit {
     row: usize,
-    with_controller_manager: f64,
-    without: f64,
+    pods_ready: f64,
+    pods_pending: f64,
+    /// Without a controller manager.
+    no_pods: f64,
 }
 
 const LIMITS: [Limit; 6] = [
-    Limit { row: CPU, with_controller_manager: 1.1, without: 1.05 },
-    Limit { row: PEAK, with_controller_manager: 0.6, without: 0.6 },
-    Limit { row: CONVERGED, with_controller_manager: 1.3, without: 1.3 },
-    Limit { row: SERVER_CPU, with_controller_manager: 1.3, without: 1.35 },
-    Limit { row: WRITES, with_controller_manager: 0.9, without: 1.0 },
-    Limit { row: EDIT, with_controller_manager: 1.5, without: 1.5 },
+    Limit { row: CPU, pods_ready: 1.1, pods_pending: 1.7, no_pods: 1.05 },
+    Limit { row: PEAK, pods_ready: 0.6, pods_pending: 0.6, no_pods: 0.6 },
+    Limit { row: CONVERGED, pods_ready: 1.15, pods_pending: 1.15, no_pods: 1.3 },
+    Limit { row: SERVER_CPU, pods_ready: 1.2, pods_pending: 1.5, no_pods: 1.35 },
+    Limit { row: WRITES, pods_ready: 0.8, pods_pending: 0.9, no_pods: 1.0 },
+    Limit { row: EDIT, pods_ready: 1.5, pods_pending: 1.5, no_pods: 1.5 },
 ];
 
 /// What `operator-trial` prints. A phase that it has skipped is `None`.
@@ -254,11 +257,15 @@ fn bounds(options: &Options) -> Vec<Bound> {
 
 fn bounds_of(side: &'static str, Options { sides, workload, only_convergence, .. }: &Options) -> Vec<Bound> {
     let mut bounds = Vec::new();
-    for Limit { row, with_controller_manager, without } in LIMITS {
+    for Limit { row, pods_ready, pods_pending, no_pods } in LIMITS {
         if row == EDIT && *only_convergence {
             continue;
         }
-        let limit = if workload.controller_manager.is_some() { with_controller_manager } else { without };
+        let limit = match workload.controller_manager {
+            Some(_) if workload.pods_start => pods_ready,
+            Some(_) => pods_pending,
+            None => no_pods,
+        };
         let peers: Vec<_> = [(UPDATE, row), (APPLY, row)].into_iter().filter(|peer| sides.contains(&peer.0)).collect();
         if !peers.is_empty() {
             bounds.push(Bound::beside_least(ROWS[row].name, (side, row), &peers, AtMost(limit)).over((FLOOR, row)));

@@ -144,6 +144,23 @@ tests:
         exp_samples:
           - {labels: '{alertname="OperatorObjectKeepsFailing", controller="app", severity="warning"}', value: 1}
 
+  - name: half of the reconciles fail, each key briefly
+    interval: 1m
+    input_series:
+      - {series: 'up{job="app-operator", instance="a"}', values: 1x90}
+      - {series: 'informer_controller_oldest_failure_seconds{job="app-operator", instance="a", controller="app"}', values: 20x29 0x30}
+      - {series: 'informer_controller_oldest_failure_seconds{job="app-operator", instance="b", controller="app"}', values: 0x60}
+      - {series: 'informer_controller_paused{job="app-operator", instance="a", controller="app"}', values: 0x60}
+      - {series: 'informer_controller_paused{job="app-operator", instance="b", controller="app"}', values: 1x60}
+      - {series: 'controller_runtime_reconcile_errors_total{job="app-operator", instance="a", controller="app"}', values: 0+5x29 145x30}
+      - {series: 'controller_runtime_reconcile_total{job="app-operator", instance="a", controller="app"}', values: 0+10x60}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 29m
+        exp_samples:
+          - {labels: '{alertname="OperatorReconcileErrors", controller="app", severity="warning"}', value: 1}
+      - {expr: *firing, eval_time: 36m, exp_samples: []}
+
   - name: half of the reconciles fail, and each key recovers before the next scrape
     interval: 1m
     input_series:

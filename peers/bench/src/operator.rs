@@ -48,8 +48,8 @@ const AFTER_RESTART: usize = 7;
 const SERVER_CPU: usize = 10;
 const EDIT: usize = 11;
 
-/// The largest ratio to the better peer in one row, as a guard against regressions. It is the worst measured round, and a
-/// margin of up to a fifth for the machine's noise. The rounds with Pods have 500 Apps.
+/// The largest ratio to the better peer in one row, as a guard against regressions. It is what was measured, and a margin
+/// for the machine's noise. The rounds with Pods have 500 Apps, and measure an edit only if the Pods are ready.
 struct Limit {
     row: usize,
     pods_ready: f64,

@@ -70,7 +70,7 @@ async fn worker_yields_after_10_ms_or_64_reconciles() {
 
 #[tokio::test(start_paused = true)]
 async fn async_handler_yields_after_250_ms_or_64_deliveries() {
-    for (milliseconds, expected) in [(250, 1), (100, 4), (3, 64)] {
+    for (milliseconds, expected) in [(250, 1), (100, 4), (3, 64), (0, 64)] {
         let factory = Factory::offline();
         let (apps, _feeder) = apps(&factory, STEPS);
         let steps = Steps::default();

@@ -2,7 +2,7 @@
 
 use crate::shared::support::warnings_with;
 use informer_tokio::prelude::*;
-use informer_tokio::{FedSpec, Feeder, Version};
+use informer_tokio::{Change, FedSpec, Feeder, HandlerOptions, Overflow, Version};
 use serde_json::json;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -40,14 +40,18 @@ impl Steps {
     }
 }
 
+fn resource() -> Resource {
+    Resource::namespaced("example.com", "v1", "apps", "App")
+}
+
+fn app(number: usize) -> Obj<DynamicObject> {
+    let metadata = json!({"namespace": "web", "name": number.to_string(), "uid": "u", "resourceVersion": "1"});
+    let json = json!({"metadata": metadata}).to_string();
+    Obj::of(DynamicObject::decode(json.as_bytes(), &resource()).unwrap()).unwrap()
+}
+
 pub(crate) fn apps(factory: &Factory, count: usize) -> (Informer<DynamicObject>, Feeder<DynamicObject>) {
-    let resource = Resource::namespaced("example.com", "v1", "apps", "App");
-    let (informer, feeder) = factory.fed(FedSpec::of(resource.clone())).unwrap();
-    let app = |number: usize| {
-        let metadata = json!({"namespace": "web", "name": number.to_string(), "uid": "u", "resourceVersion": "1"});
-        let json = json!({"metadata": metadata}).to_string();
-        Obj::of(DynamicObject::decode(json.as_bytes(), &resource).unwrap()).unwrap()
-    };
+    let (informer, feeder) = factory.fed(FedSpec::of(resource())).unwrap();
     feeder.list((0..count).map(app), Version::new("1")).unwrap();
     (informer, feeder)
 }
@@ -69,18 +73,59 @@ async fn worker_yields_after_10_ms_or_64_reconciles() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn async_handler_yields_after_250_ms_or_64_deliveries() {
-    for (milliseconds, expected) in [(250, 1), (100, 4), (3, 64), (0, 64)] {
+async fn async_handler_yields_after_64_deliveries_or_when_it_asks() {
+    for (asks, expected) in [(false, 64), (true, 1)] {
         let factory = Factory::offline();
         let (apps, _feeder) = apps(&factory, STEPS);
         let steps = Steps::default();
         let counter = steps.clone();
         apps.handle_async(move |_| {
             let counter = counter.clone();
-            async move { counter.take(milliseconds) }
+            async move {
+                counter.take(250);
+                if asks {
+                    tokio::task::yield_now().await;
+                }
+            }
         });
         factory.start();
-        assert_eq!(steps.most_in_a_row().await, expected, "{milliseconds} ms");
+        assert_eq!(steps.most_in_a_row().await, expected, "asks: {asks}");
+    }
+}
+
+/// The handler needs two thirds of the thread.
+#[tokio::test(start_paused = true)]
+async fn slow_async_handler_keeps_up_beside_busy_workers() {
+    const EVENTS: usize = 1000;
+    const MILLISECONDS_PER_EVENT: usize = 30;
+
+    let factory = Factory::offline();
+    let (busy, _busy_feeder) = apps(&factory, STEPS);
+    Controller::new(busy).workers(32).start(|_, _| {
+        block(10);
+        async { Ok(Outcome::requeue_after(Duration::from_millis(1))) }
+    });
+    let other_factory = Factory::offline();
+    let (watched, feeder) = apps(&other_factory, 0);
+    let handled = Steps::default();
+    let counter = handled.clone();
+    let options = HandlerOptions::named("audit").with_overflow(Overflow::Disconnect { limit: 200 });
+    let handler = watched.handle_async_with(options, move |_| {
+        counter.take(20);
+        async {}
+    });
+    factory.start();
+    other_factory.start();
+
+    let began = tokio::time::Instant::now();
+    let mut fed = 0;
+    while handled.0.load(SeqCst) < EVENTS {
+        assert!(!handler.is_closed(), "disconnected after {fed} events");
+        let due = EVENTS.min(began.elapsed().as_millis() as usize / MILLISECONDS_PER_EVENT);
+        feeder.apply_all((fed..due).map(|number| Change::Applied(app(number)))).unwrap();
+        fed = due;
+        block(1);
+        tokio::task::yield_now().await;
     }
 }
 

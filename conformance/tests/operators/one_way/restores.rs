@@ -255,6 +255,16 @@ fn failed_read_of_the_parent_at_the_deadline_leaves_no_shared_field() {
 }
 
 #[test]
+fn failed_read_of_a_restored_parent_at_the_deadline_deletes_no_child() {
+    let scene = Scene::with_deadline(Site::simulated(), Cleanup::DeletesChildren, json!({}), Some(Duration::ZERO));
+    scene.restore();
+    scene.site.cluster.inject(Fault::fail(500).method("GET").resource("dbs").name("a").always());
+    scene.resume(1);
+    assert!(scene.has_claim());
+    assert_eq!(scene.site.list("dbs").len(), 1);
+}
+
+#[test]
 fn failed_read_of_the_parent_before_the_deadline_withdraws_nothing() {
     let deadline = Some(Duration::from_secs(3600));
     let scene = Scene::with_deadline(Site::simulated(), Cleanup::Completes, json!({"shares": true}), deadline);

@@ -11,16 +11,11 @@ use std::time::{Duration, Instant};
 /// A yield takes microseconds, and a renewal has seconds for its few turns.
 const LENGTH: Duration = Duration::from_millis(10);
 
-/// A handler is one task beside a controller's many workers. With their slice it would get so little of a busy thread
-/// that its buffer overflows.
-const HANDLER_LENGTH: Duration = Duration::from_millis(250);
-
 /// The time in which a task has run, by the executor's clock.
 ///
 /// A wait does not begin a new slice, because it may end before the executor has polled its sockets and timers.
 pub(super) struct TimeSlice {
     executor: &'static dyn Executor,
-    length: Duration,
     /// The time that was used before the last wait.
     used: Duration,
     /// `None` during a wait.
@@ -29,17 +24,12 @@ pub(super) struct TimeSlice {
 
 impl TimeSlice {
     pub(super) fn start(executor: &'static dyn Executor) -> Self {
-        TimeSlice { executor, length: LENGTH, used: Duration::ZERO, running_since: Some(executor.now()) }
-    }
-
-    /// Starts the longer slice of a user's async handler.
-    pub(super) fn start_for_handler(executor: &'static dyn Executor) -> Self {
-        TimeSlice { length: HANDLER_LENGTH, ..TimeSlice::start(executor) }
+        TimeSlice { executor, used: Duration::ZERO, running_since: Some(executor.now()) }
     }
 
     /// True if the task should yield.
     pub(super) fn is_over(&self) -> bool {
-        self.elapsed() >= self.length
+        self.elapsed() >= LENGTH
     }
 
     /// Awaits `future`. The time in which it is pending does not count.

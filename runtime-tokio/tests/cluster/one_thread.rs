@@ -101,10 +101,13 @@ async fn slow_async_handler_keeps_up_beside_busy_workers() {
 
     let factory = Factory::offline();
     let (busy, _busy_feeder) = apps(&factory, STEPS);
-    Controller::new(busy).workers(32).start(|_, _| {
-        block(10);
-        async { Ok(Outcome::requeue_after(Duration::from_millis(1))) }
-    });
+    // A controller whose reconciles never wait uses only four workers, whatever its limit is.
+    for _ in 0..12 {
+        Controller::new(busy.clone()).start(|_, _| {
+            block(10);
+            async { Ok(Outcome::requeue_after(Duration::from_millis(1))) }
+        });
+    }
     let other_factory = Factory::offline();
     let (watched, feeder) = apps(&other_factory, 0);
     let handled = Steps::default();

@@ -409,7 +409,11 @@ fn differences(who: &str, view: &View, true_state: &View) -> Result<(), String> 
 
 /// Lists the server's newest state. The result is empty if the resource is not served.
 pub(crate) fn list(server: &Endpoint, resource: &Resource, namespace: Option<&str>) -> View {
-    let answer = server.ask("GET", &resource.path(namespace), "");
+    // After a restart, the server responds with 429 until the resource's watch cache is ready.
+    let answer = eventually("the server accepts a list", || {
+        let response = server.ask("GET", &resource.path(namespace), "");
+        if response.status == 429 { Err(response.json().to_string()) } else { Ok(response) }
+    });
     if answer.status == 404 {
         return View::new();
     }

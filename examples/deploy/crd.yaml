@@ -35,7 +35,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: "Defined by the operator app-operator 0.1.7"
+        description: "Defined by the operator app-operator 0.1.8"
         properties:
           metadata:
             type: object

@@ -25,7 +25,7 @@ spec:
         args:
         - run
         - "--listen=:8080"
-        image: "registry.example.com/app-operator:0.1.7"
+        image: "registry.example.com/app-operator:0.1.8"
         livenessProbe:
           httpGet:
             path: "/healthz"

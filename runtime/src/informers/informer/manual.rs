@@ -57,7 +57,7 @@ pub use spec::FedSpec;
 
 use crate::error::{Error, Refusal};
 use crate::guard;
-use crate::informer::driver::InformerDriver;
+use crate::informer::driver::{FeedKind, InformerDriver};
 use crate::informer::{FactoryShared, InformerHandle, Inner};
 use crate::sync::{Arc, deadline};
 use driver::{DriverSlot, ManualDrive};
@@ -113,7 +113,7 @@ impl<T: Send + Sync + 'static> Feeder<T> {
             Ok(turn) => turn,
             Err(why) => return refused(objects, why),
         };
-        match turn.list_refusal() {
+        match turn.refusal(FeedKind::List) {
             Some(why) => refused(objects, why),
             None => {
                 turn.feed(Fed::list(objects, version), &self.inner);
@@ -132,7 +132,7 @@ impl<T: Send + Sync + 'static> Feeder<T> {
             Ok(turn) => turn,
             Err(why) => return Err(self.refused(change, why)),
         };
-        match turn.change_refusal() {
+        match turn.refusal(FeedKind::Changes) {
             Some(why) => Err(self.refused(change, why)),
             None => {
                 turn.feed_changes([change], &self.inner);
@@ -168,7 +168,7 @@ impl<T: Send + Sync + 'static> Feeder<T> {
             Err(why) => return refused(changes.collect(), why),
         };
         while changes.len() > 0 {
-            if let Some(why) = turn.change_refusal() {
+            if let Some(why) = turn.refusal(FeedKind::Changes) {
                 return refused(changes.collect(), why);
             }
             turn.feed_changes(changes.by_ref().take(COMMIT_EVENTS), &self.inner);

@@ -1,4 +1,11 @@
-//! [`Handlers`]: a driver's list of the channels that it fills.
+//! [`Handlers`]: a driver's list of the channels that it fills. This is client-go's `sharedProcessor`.
+//!
+//! ```text
+//! add ──► waiting ── attach ──► attached ── detach, end ──► closed
+//! ```
+//!
+//! The state machine decides when a handler is attached. The handler then gets the store's contents as its initial
+//! state, and [`deliver`](Handlers::deliver) pushes each later commit to it.
 
 use crate::handler::{AnyChannel, Pushed};
 use crate::informer::InformerState;
@@ -13,8 +20,9 @@ use informer_core::time::Time;
 /// The handlers of one informer, without their object type.
 pub(super) struct Handlers {
     state: Arc<InformerState>,
-    /// Those that have not been given their initial state.
+    /// The handlers that have not been given their initial state.
     waiting: Vec<Arc<dyn AnyChannel>>,
+    /// The handlers that receive each commit.
     attached: Vec<Arc<dyn AnyChannel>>,
     /// How many commits have deleted an object.
     deletions: u64,
@@ -39,6 +47,16 @@ impl Handlers {
         self.waiting.is_empty()
     }
 
+    /// True if each attached handler has finished with everything in its ring.
+    pub(super) fn are_all_drained(&self) -> bool {
+        self.attached.iter().all(|channel| channel.is_drained())
+    }
+
+    /// True if the handler's ring is full, which pauses the informer. False for a handler that was detached.
+    pub(super) fn is_full(&self, id: HandlerId) -> bool {
+        self.attached.iter().any(|channel| channel.id() == id && channel.is_full())
+    }
+
     pub(super) fn find(&self, id: HandlerId) -> Option<&Arc<dyn AnyChannel>> {
         self.waiting.iter().chain(&self.attached).find(|channel| channel.id() == id)
     }
@@ -53,6 +71,21 @@ impl Handlers {
         }
     }
 
+    /// Marks the handler's initial state as complete.
+    pub(super) fn complete(&self, id: HandlerId) {
+        if let Some(channel) = self.find(id) {
+            channel.complete();
+        }
+    }
+
+    /// Stops adding changes to the handler's ring, so that the handler can drain it.
+    pub(super) fn seal(&self, id: HandlerId) {
+        if let Some(channel) = self.find(id) {
+            channel.seal();
+        }
+    }
+
+    /// Closes the handler's channel and forgets it.
     pub(super) fn detach(&mut self, id: HandlerId) {
         self.state.status.remove_blocker(id);
         if let Some(channel) = self.find(id) {
@@ -91,6 +124,7 @@ impl Handlers {
             }
         }
         self.needs_wake = true;
+
         for channel in overflowed {
             channel.disconnect();
             status.handlers.lock().remove(channel.id());
@@ -99,13 +133,32 @@ impl Handlers {
         }
     }
 
+    /// Reports to the machine whether each ring is full. Returns the name of the first handler with a full ring.
+    pub(super) fn update_backlogs(&self, now: Time, machine: &mut dyn MachineExt) -> Option<String> {
+        let mut first_full = None;
+        for channel in &self.attached {
+            let full = channel.is_full();
+            if !full {
+                self.state.status.remove_blocker(channel.id());
+            }
+            machine.handle_control(now, ControlInput::Backlog { id: channel.id(), full });
+            if full && first_full.is_none() {
+                first_full = Some(channel.name().to_string());
+            }
+        }
+        first_full
+    }
+
     /// Wakes the handlers if notifications were pushed since the last call.
     pub(super) fn wake(&mut self) {
         if std::mem::take(&mut self.needs_wake) {
-            self.attached.iter().for_each(|channel| channel.wake());
+            for channel in &self.attached {
+                channel.wake();
+            }
         }
     }
 
+    /// Reports that an optional resource may have been installed or removed.
     pub(super) fn install_changed(&self) {
         for channel in &self.attached {
             channel.install_changed();

@@ -1,6 +1,14 @@
 //! [`Pipeline`]: the part of a driver that handles objects. It decodes, commits to the store and fills the rings.
 //!
-//! It is compiled for each object type, so whatever needs no object belongs in the driver or in [`Handlers`].
+//! A watch event passes through [`run`](AnyPipeline::run) twice, because the state machine calls no user code and takes
+//! no lock:
+//!
+//! ```text
+//! Output::Decode ─► decode ─► Input::Decoded       raw items become objects, which enter the FIFO
+//! Output::Commit ─► commit ─► Input::Committed     the FIFO's changes reach the store, and then the handlers' rings
+//! ```
+//!
+//! The pipeline is compiled for each object type, so code that needs no object belongs in the driver or in [`Handlers`].
 
 use super::IoAction;
 use super::handlers::Handlers;
@@ -12,7 +20,7 @@ use crate::informer::reclaim::Replaced;
 use crate::informer::{InformerSpec, Inner};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::decode::{Filter, filter_mut, is_saved_in_part};
+use informer_core::__private::decode::{Filter, decode_as_parents, filter_mut, is_saved_in_part};
 use informer_core::__private::informer::{ControlInput, MachineExt, left_out};
 use informer_core::__private::projection::{decode_unchanged_again, projection_of};
 use informer_core::decode::{Codec, DecodeJob};
@@ -28,11 +36,14 @@ use std::any::Any;
 pub(super) struct Pipeline<T> {
     machine: Machine<T>,
     codec: Quiet<Codec<T>>,
-    /// The preloaded objects may lack fields. A projection often gains some and keeps its name, and a `Compact<T>`
-    /// saves only those of `T`.
+    /// The preloaded objects may lack fields, so the first list decodes them again even if their versions are
+    /// unchanged. A projection often gains fields and keeps its name, and a `Compact<T>` saves only the fields of `T`.
     distrusts_preloaded: bool,
+    /// The store, and the other state that the informer's handles share.
     inner: Arc<Inner<T>>,
+    /// The objects that commits have replaced. The next decode drops them, and reuses their memory.
     replaced: Replaced<T>,
+    /// The mutation detector, if the program has enabled it.
     detector: Option<Quiet<Box<Detector<T>>>>,
     delayed: Option<DelayedCommit<T>>,
 }
@@ -40,19 +51,24 @@ pub(super) struct Pipeline<T> {
 /// A commit that is delayed until the mutation detector has hashed all of its objects.
 struct DelayedCommit<T> {
     commit: Commit<T>,
+    /// How many of the commit's objects are hashed.
     hashed: usize,
 }
 
 /// Why a pipeline has returned to its driver.
 pub(super) enum Yield {
+    /// The adapter must do this.
     Io(IoAction),
+    /// The driver must publish this, and run the pipeline again.
     Notice(Notice),
-    /// The machine has no more outputs, and this deadline.
+    /// The machine has no more outputs, and needs a `Tick` at this deadline.
     Idle(Option<Deadline>),
 }
 
 /// A [`Pipeline`] without its object type.
 pub(super) trait AnyPipeline: Any + Send {
+    /// Decodes, commits and delivers until the driver must do something.
+    fn run(&mut self, now: Time, handlers: &mut Handlers) -> Yield;
     fn machine(&self) -> &dyn MachineExt;
     fn machine_mut(&mut self) -> &mut dyn MachineExt;
     /// As [`Machine::update_namespaces`].
@@ -61,8 +77,6 @@ pub(super) trait AnyPipeline: Any + Send {
     fn filter_mut(&mut self) -> &mut Option<Filter>;
     /// The store's resource version.
     fn version(&self) -> String;
-    /// Decodes, commits and delivers until the driver must do something.
-    fn run(&mut self, now: Time, handlers: &mut Handlers) -> Yield;
     /// Drops the objects that were kept for the next decode.
     fn drop_replaced(&mut self);
     /// Gives the preloaded objects to the mutation detector, if there is one.
@@ -70,6 +84,7 @@ pub(super) trait AnyPipeline: Any + Send {
     /// Checks the cached objects for mutation, if a check is due.
     fn detect_mutations(&mut self, now: Time);
     fn next_mutation_check(&self) -> Option<Deadline>;
+    /// True while a commit waits for the mutation detector.
     fn has_delayed_commit(&self) -> bool;
 }
 
@@ -86,6 +101,46 @@ impl dyn AnyPipeline {
 }
 
 impl<T: Send + Sync + 'static> AnyPipeline for Pipeline<T> {
+    fn run(&mut self, now: Time, handlers: &mut Handlers) -> Yield {
+        if let Some(DelayedCommit { commit, hashed }) = self.delayed.take() {
+            self.commit_or_delay(now, commit, hashed, handlers);
+        }
+        while !self.has_delayed_commit() {
+            match self.machine.poll_output() {
+                // Objects.
+                Output::Decode(job) => {
+                    // The handlers can work on the previous commits during the decode.
+                    handlers.wake();
+                    self.decode(now, job);
+                }
+                Output::Commit(commit) => self.commit_or_delay(now, commit, 0, handlers),
+                Output::Unwanted(objects) => drop_each(objects.into_iter()),
+
+                // One handler's initial state, resync or removal.
+                Output::Attach(id) => {
+                    handlers.attach(id, &|channel| channel.typed().replay(self.inner.store.snapshot()))
+                }
+                Output::Begin(id) => handlers.attach(id, &|channel| channel.typed().begin(self.inner.store.snapshot())),
+                Output::Complete(id) => handlers.complete(id),
+                Output::Resync(id) => {
+                    if let Some(channel) = handlers.find(id) {
+                        channel.typed().resync(self.inner.store.snapshot());
+                    }
+                }
+                Output::Detach(id) => handlers.detach(id),
+
+                // Work for the driver or its adapter.
+                Output::Send(request) => return Yield::Io(IoAction::Send(request)),
+                Output::Cancel(id) => return Yield::Io(IoAction::Cancel(id)),
+                Output::Pause(id) => return Yield::Io(IoAction::Pause(id)),
+                Output::Resume(id) => return Yield::Io(IoAction::Resume(id)),
+                Output::Notice(notice) => return Yield::Notice(notice),
+                Output::Wait(deadline) => return Yield::Idle(deadline),
+            }
+        }
+        wait_for_next_slice(now)
+    }
+
     fn machine(&self) -> &dyn MachineExt {
         self.machine.untyped()
     }
@@ -104,49 +159,6 @@ impl<T: Send + Sync + 'static> AnyPipeline for Pipeline<T> {
 
     fn version(&self) -> String {
         self.inner.store.read(|store| store.version().to_string())
-    }
-
-    fn run(&mut self, now: Time, handlers: &mut Handlers) -> Yield {
-        if let Some(DelayedCommit { commit, hashed }) = self.delayed.take()
-            && let Some(deadline) = self.commit(now, commit, hashed, handlers)
-        {
-            return Yield::Io(IoAction::Wait(Some(deadline)));
-        }
-        loop {
-            match self.machine.poll_output() {
-                Output::Send(request) => return Yield::Io(IoAction::Send(request)),
-                Output::Cancel(id) => return Yield::Io(IoAction::Cancel(id)),
-                Output::Pause(id) => return Yield::Io(IoAction::Pause(id)),
-                Output::Resume(id) => return Yield::Io(IoAction::Resume(id)),
-                Output::Notice(notice) => return Yield::Notice(notice),
-                Output::Wait(deadline) => return Yield::Idle(deadline),
-                Output::Decode(job) => {
-                    handlers.wake();
-                    self.decode(now, job);
-                }
-                Output::Commit(commit) => {
-                    if let Some(deadline) = self.commit(now, commit, 0, handlers) {
-                        return Yield::Io(IoAction::Wait(Some(deadline)));
-                    }
-                }
-                Output::Attach(id) => {
-                    handlers.attach(id, &|channel| channel.typed().replay(self.inner.store.snapshot()))
-                }
-                Output::Begin(id) => handlers.attach(id, &|channel| channel.typed().begin(self.inner.store.snapshot())),
-                Output::Complete(id) => {
-                    if let Some(channel) = handlers.find(id) {
-                        channel.complete();
-                    }
-                }
-                Output::Resync(id) => {
-                    if let Some(channel) = handlers.find(id) {
-                        channel.typed().resync(self.inner.store.snapshot());
-                    }
-                }
-                Output::Detach(id) => handlers.detach(id),
-                Output::Unwanted(objects) => drop_each(objects.into_iter()),
-            }
-        }
     }
 
     fn drop_replaced(&mut self) {
@@ -203,82 +215,101 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
         self.machine.handle(now, Input::Fed(fed));
     }
 
+    /// Turns raw items into objects with their index values, and passes them back to the state machine.
     fn decode(&mut self, now: Time, mut job: DecodeJob) {
+        // A controller can make these objects its parents after the informer has started.
         if let Some(probe) = self.inner.parent_probe.get() {
             let misfits = self.inner.misfits.get().copied().unwrap_or_default();
-            informer_core::__private::decode::decode_as_parents(&mut self.codec, *probe, misfits);
+            decode_as_parents(&mut self.codec, *probe, misfits);
         }
         job.hash_for(&self.codec);
         if self.distrusts_preloaded && !self.machine.untyped().has_synced() {
             decode_unchanged_again(&mut job);
         }
-        // If an index is removed during the decode, this may be the last reference to its function.
+
+        // Look the items up in the store, so that unchanged objects are not decoded again. If an index is removed
+        // during the decode, `indexers` may be the last reference to its function.
         let indexers = Quiet::new(self.inner.store.read(|store| {
             job.probe(store);
             store.indexers()
         }));
+
         let replaced = self.replaced.take(&job);
         let decoded = self.inner.shared.decode_pool.decode(job, &self.codec, &indexers, replaced);
         self.machine.handle(now, Input::Decoded(decoded));
     }
 
-    /// Applies a commit to the store and delivers its notifications. A mutation detector first hashes the objects in slices,
-    /// starting at `hashed`. If some remain, the commit is delayed, and the deadline for the next slice is returned.
-    fn commit(&mut self, now: Time, commit: Commit<T>, hashed: usize, handlers: &mut Handlers) -> Option<Deadline> {
-        let subject = &self.inner.status.subject;
+    /// Commits at once, unless a mutation detector must first hash more objects than fit in one slice. `hashed` counts
+    /// the objects of the earlier slices.
+    fn commit_or_delay(&mut self, now: Time, commit: Commit<T>, hashed: usize, handlers: &mut Handlers) {
         if let Some(detector) = &mut self.detector {
-            if hashed > 0 && self.machine.untyped().phase() == Phase::Stopped {
+            let was_delayed = hashed > 0;
+            if was_delayed && self.machine.untyped().phase() == Phase::Stopped {
                 drop_each(commit.into_objects());
-                return None;
+                return;
             }
-            if detector.methods().before_commit(&commit, hashed, subject, self.inner.shared.observer.as_ref()) {
+            let observer = self.inner.shared.observer.as_ref();
+            let has_more = detector.methods().before_commit(&commit, hashed, &self.inner.status.subject, observer);
+            if has_more {
                 self.delayed = Some(DelayedCommit { commit, hashed: hashed + SLICE });
-                return Some(Deadline { at: now + BETWEEN_SLICES, why: "mutation check" });
+                return;
             }
         }
+        self.commit(now, commit, handlers);
+    }
+
+    /// Applies a commit to the store and delivers its notifications. This is client-go's `processDeltas`.
+    fn commit(&mut self, now: Time, commit: Commit<T>, handlers: &mut Handlers) {
+        let inner = &*self.inner;
         let is_list = commit.is_list();
         let may_be_reinstalled = is_list && self.may_be_reinstalled();
-        let mut committed = self.inner.store.commit(commit);
-        self.inner.status.notify_store_changed();
+
+        // The store comes first, so that the cache is never older than a notification.
+        let mut committed = inner.store.commit(commit);
+        inner.status.notify_store_changed();
         if is_list {
-            self.inner.status.lists.fetch_add(1, Ordering::Relaxed);
+            inner.status.lists.fetch_add(1, Ordering::Relaxed);
         }
+
         if may_be_reinstalled {
             handlers.install_changed();
         }
         handlers.run_hooks(left_out(&committed), committed.quarantine_changes());
         if let Some(detector) = &mut self.detector {
-            let store = &self.inner.store;
-            detector.methods().after_commit(
-                &committed.notifications,
-                store,
-                subject,
-                self.inner.shared.observer.as_ref(),
-            );
+            let observer = inner.shared.observer.as_ref();
+            detector.methods().after_commit(&committed.notifications, &inner.store, &inner.status.subject, observer);
         }
-        // Objects that a list replaced are not kept for a deferred drop, because the next decode may be a long way off.
-        let batch = if is_list {
-            Some(Batch::from(std::mem::take(&mut committed.notifications))).filter(|batch| !batch.is_empty())
-        } else {
-            self.replaced.publish(&mut committed.notifications)
-        };
-        // Deliver first, so that the state machine learns of a full handler before it continues.
-        if let Some(batch) = batch {
-            let has_deletion = batch.iter().any(|notification| matches!(notification, Notification::Deleted { .. }));
-            let deletions = handlers.count_deletions(has_deletion);
-            handlers.deliver(now, self.machine.untyped_mut(), &|channel| channel.typed().push(&batch, deletions));
-            // Frees the objects of a list if no handler holds the batch.
-            drop_each(batch.into_objects());
+
+        // Deliver before the receipt, so that the state machine learns of a full handler before it continues.
+        if is_list {
+            // What a list has replaced is not kept for the next decode, which may be a long way off.
+            let batch = Batch::from(std::mem::take(&mut committed.notifications));
+            if !batch.is_empty() {
+                self.deliver(now, batch, handlers);
+            }
+        } else if let Some(batch) = self.replaced.publish(&mut committed.notifications) {
+            self.deliver(now, batch, handlers);
         }
+
         if !committed.dropped.is_empty() {
             drop_each(std::mem::take(&mut committed.dropped).into_iter());
         }
         self.machine.handle(now, Input::Committed(committed.into_receipt()));
-        None
     }
 
-    /// A CRD that is deleted and created again between two requests causes no 404, only a relist of an empty cache. A list for
-    /// catching up does not count, because the reconciles that follow could ask for the next one.
+    /// Pushes the notifications of one commit to the ring of each handler. The rings share the batch.
+    fn deliver(&mut self, now: Time, batch: Batch<T>, handlers: &mut Handlers) {
+        let has_deletion = batch.iter().any(|notification| matches!(notification, Notification::Deleted { .. }));
+        let deletions = handlers.count_deletions(has_deletion);
+        handlers.deliver(now, self.machine.untyped_mut(), &|channel| channel.typed().push(&batch, deletions));
+        // Frees the objects of a list if no handler holds the batch.
+        drop_each(batch.into_objects());
+    }
+
+    /// Whether the list that is about to be committed may come from a CRD that was deleted and created again.
+    ///
+    /// If that happens between two requests, it causes no 404, only a relist of an empty cache. A list for catching up
+    /// does not count, because the reconciles that follow could ask for the next one.
     fn may_be_reinstalled(&self) -> bool {
         let status = &self.inner.status;
         self.inner.is_optional
@@ -295,4 +326,9 @@ impl<T> Drop for Pipeline<T> {
             drop_each(delayed.commit.into_objects());
         }
     }
+}
+
+/// Lets the adapter serve IO before the mutation detector hashes the next slice of a delayed commit.
+fn wait_for_next_slice(now: Time) -> Yield {
+    Yield::Io(IoAction::Wait(Some(Deadline { at: now + BETWEEN_SLICES, why: "mutation check" })))
 }

@@ -1,10 +1,18 @@
 //! Shares one driver between the threads that feed an informer and the adapter that runs its timers.
+//!
+//! ```text
+//! Feeder ─────── wait ──────► DriverSlot ──► Turn: runs the driver under no lock, and returns it on drop
+//! ManualDrive ── try_take ──►
+//! ```
+//!
+//! A feeder blocks until the driver is free. The adapter may be an async task, so it does not block: it is woken when
+//! the driver is returned.
 
 use crate::error::Refusal;
 use crate::guard;
 use crate::guard::Quiet;
 use crate::guard::lock_order::{self, Held, Level, Section};
-use crate::informer::driver::{Drive, InformerDriver, IoAction, IoEvent};
+use crate::informer::driver::{Drive, FeedKind, InformerDriver, IoAction, IoEvent};
 use crate::informer::wakeups::{DriverId, WakerGuard};
 use crate::informer::{FactoryShared, Inner, Status};
 use crate::sync::atomic::Ordering;
@@ -31,8 +39,8 @@ pub(super) struct SlotState {
     pub(super) waiting: usize,
     /// The adapter or a `wait_room` caller found the driver taken, and must be woken when it is returned.
     wake_on_return: bool,
-    /// The adapter is gone, so the informer must stop.
-    ended: bool,
+    /// The next thread that returns the driver must stop the informer.
+    adapter_is_gone: bool,
     /// A panic interrupted a step, and the driver was dropped.
     broken: bool,
     /// When the adapter will next poll without being woken.
@@ -47,7 +55,7 @@ pub(super) struct Turn<'a> {
     /// The driver's next deadline, if this thread has run it.
     due: Option<Time>,
     /// A large batch was fed, so more is likely to follow at once.
-    busy: bool,
+    expects_more: bool,
     /// The thread was already panicking when it took the driver.
     was_unwinding: bool,
     /// Keeps the lock-order record until the driver is returned.
@@ -65,7 +73,7 @@ impl DriverSlot {
             driver: Some(Box::new(driver)),
             waiting: 0,
             wake_on_return: false,
-            ended: false,
+            adapter_is_gone: false,
             broken: false,
             adapter_deadline: None,
         };
@@ -104,14 +112,14 @@ impl DriverSlot {
     }
 
     /// True if no handler is full, or the next call would be refused at once for another reason. Never waits: while
-    /// another thread has the driver it returns false, and `wake` is notified when the driver is returned.
+    /// another thread has the driver it returns false, and `Wakeups::any` is notified at the driver's return.
     pub(super) fn has_room(&self) -> bool {
         if lock_order::inside(Level::Fed).is_some() {
             return true;
         }
         let mut state = self.state.lock();
         match &state.driver {
-            Some(driver) => driver.full().is_none(),
+            Some(driver) => !driver.has_full_handler(),
             None if state.broken => true,
             None => {
                 state.wake_on_return = true;
@@ -133,12 +141,47 @@ impl DriverSlot {
     fn turn(&self, driver: Box<InformerDriver>) -> Turn<'_> {
         let section = lock_order::enter(Held::ManualDriver(driver.subject()));
         let was_unwinding = std::thread::panicking();
-        Turn { slot: self, driver: Some(driver), due: None, busy: false, was_unwinding, _section: section }
+        Turn { slot: self, driver: Some(driver), due: None, expects_more: false, was_unwinding, _section: section }
+    }
+
+    /// Returns the driver to the slot, and wakes the threads that need it. `due` is the driver's next deadline.
+    fn put_back(&self, mut driver: Box<InformerDriver>, due: Option<Time>) {
+        let mut state = self.state.lock();
+        if state.adapter_is_gone {
+            // A stop runs user code, so it must not hold the lock.
+            drop(state);
+            driver.stop(self.shared.clock.now());
+            state = self.state.lock();
+        }
+
+        let is_due_sooner = due.is_some_and(|due| state.adapter_deadline.is_none_or(|deadline| due < deadline));
+        if is_due_sooner {
+            state.adapter_deadline = due;
+        }
+        state.driver = Some(driver);
+        let was_found_taken = std::mem::take(&mut state.wake_on_return);
+        let has_waiting_feeder = state.waiting > 0;
+        drop(state);
+
+        if has_waiting_feeder {
+            self.free.notify_one();
+        }
+        if was_found_taken || is_due_sooner {
+            self.shared.drivers.wake(self.id);
+        }
+    }
+
+    /// Drops a driver that a panic has interrupted, which closes its handlers. Feeders are refused from then on.
+    fn discard(&self, driver: Box<InformerDriver>) {
+        drop(driver);
+        self.state.lock().broken = true;
+        self.free.notify_all();
+        self.shared.drivers.wake(self.id);
     }
 
     /// Stops the informer because its adapter is gone. If another thread has the driver, that thread stops it.
     fn end(&self) {
-        self.state.lock().ended = true;
+        self.state.lock().adapter_is_gone = true;
         drop(self.try_take());
     }
 }
@@ -152,25 +195,18 @@ impl Turn<'_> {
         self.slot.shared.clock.now()
     }
 
-    pub(super) fn list_refusal(&mut self) -> Option<Refusal> {
-        self.refusal(true)
-    }
-
-    pub(super) fn change_refusal(&mut self) -> Option<Refusal> {
-        self.refusal(false)
-    }
-
     /// Runs due timers and pending commands, then returns why input would be refused, if it would.
-    fn refusal(&mut self, is_list: bool) -> Option<Refusal> {
+    pub(super) fn refusal(&mut self, kind: FeedKind) -> Option<Refusal> {
         let now = self.now();
         let driver = self.driver_mut();
         driver.handle(now, IoEvent::Tick);
-        let due = driver.run(now);
-        let refusal = driver.refusal(now, is_list);
+        let due = driver.run_until_idle(now);
+        let refusal = driver.refusal(now, kind);
         self.due = due;
         refusal
     }
 
+    /// Like [`feed`](Self::feed), for changes whose keys may have a namespace that the collection lacks.
     pub(super) fn feed_changes<T: Send + Sync + 'static>(
         &mut self,
         changes: impl IntoIterator<Item = Change<T>>,
@@ -184,8 +220,9 @@ impl Turn<'_> {
         self.feed(fed, inner);
     }
 
+    /// Computes the objects' index values, as a decode would, and commits the objects.
     pub(super) fn feed<T: Send + Sync + 'static>(&mut self, mut fed: Fed<T>, inner: &Inner<T>) {
-        self.busy |= !fed.is_list() && fed.len() >= COMMIT_EVENTS;
+        self.expects_more |= !fed.is_list() && fed.len() >= COMMIT_EVENTS;
         // If an index is removed meanwhile, this holds the last handle to the user's function.
         let indexers = Quiet::new(inner.store.read(|store| {
             fed.probe(store);
@@ -199,39 +236,18 @@ impl Turn<'_> {
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        let slot = self.slot;
         let Some(mut driver) = self.driver.take() else { return };
-        let broken = std::thread::panicking() && !self.was_unwinding;
-        if broken {
-            drop(driver); // this closes its handlers
-            let mut state = slot.state.lock();
-            state.broken = true;
-            drop(state);
-            slot.free.notify_all();
-            slot.shared.drivers.wake(slot.id);
+        let was_interrupted = std::thread::panicking() && !self.was_unwinding;
+        if was_interrupted {
+            self.slot.discard(driver);
             return;
         }
-        driver.pause(self.busy);
-        let mut state = slot.state.lock();
-        if state.ended {
-            drop(state);
-            driver.end(slot.shared.clock.now());
-            state = slot.state.lock();
+
+        driver.wake_handlers();
+        if !self.expects_more {
+            driver.drop_replaced();
         }
-        let sooner = self.due.is_some_and(|due| state.adapter_deadline.is_none_or(|deadline| due < deadline));
-        if sooner {
-            state.adapter_deadline = self.due;
-        }
-        state.driver = Some(driver);
-        let wake = std::mem::take(&mut state.wake_on_return) || sooner;
-        let is_awaited = state.waiting > 0;
-        drop(state);
-        if is_awaited {
-            slot.free.notify_one();
-        }
-        if wake {
-            slot.shared.drivers.wake(slot.id);
-        }
+        self.slot.put_back(driver, self.due);
     }
 }
 

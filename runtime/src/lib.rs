@@ -31,7 +31,7 @@ pub mod config;
 #[path = "client/transport/mod.rs"]
 pub mod transport;
 
-// Informers: caches, handlers and their factory.
+// Informers: caches, handlers, their factory and the work queue.
 #[path = "informers/cache/mod.rs"]
 pub mod cache;
 #[path = "informers/events/mod.rs"]
@@ -42,6 +42,8 @@ pub mod factory;
 pub mod handler;
 #[path = "informers/informer/mod.rs"]
 pub mod informer;
+#[path = "informers/workqueue/mod.rs"]
+pub mod workqueue;
 
 // Operators: controllers, children and status, and the manager that runs them.
 #[path = "operators/controller/mod.rs"]
@@ -62,8 +64,6 @@ pub mod sharding;
 #[doc(hidden)]
 #[path = "operators/testing.rs"]
 pub mod testing;
-#[path = "operators/workqueue/mod.rs"]
-pub mod workqueue;
 
 // What the adapters are built from.
 #[cfg(feature = "async")]

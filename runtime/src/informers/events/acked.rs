@@ -150,7 +150,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
         let ItemOptions { handler, limiter } = options;
         let on_synced = handler.on_synced.clone().map(Quiet::new);
         let (registration, mut deliveries) = informer.channel(handler);
-        deliveries.marks_end = false;
+        deliveries.has_own_queue = true;
         deliveries.channel().mark_as_pulled();
         ItemSource(Arc::new(Owner(Arc::new(Shared {
             machine: Mutex::new(Acknowledged::new(QueueConfig::new(random_seed()).limiter(limiter))),

@@ -1,6 +1,7 @@
 //! [`AnyChannel`]: a handler's channel without its object type.
 
-use super::channel::{Channel, HandlerShared, Hooks, Report};
+use super::channel::{Channel, Hooks, Report};
+use super::shared::HandlerShared;
 use crate::guard::Quiet;
 use crate::sync::Arc;
 use informer_core::Key;
@@ -46,13 +47,17 @@ impl dyn AnyChannel {
 
     pub(crate) fn quarantine_changed(&self, changes: &[QuarantineChange]) {
         if let Some(hook) = &Quiet::new(self.hooks()).on_quarantine {
-            changes.iter().for_each(&**hook);
+            for change in changes {
+                hook(change);
+            }
         }
     }
 
     pub(crate) fn left_out(&self, keys: &[Key]) {
         if let Some(hook) = &Quiet::new(self.hooks()).on_left_out {
-            keys.iter().for_each(&**hook);
+            for key in keys {
+                hook(key);
+            }
         }
     }
 

@@ -1,12 +1,14 @@
 //! [`Barrier`]: shows when a handler has processed the notifications that it had at one moment.
 
-use super::channel::{Channel, HandlerShared};
+use super::channel::Channel;
+use super::shared::HandlerShared;
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
 
 /// A mark in one handler's ring.
 pub(crate) struct Barrier {
     handler: Arc<HandlerShared>,
+    /// Which of the handler's barriers this is, counted from 1.
     number: u64,
 }
 
@@ -23,12 +25,7 @@ pub(crate) enum BarrierState {
 impl Barrier {
     /// Appends a barrier to the ring of a handler whose initial state is queued completely.
     pub(crate) fn append_to<T>(channel: &Channel<T>) -> Self {
-        let mut buffer = channel.buffer.lock();
-        buffer.pushed.barriers += 1;
-        let number = buffer.pushed.barriers;
-        drop(buffer);
-        // The receiver takes each `Synced` after the first for a barrier.
-        channel.complete();
+        let number = channel.push_barrier();
         Barrier { handler: Arc::clone(&channel.shared), number }
     }
 
@@ -37,8 +34,9 @@ impl Barrier {
     }
 
     pub(crate) fn state(&self) -> BarrierState {
-        let is_closed = self.handler.closed.load(Ordering::Acquire);
-        if self.handler.progress.processed().barriers >= self.number || self.handler.removed.load(Ordering::Acquire) {
+        let is_closed = self.handler.is_closed();
+        let has_passed = self.handler.progress.processed().barriers >= self.number;
+        if has_passed || self.handler.removed.load(Ordering::Acquire) {
             BarrierState::Passed
         } else if is_closed {
             BarrierState::Discarded

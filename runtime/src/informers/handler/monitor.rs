@@ -1,8 +1,8 @@
 //! [`HandlerMonitor`]: finds the handlers of an informer that are blocked, or have not processed a deletion.
 
 use super::any_channel::AnyChannel;
-use super::channel::HandlerShared;
 use super::progress::Marks;
+use super::shared::HandlerShared;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Weak};
 use informer_core::informer::HandlerId;

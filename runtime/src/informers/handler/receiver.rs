@@ -1,9 +1,17 @@
 //! [`Deliveries`]: the receiving end of a handler's channel.
 //!
-//! The receiver takes a cursor from the ring, under the ring's lock. It then *claims* a few of the cursor's notifications at a
-//! time, without the lock. The driver can recall those that are not claimed, to coalesce them.
+//! The receiver borrows a cursor from the ring, and *claims* a few of the cursor's notifications at a time. The driver
+//! can recall those that are not claimed, to coalesce them. So the next delivery is in one of three places:
+//!
+//! | Place | Cost | Method |
+//! |---|---|---|
+//! | The current claim | An atomic load | `advance_within_claim` |
+//! | The rest of the cursor | A compare-and-swap | `advance_to_new_claim` |
+//! | The ring | The channel's lock | `take_from_ring` |
+//!
+//! Between its notifications, the ring holds [`Marker`]s: the end of the initial state, and then any barriers.
 
-use super::channel::{Channel, Report};
+use super::channel::{Channel, Marker, Report};
 use super::options::OnSynced;
 use super::progress::Marks;
 use crate::guard::drop_each;
@@ -19,13 +27,15 @@ pub struct Deliveries<T> {
     pub(super) cursor: Option<Walk<T>>,
     /// The end of the claimed range of `cursor`. That range is delivered unless the handler is closed.
     claim_end: usize,
-    /// False if the consumer has a queue of its own, so that an empty ring does not complete a drain or a barrier.
-    pub(crate) marks_end: bool,
+    /// The consumer moves notifications to a queue of its own, so they are not processed when they leave the ring. The
+    /// consumer then completes drains and barriers itself.
+    pub(crate) has_own_queue: bool,
     /// How far the ring is known to have been emptied.
     pub(crate) taken: Marks,
-    has_taken_initial_state: bool,
-    /// The deliveries so far.
-    count: u64,
+    /// What the ring's next `Synced` means.
+    next_marker: Marker,
+    /// Grows with each delivery, so that the monitor can tell one long call from many short ones.
+    delivery_number: u64,
 }
 
 /// A borrowed delivery. [`Delivery`](listener::Delivery) is the owned form.
@@ -72,10 +82,10 @@ impl<T> Deliveries<T> {
             channel,
             cursor: None,
             claim_end: 0,
-            marks_end: true,
+            has_own_queue: false,
             taken: Marks::default(),
-            has_taken_initial_state: false,
-            count: 0,
+            next_marker: Marker::EndOfInitialState,
+            delivery_number: 0,
         }
     }
 
@@ -84,8 +94,8 @@ impl<T> Deliveries<T> {
         self.next_keeping(&mut DeferredDrop::default())
     }
 
-    /// Like [`try_next`](Self::try_next), for a caller that holds a lock. Moves the delivered objects into `delivered`, to
-    /// be dropped after that lock is released.
+    /// Like [`try_next`](Self::try_next), for a caller that holds a lock. Moves the delivered objects into
+    /// `delivered`, to be dropped after that lock is released.
     pub(crate) fn next_keeping(&mut self, delivered: &mut DeferredDrop<T>) -> Next<'_, T> {
         match self.advance(delivered) {
             Found::Notification => Next::Delivery(self.current()),
@@ -98,34 +108,33 @@ impl<T> Deliveries<T> {
     /// Advances to the next delivery. `delivered` keeps the delivered objects alive until the ring has released its
     /// references, so that their destructors do not run under the ring's lock.
     fn advance(&mut self, delivered: &mut DeferredDrop<T>) -> Found {
-        self.count += 1;
+        self.delivery_number += 1;
         self.begin_call(0);
         if self.advance_within_claim() || self.advance_to_new_claim(delivered) {
             return Found::Notification;
         }
+
         delivered.cursor = self.cursor.take();
         loop {
+            // This repeats only after a barrier.
             if let Some(found) = self.take_from_ring() {
                 return found;
             }
         }
     }
 
-    /// Publishes that the handler is processing the notification at this index of [`claimed`](Self::claimed).
-    pub(crate) fn begin_call(&self, number: usize) {
-        self.channel.shared.progress.set_delivery(Some(self.count + number as u64));
-    }
-
     /// Advances to the next notification if it is already claimed and the handler is still open.
     fn advance_within_claim(&mut self) -> bool {
         let Some(cursor) = &mut self.cursor else { return false };
-        if cursor.place() >= self.claim_end || self.channel.shared.closed.load(Ordering::Acquire) {
+        let is_claim_used_up = cursor.place() >= self.claim_end;
+        if is_claim_used_up || self.channel.shared.is_closed() {
             return false;
         }
         cursor.advance().is_some()
     }
 
-    /// Claims the cursor's next notifications and advances to the first. Returns false if it has none, or they were recalled.
+    /// Claims the cursor's next notifications and advances to the first. Returns false if it has none, or they were
+    /// recalled.
     fn advance_to_new_claim(&mut self, delivered: &mut DeferredDrop<T>) -> bool {
         let Some(cursor) = &mut self.cursor else { return false };
         delivered.owned = cursor.take_made();
@@ -134,6 +143,8 @@ impl<T> Deliveries<T> {
         if was_closed_within_claim || cursor.advance().is_none() {
             return false;
         }
+
+        // The notification that the cursor has just advanced to is the first of the claim.
         let to = cursor.reach(self.channel.claim_size - 1);
         if !self.channel.claim(from, to) {
             return false;
@@ -142,73 +153,64 @@ impl<T> Deliveries<T> {
         true
     }
 
-    /// The current notification and the rest of its claim. The caller must check [`is_closed`](Self::is_closed) before
-    /// delivering each further one.
-    pub(crate) fn claimed(&self) -> &[Notification<T>] {
-        self.cursor.as_ref().map_or(&[], |cursor| cursor.stretch(self.claim_end))
-    }
-
-    /// Makes the notification at this index of [`claimed`](Self::claimed) the current one.
-    pub(crate) fn go_to(&mut self, number: usize) {
-        self.count += number as u64;
-        if let Some(cursor) = &mut self.cursor {
-            cursor.go_to(number);
-        }
-    }
-
-    /// True once delivery has stopped.
-    pub(crate) fn is_closed(&self) -> bool {
-        self.channel.shared.closed.load(Ordering::Acquire)
-    }
-
-    /// Takes the next run of notifications from the ring, or parks the handler if the ring is empty. Returns `None` if
-    /// it has taken a barrier.
+    /// Takes the next cursor or marker from the ring, or parks the handler if the ring is empty. Returns `None` after a
+    /// barrier, which is not delivered.
     fn take_from_ring(&mut self) -> Option<Found> {
-        let mut buffer = self.channel.buffer.lock();
+        let channel = &*self.channel;
+        let mut buffer = channel.buffer.lock();
         // Under the lock, so that nothing is taken once `close` has returned.
         if self.is_closed() {
             return Some(Found::Closed);
         }
-        self.channel.recall(&mut buffer.ring);
+
+        // The ring lends one cursor at a time, so return the previous one first.
+        channel.recall(&mut buffer.ring);
         let was_full = buffer.ring.is_full();
         let turn = buffer.ring.turn();
-        let has_room = was_full && !buffer.ring.is_full();
-        let is_at_end = turn.is_none() && self.marks_end && self.channel.is_sealed();
+        let has_room_again = was_full && !buffer.ring.is_full();
+        let completes_drain = turn.is_none() && !self.has_own_queue && channel.is_sealed();
+
         let taken_before = self.taken;
         let found = match turn {
             Some(Turn::Walk(cursor)) => {
+                // The cursor's first notification counts as claimed. Only a borrowed cursor has more to claim.
                 if buffer.ring.is_lent() {
-                    self.channel.position.store(cursor.place(), Ordering::Release);
+                    channel.position.store(cursor.place(), Ordering::Release);
                 }
                 self.claim_end = cursor.place();
                 self.cursor = Some(cursor);
                 Some(Found::Notification)
             }
-            Some(Turn::Synced) if self.has_taken_initial_state => {
-                self.taken.barriers += 1;
-                None
-            }
-            Some(Turn::Synced) => {
-                self.has_taken_initial_state = true;
-                Some(Found::Synced)
-            }
+            Some(Turn::Synced) => match self.next_marker {
+                Marker::EndOfInitialState => {
+                    self.next_marker = Marker::Barrier;
+                    Some(Found::Synced)
+                }
+                Marker::Barrier => {
+                    self.taken.barriers += 1;
+                    None
+                }
+            },
             None => {
-                self.channel.shared.progress.set_delivery(None);
+                channel.shared.progress.set_delivery(None);
                 self.taken.deletions = buffer.pushed.deletions;
                 buffer.parked = true;
                 buffer.pushed_since_parked = 0;
-                Some(Found::Empty(self.channel.signal.generation()))
+                // The generation is read under the lock, so the wait cannot miss the wakeup for a later push.
+                Some(Found::Empty(channel.signal.generation()))
             }
         };
         drop(buffer);
-        if has_room {
-            (self.channel.report_to_driver)(Report::HasRoom);
+
+        if has_room_again {
+            (channel.report_to_driver)(Report::HasRoom);
         }
-        if self.marks_end && self.taken != taken_before {
-            self.channel.shared.mark_processed(self.taken);
+        // The handler has asked for more, so it has processed everything that it took before.
+        if !self.has_own_queue && self.taken != taken_before {
+            channel.shared.mark_processed(self.taken);
         }
-        if is_at_end {
-            self.channel.mark_end();
+        if completes_drain {
+            channel.mark_end();
         }
         found
     }
@@ -217,6 +219,30 @@ impl<T> Deliveries<T> {
     fn current(&self) -> Lent<'_, T> {
         let cursor = self.cursor.as_ref().expect("a notification was found, so there is a cursor");
         Lent::Notification(cursor.current())
+    }
+
+    /// The current notification and the rest of its claim. The caller must check [`is_closed`](Self::is_closed) before
+    /// delivering each further one.
+    pub(crate) fn claimed(&self) -> &[Notification<T>] {
+        self.cursor.as_ref().map_or(&[], |cursor| cursor.stretch(self.claim_end))
+    }
+
+    /// Publishes that the handler is processing the notification at this index of [`claimed`](Self::claimed).
+    pub(crate) fn begin_call(&self, index: usize) {
+        self.channel.shared.progress.set_delivery(Some(self.delivery_number + index as u64));
+    }
+
+    /// Makes the notification at this index of [`claimed`](Self::claimed) the current one.
+    pub(crate) fn go_to(&mut self, index: usize) {
+        self.delivery_number += index as u64;
+        if let Some(cursor) = &mut self.cursor {
+            cursor.go_to(index);
+        }
+    }
+
+    /// True once delivery has stopped.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.channel.shared.is_closed()
     }
 
     /// What to wait on after [`Next::Empty`].

@@ -64,8 +64,33 @@ impl<T, F> FunctionLoop<T, F> {
         FunctionLoop { function, on_synced, deliveries, observer, _wait_guard: wait_guard }
     }
 
-    fn panicked(&self, text: &str) {
-        self.deliveries.mark_panic(text, reporter(self.observer.as_ref()));
+    /// Calls the user's function for the current notification and the rest of its claim.
+    ///
+    /// One `catch_unwind` covers the whole claim. After a panic, the next step resumes at the next notification.
+    fn deliver_claim(&mut self)
+    where
+        F: FnMut(&Notification<T>),
+    {
+        let function = &mut *self.function;
+        let deliveries = &mut self.deliveries;
+        let mut last_called = 0;
+        let outcome = guard::call(|| {
+            for (index, notification) in deliveries.claimed().iter().enumerate() {
+                // For the first notification, `try_next` has just found the handler open.
+                let is_first = index == 0;
+                if !is_first && deliveries.is_closed() {
+                    break;
+                }
+                last_called = index;
+                deliveries.begin_call(index);
+                function(notification);
+            }
+        });
+
+        deliveries.go_to(last_called);
+        if let Err(text) = outcome {
+            deliveries.mark_panic(&text, reporter(self.observer.as_ref()));
+        }
     }
 }
 
@@ -74,27 +99,7 @@ impl<T: Send + Sync, F: FnMut(&Notification<T>) + Send> HandlerLoop for Function
         match self.deliveries.try_next() {
             Next::Empty(seen) => return Step::Empty(seen),
             Next::Closed => return Step::Closed,
-            Next::Delivery(Lent::Notification(_)) => {
-                let function = &mut *self.function;
-                let deliveries = &mut self.deliveries;
-                // One `catch_unwind` covers the whole claim. After a panic, the next step resumes at the next
-                // notification.
-                let mut last = 0;
-                let delivered = guard::call(|| {
-                    for (number, notification) in deliveries.claimed().iter().enumerate() {
-                        if number > 0 && deliveries.is_closed() {
-                            break;
-                        }
-                        last = number;
-                        deliveries.begin_call(number);
-                        function(notification);
-                    }
-                });
-                deliveries.go_to(last);
-                if let Err(text) = delivered {
-                    self.panicked(&text);
-                }
-            }
+            Next::Delivery(Lent::Notification(_)) => self.deliver_claim(),
             Next::Delivery(Lent::Synced) => {
                 self.deliveries.synced(self.on_synced.take(), reporter(self.observer.as_ref()));
             }
@@ -107,7 +112,7 @@ impl<T: Send + Sync, F: FnMut(&Notification<T>) + Send> HandlerLoop for Function
     }
 }
 
-/// Outside the generic code, so that the callbacks of all handlers have one type.
+/// Passes a panic to the observer. It is outside the generic code, so that the closure has one type for all handlers.
 fn reporter(observer: Option<&Observer>) -> impl FnOnce(&Observed<'_>) {
     move |panic| notify_observer(observer, panic)
 }

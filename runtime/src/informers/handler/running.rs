@@ -1,7 +1,7 @@
 //! [`RunningHandlers`]: names the handlers that keep a stop from completing.
 
-use super::channel::HandlerShared;
 use super::registration::Registration;
+use super::shared::HandlerShared;
 use crate::observe::Observed;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, Weak};

@@ -1,4 +1,7 @@
 //! [`WorkQueue`]: a deduplicating, delaying and rate-limiting queue that threads and tasks can share.
+//!
+//! The core's [`queue::WorkQueue`] decides which key is next. This module adds the lock, the clock and the waiting.
+//! Unlike in client-go, no background loop moves delayed keys: a waiting worker wakes when the next one is due.
 
 mod rate_limiter;
 #[cfg(all(test, shuttle))]
@@ -55,6 +58,7 @@ pub struct WorkQueue<K>(Arc<Shared<K>>);
 /// The state that the clones of a queue share.
 struct Shared<K> {
     state: Mutex<State<K>>,
+    /// Wakes the callers that wait in `get` or `drain`.
     changed: Arc<Signal>,
     clock: Clock,
     limiter: RateLimiter<K>,
@@ -63,16 +67,26 @@ struct Shared<K> {
 /// The core's queue and its waiters, behind the lock.
 struct State<K> {
     queue: queue::WorkQueue<K>,
-    /// A caller may be waiting on the signal.
+    /// A caller may be waiting on `changed`. If none is, a change skips the notification.
     parked: bool,
     /// Set once the queue has metrics.
     meter: Option<Box<Meter>>,
+    /// Wakes async workers for delayed keys. Set by the first such wait.
     #[cfg(feature = "async")]
     timer: Option<task::Timer>,
 }
 
-/// The signal generation to wait past, and when the next delayed key is due.
-type Wait = (u64, Option<Instant>);
+/// What a worker finds in the queue.
+enum Polled<K: Clone + Eq + Hash> {
+    Ready(WorkItem<K>),
+    /// No key is ready. Wait until `changed` passes the generation `seen`, or until the next delayed key is `due`.
+    Pending {
+        seen: u64,
+        due: Option<Instant>,
+    },
+    /// The queue is shut down, and has no more keys to hand out.
+    Exhausted,
+}
 
 impl<K: Clone + Eq + Hash> WorkQueue<K> {
     /// An empty queue with the default [`RateLimiter`].
@@ -139,15 +153,21 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     pub fn get(&self) -> Option<WorkItem<K>> {
         loop {
             match self.poll_get() {
-                Ok(item) => return item,
-                Err((seen, due)) => _ = self.0.changed.wait_past(seen, due),
+                Polled::Ready(item) => return Some(item),
+                Polled::Exhausted => return None,
+                Polled::Pending { seen, due } => {
+                    self.0.changed.wait_past(seen, due);
+                }
             }
         }
     }
 
     /// Takes a key if one is ready now.
     pub fn try_get(&self) -> Option<WorkItem<K>> {
-        self.poll_get().ok().flatten()
+        match self.poll_get() {
+            Polled::Ready(item) => Some(item),
+            Polled::Pending { .. } | Polled::Exhausted => None,
+        }
     }
 
     /// The number of ready keys, not counting those that are delayed or being processed.
@@ -193,7 +213,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         true
     }
 
-    /// As in client-go, every delayed add counts.
+    /// Counts a retry for the metrics. As in client-go, every delayed add is one.
     fn count_retry(&self) {
         if let Some(meter) = &mut self.0.state.lock().meter {
             meter.retries += 1;
@@ -210,54 +230,75 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         Arc::<Shared<K>>::downgrade(&self.0)
     }
 
-    fn poll_get(&self) -> Result<Option<WorkItem<K>>, Wait> {
-        let mut state = self.0.state.lock();
-        let now = self.now(&state);
+    /// Takes the next ready key without waiting.
+    fn poll_get(&self) -> Polled<K> {
+        let mut guard = self.0.state.lock();
+        let state = &mut *guard;
+        let now = self.now_if_needed(state);
         match state.queue.get(now) {
             Some((key, ticket)) => {
-                let State { queue, meter, .. } = &mut *state;
-                if let Some(meter) = meter {
-                    meter.started(now, queued_at(queue, &ticket));
+                let mut started = None;
+                if let Some(meter) = &mut state.meter {
+                    meter.started(now, queued_at(&state.queue, &ticket));
+                    started = Some(now);
                 }
-                let started = meter.is_some().then_some(now);
-                Ok(Some(WorkItem { key, ticket: Some(ticket), started, queue: self.clone() }))
+                Polled::Ready(WorkItem { key, ticket: Some(ticket), started, queue: self.clone() })
             }
-            None if state.queue.is_exhausted() => Ok(None),
-            None => Err((self.park(&mut state), state.queue.next_deadline().and_then(|due| self.0.clock.instant(due)))),
+            None if state.queue.is_exhausted() => Polled::Exhausted,
+            None => {
+                let seen = self.park(state);
+                let due = state.queue.next_deadline().and_then(|due| self.0.clock.instant(due));
+                Polled::Pending { seen, due }
+            }
         }
     }
 
     /// The signal generation to wait past, or `None` if the queue is drained.
     fn poll_drained(&self) -> Option<u64> {
         let mut state = self.0.state.lock();
-        (!state.queue.is_drained()).then(|| self.park(&mut state))
+        if state.queue.is_drained() { None } else { Some(self.park(&mut state)) }
     }
 
+    /// Announces a wait, and returns the generation to wait past. That is read under the lock, so no wakeup is missed.
     fn park(&self, state: &mut State<K>) -> u64 {
         state.parked = true;
         self.0.changed.generation()
     }
 
-    /// Reads the clock only for a delay or for metrics: it costs as much as the rest of an operation. The
-    /// core ignores a past time.
-    fn now(&self, state: &State<K>) -> Time {
-        if state.queue.delayed() == 0 && state.meter.is_none() { Time::ZERO } else { self.0.clock.now() }
+    /// The time, if a delayed key or the metrics need it. Otherwise it is zero, which the core ignores like any past
+    /// time. Reading the clock costs as much as the rest of an operation.
+    fn now_if_needed(&self, state: &State<K>) -> Time {
+        let is_needed = state.queue.delayed() > 0 || state.meter.is_some();
+        if is_needed { self.0.clock.now() } else { Time::ZERO }
     }
 
     /// Changes the queue, and wakes the waiters if the change concerns them.
+    ///
+    /// `change` gets the time from [`now_if_needed`](Self::now_if_needed), so to start a delay it must read the clock.
     fn update<R>(&self, change: impl FnOnce(&mut queue::WorkQueue<K>, Time) -> R) -> R {
         let mut state = self.0.state.lock();
-        let now = self.now(&state);
-        let State { queue, parked, .. } = &mut *state;
-        let due = |queue: &queue::WorkQueue<K>| queue.next_deadline().map(|due| due.at);
-        let was_due = due(queue);
-        let result = change(queue, now);
-        if *parked && (!queue.is_empty() || queue.is_shutting_down() || due(queue) != was_due) {
-            *parked = false;
+        let now = self.now_if_needed(&state);
+        let due_before = state.next_due();
+        let result = change(&mut state.queue, now);
+
+        if state.parked && state.concerns_waiters(due_before) {
+            state.parked = false;
             drop(state);
             self.0.changed.notify();
         }
         result
+    }
+}
+
+impl<K> State<K> {
+    /// When the next delayed key becomes ready.
+    fn next_due(&self) -> Option<Time> {
+        self.queue.next_deadline().map(|due| due.at)
+    }
+
+    /// True if a waiter has a key to take, may have to return, or must set its timer to another time than `due_before`.
+    fn concerns_waiters(&self, due_before: Option<Time>) -> bool {
+        !self.queue.is_empty() || self.queue.is_shutting_down() || self.next_due() != due_before
     }
 }
 
@@ -289,8 +330,9 @@ impl<K> fmt::Debug for WorkQueue<K> {
 #[derive(Debug)]
 pub struct WorkItem<K: Clone + Eq + Hash> {
     key: K,
+    /// Returned to the core's queue to release the key. `None` only during the drop.
     ticket: Option<Ticket>,
-    /// Set if the queue has metrics.
+    /// When the worker got the key, if the queue has metrics.
     started: Option<Time>,
     queue: WorkQueue<K>,
 }

@@ -1,9 +1,9 @@
 //! The async methods of the work queue. They work on any executor.
 
-use super::{WorkItem, WorkQueue};
+use super::{Polled, WorkItem, WorkQueue};
 use crate::sync::{Arc, Signal};
 use std::hash::Hash;
-use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread;
 use std::time::Instant;
 
@@ -30,14 +30,16 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     /// If the operating system cannot start that thread.
     pub async fn get_async(&self) -> Option<WorkItem<K>> {
         loop {
-            let (seen, due) = match self.poll_get() {
-                Ok(item) => return item,
-                Err(wait) => wait,
+            let seen = match self.poll_get() {
+                Polled::Ready(item) => return Some(item),
+                Polled::Exhausted => return None,
+                Polled::Pending { seen, due } => {
+                    if let Some(due) = due {
+                        self.wake_at(due);
+                    }
+                    seen
+                }
             };
-            if let Some(due) = due {
-                let mut state = self.0.state.lock();
-                state.timer.get_or_insert_with(|| Timer::start(Arc::clone(&self.0.changed))).notify_at(due);
-            }
             self.0.changed.past(seen).await;
         }
     }
@@ -52,6 +54,13 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             self.0.changed.past(seen).await;
         }
     }
+
+    /// Has the timer thread wake the waiters at `due`. The queue knows no executor whose timer it could use.
+    fn wake_at(&self, due: Instant) {
+        let mut state = self.0.state.lock();
+        let timer = state.timer.get_or_insert_with(|| Timer::start(Arc::clone(&self.0.changed)));
+        timer.notify_at(due);
+    }
 }
 
 /// A thread that notifies a signal at the earliest requested instant. That wakes every waiter, and each requests again.
@@ -60,25 +69,28 @@ pub(super) struct Timer(Sender<Instant>);
 impl Timer {
     fn start(signal: Arc<Signal>) -> Self {
         let (sender, requests) = mpsc::channel::<Instant>();
-        let run = move || {
-            while let Ok(mut due) = requests.recv() {
-                loop {
-                    match requests.recv_timeout(due.saturating_duration_since(Instant::now())) {
-                        Ok(other) => due = due.min(other),
-                        Err(RecvTimeoutError::Timeout) => break signal.notify(),
-                        Err(RecvTimeoutError::Disconnected) => return,
-                    }
-                }
-            }
-        };
         thread::Builder::new()
             .name("informer-timer".into())
-            .spawn(run)
+            .spawn(move || run_timer(&requests, &signal))
             .expect("cannot start the work queue's timer thread");
         Timer(sender)
     }
 
     fn notify_at(&self, due: Instant) {
         _ = self.0.send(due); // the thread outlives the sender
+    }
+}
+
+/// The loop of a [`Timer`]'s thread. It ends when the timer is dropped.
+fn run_timer(requests: &Receiver<Instant>, signal: &Signal) {
+    while let Ok(mut due) = requests.recv() {
+        loop {
+            match requests.recv_timeout(due.saturating_duration_since(Instant::now())) {
+                Ok(other) => due = due.min(other),
+                Err(RecvTimeoutError::Timeout) => break,
+                Err(RecvTimeoutError::Disconnected) => return,
+            }
+        }
+        signal.notify();
     }
 }

@@ -104,7 +104,7 @@ impl Inner {
     }
 }
 
-informer_runtime::informer_methods!(blocking, Events, Items);
+informer_runtime::informer_methods!(mode: blocking, events: Events, items: Items);
 
 /// Runs a handler's loop on a thread of its own until it is removed or the informer stops.
 pub(crate) fn run_handler(factory: &Inner, name: &str, mut handler: Box<dyn HandlerLoop>) {

@@ -1,17 +1,65 @@
 //! The adapters' `Informer`.
 
-/// Adds the methods that all adapters share to `Informer`, which has the fields `handle` and `factory`. The adapter names its types of
-/// events and items, and defines the methods `items_of`, `wait_for_version` and `wait_for_condition`.
+/// Adds the methods that all adapters share to `Informer`, which has the fields `handle` and `factory`. The adapter
+/// defines the methods `items_of`, `wait_for_version` and `wait_for_condition`.
+///
+/// | Argument | Meaning |
+/// |---|---|
+/// | `mode` | `async` or `blocking`: whether the methods that wait are `async fn` |
+/// | `events` | The type that `Informer::events` returns |
+/// | `items` | The type that `Informer::items` returns |
+///
+/// For example, `informer_methods!(mode: async, events: EventStream, items: ItemStream)` yields:
+///
+/// ```text
+/// impl<T: Send + Sync + 'static> Informer<T> {
+///     pub fn events_with(&self, options: HandlerOptions) -> EventStream<T> {
+///         EventStream::new(&self.handle, options)
+///     }
+///
+///     pub async fn synced(&self, timeout: Duration) -> Result<(), Error> {
+///         self.factory.wait(&mut SyncWait::for_one(&self.handle), timeout).await
+///     }
+///
+///     // and the other methods
+/// }
+/// // and `Clone`, `Deref` and `Debug`
+/// ```
+///
+/// With `mode: blocking`, the same code has no `async` and no `.await`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! informer_methods {
-    (async, $events:ident, $items:ident) => {
-        $crate::informer_methods!(@define $events, $items, "async ", ".await", async await);
+    (mode: async, events: $events:ident, items: $items:ident) => {
+        $crate::informer_methods! {
+            @define
+            events: $events,
+            items: $items,
+            keywords: [async, await],
+            async_in_examples: "async ",
+            await_in_examples: ".await",
+        }
     };
-    (blocking, $events:ident, $items:ident) => {
-        $crate::informer_methods!(@define $events, $items, "", "",);
+    (mode: blocking, events: $events:ident, items: $items:ident) => {
+        $crate::informer_methods! {
+            @define
+            events: $events,
+            items: $items,
+            keywords: [],
+            async_in_examples: "",
+            await_in_examples: "",
+        }
     };
-    (@define $events:ident, $items:ident, $doc_async:literal, $doc_await:literal, $($async:ident $await:ident)?) => {
+    // Below, `$($async)?` is `async` or nothing, and `$(.$await)?` is `.await` or nothing. In `$(.$await)??`, the
+    // second `?` is Rust's operator.
+    (
+        @define
+        events: $events:ident,
+        items: $items:ident,
+        keywords: [$($async:ident, $await:ident)?],
+        async_in_examples: $doc_async:literal,
+        await_in_examples: $doc_await:literal,
+    ) => {
         mod common {
             use super::{Informer, $events, $items};
             use crate::{Error, HandlerOptions, InformerHandle, ItemOptions, Key, Lister, Notification, Obj, Registration, Saved, Seen, Version};
@@ -281,7 +329,7 @@ macro_rules! informer_methods {
     };
 }
 
-/// Defines an async adapter's `Informer`.
+/// Defines an async adapter's `Informer`: the struct, the methods that add a handler, and those of `informer_methods!`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! async_informer {
@@ -422,6 +470,6 @@ macro_rules! async_informer {
             }
         }
 
-        $crate::informer_methods!(async, EventStream, ItemStream);
+        $crate::informer_methods!(mode: async, events: EventStream, items: ItemStream);
     };
 }

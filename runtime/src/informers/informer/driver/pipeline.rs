@@ -8,7 +8,7 @@
 //! Output::Commit ─► commit ─► Input::Committed     the FIFO's changes reach the store, and then the handlers' rings
 //! ```
 //!
-//! The pipeline is compiled for each object type, so code that needs no object belongs in the driver or in [`Handlers`].
+//! The pipeline is compiled for each object type, so code that needs no object belongs in the driver or [`Handlers`].
 
 use super::IoAction;
 use super::handlers::Handlers;

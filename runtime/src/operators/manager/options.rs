@@ -177,8 +177,10 @@ impl ManagerOptions {
 
     /// Sets whether SIGTERM and SIGINT stop the manager. The default is true.
     ///
-    /// A second signal, or one that arrives after `run` has returned, ends the process at once. Pass false if your program
-    /// handles these signals, and call [`ManagerHandle::stop`](super::ManagerHandle::stop).
+    /// **Pass false if your program handles these signals**, and call [`ManagerHandle::stop`](super::ManagerHandle::stop).
+    ///
+    /// Otherwise a second signal ends the process at once. So does a first one that arrives after `run` or `plan` has
+    /// ended, unless your own handler is known. It is known only on Linux, if it was installed before the first manager ran.
     #[doc(alias = "SetupSignalHandler", alias = "shutdown_on_signal")]
     pub fn handle_signals(mut self, enabled: bool) -> Self {
         self.handle_signals = enabled;

@@ -131,7 +131,7 @@ async fn blocking_handler_wait_is_refused_inside_a_task() {
         "wait_synced() was called inside an asynchronous runtime, where synced() can be awaited, and would wait for \
          itself: call it from elsewhere"
     );
-    assert!(registration.wait_finished().is_err());
+    assert!(registration.wait_finished().unwrap_err().to_string().contains("where finished() can be awaited"));
     // A thread outside the runtime may block.
     let waited = std::thread::spawn(move || registration.wait_synced(Duration::ZERO)).join().unwrap();
     assert!(!waited.unwrap());

@@ -1,5 +1,6 @@
 //! Async waits: very long timeouts, and blocking waits inside a task.
 
+use crate::support::{ConfigMap, Log, eventually, factory, put, serve};
 use crate::support::LONG;
 use informer_tokio::runtime::informer::ForAdapters;
 use informer_tokio::{
@@ -47,4 +48,29 @@ async fn blocking_version_wait_is_refused_inside_a_task() {
     let error = crate::spawn(async move { pods.wait_at_least(&Version::new("1"), LONG) }).await.unwrap_err();
     assert!(matches!(error, Error::WouldDeadlock { .. }), "{error}");
     factory.stop(LONG).await.unwrap();
+}
+
+#[tokio::test]
+async fn finished_waits_for_the_last_call_of_a_removed_handler() {
+    let served = serve();
+    put(&served, "web/a", "1");
+    let factory = factory(&served);
+    let log = Log::default();
+    let calls = log.clone();
+    let (release, released) = std::sync::mpsc::channel::<()>();
+    let registration = factory.informer::<ConfigMap>().handle(move |_| {
+        calls.add("called");
+        _ = released.recv();
+        calls.add("returned");
+    });
+    factory.start();
+    log.until(1).await;
+    registration.remove();
+    eventually("the handler is closed", || registration.is_closed()).await;
+
+    let mut finished = std::pin::pin!(registration.finished());
+    assert!(tokio::time::timeout(std::time::Duration::from_millis(20), &mut finished).await.is_err());
+    drop(release);
+    finished.await;
+    assert_eq!(log.lines(), ["called", "returned"]);
 }

@@ -145,19 +145,35 @@ impl Registration {
     }
 
     /// Blocks until the handler [is finished](Self::is_finished). Never returns if it is never closed, or if this
-    /// thread holds an unacknowledged item.
+    /// thread holds an unacknowledged item. Tasks use `finished`.
     ///
     /// # Errors
     ///
     /// [`Error::WouldDeadlock`] inside a handler or reconciler, or on an async runtime.
     pub fn wait_finished(&self) -> Result<(), Error> {
-        self.refuse_wait("wait_finished()", "synced()")?;
+        self.refuse_wait("wait_finished()", "finished()")?;
         loop {
             let seen = self.shared.changed.generation();
             if self.is_finished() {
                 return Ok(());
             }
             self.shared.changed.wait_past(seen, None);
+        }
+    }
+
+    /// Waits until the handler [is finished](Self::is_finished). After [`remove`](Self::remove), that is when its last
+    /// call has returned.
+    ///
+    /// It never completes if the handler is never closed, if the handler itself awaits it, or if this task holds an
+    /// unacknowledged item.
+    #[cfg(feature = "async")]
+    pub async fn finished(&self) {
+        loop {
+            let seen = self.shared.changed.generation();
+            if self.is_finished() {
+                return;
+            }
+            self.shared.changed.past(seen).await;
         }
     }
 

@@ -3,7 +3,7 @@
 use crate::error::{ConfigError, ConfigErrorKind};
 use std::fs::File;
 use std::io::Read;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The size limit of a kubeconfig, in bytes. It fits thousands of clusters with inline certificates.
 pub const MAX_KUBECONFIG: u64 = 16 * 1024 * 1024;
@@ -31,4 +31,9 @@ pub(crate) fn read(path: &Path, limit: u64) -> Result<Vec<u8>, ConfigError> {
         return Err(ConfigError::new(ConfigErrorKind::File, message));
     }
     Ok(bytes)
+}
+
+/// Resolves `path` against the working directory, which may change before the path is used.
+pub(super) fn absolute(path: &Path) -> PathBuf {
+    std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }

@@ -40,7 +40,7 @@ pub(crate) use proxy::Proxy;
 pub use tls::{TlsFiles, TlsSettings};
 pub(crate) use warnings::{WarningListener, Warnings};
 
-use auth::{ExitGuard, Plugin, PluginKind};
+use auth::{ExitGuard, Plugin, PluginKind, Terminal};
 use proxy::ProxySetting;
 use search::{Environment, load};
 use std::path::{Path, PathBuf};
@@ -85,6 +85,8 @@ use std::time::Duration;
 /// - Its stderr is copied to the program's as it is written, with or without a terminal, so that a login prompt is seen. An error
 ///   includes the last 2,000 characters. Both mask flags and `env` values named like a secret, and the error also masks the
 ///   returned credential. Other secrets that a plugin prints cannot be recognised.
+///   [`without_terminal`](Self::without_terminal) turns the copy off.
+/// - If the program ignores SIGCHLD or reaps all children, the exit status is lost, and the plugin's output alone decides.
 /// - Processes that the plugin leaves running are not killed. On Unix, a `cat` process relays their stderr, unmasked, so that they
 ///   can still write to it after the program has exited.
 ///
@@ -135,12 +137,13 @@ use std::time::Duration;
 ///
 /// | Limit | Value |
 /// |---|---|
-/// | TCP keepalive | After 30 s of silence, then every 30 s |
+/// | TCP keepalive | After 30 s of silence, three probes 5 s apart |
+/// | Sent data that the peer does not take | 45 s, on Linux |
 /// | HTTP/2 ping | After 30 s of silence, with 15 s to respond (`with_pings`). An unused connection is closed instead. |
 /// | HTTP/2 streams per connection | 100, or the server's limit if lower; more requests open another connection |
 /// | Unread data per HTTP/2 stream | 1 MiB, or 4 (`with_large_http2_window`) |
 /// | Idle HTTP/1.1 connections | 8, reused for up to 30 s |
-/// | Addresses tried per host | 8, in turn |
+/// | Addresses tried per host | 8, in turn. Those of the other IP version start after 300 ms, beside the first. |
 /// | Response head; HTTP/1.1 request head | 64 KiB each |
 /// | Response to `CONNECT` | 16 KiB |
 /// | Request to an OIDC issuer | 30 s |
@@ -173,6 +176,7 @@ pub struct Config {
     pub(crate) plugin: Option<Arc<Plugin>>,
     pub(crate) exit_guard: Option<Arc<ExitGuard>>,
     pub(crate) exec_timeout: Option<Duration>,
+    pub(crate) terminal: Terminal,
     /// Building a request does not wait for the plugin, because the client's `Route` adds its credential later.
     pub(crate) authorized_by_route: bool,
     /// The kubeconfig's `disable-compression`.
@@ -214,6 +218,7 @@ impl Config {
             plugin: None,
             exit_guard: None,
             exec_timeout: None,
+            terminal: Terminal::Shared,
             authorized_by_route: false,
             disable_compression: false,
             proxy: ProxySetting::FromEnvironment,
@@ -234,6 +239,17 @@ impl Config {
         // A name that never resolves (RFC 6761), in case the address is ever used.
         let config = Config::from_url("http://offline.invalid").expect("the placeholder URL is valid");
         Config { origin: "no server".to_owned(), offline: true, ..config }
+    }
+
+    /// Makes the paths of the files that are read again absolute, because the program may change its working directory.
+    pub(crate) fn make_paths_absolute(&mut self) {
+        let TlsFiles { ca, client_cert, client_key } = &mut self.tls.files;
+        for path in [ca, client_cert, client_key].into_iter().flatten() {
+            *path = file::absolute(path);
+        }
+        if let TokenSource::File(token) = &mut self.token {
+            token.make_path_absolute();
+        }
     }
 
     /// An offline configuration on which an operator that runs in `namespace` can be declared.
@@ -368,6 +384,18 @@ impl Config {
     #[must_use]
     pub fn with_exec_timeout(mut self, timeout: Duration) -> Self {
         self.exec_timeout = Some(timeout);
+        self
+    }
+
+    /// Keeps an exec plugin away from the terminal, for a full-screen or graphical program.
+    ///
+    /// The plugin gets no standard input, and on Windows no console. Its stderr is not copied to the program's, but errors
+    /// still include it. A login prompt therefore shows only in the error "has not finished yet". A plugin with
+    /// `interactiveMode: Always` fails. One that opens `/dev/tty` itself still reaches the terminal.
+    #[must_use]
+    #[doc(alias = "StdinUnavailable")]
+    pub fn without_terminal(mut self) -> Self {
+        self.terminal = Terminal::Withheld;
         self
     }
 

@@ -37,7 +37,7 @@ fn fetch(config: &Config, plugin: &Arc<Plugin>) -> Result<Credential, ConfigErro
         PluginKind::Oidc(settings) => oidc::fetch(config, settings)?,
         PluginKind::Exec(exec) => {
             // This thread holds the last reference once every client and configuration is dropped.
-            let output = exec.run(config.exec_timeout, || Arc::strong_count(plugin) == 1)?;
+            let output = exec.run(config.exec_timeout, config.terminal, || Arc::strong_count(plugin) == 1)?;
             let certificate = output.certificate.map(|(chain, key)| tls::identity(&config.tls, chain.as_bytes(), &key));
             Credential::new(output.token, certificate.transpose()?, output.expires)
         }

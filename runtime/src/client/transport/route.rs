@@ -61,6 +61,7 @@ impl Route {
     /// As [`TlsSource::new`] and [`tls::server_name`].
     pub fn new(mut config: Config, offered: HttpVersion) -> Result<Self, ConfigError> {
         config.authorized_by_route = true;
+        config.make_paths_absolute();
         // `Config::ignored` reports an invalid proxy variable.
         let proxy = config.selected_proxy().unwrap_or_default();
         let proxy_tls = match &proxy {

@@ -1,6 +1,6 @@
 //! The exec credential plugin protocol, `client.authentication.k8s.io/v1` and `v1beta1`.
 
-use super::process::{self, Captured};
+use super::process::{self, Captured, Exit, Terminal};
 use super::{Secret, credential_error};
 use crate::error::ConfigError;
 use crate::sync::Mutex;
@@ -72,15 +72,32 @@ struct Status {
 
 impl Exec {
     /// Runs the plugin once, and kills it on timeout or when `cancelled`.
-    pub(crate) fn run(&self, timeout: Option<Duration>, cancelled: impl Fn() -> bool) -> Result<Output, ConfigError> {
-        let interactive = self.interactive.resolve(io::stdin().is_terminal())?;
+    pub(crate) fn run(
+        &self,
+        timeout: Option<Duration>,
+        terminal: Terminal,
+        cancelled: impl Fn() -> bool,
+    ) -> Result<Output, ConfigError> {
+        let interactive = match (terminal, self.interactive) {
+            (Terminal::Shared, mode) => mode.resolve(io::stdin().is_terminal())?,
+            (Terminal::Withheld, InteractiveMode::Never | InteractiveMode::IfAvailable) => false,
+            (Terminal::Withheld, InteractiveMode::Always) => {
+                return Err(credential_error("has interactiveMode Always, but this program gives plugins no terminal"));
+            }
+        };
         let mut info =
             json!({"apiVersion": self.api_version, "kind": "ExecCredential", "spec": {"interactive": interactive}});
         if let Some(cluster) = &self.cluster {
             info["spec"]["cluster"] = cluster.clone();
         }
         let spawn = |program: &Path| {
-            Command::new(program)
+            let mut command = Command::new(program);
+            #[cfg(windows)]
+            if terminal == Terminal::Withheld {
+                const CREATE_NO_WINDOW: u32 = 0x0800_0000;
+                std::os::windows::process::CommandExt::creation_flags(&mut command, CREATE_NO_WINDOW);
+            }
+            command
                 .args(&self.args)
                 .envs(self.env.iter().cloned())
                 .env("KUBERNETES_EXEC_INFO", info.to_string())
@@ -101,17 +118,20 @@ impl Exec {
         // A Windows console stops at the first byte that is not UTF-8, and a plugin there may use the local code page.
         let needs_utf8 = cfg!(windows) && io::stderr().is_terminal();
         let echo = move |chunk: &[u8]| {
+            if terminal == Terminal::Withheld {
+                return;
+            }
             let text = String::from_utf8_lossy(chunk);
             let masked = mask(&text, secrets.iter().map(String::as_str));
             // A chunk can end inside a character, which only the original bytes preserve.
             _ = io::stderr().write_all(if masked == text && !needs_utf8 { chunk } else { masked.as_bytes() });
         };
-        let at_terminal = interactive || io::stderr().is_terminal();
+        let at_terminal = interactive || (terminal == Terminal::Shared && io::stderr().is_terminal());
         let attended = || at_terminal || !captured.stderr.lock().is_empty();
         let timeout = || timeout.unwrap_or(if attended() { LOGIN_TIMEOUT } else { TIMEOUT });
-        let output = match process::wait(child, &captured, echo, timeout, cancelled) {
-            Ok(status) if status.success() => self.read(&captured.stdout.lock()),
-            Ok(status) => Err(format!("failed ({status})")),
+        let output = match process::wait(child, &captured, terminal, echo, timeout, cancelled) {
+            Ok(Exit::Status(status)) if !status.success() => Err(format!("failed ({status})")),
+            Ok(Exit::Status(_) | Exit::Reaped) => self.read(&captured.stdout.lock()),
             Err(error) => Err(error.to_string()),
         };
         output.map_err(|why| credential_error(why + &self.stderr_note()))

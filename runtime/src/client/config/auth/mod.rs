@@ -12,6 +12,7 @@ pub(crate) use exec::{Exec, InteractiveMode};
 pub use impersonation::Impersonation;
 pub(crate) use oidc::{Oidc, OidcState, OidcTokens};
 pub(crate) use plugin::{Credential, ExitGuard, Pending, Plugin, PluginKind, now};
+pub(crate) use process::Terminal;
 pub use secret::Secret;
 pub use token::{TOKEN_FILE_PERIOD, TokenCell, TokenFile, TokenSource};
 

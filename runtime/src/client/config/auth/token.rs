@@ -132,6 +132,10 @@ impl TokenFile {
         &self.path
     }
 
+    pub(crate) fn make_path_absolute(&mut self) {
+        self.path = file::absolute(&self.path);
+    }
+
     /// Returns the token at `now`. A failed read falls back to the cached token, because the file may be in the middle
     /// of an update, unless `force` says that the server rejected that token.
     fn current_at(&self, now: Instant, force: bool) -> Result<Secret, ConfigError> {

@@ -177,6 +177,7 @@ impl Merged {
                 .and_then(|()| entry.resolve(&user, &self.files[number], &cluster, &mut config))
                 .map_err(|error| error.at(format!("{}: user {user:?}", self.location(number))))?;
         }
+        config.make_paths_absolute();
         let uses_own_proxy = cluster.proxy_url.is_some_and(|url| !url.is_empty());
         Ok(if self.trust == Trust::File || uses_own_proxy { config } else { config.without_proxy() })
     }

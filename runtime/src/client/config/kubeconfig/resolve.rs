@@ -2,14 +2,15 @@
 
 use super::schema::{AuthProvider, Cluster, Exec, User, given};
 use crate::config::auth::{self, InteractiveMode, Oidc, OidcState, Plugin, PluginKind};
+use crate::config::file::{self, absolute};
 use crate::config::{
-    BasicAuth, Config, Endpoint, Impersonation, Scheme, Secret, TlsFiles, TlsSettings, TokenFile, TokenSource, file,
+    BasicAuth, Config, Endpoint, Impersonation, Scheme, Secret, TlsFiles, TlsSettings, TokenFile, TokenSource,
 };
 use crate::error::{ConfigError, ConfigErrorKind};
 use crate::sync::Mutex;
 use base64::{DecodeError, Engine};
 use serde_json::{Value, json};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 impl Cluster {
     /// An anonymous configuration for this cluster, which is defined in `file`.
@@ -239,11 +240,6 @@ fn invalid(message: &str) -> ConfigError {
 
 fn folder_of(file: &Path) -> &Path {
     file.parent().unwrap_or(Path::new(""))
-}
-
-/// The working directory may change before the path is used.
-fn absolute(path: &Path) -> PathBuf {
-    std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
 /// Decodes the inline `<field>-data`, or else reads the file that `field` names, if either is set.

@@ -326,7 +326,8 @@ fn lost_source_report_distinguishes_a_stop_from_a_dead_driver() {
         an added source, call SourceHandle::remove before you stop its informer or factory"
         } else {
             "controller of widgets.example.com stopped: the driver of its source configmaps panicked or its async runtime \
-             shut down; request the informer again, start another controller with it, and call start()"
+             shut down; request the informer again, start another controller with it, and call start(); if the \
+             runtime has shut down, do so on a new factory"
         };
         assert_eq!(reports.take(), [line]);
     }

@@ -1,6 +1,7 @@
 //! Starting a factory, and waiting for it to sync or stop.
 
 use super::driver::drive;
+use super::runtime_end::WarnIfAborted;
 use super::shared::AsyncFactory;
 use super::task::Spawner;
 use crate::error::Error;
@@ -37,7 +38,8 @@ impl AsyncFactory {
 
     /// Spawns the driver of one informer.
     pub fn spawn_driver(self: &Arc<Self>, informer: Box<dyn Drive>) {
-        self.spawn(None, || false, drive(Arc::clone(self), informer));
+        let driver = Box::pin(drive(Arc::clone(self), informer));
+        self.spawn(None, || false, WarnIfAborted::new(self, driver));
     }
 
     /// Implements `Factory::synced`.

@@ -16,6 +16,7 @@ mod inbox;
 mod items;
 mod pool;
 mod request;
+mod runtime_end;
 mod shared;
 mod socket;
 mod task;

@@ -9,6 +9,7 @@ use crate::sync::deferred_spawn::Launch;
 use crate::transport::error::Fault;
 use informer_core::wire::Request;
 use std::pin::Pin;
+use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll};
 
 /// Sends the requests of informers.
@@ -31,6 +32,8 @@ pub struct AsyncFactory {
     pub executor: &'static dyn Executor,
     pub(super) transport: Arc<dyn Transport>,
     pub(super) tasks: Launch<Spawner, Deferred>,
+    /// The runtime has dropped a driver that had not finished.
+    pub(super) has_lost_runtime: AtomicBool,
 }
 
 /// A task that waits for the factory to start.
@@ -64,7 +67,7 @@ impl Future for Counted {
 impl AsyncFactory {
     /// Creates a factory that has not started.
     pub fn new(core: FactoryCore, executor: &'static dyn Executor, transport: Arc<dyn Transport>) -> Self {
-        AsyncFactory { core, executor, transport, tasks: Launch::default() }
+        AsyncFactory { core, executor, transport, tasks: Launch::default(), has_lost_runtime: AtomicBool::new(false) }
     }
 
     /// Spawns a task that is counted by the factory and by the wait group of `wait_guard`.

@@ -167,8 +167,8 @@ impl fmt::Display for Lagging {
         match (&self.failure, self.started) {
             _ if self.dead => write!(
                 f,
-                "{}: its driver panicked or its async runtime shut down; request the informer again to get a new \
-                 one, and call start()",
+                "{}: its driver panicked or its async runtime shut down; after a panic, request the informer again and \
+                 call start(); after a shutdown, create a new factory, and start it on a runtime that keeps running",
                 self.subject
             ),
             // A manually populated informer syncs without a start.

@@ -296,6 +296,9 @@ pub enum Observed<'a> {
         /// The cache, and its last failure.
         cache: &'a Lagging,
     },
+    /// The async runtime on which a factory was started has shut down, and the program has kept the factory for 2 s since.
+    /// Its caches are no longer updated. Reported once.
+    RuntimeEnded,
 }
 
 /// The notification that a handler or its filter was processing, before the filter turned it into an addition or
@@ -353,6 +356,7 @@ impl Observed<'_> {
             | Observed::OwnWritesTimedOut { .. }
             | Observed::ReadBeforeStart { .. }
             | Observed::FactoryDropped { .. }
+            | Observed::RuntimeEnded
             | Observed::CachesBehind { .. }
             | Observed::SlowReconcile { .. }
             | Observed::WorkersBusy { .. }
@@ -410,7 +414,8 @@ impl Observed<'_> {
             Observed::ControllerStopped { controller, source, died: true } => write!(
                 f,
                 "controller of {controller} stopped: the driver of its source {source} panicked or its async runtime \
-                 shut down; request the informer again, start another controller with it, and call start()"
+                 shut down; request the informer again, start another controller with it, and call start(); if the \
+                 runtime has shut down, do so on a new factory"
             ),
             Observed::OwnerScope(fault) => write!(f, "{fault}"),
             Observed::Mutated { subject, key, version } => write!(
@@ -448,6 +453,10 @@ impl Observed<'_> {
                 f,
                 "the factory was dropped, which stops {informers} informer(s) and {controllers} controller(s); \
                  keep it alive, or call stop() first"
+            ),
+            Observed::RuntimeEnded => f.write_str(
+                "the factory's async runtime has shut down, so its caches are no longer updated; create a new \
+                 factory, and start it on a runtime that keeps running",
             ),
             Observed::Election { lease, event } => write!(f, "Lease {lease}: {event}"),
             Observed::CachesBehind { informers } => {

@@ -63,6 +63,7 @@ pub(crate) fn observed(observed: &Observed<'_>) {
         | Observed::OwnWritesTimedOut { .. }
         | Observed::ReadBeforeStart { .. }
         | Observed::FactoryDropped { .. }
+        | Observed::RuntimeEnded
         | Observed::CachesBehind { .. }
         | Observed::WorkersBusy { .. }
         | Observed::SlowReconcile { .. }

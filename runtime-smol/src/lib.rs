@@ -67,6 +67,7 @@ mod informer;
 mod items;
 mod manager;
 mod operator;
+mod plain_writes;
 mod socket;
 mod standalone;
 mod time;

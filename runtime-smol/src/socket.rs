@@ -1,5 +1,6 @@
 //! smol's sockets, which also work on async-std.
 
+use crate::plain_writes::PlainWrites;
 use futures_rustls::TlsConnector;
 use informer_runtime::executor::{Executor, Network, Socket};
 use informer_runtime::transport::connect::configure_tcp;
@@ -47,7 +48,7 @@ impl Network for SmolNetwork {
     async fn tcp(address: SocketAddr) -> io::Result<SmolSocket> {
         let stream = Async::<TcpStream>::connect(address).await?;
         configure_tcp(stream.get_ref());
-        Ok(SmolSocket(Box::pin(stream)))
+        Ok(SmolSocket(Box::pin(PlainWrites(stream))))
     }
 
     #[cfg(unix)]

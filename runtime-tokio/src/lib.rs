@@ -186,4 +186,5 @@ pub mod prelude {
 pub mod __private {
     pub use crate::client::external_client;
     pub use crate::controller::for_kube;
+    pub use crate::transport::plain_writes::PlainWrites;
 }

@@ -28,6 +28,8 @@ pub use crate::observe::panics::PanicSite;
 pub use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
 pub use crate::program::{AnyOperator, Placement, Program, Watched, heartbeat};
 pub use crate::reconcile::{Pending, SendRequest, run_blocking};
+#[cfg(feature = "async")]
+pub use crate::transport::plain_writes::join_slices;
 pub use crate::transport::socket_option::unless_reset;
 pub use crate::transport::tls::provider::default_crypto_provider;
 pub use informer_core::__private::decode::Misfits;
@@ -80,6 +82,12 @@ pub fn mark_started(factory: &FactoryCore) {
 /// The number of open streams of a connection.
 pub fn open_streams(streams: &crate::transport::stream_limit::Streams) -> usize {
     streams.count()
+}
+
+/// True if `pool` has connections, and the runtime that would expire them has not shut down.
+#[cfg(feature = "async")]
+pub fn is_pool_live<C: Send + 'static>(pool: &crate::executor::Pool<C>) -> bool {
+    pool.has_timer()
 }
 
 /// The blocking iterator over `source`.

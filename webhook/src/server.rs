@@ -23,6 +23,7 @@ use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
+use informer_tokio::__private::PlainWrites;
 use informer_tokio::Client;
 use std::convert::Infallible;
 use std::io;
@@ -169,7 +170,7 @@ impl Server {
 
     async fn serve(self: Arc<Self>, socket: TcpStream, tls: TlsAcceptor, shutdown: Watcher) {
         _ = socket.set_nodelay(true);
-        let stream = match timeout(HANDSHAKE_TIMEOUT, tls.accept(socket)).await {
+        let stream = match timeout(HANDSHAKE_TIMEOUT, tls.accept(PlainWrites(socket))).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
                 return self

@@ -135,11 +135,10 @@ impl Socket {
         }
     }
 
-    /// Maps an expired deadline to `TimedOut`, and an expired `io_timeout` to `WouldBlock`. The OS reports both as
-    /// `WouldBlock` on Unix and as `TimedOut` on Windows.
+    /// Maps an expired deadline to `TimedOut`, and an expired `io_timeout` to `WouldBlock`.
     fn classify_timeout<T>(&self, result: io::Result<T>) -> io::Result<T> {
         result.map_err(|error| {
-            if self.nonblocking || !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) {
+            if self.nonblocking || !is_socket_timeout(error.kind()) {
                 return error;
             }
             let deadline_passed = self.io_timeout.is_none() || self.next_timeout().is_err();
@@ -152,11 +151,16 @@ fn timed_out() -> io::Error {
     io::Error::new(ErrorKind::TimedOut, "timed out")
 }
 
+/// True for the error of an expired read or write timeout. On Unix, `TimedOut` means that the connection is dead.
+fn is_socket_timeout(error: ErrorKind) -> bool {
+    error == ErrorKind::WouldBlock || (cfg!(windows) && error == ErrorKind::TimedOut)
+}
+
 /// True if a read has failed only because [`CANCEL_POLL`] has passed. Windows reports that as `TimedOut`, like a dead
 /// connection, but the reads of a dead connection fail at once.
 fn is_end_of_slice(error: ErrorKind, waited: Duration) -> bool {
-    let is_dead = cfg!(windows) && waited < CANCEL_POLL / 2;
-    error == ErrorKind::WouldBlock || (error == ErrorKind::TimedOut && !is_dead)
+    let is_dead = error == ErrorKind::TimedOut && waited < CANCEL_POLL / 2;
+    is_socket_timeout(error) && !is_dead
 }
 
 impl Read for Socket {

@@ -16,10 +16,13 @@
 //! Watches get separate connections because some proxies reset a connection that carries long streams, which would also
 //! fail every list on it. Streams on one connection cannot starve each other; see [`http2`].
 //!
-//! [`Attempts`] decides which connections a request may use, and whether it is sent again.
+//! [`Attempts`] decides which connections a request may use, and whether it is sent again. Each tokio runtime has its
+//! own connections; see [`pools`].
 
 pub(crate) mod http2;
 mod pause;
+pub(crate) mod plain_writes;
+mod pools;
 mod socket;
 
 use crate::time::EXECUTOR;
@@ -27,13 +30,14 @@ use bytes::Bytes;
 use informer_core::wire::Head;
 use informer_runtime::__private::linger;
 use informer_runtime::config::HttpVersion;
-use informer_runtime::executor::{Connections, Executor, Http1Connection, Lost, Pool, dial};
+use informer_runtime::executor::{Connections, Executor, Http1Connection, Lost, dial};
 use informer_runtime::sync::{Arc, Mutex};
 use informer_runtime::transport::error::Fault;
 use informer_runtime::transport::request::{Outgoing, Unanswered};
 use informer_runtime::transport::reuse::Attempts;
 use informer_runtime::transport::route::Route;
 use informer_runtime::{Config, Error};
+use pools::PoolsByRuntime;
 use socket::{Stream, TokioNetwork, TokioSocket};
 use std::future::Future;
 use std::time::{Duration, Instant};
@@ -67,30 +71,10 @@ impl Checkout {
     }
 }
 
-/// The HTTP/2 connections for either watches or other requests.
-#[derive(Default)]
-struct Http2Pool {
-    open: Mutex<Vec<http2::Connection>>,
-    /// Held while a connection is being opened, so that concurrent requests wait and share it.
-    opening: tokio::sync::Mutex<()>,
-}
-
-impl Http2Pool {
-    fn reserve(&self, attempts: &Attempts<'_>) -> Option<http2::StreamSlot> {
-        let mut open = self.open.lock();
-        open.retain(http2::Connection::is_open);
-        open.iter().filter(|connection| attempts.may_share(connection.streams())).find_map(http2::Connection::reserve)
-    }
-}
-
 /// Makes connections to one server, and keeps those that can serve another request.
 pub(crate) struct Connector {
     route: Arc<Route>,
-    idle: Pool<Http1Connection<TokioSocket>>,
-    watches: Http2Pool,
-    others: Http2Pool,
-    /// HTTP/2 connections that were retired and whose sockets may still be open.
-    closing: Mutex<Vec<http2::Closing>>,
+    pools: PoolsByRuntime,
     /// When a request last retired the connections.
     retired_at: Mutex<Option<Instant>>,
     /// The protocol of the last connection. It decides whether to wait for a connection that is being opened.
@@ -106,10 +90,7 @@ impl Connector {
         };
         Ok(Connector {
             route: Arc::new(Route::new(config, wanted)?),
-            idle: Pool::new(EXECUTOR),
-            watches: Http2Pool::default(),
-            others: Http2Pool::default(),
-            closing: Mutex::default(),
+            pools: PoolsByRuntime::default(),
             retired_at: Mutex::default(),
             last_version: Mutex::new(last_version),
         })
@@ -138,14 +119,15 @@ impl Connector {
         within: Duration,
         attempts: &Attempts<'_>,
     ) -> Result<(Checkout, bool), Fault> {
-        let pool = if outgoing.watch { &self.watches } else { &self.others };
-        if let Some(checkout) = self.reuse_existing(pool, attempts) {
+        let pools = self.pools.current();
+        let pool = if outgoing.watch { &pools.watches } else { &pools.others };
+        if let Some(checkout) = pools.reuse_existing(pool, attempts) {
             return Ok((checkout, false));
         }
         let mut opening = None;
         if !attempts.needs_new_connection() && self.may_multiplex() {
             opening = Some(pool.opening.lock().await);
-            if let Some(checkout) = self.reuse_existing(pool, attempts) {
+            if let Some(checkout) = pools.reuse_existing(pool, attempts) {
                 return Ok((checkout, false));
             }
             if !self.may_multiplex() {
@@ -156,7 +138,7 @@ impl Connector {
         let checkout = if version == HttpVersion::Http2 {
             let connection = http2::open(stream, self.config().pings, http2::stream_window(self.config())).await?;
             let slot = connection.reserve().ok_or_else(|| Fault::refused("the server allows no HTTP/2 stream"))?;
-            pool.open.lock().push(connection);
+            pool.add(connection);
             Checkout::Http2(slot)
         } else {
             Checkout::Http1(Http1Connection::new(stream))
@@ -164,21 +146,6 @@ impl Connector {
         *self.last_version.lock() = Some(version);
         drop(opening);
         Ok((checkout, true))
-    }
-
-    fn reuse_existing(&self, pool: &Http2Pool, attempts: &Attempts<'_>) -> Option<Checkout> {
-        if let Some(slot) = pool.reserve(attempts) {
-            return Some(Checkout::Http2(slot));
-        }
-        if !attempts.may_take_idle() {
-            return None;
-        }
-        while let Some(mut connection) = self.idle.take() {
-            if connection.is_usable() {
-                return Some(Checkout::Http1(connection));
-            }
-        }
-        None
     }
 
     /// True if a connection that is being opened may serve many requests.
@@ -243,31 +210,20 @@ impl Connections for Connector {
         if let Body::Http1(mut connection) = body
             && connection.is_usable()
         {
-            self.idle.keep(connection);
+            self.pools.current().idle.keep(connection);
         }
     }
 
     fn retire(&self) {
-        self.idle.clear();
-        // Hold this lock throughout, so that a concurrent `closed` finds each connection either open or closing.
-        let mut closing = self.closing.lock();
-        closing.retain(|connection| !connection.is_closed());
-        for pool in [&self.watches, &self.others] {
-            let retired = std::mem::take(&mut *pool.open.lock());
-            closing.extend(retired.into_iter().map(http2::Connection::retire));
+        // A dead link or an outdated certificate affects the connections of every runtime.
+        for pools in self.pools.all() {
+            pools.retire();
         }
     }
 
     async fn closed(&self) {
-        let unused = || {
-            let mut closing = self.closing.lock();
-            closing.retain(|connection| !connection.is_closed());
-            closing.iter().find(|connection| !connection.is_in_use()).cloned()
-        };
-        // Connections stay in the list until they are closed, so a cancelled wait can be repeated.
-        while let Some(connection) = unused() {
-            connection.closed().await;
-        }
+        // Another runtime may not be running, so its connections might never close.
+        self.pools.current().closed().await;
     }
 }
 
@@ -386,10 +342,10 @@ mod tests {
         connector.retire();
         drop(list);
         let one = tokio::time::timeout(Duration::from_secs(60), connector.closed()).await;
-        assert!(one.is_ok() && connector.closing.lock().len() == 1, "the watch is still read");
+        assert!(one.is_ok() && connector.pools.current().closing.lock().len() == 1, "the watch is still read");
         drop(watching);
         connector.closed().await;
-        assert!(connector.closing.lock().is_empty());
+        assert!(connector.pools.current().closing.lock().is_empty());
     }
 
     #[tokio::test]

@@ -27,7 +27,7 @@
 //! ```
 
 use informer_runtime::sync::{Arc, Mutex};
-use std::io::{self, IoSlice, Write};
+use std::io::{self, Write};
 use std::mem;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
@@ -150,29 +150,17 @@ impl AsyncRead for PausableTcp {
 }
 
 impl AsyncWrite for PausableTcp {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.poll_write_vectored(cx, &[IoSlice::new(bytes)])
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         // A write needs no reactor while the send buffer has room.
         if let Some(stream) = &mut self.deregistered {
-            match stream.write_vectored(bytes) {
+            match stream.write(bytes) {
                 // The reactor must report when there is room again. End the pause, or the next read would deregister
                 // the socket.
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.switch.resume(),
                 written => return Poll::Ready(written),
             }
         }
-        self.register()?.poll_write_vectored(cx, bytes)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        true
+        self.register()?.poll_write(cx, bytes)
     }
 
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {

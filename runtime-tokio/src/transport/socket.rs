@@ -1,6 +1,7 @@
 //! tokio's sockets.
 
 use super::pause::{PausableTcp, ReadSwitch};
+use super::plain_writes::PlainWrites;
 use informer_runtime::config::ALPN_HTTP2;
 use informer_runtime::executor::{Executor, Network, Socket};
 use informer_runtime::transport::connect::configure_tcp;
@@ -74,12 +75,12 @@ impl Network for TokioNetwork {
         let stream = TcpStream::connect(address).await?;
         configure_tcp(&stream);
         let reads = ReadSwitch::default();
-        Ok(TokioSocket { stream: Box::new(PausableTcp::new(stream, reads.clone())), reads })
+        Ok(TokioSocket { stream: Box::new(PlainWrites(PausableTcp::new(stream, reads.clone()))), reads })
     }
 
     #[cfg(unix)]
     async fn unix(path: &std::path::Path) -> io::Result<TokioSocket> {
-        Ok(TokioSocket::unpausable(tokio::net::UnixStream::connect(path).await?))
+        Ok(TokioSocket::unpausable(PlainWrites(tokio::net::UnixStream::connect(path).await?)))
     }
 
     async fn tls(socket: TokioSocket, tls: &TlsHandshake) -> io::Result<(TokioSocket, bool)> {

@@ -3,13 +3,16 @@
 use super::socket::{Network, Socket};
 use crate::config::{Endpoint, HttpVersion};
 use crate::sync::Arc;
-use crate::transport::connect::{Refusals, shares};
+use crate::transport::connect::{refused, shares};
+use crate::transport::dual_stack::{Dialed, FALLBACK_DELAY, Failure, Families, Family};
 use crate::transport::error::Fault;
 use crate::transport::request::Outgoing;
 use crate::transport::route::{Handshake, Route};
 use crate::transport::tunnel::Step;
 use std::future::poll_fn;
 use std::io;
+use std::pin::pin;
+use std::task::{Poll, ready};
 use std::time::Duration;
 
 /// Opens a connection for `outgoing`, and returns it with its protocol: `Http1` or `Http2`.
@@ -66,7 +69,7 @@ async fn round_trip(socket: &mut impl Socket, mut send: &[u8], mut receive: &mut
     Ok(())
 }
 
-/// Connects to a Unix socket, or tries a host's addresses in turn, each with a share of `timeout`.
+/// Connects to a Unix socket, or tries a host's addresses, each with a share of `timeout`.
 async fn connect<N: Network>(peer: &Endpoint, timeout: Duration) -> Result<N::Socket, Fault> {
     #[cfg(unix)]
     if let Some(path) = peer.unix_socket() {
@@ -76,14 +79,52 @@ async fn connect<N: Network>(peer: &Endpoint, timeout: Duration) -> Result<N::So
     let host = peer.host();
     let found = N::resolve(host, peer.port()).await;
     let found = found.map_err(|error| Fault::refused(format_args!("the name {host:?} cannot be resolved: {error}")))?;
-    let mut refusals = Refusals::default();
-    for (address, timeout) in shares(found, timeout) {
-        let reason = match N::EXECUTOR.timeout_at(N::EXECUTOR.deadline(timeout), N::tcp(address)).await {
+    let families = Families::of(shares(found, timeout));
+    let dialed = if families.fallback.is_empty() {
+        connect_in_turn::<N>(families.preferred).await
+    } else {
+        // Boxed, so that other dials have no room for two attempts.
+        Box::pin(race::<N>(families)).await
+    };
+    dialed.map_err(|failures| refused(host, &failures))
+}
+
+/// Tries both families, as `transport::dual_stack` describes.
+async fn race<N: Network>(families: Families) -> Dialed<N::Socket> {
+    let mut preferred = pin!(connect_in_turn::<N>(families.preferred));
+    let mut fallback = pin!(connect_in_turn::<N>(families.fallback));
+    let mut head_start = N::EXECUTOR.sleep(FALLBACK_DELAY);
+    let mut has_fallback_started = false;
+    let mut is_fallback_first = false;
+    let first = poll_fn(|cx| {
+        if let Poll::Ready(dialed) = preferred.as_mut().poll(cx) {
+            return Poll::Ready(dialed);
+        }
+        if !has_fallback_started {
+            ready!(head_start.as_mut().poll(cx));
+            has_fallback_started = true;
+        }
+        let dialed = ready!(fallback.as_mut().poll(cx));
+        is_fallback_first = true;
+        Poll::Ready(dialed)
+    });
+    let failures = match first.await {
+        Ok(socket) => return Ok(socket),
+        Err(failures) => failures,
+    };
+    let other = if is_fallback_first { preferred } else { fallback };
+    other.await.map_err(|more| failures.into_iter().chain(more).collect())
+}
+
+async fn connect_in_turn<N: Network>(family: Family) -> Dialed<N::Socket> {
+    let mut failures = Vec::new();
+    for (address, timeout) in family {
+        let error = match N::EXECUTOR.timeout_at(N::EXECUTOR.deadline(timeout), N::tcp(address)).await {
             Some(Ok(socket)) => return Ok(socket),
-            Some(Err(error)) => error.to_string(),
-            None => format!("no response within {timeout:?}"),
+            Some(Err(error)) => error,
+            None => io::Error::new(io::ErrorKind::TimedOut, format!("no response within {timeout:?}")),
         };
-        refusals.add(address, reason);
+        failures.push(Failure { address, error });
     }
-    Err(Fault::refused(refusals.of(host)))
+    Err(failures)
 }

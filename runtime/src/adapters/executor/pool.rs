@@ -46,6 +46,10 @@ impl<C: Send + 'static> Pool<C> {
         self.0.idle.take_at(self.0.executor.now())
     }
 
+    pub(crate) fn has_timer(&self) -> bool {
+        self.0.stop_timer.lock().strong_count() > 0
+    }
+
     /// Closes all connections and stops the timer task.
     pub fn clear(&self) {
         // In this order, a concurrent `keep` starts a new timer.

@@ -10,6 +10,7 @@
 //! assert_eq!(shares.map(|(_, timeout)| timeout.as_secs()).collect::<Vec<_>>(), [5, 10]);
 //! ```
 
+use super::dual_stack::{Failure, Families};
 use super::error::Fault;
 use socket2::{SockRef, TcpKeepalive};
 use std::fmt;
@@ -61,8 +62,8 @@ impl Refusals {
     }
 }
 
-/// The idle time before the first TCP keepalive probe, as in client-go, and the time between probes.
-const KEEPALIVE: Duration = Duration::from_secs(30);
+/// The idle time before the first TCP keepalive probe, as in client-go.
+const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
 
 /// Sets the options of every TCP socket. A socket that rejects one still works, so errors are ignored.
 pub fn configure_tcp<'a>(socket: impl Into<SockRef<'a>>) {
@@ -70,13 +71,20 @@ pub fn configure_tcp<'a>(socket: impl Into<SockRef<'a>>) {
     // Requests are written whole, so waiting for more data only delays them.
     let _ = socket.set_tcp_nodelay(true);
     // Keeps NAT gateways and load balancers from dropping a quiet watch, and detects a dead peer.
-    let keepalive = TcpKeepalive::new().with_time(KEEPALIVE);
+    // With three probes 5 s apart that takes 45 s, as with HTTP/2's pings. The peer's kernel responds to the probes, so
+    // a slow server and a paused watch are not affected.
+    let keepalive = TcpKeepalive::new().with_time(KEEPALIVE_IDLE);
     #[cfg(any(target_os = "linux", target_os = "macos", target_os = "freebsd", windows))]
-    let keepalive = keepalive.with_interval(KEEPALIVE);
+    let keepalive = keepalive.with_interval(Duration::from_secs(5)).with_retries(3);
     let _ = socket.set_tcp_keepalive(&keepalive);
+    // No probe is sent while a request is unacknowledged, and Linux would retransmit that for 15 minutes.
+    #[cfg(target_os = "linux")]
+    let _ = socket.set_tcp_user_timeout(Some(Duration::from_secs(45)));
 }
 
 /// Connects to the first address of `host` that accepts, and configures the socket.
+///
+/// If the host has both IPv6 and IPv4 addresses, a thread tries each kind, and the second starts after 300 ms.
 ///
 /// # Errors
 ///
@@ -86,24 +94,25 @@ pub fn dial_blocking(
     addresses: impl IntoIterator<Item = SocketAddr>,
     deadline: Instant,
 ) -> Result<TcpStream, Fault> {
-    let left = || deadline.saturating_duration_since(Instant::now());
+    let families = Families::of(shares(addresses, deadline.saturating_duration_since(Instant::now())));
+    let tcp = families.connect_blocking(deadline).map_err(|mut failures| {
+        let fault = refused(host, &failures);
+        match failures.pop() {
+            Some(last) => fault.because(last.error),
+            None => fault,
+        }
+    })?;
+    configure_tcp(&tcp);
+    Ok(tcp)
+}
+
+/// The error for a host whose addresses have all failed.
+pub(crate) fn refused(host: &str, failures: &[Failure]) -> Fault {
     let mut refusals = Refusals::default();
-    let mut last = None;
-    for (address, share) in shares(addresses, left()) {
-        let timeout = share.min(left());
-        if timeout.is_zero() {
-            refusals.add(address, "timed out");
-            break;
-        }
-        match TcpStream::connect_timeout(&address, timeout) {
-            Ok(tcp) => {
-                configure_tcp(&tcp);
-                return Ok(tcp);
-            }
-            Err(error) => refusals.add(address, last.insert(error)),
-        }
+    for failure in failures {
+        refusals.add(failure.address, &failure.error);
     }
-    Err(last.into_iter().fold(Fault::refused(refusals.of(host)), Fault::because))
+    Fault::refused(refusals.of(host))
 }
 
 #[cfg(test)]
@@ -115,5 +124,12 @@ mod tests {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let tcp = dial_blocking("test", listener.local_addr(), Instant::now() + Duration::from_secs(60)).unwrap();
         assert!(SockRef::from(&tcp).keepalive().unwrap() && tcp.nodelay().unwrap());
+        #[cfg(target_os = "linux")]
+        {
+            let socket = SockRef::from(&tcp);
+            let probing = socket.tcp_keepalive_interval().unwrap() * socket.tcp_keepalive_retries().unwrap();
+            assert_eq!(socket.tcp_keepalive_time().unwrap() + probing, Duration::from_secs(45));
+            assert_eq!(socket.tcp_user_timeout().unwrap(), Some(Duration::from_secs(45)));
+        }
     }
 }

@@ -3,12 +3,15 @@
 pub mod blocking_call;
 pub mod connect;
 mod credentials;
+pub(crate) mod dual_stack;
 pub mod error;
 pub mod flow_control;
 pub mod http1;
 pub mod idle_pool;
 pub(crate) mod linger;
 mod oidc;
+#[cfg(feature = "async")]
+pub(crate) mod plain_writes;
 pub mod request;
 pub mod reuse;
 pub mod route;

@@ -22,6 +22,7 @@ mod overload;
 mod panics;
 mod paused;
 mod reconciles;
+mod several_runtimes;
 mod sharding;
 mod support;
 mod tokio_runtime;

@@ -77,3 +77,25 @@ async fn paused_leader_sends_no_write_before_it_notices_the_loss() {
     assert!(fenced.api::<ConfigMap>().get(&Key::new("ns", "late")).await.unwrap_err().is_not_found());
     assert!(matches!(run.await.unwrap(), Err(ManagerError::LeaseLost { cause: End::Expired, .. })));
 }
+
+/// The host's `select!` drops `run` as soon as the signal has arrived, which races with our thread that delivers it.
+#[test]
+#[cfg(target_os = "linux")]
+fn signal_belongs_to_a_manager_that_is_dropped_right_after_it() {
+    let host = async || {
+        let served = serve();
+        let manager = Manager::new(client(&served), ManagerOptions::new()).unwrap();
+        let handle = manager.handle();
+        tokio::select! {
+            _ = manager.run() => unreachable!("nothing has stopped it"),
+            () = async {
+                eventually("the manager runs", || handle.is_ready()).await;
+                signal_hook::low_level::raise(signal_hook::consts::SIGTERM).unwrap();
+            } => {}
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+    };
+    for _ in 0..20 {
+        crate::shared::host::in_own_process(&[], || tokio::runtime::Runtime::new().unwrap().block_on(host()));
+    }
+}

@@ -20,6 +20,8 @@ mod connect;
 pub(crate) mod controller;
 pub(crate) mod faults;
 pub(crate) mod fed;
+#[cfg(target_os = "linux")]
+pub(crate) mod host;
 mod informer;
 mod mock_server;
 pub(crate) mod reconciles;

@@ -10,7 +10,7 @@
 //! cancelled while it connects may outlive a stop, but it runs no user code and delivers nothing.
 
 use crate::shared::{Event, Inner, Message, RequestKey};
-use crate::transport::{Handle, Limits, Watcher, Wire};
+use crate::transport::{Handle, Limits, ResponseLimit, Watcher, Wire};
 use informer_core::reflector::End;
 use informer_core::wire::Request;
 use informer_runtime::__private::linger::{self, Pacer};
@@ -31,8 +31,13 @@ pub(crate) type Link = flow_control::Link<Handle>;
 pub(crate) fn open(inner: &Arc<Inner>, key: RequestKey, request: Request, informer: &dyn Drive) -> Arc<Link> {
     let source = informer.source();
     let link = Arc::new(Link::new(inner.core.lives().enter(), informer.enter()));
-    let reader =
-        Reader { inner: Arc::clone(inner), link: Arc::clone(&link), key, reported_connected: Cell::new(false) };
+    let reader = Reader {
+        inner: Arc::clone(inner),
+        link: Arc::clone(&link),
+        key,
+        needs_version_check: informer.needs_version_check(request.id),
+        reported_connected: Cell::new(false),
+    };
     let thread = std::thread::Builder::new().name("informer-conn".into()).spawn(move || reader.run(&request, source));
     if let Err(error) = thread {
         let end = End::Broken(format!("cannot spawn a thread for the connection: {error}"));
@@ -58,6 +63,8 @@ struct Reader {
     inner: Arc<Inner>,
     link: Arc<Link>,
     key: RequestKey,
+    /// The request accepts gzip if the server is known to send it.
+    needs_version_check: bool,
     reported_connected: Cell<bool>,
 }
 
@@ -90,9 +97,15 @@ impl Reader {
             }
             return Ok(());
         }
-        let outgoing = Outgoing::request(transport.config(), request)?;
-        let limits =
-            Limits { connect: deadline(Instant::now(), request.connect_within), response: None, cancellation: None };
+        let mut outgoing = Outgoing::request(transport.config(), request)?;
+        let limits = Limits {
+            connect: deadline(Instant::now(), request.connect_within),
+            response: ResponseLimit::None,
+            cancellation: None,
+        };
+        if self.needs_version_check {
+            transport.choose_encoding(&mut outgoing, limits.connect, self)?;
+        }
         let mut incoming = transport.exchange(&outgoing, &limits, self)?;
         self.push(Event::Head(std::mem::take(&mut incoming.head)));
         let mut pacer = Pacer::new(transport.config());
@@ -187,6 +200,7 @@ mod tests {
             inner: Arc::clone(&factory.inner),
             link,
             key: RequestKey { informer: 0, id: RequestId(7) },
+            needs_version_check: false,
             reported_connected,
         };
         // `resume_unwind` prints nothing to stderr.

@@ -47,6 +47,11 @@ pub mod linger {
     pub use crate::transport::linger::*;
 }
 
+/// Whether a server compresses streaming lists.
+pub mod version_check {
+    pub use crate::transport::version_check::*;
+}
+
 use crate::api::adapter::ClientSettings;
 use crate::config::Config;
 use crate::controller::ControllerBuilder;

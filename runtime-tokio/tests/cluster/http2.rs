@@ -423,3 +423,18 @@ async fn watches_share_a_connection_again_after_each_suspend() {
         assert!(after.len() <= 2 && after.keys().all(|it| !before.contains(it)), "{before:?}, then {after:?}");
     }
 }
+
+#[tokio::test]
+async fn streaming_list_follows_the_request_for_the_version_on_its_connection() {
+    let served = serve();
+    let ca = authority("cluster");
+    let setup = Setup { tls: Some(TlsAcceptor::from(ca.server(&["h2"], None))), ..Setup::default() };
+    let (addr, traffic) = front(&served, setup).await;
+    let kubeconfig = kubeconfig_text(&serde_json::json!({"server": format!("https://{addr}")}), &serde_json::json!({}));
+    let config = Config::from_kubeconfig_str(&kubeconfig, None).unwrap().with_ca(&*ca.pem);
+    let factory = Factory::new(Client::connect(config).unwrap());
+    factory.informer::<ConfigMap>();
+    factory.start();
+    factory.synced(LONG).await.unwrap();
+    assert_eq!([traffic.connections_of("/version"), traffic.connections_of("sendInitialEvents")], [[0], [0]]);
+}

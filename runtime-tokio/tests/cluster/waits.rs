@@ -1,7 +1,7 @@
 //! Async waits: very long timeouts, and blocking waits inside a task.
 
-use crate::support::{ConfigMap, Log, eventually, factory, put, serve};
 use crate::support::LONG;
+use crate::support::{ConfigMap, Log, eventually, factory, put, serve};
 use informer_tokio::runtime::informer::ForAdapters;
 use informer_tokio::{
     Controller, DynamicObject, Error, Factory, FedSpec, Obj, Object, Outcome, Resource, Seen, Version,

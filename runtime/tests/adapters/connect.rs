@@ -1,7 +1,7 @@
 //! Proxies, impersonation and exec plugins, for every adapter.
 
 use super::mock_server::MockServer;
-use super::writer;
+use super::{kubeconfig_text, writer};
 use informer_runtime::Config;
 use serde_json::{Value, json};
 use std::fs;
@@ -20,12 +20,7 @@ fn server(https: bool) -> MockServer {
 
 fn kubeconfig(server: &MockServer, user: &Value) -> Config {
     let file = tempfile::NamedTempFile::new().unwrap();
-    let text = json!({
-        "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
-        "clusters": [{"name": "c", "cluster": {"server": server.url}}],
-        "users": [{"name": "u", "user": user}],
-    });
-    fs::write(&file, text.to_string()).unwrap();
+    fs::write(&file, kubeconfig_text(&json!({"server": server.url}), user)).unwrap();
     Config::from_kubeconfig(&file, Some("c")).unwrap().with_ca(&*server.ca)
 }
 

@@ -16,6 +16,7 @@
 mod backlog;
 pub(crate) mod captured;
 mod client;
+mod compression;
 mod connect;
 pub(crate) mod controller;
 pub(crate) mod faults;

@@ -53,6 +53,7 @@ impl Inbox {
                 channel: Arc::clone(&self.channel),
                 control,
                 previous_connected_at: self.previous_connected_at,
+                needs_version_check: false,
             },
         )
     }
@@ -151,6 +152,8 @@ impl Drop for InFlight {
 pub struct ResponseSink {
     /// When the informer's previous request got its connection.
     pub(super) previous_connected_at: Option<Instant>,
+    /// The request accepts gzip if the server is known to send it.
+    pub(super) needs_version_check: bool,
     id: RequestId,
     channel: Arc<Mutex<Channel>>,
     control: Arc<Mutex<Control>>,

@@ -181,6 +181,7 @@ pub struct Config {
     pub(crate) authorized_by_route: bool,
     /// The kubeconfig's `disable-compression`.
     pub(crate) disable_compression: bool,
+    pub(crate) is_from_kubeconfig: bool,
     pub(crate) proxy: ProxySetting,
     /// True for [`Config::offline`].
     pub(crate) offline: bool,
@@ -221,6 +222,7 @@ impl Config {
             terminal: Terminal::Shared,
             authorized_by_route: false,
             disable_compression: false,
+            is_from_kubeconfig: false,
             proxy: ProxySetting::FromEnvironment,
             offline: false,
             accepts_declarations: false,
@@ -260,6 +262,12 @@ impl Config {
     /// True if creating an informer or an election is a mistake, because there is no server.
     pub(crate) fn refuses_declarations(&self) -> bool {
         self.offline && !self.accepts_declarations
+    }
+
+    /// True if `ListStrategy::Auto` accepts gzip from a server that is known to send it. That pays on a slow link, which a
+    /// Pod's service account or `kubectl proxy` does not have.
+    pub(crate) fn compresses_by_default(&self) -> bool {
+        self.is_from_kubeconfig && self.server.is_tls() && !self.disable_compression
     }
 
     /// True for [`Config::offline`].

@@ -20,3 +20,4 @@ pub(crate) mod socket_option;
 pub mod stream_limit;
 pub mod tls;
 pub mod tunnel;
+pub(crate) mod version_check;

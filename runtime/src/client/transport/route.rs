@@ -10,6 +10,7 @@ use super::request::{Outgoing, sensitive};
 use super::reuse::Attempts;
 use super::tls::{self, TlsSource};
 use super::tunnel::Tunnel;
+use super::version_check::VersionCheck;
 use crate::config::auth::{Credential, bearer};
 use crate::config::{Config, ConfigError, Endpoint, HttpVersion, Proxy};
 use http::header::{AUTHORIZATION, PROXY_AUTHORIZATION};
@@ -28,6 +29,7 @@ pub struct Route {
     server_tls: Option<Arc<TlsPeer>>,
     /// The generation of the newest client certificate from a plugin.
     certificate: AtomicU64,
+    pub(super) version_check: VersionCheck,
 }
 
 /// The TLS settings and the expected name of a server or proxy.
@@ -69,7 +71,14 @@ impl Route {
             None => None,
         };
         let server_tls = TlsPeer::new(&config, offered, config.server.authority())?;
-        Ok(Route { config, proxy, proxy_tls, server_tls, certificate: AtomicU64::new(0) })
+        Ok(Route {
+            config,
+            proxy,
+            proxy_tls,
+            server_tls,
+            certificate: AtomicU64::new(0),
+            version_check: VersionCheck::default(),
+        })
     }
 
     /// The configuration to build requests from. They get plugin credentials later, when they are authorized.

@@ -1,7 +1,7 @@
 //! [`Registration`]: the user's handle to a handler.
 
 use super::any_channel::AnyChannel;
-use super::channel::HandlerShared;
+use super::shared::HandlerShared;
 use crate::error::Error;
 use crate::guard;
 use crate::sync::atomic::Ordering;

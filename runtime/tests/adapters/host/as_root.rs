@@ -66,7 +66,9 @@ fn paused_watch_and_slow_response_outlast_the_keepalive() {
     const OBJECTS: usize = 3000;
 
     in_own_network(|| {
-        let served = serve();
+        let mut config = SimConfig::default();
+        config.watch_backlog = OBJECTS;
+        let served = serve_with(config, SERVER, &[]);
         let relay = Relay::to(served.addr());
         let factory = factory_of(&relay.url());
         let maps = factory.informer::<ConfigMap>();

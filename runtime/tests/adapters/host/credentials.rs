@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::shared::mock_server::MockServer;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::fs;
 
 const PRINT_TOKEN: &str = r#"echo '{"status": {"token": "from-plugin"}}'"#;
@@ -11,19 +11,9 @@ fn server() -> MockServer {
     MockServer::start(true, |request| (201, serde_json::from_str(&request.body).unwrap()))
 }
 
-fn kubeconfig(cluster: &Value, user: &Value) -> String {
-    let kubeconfig = json!({
-        "current-context": "c",
-        "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
-        "clusters": [{"name": "c", "cluster": cluster}],
-        "users": [{"name": "u", "user": user}],
-    });
-    kubeconfig.to_string()
-}
-
 fn with_plugin(server: &MockServer, script: &str) -> Config {
     let exec = json!({"apiVersion": "client.authentication.k8s.io/v1", "command": "sh", "args": ["-c", script]});
-    let text = kubeconfig(&json!({"server": server.url}), &json!({"exec": exec}));
+    let text = kubeconfig_text(&json!({"server": server.url}), &json!({"exec": exec}));
     Config::from_trusted_kubeconfig_str(&text, None).unwrap().with_ca(&*server.ca)
 }
 
@@ -36,7 +26,7 @@ fn plugins_output_decides_if_the_host_ignores_sigchld() {
         assert_eq!(server.requests()[0].header("authorization"), ["Bearer from-plugin"]);
 
         let error = writer(with_plugin(&server, "echo expired >&2; exit 1"), LONG)("1").unwrap_err().to_string();
-        assert!(error.contains("did not print an ExecCredential") && error.contains("stderr: expired"), "{error}");
+        assert!(error.contains("returned neither a token") && error.contains("stderr: expired"), "{error}");
     });
 }
 
@@ -57,7 +47,7 @@ fn relative_paths_survive_a_change_of_directory() {
         fs::write("token", "from-file").unwrap();
         let cluster = json!({"server": server.url, "certificate-authority": "ca"});
         let user = json!({"tokenFile": "token", "client-certificate": "certificate", "client-key": "key"});
-        fs::write("config", kubeconfig(&cluster, &user)).unwrap();
+        fs::write("config", kubeconfig_text(&cluster, &user)).unwrap();
         let loaded = Config::from_kubeconfig("config", None).unwrap();
 
         let renewed = write_files(&server.ca);

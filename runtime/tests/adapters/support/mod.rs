@@ -45,6 +45,17 @@ pub(crate) fn client_of(url: &str) -> Client {
     Client::connect(Config::from_url(url).unwrap()).unwrap()
 }
 
+/// A kubeconfig whose current context has this cluster and user.
+pub(crate) fn kubeconfig_text(cluster: &serde_json::Value, user: &serde_json::Value) -> String {
+    let kubeconfig = serde_json::json!({
+        "current-context": "c",
+        "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
+        "clusters": [{"name": "c", "cluster": cluster}],
+        "users": [{"name": "u", "user": user}],
+    });
+    kubeconfig.to_string()
+}
+
 pub(crate) fn factory(served: &Served) -> Factory {
     Factory::new(client(served))
 }

@@ -55,7 +55,15 @@ class Client:
 class Fleet:
     """The clients connect to `url`, and cache ConfigMaps and the `extra` kind. The checks read straight from `server`."""
 
-    def __init__(self, site: Site, server: Server, url: str | None = None, extra: Kind | None = None, compressed: bool = False) -> None:
+    def __init__(
+        self,
+        site: Site,
+        server: Server,
+        url: str | None = None,
+        extra: Kind | None = None,
+        compressed: bool = False,
+        disable_compression: bool = False,
+    ) -> None:
         self._site = site
         self._environment = f"COMPRESSED={compressed}"
         self._api = server.api
@@ -65,7 +73,7 @@ class Fleet:
         self.create("first")
         # A write to another kind leaves the watch cache of ConfigMaps behind the store, as in any cluster.
         self._api.send("POST", NAMESPACE.path(), {"metadata": {"name": "busy"}})
-        site.write("kubeconfig", json.dumps(kubeconfig(server, url or server.api.url)))
+        site.write("kubeconfig", json.dumps(kubeconfig(server, url or server.api.url, disable_compression)))
         self.client_go = Client(site, "client-go", programs.FOLLOWER, *self._resources)
         self.leaders = self._start("leader")
         self.standbys: list[Client] = []
@@ -125,7 +133,7 @@ class Fleet:
         return all(client.cache() == listed for client in clients)
 
 
-def kubeconfig(server: Server, url: str) -> Json:
+def kubeconfig(server: Server, url: str, disable_compression: bool) -> Json:
     is_tls = url.startswith("https:")
     cluster = {"server": url, "certificate-authority": server.api.ca} if is_tls else {"server": url}
     return {
@@ -133,7 +141,7 @@ def kubeconfig(server: Server, url: str) -> Json:
         "kind": "Config",
         "current-context": "test",
         "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": "default"}}],
-        "clusters": [{"name": "test", "cluster": cluster}],
+        "clusters": [{"name": "test", "cluster": {**cluster, "disable-compression": disable_compression}}],
         "users": [{"name": "test", "user": {"token": server.token} if is_tls else {}}],
     }
 

@@ -117,9 +117,25 @@ def nginx_without_buffering(site: Site) -> str:
     return finish(fleet, max_lists=1)
 
 
-def nginx_with_gzip(site: Site, buffering: str, compressed: bool, max_lists: int, max_warnings: int) -> str:
+def nginx_buffering_own_gzip(site: Site) -> str:
     server = Server(site)
-    fleet = Fleet(site, server, proxies.nginx_with_gzip(site, server, buffering), compressed=compressed)
+    fleet = Fleet(site, server, proxies.nginx_buffering_own_gzip(site, server))
+    fleet.start_standbys()
+    return finish(fleet, max_lists=1)
+
+
+def nginx_buffering_all_gzip(site: Site, disable_compression: bool) -> str:
+    server = Server(site)
+    url = proxies.nginx_with_gzip(site, server, buffering="on")
+    fleet = Fleet(site, server, url, disable_compression=disable_compression)
+    fleet.start_standbys()
+    accepts_gzip = not disable_compression and int(server.api.send("GET", "/version")["minor"].rstrip("+")) >= 37
+    return finish(fleet, max_lists=2, max_warnings=2) if accepts_gzip else finish(fleet, max_lists=1)
+
+
+def nginx_with_gzip(site: Site, buffering: str, max_lists: int, max_warnings: int) -> str:
+    server = Server(site)
+    fleet = Fleet(site, server, proxies.nginx_with_gzip(site, server, buffering), compressed=True)
     fleet.start_standbys()
     return finish(fleet, max_lists, max_warnings)
 
@@ -161,10 +177,12 @@ SETUPS: dict[str, Setup] = {
     "aggregated-last-version": partial(aggregated, deviation=Deviation.LAST_VERSION, max_lists=2),
     "nginx-buffering": partial(nginx_buffering, listen=""),
     "nginx-buffering-http2": partial(nginx_buffering, listen="http2"),
+    "nginx-gzip-buffering-own": nginx_buffering_own_gzip,
+    "nginx-gzip-buffering": partial(nginx_buffering_all_gzip, disable_compression=False),
+    "nginx-gzip-buffering-disabled": partial(nginx_buffering_all_gzip, disable_compression=True),
     # The informers of ConfigMaps and of the Lease each name the proxy once.
-    "nginx-gzip-buffering": partial(nginx_with_gzip, buffering="on", compressed=False, max_lists=1, max_warnings=0),
-    "nginx-gzip-buffering-compressed": partial(nginx_with_gzip, buffering="on", compressed=True, max_lists=2, max_warnings=2),
-    "nginx-gzip-compressed": partial(nginx_with_gzip, buffering="off", compressed=True, max_lists=1, max_warnings=0),
+    "nginx-gzip-buffering-compressed": partial(nginx_with_gzip, buffering="on", max_lists=2, max_warnings=2),
+    "nginx-gzip-compressed": partial(nginx_with_gzip, buffering="off", max_lists=1, max_warnings=0),
     "haproxy-rolling-upgrade": haproxy_rolling_upgrade,
     "kine-restored": kine_restored_behind_kubectl_proxy,
     "kine-late-progress": store_with_late_progress,

@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 const THREADS: &str = "ours, threads";
 const TOKIO: &str = "ours, tokio";
 const SHARED: &str = "ours, tokio, beside four informers";
+const PLAIN: &str = "ours, tokio, no gzip";
 const PAGES: &str = "ours, tokio, pages";
 const TUNED: &str = "client-go, tuned";
 const STRUCT: &str = "client-go, own struct";
@@ -74,7 +75,7 @@ pub fn rounds(args: &[&str]) -> Result<usize, String> {
 
 /// The built programs.
 pub struct Programs {
-    variants: [Variant; 9],
+    variants: [Variant; 10],
     pods: Program,
 }
 
@@ -90,6 +91,7 @@ pub fn build() -> Result<Programs, Unbuilt> {
         Variant { name: THREADS, file: ours.clone(), argument: "threads" },
         Variant { name: TOKIO, file: ours.clone(), argument: "tokio" },
         Variant { name: SHARED, file: ours.clone(), argument: "shared" },
+        Variant { name: PLAIN, file: ours.clone(), argument: "plain" },
         Variant { name: PAGES, file: ours, argument: "pages" },
         Variant { name: CLIENT_GO, file: go.clone(), argument: "defaults" },
         Variant { name: TUNED, file: go.clone(), argument: "tuned" },

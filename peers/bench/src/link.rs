@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 const OURS: &str = "ours, tokio";
+const THREADS: &str = "ours, threads";
 const DISTANT: &str = "ours, tokio, gzip and large window";
 const TUNED: &str = "client-go, tuned";
 
@@ -26,9 +27,14 @@ const LINKS: [Link; 3] = [
     Link { round_trip: Duration::from_millis(2), megabits_per_second: 1_000.0 },
 ];
 
-/// For each link, the limit of our defaults' ratio to client-go, whose list is compressed from Kubernetes 1.37.
-/// The first two links limit our time, but the CPU limits client-go's, so those ratios grow on a faster machine.
-const LIMITS_OF_DEFAULTS: [f64; 3] = [4.6, 6.7, 1.0];
+/// For each link, the limit of our defaults' ratio to client-go on a server that compresses streaming lists.
+const LIMITS_WITH_GZIP: [f64; 3] = [1.1, 1.1, 1.0];
+
+/// The same before Kubernetes 1.37. On the first link, our smaller HTTP/2 window then limits our time.
+const LIMITS_WITHOUT_GZIP: [f64; 3] = [3.2, 1.1, 1.0];
+
+/// The list has about 3 MB with gzip, and 38 MB without.
+const MAX_COMPRESSED_MB: f64 = 10.0;
 
 const ROWS: [Row; 5] = [
     Row { name: "80 ms, 1 Gbit/s", unit: "s" },
@@ -43,7 +49,7 @@ const PEAK: usize = 4;
 
 /// The built programs.
 pub struct Programs {
-    variants: [Variant; 5],
+    variants: [Variant; 6],
     pods: PathBuf,
 }
 
@@ -56,6 +62,7 @@ pub fn build() -> Result<Programs, Unbuilt> {
     let [ours, kube] = build::watch_sides(["ours-exporter", "kube-runtime-exporter"])?;
     let variants = [
         Variant { name: OURS, file: ours.clone(), argument: "tokio" },
+        Variant { name: THREADS, file: ours.clone(), argument: "threads" },
         Variant { name: DISTANT, file: ours.clone(), argument: "distant" },
         Variant { name: "ours, tokio, pages", file: ours, argument: "pages" },
         Variant { name: TUNED, file: build::go(TUNED, "client-go", "./cmd/exporter")?, argument: "tuned" },
@@ -77,6 +84,7 @@ impl Programs {
         let server = cluster.address()?;
         let direct = fs::read_to_string(cluster.kubeconfig()).map_err(|error| format!("no kubeconfig: {error}"))?;
         let mut sides = self.variants.each_ref().map(|variant| Side::new(variant.name, ROWS.len()));
+        let mut limits = LIMITS_WITHOUT_GZIP;
         for (row, link) in LINKS.into_iter().enumerate() {
             eprintln!("{}", ROWS[row].name);
             let relay = Relay::start(server, link).map_err(|error| format!("cannot start the relay: {error}"))?;
@@ -89,20 +97,25 @@ impl Programs {
                     let began = Instant::now();
                     let exporter = Exporter::start(variant, &cluster)?;
                     side.record(row, began.elapsed().as_secs_f64());
-                    side.record(RECEIVED, (relay.received() - before) as f64 / 1e6);
+                    let received = (relay.received() - before) as f64 / 1e6;
+                    side.record(RECEIVED, received);
+                    // client-go always accepts gzip, so it shows what the server can do.
+                    if variant.name == TUNED && received < MAX_COMPRESSED_MB {
+                        limits = LIMITS_WITH_GZIP;
+                    }
                     side.record(PEAK, exporter.process.memory()?.peak_mib);
                     compare(&[exporter], PODS, 0)?;
                 }
             }
         }
         let title = format!("link: {PODS} Pods of {size}, {ROUNDS} rounds");
-        Ok(Report { title, rows: ROWS.into(), sides: sides.into(), bounds: bounds() })
+        Ok(Report { title, rows: ROWS.into(), sides: sides.into(), bounds: bounds(limits) })
     }
 }
 
-fn bounds() -> Vec<Bound> {
+fn bounds(limits_of_defaults: [f64; 3]) -> Vec<Bound> {
     let bound = |side, row: usize, limit| Bound::new(ROWS[row].name, (side, row), (TUNED, row), AtMost(limit));
-    let defaults = LIMITS_OF_DEFAULTS.into_iter().enumerate().map(|(row, limit)| bound(OURS, row, limit));
+    let defaults = limits_of_defaults.into_iter().enumerate().map(|(row, limit)| bound(OURS, row, limit));
     let with_options = (0..=RECEIVED).map(|row| bound(DISTANT, row, 1.2));
-    defaults.chain(with_options).collect()
+    defaults.chain(with_options).chain([bound(OURS, RECEIVED, 1.2), bound(THREADS, RECEIVED, 1.2)]).collect()
 }

@@ -1,76 +1,51 @@
-//! client-go's classic controller, without `Controller`: a handler enqueues keys, and workers get, retry, forget and
-//! finish them.
+//! client-go's classic controller on threads: a handler enqueues keys, and workers read the cache and an index.
 //!
 //! ```text
-//! cargo run --example workqueue_controller
+//! cargo run --example workqueue_controller                        # three ConfigMaps on a simulated API server
+//! cargo run --example workqueue_controller -- --kubeconfig FILE   # reads a real cluster's ConfigMaps until Ctrl-C
 //! ```
+//!
+//! `docs/embedding.md` adds writes, and a graceful stop on a signal.
 
-use informer_blocking::Lookup;
-use informer_blocking::prelude::*;
-use informer_blocking::queues::WorkQueue;
-use informer_sim::{Served, Server};
+use informer_blocking::{Index, prelude::*, queues::WorkQueue};
+use informer_examples::target::Target;
+use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 use std::sync::mpsc::{Sender, channel};
-use std::thread;
 
 const MAX_RETRIES: u32 = 5;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The business logic. For the demonstration, it fails as often as the label `failures` says.
-fn sync(key: &Key, lister: &Lister<DynamicObject>, retries: u32) -> Result<(), String> {
-    match lister.lookup(key) {
-        Lookup::Gone => Ok(()),
-        Lookup::Undecodable(object) => Err(object.to_string()),
-        Lookup::Present(object) => {
-            let failures = object.metadata().label("failures").and_then(|count| count.parse().ok());
-            if retries < failures.unwrap_or(0) { Err("the backend is unavailable".into()) } else { Ok(()) }
-        }
-    }
-}
-
-fn work(queue: &WorkQueue<Key>, lister: &Lister<DynamicObject>, results: &Sender<String>) {
-    while let Some(item) = queue.get() {
-        let key: &Key = &item;
-        let retries = queue.num_requeues(key);
-        match sync(key, lister, retries) {
-            Err(_) if retries < MAX_RETRIES => queue.add_rate_limited(key.clone()),
-            result => {
-                queue.forget(key);
-                let outcome = if result.is_ok() { "synced" } else { "dropped" };
-                _ = results.send(format!("{key} {outcome} after {retries} retries"));
-            }
-        }
-        item.done();
-    }
-}
-
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     tracing_subscriber::fmt().with_writer(std::io::stderr).init(); // shows the failures of informers
-    let mut server = Server::new(informer_sim::Config::default());
-    server.register_common();
-    let served = Served::start(server, "127.0.0.1:0".parse()?)?;
-    let factory = Factory::new(Client::connect(Config::from_url(&served.url())?)?);
+    let target = Target::from_arguments()?;
+    let factory = Factory::new(Client::connect(target.config)?);
 
-    let config_maps = factory.informer_of::<DynamicObject>("configmaps".parse()?);
+    let maps = factory.informer_with(InformerSpec::<ConfigMap>::new().without_managed_fields());
+    let by_app = maps.index("app", |map| map.metadata().label("app").map(String::from));
     let queue = WorkQueue::new();
-    let handler_queue = queue.clone();
-    config_maps.handle(move |event| handler_queue.add(event.key().to_key()));
+    let changed = queue.clone();
+    maps.handle(move |event| changed.add(event.key().to_key()));
     factory.start();
-    factory.synced(TIMEOUT)?;
+    factory.synced(TIMEOUT)?; // before the workers start, so that they read a complete cache
 
     let (sender, results) = channel();
-    for _ in 0..2 {
-        let queue = queue.clone();
-        let lister = config_maps.lister();
-        let sender = sender.clone();
-        thread::spawn(move || work(&queue, &lister, &sender));
+    let worker = Worker { queue: queue.clone(), maps: maps.lister(), by_app, results: sender };
+    for worker in [worker.clone(), worker] {
+        std::thread::spawn(move || worker.run());
     }
 
-    let api = factory.client().api_of::<DynamicObject>(config_maps.resource().clone());
+    let Some(simulator) = target.simulator else {
+        for result in results {
+            println!("{result}");
+        }
+        return Err("all workers have panicked".into());
+    };
     for (name, failures, expected) in
         [("good", "0", "synced after 0"), ("flaky", "2", "synced after 2"), ("broken", "99", "dropped after 5")]
     {
-        api.create("demo", &json!({"metadata": {"name": name, "labels": {"failures": failures}}}))?;
+        let metadata = json!({"namespace": "demo", "name": name, "labels": {"app": "shop", "failures": failures}});
+        simulator.apply(&json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}).to_string())?;
         let result = results.recv_timeout(TIMEOUT)?;
         println!("{result}");
         assert_eq!(result, format!("demo/{name} {expected} retries"));
@@ -78,4 +53,49 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     assert!(queue.drain(TIMEOUT), "the workers did not finish");
     Ok(factory.stop(TIMEOUT)?)
+}
+
+#[derive(Clone)]
+struct Worker {
+    queue: WorkQueue<Key>,
+    maps: Lister<ConfigMap>,
+    by_app: Index<ConfigMap>,
+    results: Sender<String>,
+}
+
+impl Worker {
+    fn run(self) {
+        // No other worker gets this key until `key` is dropped.
+        while let Some(key) = self.queue.get() {
+            let retries = self.queue.num_requeues(&key);
+            match self.sync(&key, retries).inspect_err(|error| eprintln!("{}: {error}", *key)) {
+                Err(_) if retries < MAX_RETRIES => self.queue.add_rate_limited(key.clone()),
+                // A dropped key waits for its object's next change. If the work must happen, retry without a limit.
+                result => {
+                    self.queue.forget(&key);
+                    let outcome = if result.is_ok() { "synced" } else { "dropped" };
+                    _ = self.results.send(format!("{} {outcome} after {retries} retries", *key));
+                }
+            }
+        }
+    }
+
+    /// Your logic, which must be safe to repeat. For the demonstration, it fails as often as the label `failures` says.
+    fn sync(&self, key: &Key, retries: u32) -> Result<(), String> {
+        let map = match self.maps.lookup(key) {
+            Lookup::Present(map) => map,
+            Lookup::Gone => return Ok(()), // cleanup that must happen needs a finalizer
+            Lookup::Undecodable(map) => return Err(map.to_string()), // it still exists
+        };
+        let failures = map.metadata().label("failures").and_then(|count| count.parse().ok());
+        if retries < failures.unwrap_or(0) {
+            return Err("the backend is unavailable".into());
+        }
+        // This key does not run when the app's other ConfigMaps change. To keep a total current, enqueue the apps of
+        // `event.old()` and `event.object()` instead of the key.
+        if let Some(app) = map.metadata().label("app") {
+            println!("ConfigMaps of the app {app}: {}", self.by_app.count(app));
+        }
+        Ok(())
+    }
 }

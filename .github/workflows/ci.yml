@@ -83,6 +83,6 @@ jobs:
         if: ${{ !cancelled() }}
         timeout-minutes: 15
         run: |
-          for example in recovery controller_threads controller_tokio exporter operator; do
+          for example in recovery workqueue_controller workqueue_controller_tokio controller_threads controller_tokio exporter operator; do
             cargo run --example "$example"
           done

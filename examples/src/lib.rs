@@ -4,11 +4,13 @@
 //! - [`world`]: the simulated cluster. It creates, changes and deletes parents, restarts the server, and checks every
 //!   child at the end.
 //!
-//! `controller_tokio` and `controller_threads` combine the two. `bare_core` runs without an adapter.
+//! `controller_tokio` and `controller_threads` combine the two. `bare_core` runs without an adapter. The shorter examples
+//! take only their cluster from here, through [`target`].
 #![forbid(unsafe_code)]
 
 pub mod bugs;
 pub mod reconcile;
+pub mod target;
 pub mod world;
 
 #[cfg(doctest)]

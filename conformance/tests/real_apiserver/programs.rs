@@ -1,10 +1,10 @@
 //! The programs of this repository, as processes, against the real server. The tests build them.
 
-use crate::harness::{PATIENCE, cluster, eventually};
+use crate::harness::{Cluster, PATIENCE, cluster, eventually};
 use crate::sync::{CONFIG_MAPS, map_template};
 use crate::watcher::{Collection, list};
 use serde_json::{Value, json};
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread::sleep;
@@ -86,6 +86,79 @@ fn operator_demos_pass_twice() {
     for example in ["operator", "operator_threads"] {
         prints_twice(example, "every check passed");
     }
+}
+
+/// An example that runs until it is dropped.
+struct RunningExample {
+    child: Child,
+    lines: Arc<Mutex<Vec<String>>>,
+}
+
+impl RunningExample {
+    fn start(example: &str, cluster: &Cluster) -> Self {
+        let mut command = program(&format!("examples/{example}"), &["--kubeconfig"]);
+        command.arg(cluster.kubeconfig("admin")).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = command.spawn().expect("the example is built");
+        RunningExample { lines: collect(&mut child), child }
+    }
+
+    fn has_printed(&self, expected: &str) -> Result<(), String> {
+        let lines = self.lines.lock().unwrap();
+        if lines.iter().any(|line| line == expected) { Ok(()) } else { Err(format!("last line: {:?}", lines.last())) }
+    }
+}
+
+impl Drop for RunningExample {
+    fn drop(&mut self) {
+        ended(&mut self.child, Duration::ZERO);
+    }
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn classic_controllers_retry_and_read_their_index() {
+    let cluster = cluster();
+    let namespace = cluster.namespace("classic");
+    let examples =
+        ["workqueue_controller", "workqueue_controller_tokio"].map(|name| RunningExample::start(name, &cluster));
+    let map = json!({"metadata": {"name": "flaky", "labels": {"app": namespace, "failures": "2"}}});
+    cluster.admin().must("POST", &format!("/api/v1/namespaces/{namespace}/configmaps"), &map.to_string());
+    for example in examples {
+        eventually("the key is synced", || example.has_printed(&format!("{namespace}/flaky synced after 2 retries")));
+        assert_eq!(example.has_printed(&format!("ConfigMaps of the app {namespace}: 1")), Ok(()));
+    }
+}
+
+#[test]
+#[ignore = "needs a real API server"]
+fn log_agent_tells_a_deleted_pod_from_its_successor() {
+    let cluster = cluster();
+    let admin = cluster.admin();
+    let namespace = cluster.namespace("log-agent");
+    let pods = format!("/api/v1/namespaces/{namespace}/pods");
+    let create = |version: &str| {
+        let metadata = json!({"name": "web", "labels": {"version": version}});
+        let pod = json!({"metadata": metadata, "spec": {"containers": [{"name": "web", "image": "web"}]}});
+        let mut pod = admin.must("POST", &pods, &pod.to_string());
+        pod["status"]["podIP"] = json!("10.9.8.7");
+        admin.must("PUT", &format!("{pods}/web/status"), &pod.to_string());
+        pod["metadata"]["uid"].as_str().unwrap().to_string()
+    };
+    let agent = RunningExample::start("log_agent", &cluster);
+    let expect_version = |record: &str, version: &str| {
+        eventually("the record is labelled", || {
+            writeln!(agent.child.stdin.as_ref().unwrap(), "{record}").unwrap();
+            agent.has_printed(&format!("pod={namespace}/web version={version} {record}"))
+        });
+    };
+
+    let first_uid = create("1");
+    expect_version("10.9.8.7", "1");
+    admin.must("DELETE", &format!("{pods}/web"), "");
+    create("2");
+    expect_version("10.9.8.7", "2");
+    expect_version(&first_uid, "1");
+    admin.must("DELETE", &format!("{pods}/web"), "");
 }
 
 /// `informer watch`, stopped by SIGTERM after some changes.

@@ -1,4 +1,5 @@
-//! Compiles the Rust code in the README and under `docs/` as doc tests. `.ci/tutorial` builds the pages that use kube's derive.
+//! Compiles the Rust code in the README and under `docs/` as doc tests.
+//! `.ci/package` builds getting-started.md, and `.ci/tutorial` the other pages that use kube's derive.
 
 macro_rules! page {
     ($module:ident, $file:literal) => {
@@ -6,7 +7,11 @@ macro_rules! page {
         mod $module {}
     };
 }
-// `.ci/package` builds and runs the README's operator, which is marked `ignore`.
+// The first example of each adapter is compiled here, because the adapters' own tests have no `k8s-openapi`.
+page!(blocking_adapter, "../runtime-blocking/src/lib.md");
+page!(smol_adapter, "../runtime-smol/src/lib.md");
+page!(tokio_adapter, "../runtime-tokio/src/lib.md");
+
 page!(readme, "../README.md");
 page!(embedding, "embedding.md");
 page!(benchmarks, "benchmarks.md");

@@ -1,47 +1,23 @@
-//! Kubernetes informers, listers and controllers on smol and async-std, over HTTP/1.1 and without tokio.
+// `examples/src/manual.rs` compiles the program in `lib.md`, which needs `k8s-openapi`.
+#![cfg_attr(not(doctest), doc = include_str!("lib.md"))]
 //!
-//! ```no_run
-//! use informer_smol::{Client, DynamicObject, Error, Factory};
-//! use std::time::Duration;
-//!
-//! fn main() -> Result<(), Error> {
-//!     smol::block_on(async {
-//!         let factory = Factory::new(Client::connect_default()?);
-//!         let pods = factory.informer_of::<DynamicObject>("pods".parse()?);
-//!         pods.handle(|event| println!("{event}"));
-//!         factory.start();
-//!         factory.synced(Duration::from_secs(30)).await?;
-//!         println!("{} pods", pods.lister().len());
-//!         factory.stop(Duration::from_secs(5)).await
-//!     })
-//! }
-//! ```
-//!
-//! With the `k8s-openapi` feature, write `factory.informer_with(InformerSpec::<Pod>::new().without_managed_fields())`. With `kube`,
-//! types that derive `CustomResource` work too. Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
+//! [`DynamicObject`] holds any kind, and needs no feature. With the feature `kube`, types that derive `CustomResource` work
+//! too. Any other type can implement [`Object`]. The [`prelude`] has what a typical controller needs.
 //!
 //! The examples on types that all adapters share import them from `informer_tokio`. They have the same paths in `informer_smol`.
 //!
-//! To write an operator, start with an [`Operator`]. It runs informers and [`Controller`]s with leader election, probes and metrics, until
-//! SIGTERM. The [`manual`] has a [tutorial](manual::tutorial), guides and reference pages.
-//!
 //! | To | Use |
 //! |---|---|
-//! | run an operator | [`Operator`] |
-//! | keep your own `main` | [`Factory`]; see [Embedding](manual::embedding) |
-//! | apply and prune children, and write status | [`Controller::manages_kind`] and [`reconcile`](Controller::reconcile), then [`ContextExt`] |
-//! | upgrade an operator safely | [`Controller::rollout`], [`Readiness`], [`Manager::plan`] |
+//! | start and stop informers | [`Factory`]; see [Embedding](manual::embedding) |
 //! | read from a cache | [`Factory::informer`], then [`lister`](InformerHandle::lister) and [`index`](InformerHandle::index) |
 //! | receive changes | [`Informer::handle`], [`handle_async`](Informer::handle_async), [`events`](Informer::events), [`items`](Informer::items) |
 //! | reconcile objects | [`Controller`], or your own workers on a [`queues::WorkQueue`] |
-//! | cancel and retry a reconcile that hangs | [`Controller::reconcile_deadline`] |
 //! | write objects | [`Client::api`] |
 //! | read your own writes | [`Controller::read_own_writes`]; outside a controller, [`Informer::wait_for`] |
 //! | watch a namespace or selection | [`InformerSpec`] with [`Factory::informer_with`] |
 //! | work without a factory | [`RunningInformer`], [`Indexer`] |
 //! | list and watch another source | [`Factory::informer_from`] |
 //! | fill a cache yourself, or test without a server | [`Factory::fed`], [`Factory::offline`] |
-//! | test a reconciler | `informer-testkit`; see [Testing](manual::testing) |
 //! | cache only some fields, in far less memory | [`projection!`] |
 //! | start from an earlier run's state | [`Informer::save`] or [`Informer::drain_and_save`], then [`InformerSpec::read_saved`] and [`preloaded`](InformerSpec::preloaded) |
 //! | find out why a cache is stale | [`degraded_since`](InformerHandle::degraded_since), [`last_failure`](InformerHandle::last_failure), [`held_up_by`](InformerHandle::held_up_by), [`Observed::HeldUp`] |
@@ -49,6 +25,17 @@
 //! | see failures | a `tracing` subscriber, or [`FactoryOptions::observed`] with [`Observed::is_failure`] |
 //!
 //! Informers retry failures and report them through `tracing`. Nothing is printed unless you install a subscriber.
+//!
+//! To write an operator, start with an [`Operator`]. It runs informers and [`Controller`]s with leader election, probes and metrics, until
+//! SIGTERM. The [`manual`] has a [tutorial](manual::tutorial), guides and reference pages.
+//!
+//! | To | Use |
+//! |---|---|
+//! | run an operator | [`Operator`] |
+//! | apply and prune children, and write status | [`Controller::manages_kind`] and [`reconcile`](Controller::reconcile), then [`ContextExt`] |
+//! | upgrade an operator safely | [`Controller::rollout`], [`Readiness`], [`Manager::plan`] |
+//! | cancel and retry a reconcile that hangs | [`Controller::reconcile_deadline`] |
+//! | test a reconciler | `informer-testkit`; see [Testing](manual::testing) |
 //!
 //! `informer_core` and `informer_runtime` are re-exported as [`core`] and [`runtime`](mod@runtime), so this is the only dependency
 //! you need.

@@ -76,7 +76,7 @@ impl Sites {
         Operator::new("site-operator", "1").crd(self.crd())
     }
 
-    /// The operator of the README.
+    /// The operator of `docs/getting-started.md`.
     fn operator(&self) -> Operator {
         self.base()
             .controller_with(self.spec(), |sites| sites.manages_kind::<Deployment>().supports_plan().reconcile(deploy))

@@ -36,7 +36,7 @@ fn links_lead_to_files_and_headings() {
         ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "INTERNALS.md", "CHANGELOG.md"].map(PathBuf::from);
     let pages = files("docs").into_iter().filter(|path| path.extension().is_some_and(|extension| extension == "md"));
     let mut broken = Vec::new();
-    for page in pages.chain(top_level) {
+    for page in pages.chain(top_level).chain(["examples/README.md", "peers/README.md"].map(PathBuf::from)) {
         let prose: String = read(&page).split("```").step_by(2).collect();
         let links = prose.split("](").skip(1).map(|rest| rest.split(')').next().unwrap());
         for link in links.filter(|link| !link.contains("://")) {

@@ -72,7 +72,7 @@ impl ControllerConfig {
     /// server. Unbounded concurrency has caused controller outages.
     pub const WORKERS: usize = 4;
 
-    /// Returns the default settings. `seed` drives the queue's jitter.
+    /// Returns the default settings. `seed` seeds the queue's hash table: see [`QueueConfig::seed`].
     pub const fn new(seed: u64) -> Self {
         ControllerConfig {
             workers: Self::WORKERS,

@@ -79,7 +79,7 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: cargo test --locked --no-fail-fast
         timeout-minutes: 70
-      - name: Run the README's examples
+      - name: Run the main examples
         if: ${{ !cancelled() }}
         timeout-minutes: 15
         run: |

@@ -13,8 +13,8 @@
 //! A list is the most expensive request, so repeated rounds have a budget. Beyond it, they are paced and use the probe. A
 //! server that is overloaded or unreachable gets the same request again, never a list in its place.
 
+use super::cursor::Freshness;
 use super::failure::{Fault, reason};
-use super::memory::Freshness;
 use super::probing::Attempt;
 use super::tuning::why;
 use super::{Effect, ListStrategy, Reflector, State};
@@ -258,9 +258,9 @@ impl Reflector {
                 self.begin_probe(now, Attempt::Full);
             }
             RoundProgress::Watching { from, until, .. }
-                if from.as_ref().is_none_or(|from| from.is_before(&self.memory.version)) =>
+                if from.as_ref().is_none_or(|from| from.is_before(self.cursor.version())) =>
             {
-                *from = Some(self.memory.version.clone());
+                *from = Some(self.cursor.version().clone());
                 *until = now + SHORT_WATCH_TIMEOUT;
                 self.send_watch(now, SHORT_WATCH_SECONDS);
             }
@@ -280,8 +280,8 @@ impl Reflector {
     fn check_target(&mut self) {
         let catch_up = &mut self.memory.catch_up;
         let RoundProgress::Watching { target, .. } = &catch_up.step else { return };
-        let is_trusted = self.memory.rolled_back.is_none() && !matches!(self.state, State::Stopped);
-        if is_trusted && self.memory.version.compare(target).is_some_and(Ordering::is_ge) {
+        let is_trusted = self.cursor.is_trusted() && !matches!(self.state, State::Stopped);
+        if is_trusted && self.cursor.version().compare(target).is_some_and(Ordering::is_ge) {
             catch_up.step = RoundProgress::Committing;
             self.effects.push_back(Effect::CaughtUp(catch_up.in_progress));
         }

@@ -224,9 +224,9 @@ impl Reflector {
             Objects::Unknown => {}
         }
         // There is nothing to watch, so the last version cannot be resumed, and only a list can complete a catch-up.
-        self.memory.needs_latest = true;
+        self.cursor.require_latest();
         self.memory.catch_up.require_list();
-        let version = self.memory.version.clone();
+        let version = self.cursor.version().clone();
         self.effects.push_back(Effect::NotInstalled {
             attempt: self.attempts,
             version,
@@ -237,7 +237,7 @@ impl Reflector {
 
     /// Called when an [`Effect::NotInstalled`] needed no store change. It counts as a committed list.
     pub(crate) fn absence_applied(&mut self, attempt: u64) {
-        self.trust_versions(attempt);
+        self.cursor.list_committed(attempt);
         self.memory.catch_up.list_committed(attempt);
     }
 }

@@ -8,9 +8,9 @@
 //! ```
 
 use super::backoff::{Delay, Next};
+use super::cursor::Freshness;
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
-use super::memory::Freshness;
 use super::progress::Meter;
 use super::stream::MAX_BYTES_PER_FEED;
 use super::tuning::Tuning;
@@ -101,12 +101,18 @@ impl Reflector {
         }
     }
 
+    /// How fresh the next list must be.
+    pub(super) fn freshness(&self) -> Freshness {
+        if self.is_catching_up() { Freshness::Latest } else { self.cursor.freshness() }
+    }
+
+    /// Starts a paged list.
     pub(super) fn begin_pages(&mut self, now: Time) {
         // The server may ignore the limit at any other version.
         if let Some(limit) = self.memory.reduced_page_size {
             return self.begin_pages_at(now, Freshness::Latest, limit);
         }
-        let freshness = self.memory.freshness();
+        let freshness = self.freshness();
         // The watch cache can serve an unpaged list at our version, whereas pages would be read from etcd.
         let limit = if matches!(freshness, Freshness::NotOlder(_)) && !self.memory.uncached {
             0
@@ -262,7 +268,7 @@ impl Reflector {
             self.next_page(now, listing, end.continue_token);
             return;
         }
-        let rolled_back = self.memory.is_older(&version);
+        let rolled_back = self.cursor.is_ahead_of(&version);
         if rolled_back && !self.accept_older(now, &version, &listing.freshness, Phase::Listing) {
             // This happens at most once, because a list of the newest state is always accepted.
             self.discard();
@@ -271,11 +277,11 @@ impl Reflector {
         }
         self.memory.catch_up.bytes = listing.meter.bytes();
         self.memory.presence.listed(listing.meter.objects());
-        self.memory.echoed = matches!(&listing.freshness, Freshness::NotOlder(requested) if *requested == version);
+        self.cursor.list_received(&listing.freshness, &version);
         if rolled_back {
-            self.rollback_seen(listing.attempt);
+            self.cursor.rollback_found(listing.attempt);
         }
-        let rolled_back = self.memory.rolled_back.is_some();
+        let rolled_back = !self.cursor.is_trusted();
         self.effects.push_back(Effect::Finish {
             attempt: listing.attempt,
             phase: Phase::Listing,
@@ -289,35 +295,33 @@ impl Reflector {
     /// Reports a list that is older than the cache, and returns whether to accept it. A consistent read is accepted,
     /// because the server was rolled back. Any other came from a stale watch cache.
     pub(super) fn accept_older(&mut self, now: Time, version: &Version, freshness: &Freshness, phase: Phase) -> bool {
-        let known = &self.memory.version;
+        let known = self.cursor.version();
         if *freshness == Freshness::Latest {
             let text = format!(
                 "the server is at version {version} but was at {known}: it may have been restored from a backup"
             );
             self.report(now, phase, Fault::new(reason::WENT_BACKWARDS, text), None);
-            // Compare later lists with this version, so that the rollback is reported once.
-            self.memory.version = version.clone();
+            self.cursor.rewind(version.clone());
             return true;
         }
         let text =
             format!("the server's cache returned version {version}, older than {known}; requesting the newest state");
         self.report(now, phase, Fault::new(reason::STALE_LIST, text), Some(Duration::ZERO));
-        self.memory.needs_latest = true;
+        self.cursor.require_latest();
         false
     }
 
     /// Records that the list of `attempt` was committed to the store, and starts the watch if it was waiting for that.
     pub(crate) fn applied(&mut self, now: Time, attempt: u64) {
-        self.trust_versions(attempt);
+        self.cursor.list_committed(attempt);
         self.memory.catch_up.list_committed(attempt);
         if let State::Listing(Listing { exchange: None, attempt: mine, version: Some(version), .. }) = &self.state {
             if *mine == attempt {
-                self.memory.version = version.clone();
-                self.memory.needs_latest = false;
+                self.cursor.follow_list(version.clone());
                 self.memory.reduced_page_size = None;
                 self.memory.restart_quiet_period(now);
                 self.memory.repeats.forget(Phase::Listing);
-                self.memory.unversioned = self.memory.version.is_empty();
+                self.memory.unversioned = self.cursor.version().is_empty();
                 if self.memory.unversioned {
                     self.wait_for_poll(now);
                 } else {
@@ -400,7 +404,7 @@ impl Reflector {
             return;
         }
         let tried_latest = listing.freshness == Freshness::Latest;
-        self.memory.needs_latest = true;
+        self.cursor.require_latest();
         let delay = if tried_latest { delay } else { Delay::None };
         let delay = self.next_delay(delay);
         self.report(now, Phase::Listing, fault, Some(delay));

@@ -1,6 +1,5 @@
 //! [`Memory`]: the reflector's data that outlives a state.
 
-use super::ReflectorConfig;
 use super::catch_up::CatchUp;
 use super::checking::Presence;
 use super::failure::Repeats;
@@ -8,25 +7,11 @@ use super::health::Record;
 use super::idle_timeout::IdleTimeout;
 use super::probe_budget::SharedProbeBudget;
 use super::probing::{ProbeRetry, RestoreCheck};
-use crate::object::Version;
 use crate::time::{Duration, Time};
-use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 
 /// What the reflector has learned from earlier requests.
 pub(super) struct Memory {
-    /// The resource version from which the next watch starts; empty before the first list.
-    pub(super) version: Version,
-    /// The next list must request the newest state, because the server cannot serve `version` or may be stale at it.
-    pub(super) needs_latest: bool,
-    /// The server was restored to an older state. Until a list of this attempt or a later one is committed, a cached
-    /// version may have different content on the server.
-    pub(super) rolled_back: Option<u64>,
-    /// This reflector has found a rollback that the other informers may not know of.
-    pub(super) has_found_rollback: bool,
-    /// The last list returned exactly the version that we requested. If the watch from it expires too, the server's
-    /// watch cache is stale.
-    pub(super) echoed: bool,
     /// `ListStrategy::Auto` uses only paged lists from now on.
     pub(super) streaming_disabled: bool,
     /// A streaming list has timed out or was unreadable, so later ones do not accept gzip.
@@ -87,14 +72,8 @@ pub(super) struct WallClock {
 }
 
 impl Memory {
-    pub(super) fn new(config: &ReflectorConfig) -> Self {
+    pub(super) fn new() -> Self {
         Memory {
-            version: Version::default(),
-            // A shard's first list must contain the writes of its previous holder.
-            needs_latest: config.shard.is_some(),
-            rolled_back: None,
-            has_found_rollback: false,
-            echoed: false,
             streaming_disabled: false,
             compression_failed: false,
             uncached: false,
@@ -126,17 +105,6 @@ impl Memory {
         }
     }
 
-    /// Returns how fresh the next list must be.
-    pub(super) fn freshness(&self) -> Freshness {
-        if self.needs_latest || self.catch_up.is_pending() {
-            Freshness::Latest
-        } else if self.version.is_unset() {
-            Freshness::Any
-        } else {
-            Freshness::NotOlder(self.version.clone())
-        }
-    }
-
     /// Returns the wall clock at `now`, if it is known.
     pub(super) fn unix(&self, now: Time) -> Option<Duration> {
         self.wall.map(|wall| wall.unix.saturating_add(now.since(wall.at)))
@@ -154,32 +122,5 @@ impl Memory {
     /// Excludes the time since `from`, in which no event could have been received, from the quiet period.
     pub(super) fn exclude_from_quiet_period(&mut self, now: Time, from: Time) {
         self.quiet_since = self.quiet_since + now.since(self.quiet_since.max(from));
-    }
-
-    /// Returns true if `version` is older than ours.
-    pub(super) fn is_older(&self, version: &Version) -> bool {
-        version.is_before(&self.version)
-    }
-}
-
-/// How fresh the state that a list requests must be.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Freshness {
-    /// Any state that the server has cached. Used for the first list.
-    Any,
-    /// At least as new as this version.
-    NotOlder(Version),
-    /// The newest state: a consistent read.
-    Latest,
-}
-
-impl Freshness {
-    /// Returns the query parameter for a paged list.
-    pub(super) fn query(&self) -> Option<(&'static str, String)> {
-        match self {
-            Freshness::Any => Some(("resourceVersion", "0".into())),
-            Freshness::NotOlder(version) => Some(("resourceVersion", version.to_string())),
-            Freshness::Latest => None,
-        }
     }
 }

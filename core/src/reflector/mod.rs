@@ -47,6 +47,7 @@ mod catch_up;
 mod checking;
 mod compression;
 mod config;
+mod cursor;
 mod exchange;
 pub(crate) mod failure;
 mod health;
@@ -86,6 +87,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use backoff::{BackingOff, Backoff, Delay, Next};
 use checking::Checking;
+use cursor::Cursor;
 use exchange::Exchange;
 use failure::Fault;
 use listing::Listing;
@@ -182,6 +184,7 @@ enum ItemSource {
 pub(crate) struct Reflector {
     config: ReflectorConfig,
     accept: Accept,
+    cursor: Cursor,
     memory: Memory,
     backoff: Backoff,
     rng: Rng,
@@ -195,7 +198,8 @@ pub(crate) struct Reflector {
 impl Reflector {
     pub(crate) fn new(config: ReflectorConfig, accept: Accept, rng: Rng) -> Self {
         Reflector {
-            memory: Memory::new(&config),
+            cursor: Cursor::new(&config),
+            memory: Memory::new(),
             accept: accept.within(config.limits),
             backoff: Backoff::new(&config.tuning),
             config,
@@ -209,16 +213,10 @@ impl Reflector {
     }
 
     /// Records that the cache was preloaded at `version`, so the first list is requested like a relist.
-    ///
-    /// The server might reject a non-decimal version forever, so in that case the list requests the newest state. It
-    /// cannot accept just any state: a watch cache that is older than ours would cause false deletions.
     pub(crate) fn preloaded(&mut self, version: Version) {
+        // The number of objects is unknown, so assume that there are some.
         self.memory.presence.listed(1);
-        if version.is_decimal() {
-            self.memory.version = version;
-        } else {
-            self.memory.needs_latest = true;
-        }
+        self.cursor.preloaded(version);
     }
 
     pub(crate) fn config(&self) -> &ReflectorConfig {
@@ -269,7 +267,7 @@ impl Reflector {
             | State::Checking(_)
             | State::Backoff(_) => {
                 self.abandon();
-                self.memory.needs_latest = true;
+                self.cursor.require_latest();
                 self.begin_list(now);
                 Some(self.attempts)
             }
@@ -375,7 +373,7 @@ impl Reflector {
             State::Listing(state) => state.deadline(tuning),
             State::Streaming(state) => state.deadline(tuning),
             State::Opening(state) => state.deadline(tuning),
-            State::Watching(state) => state.deadline(tuning, &self.memory),
+            State::Watching(state) => state.deadline(tuning, &self.memory, self.cursor.version()),
             State::Probing(state) => Some(state.deadline(tuning)),
             State::Checking(state) => state.deadline(tuning),
             State::Backoff(state) => Some(state.deadline()),
@@ -510,7 +508,7 @@ impl Reflector {
             self.effects.push_back(Effect::Items { attempt, staged, batch });
         }
         if skipped_events {
-            self.effects.push_back(Effect::Bookmark(self.memory.version.clone()));
+            self.effects.push_back(Effect::Bookmark(self.cursor.version().clone()));
         }
     }
 

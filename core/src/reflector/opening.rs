@@ -47,7 +47,7 @@ impl Reflector {
         let query = vec![
             ("watch", "true".into()),
             ("allowWatchBookmarks", "true".into()),
-            ("resourceVersion", self.memory.version.to_string()),
+            ("resourceVersion", self.cursor.version().to_string()),
             ("timeoutSeconds", timeout.to_string()),
         ];
         let id = self.send(now, Verb::Watch, query);
@@ -152,11 +152,10 @@ impl Reflector {
         let delay =
             retry_after.map_or(if status.is_expired() { Delay::Expired } else { Delay::Step }, Delay::RetryAfter);
         let next = if status.is_expired() {
-            // The last list returned our own version, so it came from a watch cache that is as stale as this watch.
-            self.memory.needs_latest |= self.memory.echoed;
+            self.cursor.watch_expired();
             Next::List
         } else if status.is_too_large_version() {
-            self.memory.needs_latest = true;
+            self.cursor.require_latest();
             Next::List
         } else if is_internal(status) {
             self.memory.internal_errors += 1;

@@ -24,7 +24,7 @@ impl Reflector {
         let is_plausible = self.config.resource.group.contains('.') || item_has_version == Some(false);
         page.version.is_empty()
             && page.kind.ends_with("List")
-            && self.memory.version.is_unset()
+            && self.cursor.version().is_unset()
             && (is_known || is_plausible)
     }
 

@@ -22,10 +22,11 @@
 //! version does not mean that we missed an event, because writes to other collections advance it too.
 
 use super::backoff::{Delay, Next};
+use super::cursor::Freshness;
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::listing::{PageReader, foreign_list};
-use super::memory::{Freshness, Memory};
+use super::memory::Memory;
 use super::opening::LATE_HEADERS;
 use super::probe_budget::SharedProbeBudget;
 use super::tuning::{Tuning, why};
@@ -154,7 +155,7 @@ impl Memory {
     /// Returns when to replace a silent watch that opened at `opened_at` with a probe, or `None` if there is no version
     /// to compare. Pending events directly follow the response headers, so a new watch first gets `short_watch` for
     /// them.
-    pub(super) fn probe_at(&self, tuning: &Tuning, opened_at: Time) -> Option<Time> {
+    pub(super) fn probe_at(&self, tuning: &Tuning, cursor: &Version, opened_at: Time) -> Option<Time> {
         let mut due = self.quiet_since + tuning.version_probe;
         if tuning.version_probe != Duration::MAX {
             if let RestoreCheck::At(at, _) = self.restore_check {
@@ -165,7 +166,7 @@ impl Memory {
             }
         }
         let due = due.max(opened_at + tuning.short_watch);
-        (!self.version.is_unset()).then_some(due)
+        (!cursor.is_unset()).then_some(due)
     }
 }
 
@@ -178,7 +179,7 @@ impl Reflector {
     pub(super) fn postpone_probe(&mut self, now: Time) -> bool {
         let memory = &mut self.memory;
         let is_due = memory.due_attempt(now).is_some();
-        if !is_due || memory.probe_budget.as_ref().is_none_or(|budget| budget.try_start(now, &memory.version)) {
+        if !is_due || memory.probe_budget.as_ref().is_none_or(|budget| budget.try_start(now, self.cursor.version())) {
             return false;
         }
         memory.restore_check = RestoreCheck::At(now + POSTPONED_FOR, Attempt::Full);
@@ -276,7 +277,7 @@ impl Reflector {
     /// Compares the server's `newest` version with ours.
     fn probed(&mut self, now: Time, attempt: Attempt, newest: Version) {
         // If our own version is not a number, no response can ever be compared with it.
-        if self.memory.version.is_decimal() && (newest.is_unset() || !newest.is_decimal()) {
+        if self.cursor.version().is_decimal() && (newest.is_unset() || !newest.is_decimal()) {
             match attempt {
                 Attempt::Full => self.repeat_probe(now, now, self.config.tuning.backoff_cap),
                 Attempt::Brief => self.memory.restore_check = RestoreCheck::Postponed,
@@ -285,19 +286,18 @@ impl Reflector {
             return;
         }
         self.memory.restart_quiet_period(now);
-        if !self.memory.is_older(&newest) {
+        if !self.cursor.is_ahead_of(&newest) {
             self.memory.catch_up.probed(now, &newest);
             self.begin_watch(now);
             return;
         }
-        let known = &self.memory.version;
+        let known = self.cursor.version();
         let text = format!(
             "the server is at version {newest} but was at {known}, and its watch is silent: it may have been restored \
              from a backup"
         );
         self.report(now, Phase::Listing, Fault::new(reason::WENT_BACKWARDS, text), Some(Duration::ZERO));
-        // Compare later lists with this version, so that the rollback is reported once. A list precedes the next watch.
-        self.memory.version = newest;
+        self.cursor.rewind(newest);
         self.distrust_versions();
         self.begin_list(now);
     }

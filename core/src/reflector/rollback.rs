@@ -62,43 +62,30 @@ impl Rollbacks {
 }
 
 impl Reflector {
-    /// Records that the server's versions went backwards. No cached version is trusted until the list of `attempt`, or a
-    /// later one, is committed.
-    pub(super) fn rollback_seen(&mut self, attempt: u64) {
-        // A list that was sent because of a rollback shows that same rollback.
-        self.memory.has_found_rollback |= self.memory.rolled_back.is_none();
-        self.memory.rolled_back = Some(attempt);
-    }
-
     /// The server's versions went backwards: the next list reads the newest state and trusts no cached version.
     pub(super) fn distrust_versions(&mut self) {
-        self.memory.needs_latest = true;
-        self.rollback_seen(self.attempts + 1);
-    }
-
-    /// Records that the cache reflects the list of `attempt`.
-    pub(super) fn trust_versions(&mut self, attempt: u64) {
-        self.memory.rolled_back = self.memory.rolled_back.filter(|from| attempt < *from);
+        self.cursor.require_latest();
+        self.cursor.rollback_found(self.attempts + 1);
     }
 
     /// True from when this reflector finds a rollback until [`relist`](Self::relist).
     pub(crate) fn has_found_rollback(&self) -> bool {
-        self.memory.has_found_rollback
+        self.cursor.has_found_rollback()
     }
 
     /// True while the cache may hold objects from before a rollback.
     pub(crate) fn awaits_relist(&self) -> bool {
-        self.memory.rolled_back.is_some()
+        !self.cursor.is_trusted()
     }
 
     /// Carries out a decision of [`Rollbacks`].
     pub(crate) fn relist(&mut self, now: Time, relist: Relist) {
-        let is_finder = core::mem::take(&mut self.memory.has_found_rollback);
+        let is_finder = self.cursor.take_found_rollback();
         if is_finder || relist == Relist::Finders || matches!(self.state, State::Idle | State::Stopped) {
             return;
         }
-        self.memory.needs_latest = true;
-        self.memory.rolled_back = Some(self.attempts + 1);
+        self.cursor.require_latest();
+        self.cursor.distrust_until(self.attempts + 1);
         if let Some(absence) = &mut self.memory.presence.absence {
             absence.confirmed_at = None;
         }

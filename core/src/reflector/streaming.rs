@@ -14,10 +14,10 @@
 
 use super::backoff::{Delay, Next};
 use super::compression::needs_plain_watch;
+use super::cursor::Freshness;
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::initial_events::InitialEvents;
-use super::memory::Freshness;
 use super::progress::Meter;
 use super::stream::{Piece, StreamReader};
 use super::tuning::{Tuning, why};
@@ -86,7 +86,7 @@ impl Reflector {
 
     /// Sends the request for a streaming list.
     pub(super) fn begin_stream(&mut self, now: Time) {
-        let freshness = self.memory.freshness();
+        let freshness = self.freshness();
         let version = match &freshness {
             // The first streaming list is a consistent read. Unlike a paged one, that costs the server nothing extra.
             Freshness::Any | Freshness::Latest => "".into(),
@@ -209,7 +209,7 @@ impl Reflector {
             self.abort_streaming(now, &streaming, Fault::new(reason::UNDECODABLE, text));
             return None;
         }
-        let rolled_back = self.memory.is_older(&version);
+        let rolled_back = self.cursor.is_ahead_of(&version);
         if rolled_back && !self.accept_older(now, &version, &streaming.freshness, Phase::Streaming) {
             self.effects.push_back(Effect::Cancel(streaming.exchange.id));
             self.discard();
@@ -218,17 +218,16 @@ impl Reflector {
         }
         self.memory.catch_up.bytes = streaming.meter.bytes();
         self.memory.presence.listed(streaming.meter.objects());
-        self.memory.echoed = matches!(&streaming.freshness, Freshness::NotOlder(requested) if *requested == version);
+        self.cursor.list_received(&streaming.freshness, &version);
         self.memory.restart_quiet_period(now);
         self.memory.repeats.forget(Phase::Streaming);
         self.watch_opened();
         self.memory.streaming_tries = 0;
-        self.memory.needs_latest = false;
-        self.memory.version = version.clone();
+        self.cursor.follow_list(version.clone());
         if rolled_back {
-            self.rollback_seen(streaming.attempt);
+            self.cursor.rollback_found(streaming.attempt);
         }
-        let rolled_back = self.memory.rolled_back.is_some();
+        let rolled_back = !self.cursor.is_trusted();
         self.effects.push_back(Effect::Finish {
             attempt: streaming.attempt,
             phase: Phase::Streaming,
@@ -310,18 +309,18 @@ impl Reflector {
         }
         let fault = Fault::status(status);
         if status.is_expired() || status.is_too_large_version() {
-            let tried_latest = streaming.freshness == Freshness::Latest || self.memory.version.is_unset();
+            let tried_latest = streaming.freshness == Freshness::Latest || self.cursor.version().is_unset();
             if tried_latest && status.is_too_large_version() && streaming.may_fall_back {
                 // The store reports its progress too late for the server's watch cache. A consistent paged list
                 // then reads the store, whereas one at version 0 would come from that stale cache.
                 self.memory.streaming_disabled = true;
-                self.memory.needs_latest = true;
+                self.cursor.require_latest();
                 self.discard();
                 let delay = if matches!(delay, Delay::RetryAfter(_)) { delay } else { Delay::None };
                 self.fail(now, Phase::Streaming, fault.routine(), delay, Next::List);
                 return;
             }
-            self.memory.needs_latest = true;
+            self.cursor.require_latest();
             self.discard();
             let delay = if tried_latest { delay } else { Delay::None };
             self.fail(now, Phase::Streaming, fault, delay, Next::List);

@@ -49,11 +49,11 @@ impl Watching {
         Watching { listed_for, ..self }
     }
 
-    pub(super) fn deadline(&self, tuning: &Tuning, memory: &Memory) -> Option<Deadline> {
+    pub(super) fn deadline(&self, tuning: &Tuning, memory: &Memory, cursor: &Version) -> Option<Deadline> {
         // If the server sends no bookmarks, silence is normal.
         let silence = (memory.unbookmarked < tuning.unbookmarked_streams).then_some(tuning.watch_silence);
         let stream = self.exchange.deadline(tuning, silence)?;
-        let probe = memory.probe_at(tuning, self.exchange.opened_at).map(|at| Deadline { at, why: why::PROBE });
+        let probe = memory.probe_at(tuning, cursor, self.exchange.opened_at).map(|at| Deadline { at, why: why::PROBE });
         Deadline::sooner(probe, Some(stream))
     }
 }
@@ -75,9 +75,9 @@ impl Reflector {
                         return;
                     }
                 }
-                Piece::Control(Control::Bookmark { version, .. }) if self.memory.is_older(&version) => {
-                    let fault = went_backwards(version.borrowed(), self.memory.version.borrowed());
-                    self.memory.version = version.clone();
+                Piece::Control(Control::Bookmark { version, .. }) if self.cursor.is_ahead_of(&version) => {
+                    let fault = went_backwards(version.borrowed(), self.cursor.version().borrowed());
+                    self.cursor.rewind(version.clone());
                     self.effects.push_back(Effect::Bookmark(version));
                     self.abort_watching(now, &watching, fault);
                     return;
@@ -88,8 +88,7 @@ impl Reflector {
                     self.memory.unbookmarked = 0;
                     self.event_or_bookmark_received(now);
                     if !version.is_unset() {
-                        self.memory.version = version.clone();
-                        self.memory.echoed = false;
+                        self.cursor.follow_watch(version.clone());
                         self.effects.push_back(Effect::Bookmark(version));
                     }
                 }
@@ -132,7 +131,7 @@ impl Reflector {
             // An object without a version does not move the cursor.
             if !item.version.is_empty() {
                 let version = VersionRef::of(item.version);
-                let previous = cursor.unwrap_or_else(|| self.memory.version.borrowed());
+                let previous = cursor.unwrap_or_else(|| self.cursor.version().borrowed());
                 let is_behind = version.is_before(&previous);
                 // Some aggregated servers give a deletion the object's last version. The decode job compares it with the cache.
                 if is_behind && item.kind == ItemKind::Deleted {
@@ -148,8 +147,7 @@ impl Reflector {
             in_order += 1;
         }
         if let Some(cursor) = cursor {
-            self.memory.version = cursor.to_version();
-            self.memory.echoed = false;
+            self.cursor.follow_watch(cursor.to_version());
         }
         for at in behind_cursor {
             batch.mark_behind_cursor(at);
@@ -171,10 +169,9 @@ impl Reflector {
         if matches!(self.state, State::Idle | State::Stopped) || self.awaits_relist() {
             return;
         }
-        let fault = went_backwards(version.borrowed(), self.memory.version.borrowed());
+        let fault = went_backwards(version.borrowed(), self.cursor.version().borrowed());
         self.abandon();
-        // Compare later lists with this version, so that the rollback is reported once.
-        self.memory.version = version;
+        self.cursor.rewind(version);
         self.distrust_versions();
         self.fail(now, Phase::Watching, fault, Delay::Step, Next::List);
     }
@@ -232,8 +229,10 @@ impl Reflector {
 
     /// The deadline `due` has passed.
     pub(super) fn watching_timed_out(&mut self, now: Time, watching: Watching, due: Time) {
-        let is_probe_due =
-            self.memory.probe_at(&self.config.tuning, watching.exchange.opened_at).is_some_and(|at| at <= due);
+        let is_probe_due = self
+            .memory
+            .probe_at(&self.config.tuning, self.cursor.version(), watching.exchange.opened_at)
+            .is_some_and(|at| at <= due);
         if is_probe_due && self.postpone_probe(now) {
             self.state = State::Watching(watching);
             return;

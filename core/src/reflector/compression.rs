@@ -26,11 +26,8 @@ impl Reflector {
         if verb == Verb::List || is_streaming_list && self.compresses_streams() { "gzip" } else { "identity" }
     }
 
-    /// True if a streaming list accepts gzip. The retry of one that has missed its end marker does not, because a proxy
-    /// that compresses may have held it back.
+    /// True if the next streaming list accepts gzip.
     pub(super) fn compresses_streams(&self) -> bool {
-        self.config.strategy == ListStrategy::Compressed
-            && !self.memory.compression_failed
-            && self.memory.streaming_tries == 0
+        self.config.strategy == ListStrategy::Compressed && self.fallbacks.may_compress()
     }
 }

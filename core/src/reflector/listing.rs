@@ -27,7 +27,6 @@ use foldhash::fast::FixedState;
 
 /// By default, the server aborts a response after 60 s.
 const SLOW_PAGE: Duration = Duration::from_secs(55);
-const MIN_PAGE_SIZE: usize = 20;
 
 /// A paged list in progress.
 pub(super) struct Listing {
@@ -85,7 +84,11 @@ impl Listing {
         self.exchange.as_ref()?.deadline(tuning, Some(tuning.list_silence))
     }
 
-    #[cfg(any(test, debug_assertions))]
+    /// The list's version, if this is the list of `attempt` and it only waits for its commit.
+    fn finished_version(&self, attempt: u64) -> Option<&Version> {
+        if self.is_finished() && self.attempt == attempt { self.version.as_ref() } else { None }
+    }
+
     pub(super) fn is_finished(&self) -> bool {
         self.exchange.is_none()
     }
@@ -109,12 +112,12 @@ impl Reflector {
     /// Starts a paged list.
     pub(super) fn begin_pages(&mut self, now: Time) {
         // The server may ignore the limit at any other version.
-        if let Some(limit) = self.memory.reduced_page_size {
+        if let Some(limit) = self.fallbacks.reduced_page_size() {
             return self.begin_pages_at(now, Freshness::Latest, limit);
         }
         let freshness = self.freshness();
         // The watch cache can serve an unpaged list at our version, whereas pages would be read from etcd.
-        let limit = if matches!(freshness, Freshness::NotOlder(_)) && !self.memory.uncached {
+        let limit = if matches!(freshness, Freshness::NotOlder(_)) && self.fallbacks.has_watch_cache() {
             0
         } else {
             self.config.page_size
@@ -156,7 +159,9 @@ impl Reflector {
     fn next_page(&mut self, now: Time, mut listing: Listing, token: String) {
         listing.pages += 1;
         listing.page_objects = 0;
-        self.memory.uncached |= listing.freshness == Freshness::Any;
+        if listing.freshness == Freshness::Any {
+            self.fallbacks.watch_cache_missing();
+        }
         let mut query = Vec::new();
         if listing.limit > 0 {
             query.push(("limit", listing.limit.to_string()));
@@ -220,9 +225,7 @@ impl Reflector {
                 self.listing_failed(now, Fault::new(reason::REFUSED, text), Delay::Refused);
             }
             End::Broken(text) if was_slow && listing.page_objects > 0 && self.config.page_size > 0 => {
-                // A quarter leaves room for larger objects. The minimum keeps a stalled connection from making lists slow.
-                let limit = (listing.page_objects / 4).max(MIN_PAGE_SIZE).min(self.config.page_size as usize) as u32;
-                self.memory.reduced_page_size = Some(limit);
+                let limit = self.fallbacks.reduce_page_size(listing.page_objects, self.config.page_size);
                 let text = format!("{text}; the response took too long, so pages now have {limit} objects");
                 self.listing_failed(now, Fault::new(reason::RESET, text), delay);
             }
@@ -312,33 +315,37 @@ impl Reflector {
     }
 
     /// Records that the list of `attempt` was committed to the store, and starts the watch if it was waiting for that.
-    pub(crate) fn applied(&mut self, now: Time, attempt: u64) {
+    pub(crate) fn list_committed(&mut self, now: Time, attempt: u64) {
         self.cursor.list_committed(attempt);
         self.memory.catch_up.list_committed(attempt);
-        if let State::Listing(Listing { exchange: None, attempt: mine, version: Some(version), .. }) = &self.state {
-            if *mine == attempt {
-                self.cursor.follow_list(version.clone());
-                self.memory.reduced_page_size = None;
-                self.memory.restart_quiet_period(now);
-                self.memory.repeats.forget(Phase::Listing);
-                self.memory.unversioned = self.cursor.version().is_empty();
-                if self.memory.unversioned {
-                    self.wait_for_poll(now);
-                } else {
-                    // This list shows that the server was not down, and that the resource can be watched.
-                    if core::mem::take(&mut self.memory.may_be_buffered) {
-                        self.effects.push_back(Effect::WatchBuffered);
-                    }
-                    self.begin_watch(now);
-                }
+        if let State::Listing(listing) = &self.state {
+            if let Some(version) = listing.finished_version(attempt) {
+                self.continue_after_pages(now, version.clone());
             }
         }
         self.check(now);
     }
 
+    /// Watches from the `version` of a committed paged list, or polls if that is empty.
+    fn continue_after_pages(&mut self, now: Time, version: Version) {
+        self.fallbacks.pages_committed(&version);
+        self.cursor.follow_list(version);
+        self.memory.restart_quiet_period(now);
+        self.memory.repeats.forget(Phase::Listing);
+        if self.cursor.version().is_empty() {
+            self.wait_for_poll(now);
+            return;
+        }
+        // This list shows that the server was not down, and that the resource can be watched.
+        if self.fallbacks.take_suspected_buffering() {
+            self.effects.push_back(Effect::WatchBuffered);
+        }
+        self.begin_watch(now);
+    }
+
     /// Records that strict decoding rejected the complete list of `attempt`. It is never committed, so no watch may
     /// continue from its version.
-    pub(crate) fn rejected(&mut self, now: Time, attempt: u64, text: &str) {
+    pub(crate) fn list_undecodable(&mut self, now: Time, attempt: u64, text: &str) {
         let fault = Fault::new(reason::UNDECODABLE, text);
         let (phase, is_replaced) = match &self.state {
             State::Idle | State::Stopped => return,

@@ -12,22 +12,8 @@ use alloc::sync::Arc;
 
 /// What the reflector has learned from earlier requests.
 pub(super) struct Memory {
-    /// `ListStrategy::Auto` uses only paged lists from now on.
-    pub(super) streaming_disabled: bool,
-    /// A streaming list has timed out or was unreadable, so later ones do not accept gzip.
-    pub(super) compression_failed: bool,
-    /// The server paged a list that a watch cache would have sent whole, so it reads this resource from storage.
-    pub(super) uncached: bool,
-    /// Replaces the configured page size after a response that was too large for the server's timeout, until a list succeeds.
-    pub(super) reduced_page_size: Option<u32>,
-    /// The last list had no resource version.
-    pub(super) unversioned: bool,
-    /// Watches and streaming lists rejected with 405 since a watch last opened.
-    pub(super) rejected_watches: u32,
     /// Version probes carry the selectors, because one without them was forbidden.
     pub(super) probe_with_selectors: bool,
-    /// Consecutive streaming lists that ended or timed out before their end marker.
-    pub(super) streaming_tries: u32,
     /// Consecutive watches that ended immediately without an event.
     pub(super) short_watches: u32,
     /// Consecutive watches that failed with 5xx.
@@ -51,8 +37,6 @@ pub(super) struct Memory {
     pub(super) had_outage: bool,
     pub(super) probe_budget: Option<Arc<dyn SharedProbeBudget>>,
     pub(super) idle_timeout: IdleTimeout,
-    /// The last streaming list stalled before its first object or inside one.
-    pub(super) may_be_buffered: bool,
     /// Set while the last probe has not returned the server's version, and nothing else has shown it.
     pub(super) probe_retry: Option<ProbeRetry>,
     pub(super) wall: Option<WallClock>,
@@ -74,14 +58,7 @@ pub(super) struct WallClock {
 impl Memory {
     pub(super) fn new() -> Self {
         Memory {
-            streaming_disabled: false,
-            compression_failed: false,
-            uncached: false,
-            reduced_page_size: None,
-            unversioned: false,
-            rejected_watches: 0,
             probe_with_selectors: false,
-            streaming_tries: 0,
             short_watches: 0,
             internal_errors: 0,
             unbookmarked: 0,
@@ -95,7 +72,6 @@ impl Memory {
             had_outage: false,
             probe_budget: None,
             idle_timeout: IdleTimeout::default(),
-            may_be_buffered: false,
             probe_retry: None,
             wall: None,
             repeats: Repeats::default(),

@@ -50,6 +50,7 @@ mod config;
 mod cursor;
 mod exchange;
 pub(crate) mod failure;
+mod fallbacks;
 mod health;
 mod idle_timeout;
 mod initial_events;
@@ -90,6 +91,7 @@ use checking::Checking;
 use cursor::Cursor;
 use exchange::Exchange;
 use failure::Fault;
+use fallbacks::Fallbacks;
 use listing::Listing;
 use memory::{Memory, WallClock};
 use opening::Opening;
@@ -185,6 +187,7 @@ pub(crate) struct Reflector {
     config: ReflectorConfig,
     accept: Accept,
     cursor: Cursor,
+    fallbacks: Fallbacks,
     memory: Memory,
     backoff: Backoff,
     rng: Rng,
@@ -199,6 +202,7 @@ impl Reflector {
     pub(crate) fn new(config: ReflectorConfig, accept: Accept, rng: Rng) -> Self {
         Reflector {
             cursor: Cursor::new(&config),
+            fallbacks: Fallbacks::default(),
             memory: Memory::new(),
             accept: accept.within(config.limits),
             backoff: Backoff::new(&config.tuning),
@@ -594,7 +598,7 @@ impl Reflector {
     /// A watch was accepted, or a streaming list reached its end marker.
     fn watch_opened(&mut self) {
         self.memory.record.opened();
-        self.memory.rejected_watches = 0;
+        self.fallbacks.watch_opened();
         self.memory.presence.watch_opened();
         self.backoff.watch_opened(&self.config.tuning);
     }

@@ -10,7 +10,6 @@
 use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
-use super::polling::REPORTED_REJECTIONS;
 use super::stream::StreamReader;
 use super::tuning::Tuning;
 use super::watching::Watching;
@@ -143,11 +142,11 @@ impl Reflector {
             self.memory.server_failed();
         }
         if status.code == 405 {
-            if self.memory.rejected_watches >= REPORTED_REJECTIONS {
+            if self.fallbacks.expects_watch_rejection() {
                 self.wait_for_poll(now);
                 return;
             }
-            self.memory.rejected_watches += 1;
+            self.fallbacks.watch_not_allowed();
         }
         let delay =
             retry_after.map_or(if status.is_expired() { Delay::Expired } else { Delay::Step }, Delay::RetryAfter);

@@ -12,14 +12,11 @@ use super::{Phase, Reflector, State};
 use crate::time::Time;
 use crate::wire::ListEnd;
 
-/// How many watches in a row are reported as failed with 405 before that counts as normal for the resource.
-pub(super) const REPORTED_REJECTIONS: u32 = 3;
-
 impl Reflector {
     /// Whether a page without a resource version comes from a resource that has none. Otherwise it is a broken
     /// response, which must not replace the cache. `item_has_version` is `None` if the list is empty.
     pub(super) fn is_unversioned(&self, page: &ListEnd, item_has_version: Option<bool>) -> bool {
-        let is_known = self.memory.unversioned || self.memory.rejected_watches > 0;
+        let is_known = self.fallbacks.seems_unwatchable();
         // An aggregated server, whose group has a dot, may give versions to its objects but not to its lists.
         let is_plausible = self.config.resource.group.contains('.') || item_has_version == Some(false);
         page.version.is_empty()

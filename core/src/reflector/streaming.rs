@@ -77,7 +77,7 @@ impl Reflector {
     pub(super) fn streams(&self) -> bool {
         match self.config.strategy {
             ListStrategy::Auto | ListStrategy::Compressed => {
-                !self.memory.streaming_disabled && !self.memory.unversioned && !self.memory.presence.is_absent()
+                self.fallbacks.may_stream() && !self.memory.presence.is_absent()
             }
             ListStrategy::Streaming => true,
             ListStrategy::Paged => false,
@@ -192,7 +192,7 @@ impl Reflector {
                 }
                 Piece::Broken(error) => {
                     // A proxy may also drop or keep `content-encoding` wrongly.
-                    self.memory.compression_failed = true;
+                    self.fallbacks.disable_compression();
                     self.abort_streaming(now, &streaming, Fault::wire(&error));
                     return;
                 }
@@ -222,7 +222,7 @@ impl Reflector {
         self.memory.restart_quiet_period(now);
         self.memory.repeats.forget(Phase::Streaming);
         self.watch_opened();
-        self.memory.streaming_tries = 0;
+        self.fallbacks.stream_completed();
         self.cursor.follow_list(version.clone());
         if rolled_back {
             self.cursor.rollback_found(streaming.attempt);
@@ -263,7 +263,7 @@ impl Reflector {
             End::Closed if open => {
                 let text = format!(
                     "the streaming list ended without its end marker (try {} of {})",
-                    self.memory.streaming_tries + 1,
+                    self.fallbacks.interrupted_streams() + 1,
                     self.config.tuning.streaming_tries
                 );
                 self.end_marker_missing(now, Fault::new(reason::NO_END_MARKER, text), delay);
@@ -282,10 +282,12 @@ impl Reflector {
         } else if streaming.can_stall() {
             // The cause may also be a dead connection.
             self.memory.fresh_connection = true;
-            self.memory.may_be_buffered = streaming.looks_buffered();
+            self.fallbacks.suspect_buffering(streaming.looks_buffered());
             self.stalled(now);
         } else {
-            self.memory.compression_failed |= streaming.exchange.is_connected();
+            if streaming.exchange.is_connected() {
+                self.fallbacks.disable_compression();
+            }
             let open = streaming.exchange.is_open();
             let what = if open { "the end marker of a streaming list" } else { "the response to a streaming list" };
             self.end_marker_missing(
@@ -313,7 +315,7 @@ impl Reflector {
             if tried_latest && status.is_too_large_version() && streaming.may_fall_back {
                 // The store reports its progress too late for the server's watch cache. A consistent paged list
                 // then reads the store, whereas one at version 0 would come from that stale cache.
-                self.memory.streaming_disabled = true;
+                self.fallbacks.disable_streaming();
                 self.cursor.require_latest();
                 self.discard();
                 let delay = if matches!(delay, Delay::RetryAfter(_)) { delay } else { Delay::None };
@@ -328,10 +330,10 @@ impl Reflector {
         }
         // These codes mean that the server does not support streaming lists, so a retry would not help.
         if matches!(status.code, 400 | 405 | 406 | 415 | 422) {
-            self.memory.streaming_disabled = true;
+            self.fallbacks.disable_streaming();
         }
         if status.code == 405 {
-            self.memory.rejected_watches = self.memory.rejected_watches.saturating_add(1);
+            self.fallbacks.watch_not_allowed();
         }
         // Do not send an immediate paged list to a server that is overloaded or sent `Retry-After`.
         if status.code == 429 || matches!(delay, Delay::RetryAfter(_)) {
@@ -340,7 +342,7 @@ impl Reflector {
             return;
         }
         // A server whose store cannot stream responds with 500.
-        let cannot_stream = streaming.may_fall_back && (self.memory.streaming_disabled || status.code == 500);
+        let cannot_stream = streaming.may_fall_back && (self.fallbacks.is_streaming_disabled() || status.code == 500);
         self.fall_back(now, if cannot_stream { fault.routine() } else { fault }, delay);
     }
 
@@ -364,7 +366,7 @@ impl Reflector {
 
     /// The server treats the request as an ordinary watch, as some aggregated API servers do, or a proxy drops the end marker.
     fn stalled(&mut self, now: Time) {
-        self.memory.streaming_disabled = true;
+        self.fallbacks.disable_streaming();
         let text = "the server sent no end marker after the initial objects";
         self.fall_back(now, Fault::new(reason::NO_END_MARKER, text).routine(), Delay::Step);
     }
@@ -372,10 +374,7 @@ impl Reflector {
     /// Handles a stream that ended or timed out before its end marker.
     fn end_marker_missing(&mut self, now: Time, fault: Fault, delay: Delay) {
         self.discard();
-        self.memory.streaming_tries += 1;
-        if self.memory.streaming_tries >= self.config.tuning.streaming_tries {
-            self.memory.streaming_disabled = true;
-        }
+        self.fallbacks.stream_interrupted(&self.config.tuning);
         self.fail(now, Phase::Streaming, fault, delay, Next::List);
     }
 }

@@ -448,7 +448,7 @@ impl Control {
                         let text = format!("{bad}");
                         pending.discard_staged();
                         self.drop_events();
-                        self.reflector.rejected(now, attempt, &text);
+                        self.reflector.list_undecodable(now, attempt, &text);
                     }
                     None => {
                         self.finished = Some(FinishedList { attempt, phase });
@@ -549,7 +549,7 @@ impl Control {
         let Some(FinishedList { attempt, .. }) = list else { return };
         self.stats.lists += 1;
         self.refresh = self.refresh.filter(|from| attempt < *from);
-        self.reflector.applied(now, attempt);
+        self.reflector.list_committed(now, attempt);
         if self.absent.take_if(|absent| *absent < attempt).is_some() {
             self.outputs.push_back(Action::Notice(Notice::Installed));
         }

@@ -1,0 +1,142 @@
+//! [`Fallbacks`]: which ways of reading the collection have failed on this server.
+//!
+//! | Preferred | Fallback | Until |
+//! |---|---|---|
+//! | a compressed streaming list | a plain one | the informer stops |
+//! | a streaming list | a paged list | the informer stops |
+//! | a relist in one response | pages | the informer stops |
+//! | the configured page size | smaller pages | a paged list is committed |
+//! | a watch | polling | a watch opens |
+
+use super::tuning::Tuning;
+use crate::object::Version;
+
+/// The smallest reduced page, so that a stalled connection does not make lists slow.
+const MIN_PAGE_SIZE: usize = 20;
+
+/// How many watches in a row are reported as failed with 405 before that counts as normal for the resource.
+const REPORTED_REJECTIONS: u32 = 3;
+
+/// What earlier responses have shown about how to list and watch.
+#[derive(Default)]
+pub(super) struct Fallbacks {
+    /// `ListStrategy::Auto` uses only paged lists from now on.
+    is_streaming_disabled: bool,
+    /// A streaming list has timed out or was unreadable, so later ones do not accept gzip.
+    is_compression_disabled: bool,
+    /// Consecutive streaming lists that ended or timed out before their end marker.
+    interrupted_streams: u32,
+    /// The last streaming list stalled before its first object or inside one.
+    suspects_buffering: bool,
+    /// The server reads this resource from storage.
+    lacks_watch_cache: bool,
+    /// Replaces the configured page size after a response that was too large for the server's timeout.
+    reduced_page_size: Option<u32>,
+    /// The last paged list had no resource version.
+    is_unversioned: bool,
+    /// Watches and streaming lists rejected with 405 since a watch last opened.
+    rejected_watches: u32,
+}
+
+/// Streaming lists.
+impl Fallbacks {
+    pub(super) fn may_stream(&self) -> bool {
+        !self.is_streaming_disabled && !self.is_unversioned
+    }
+
+    pub(super) fn is_streaming_disabled(&self) -> bool {
+        self.is_streaming_disabled
+    }
+
+    pub(super) fn disable_streaming(&mut self) {
+        self.is_streaming_disabled = true;
+    }
+
+    /// True if a streaming list may accept gzip. The retry of one that has missed its end marker may not, because a
+    /// proxy that compresses may have held the marker back.
+    pub(super) fn may_compress(&self) -> bool {
+        !self.is_compression_disabled && self.interrupted_streams == 0
+    }
+
+    pub(super) fn disable_compression(&mut self) {
+        self.is_compression_disabled = true;
+    }
+
+    pub(super) fn interrupted_streams(&self) -> u32 {
+        self.interrupted_streams
+    }
+
+    /// Counts a streaming list that has missed its end marker. Too many in a row disable streaming.
+    pub(super) fn stream_interrupted(&mut self, tuning: &Tuning) {
+        self.interrupted_streams += 1;
+        if self.interrupted_streams >= tuning.streaming_tries {
+            self.disable_streaming();
+        }
+    }
+
+    pub(super) fn stream_completed(&mut self) {
+        self.interrupted_streams = 0;
+    }
+
+    /// Records whether a stalled streaming list has stopped where a proxy's buffer would stop it.
+    pub(super) fn suspect_buffering(&mut self, looks_buffered: bool) {
+        self.suspects_buffering = looks_buffered;
+    }
+
+    /// Returns true once for each such suspicion.
+    pub(super) fn take_suspected_buffering(&mut self) -> bool {
+        core::mem::take(&mut self.suspects_buffering)
+    }
+}
+
+/// Paged lists.
+impl Fallbacks {
+    pub(super) fn has_watch_cache(&self) -> bool {
+        !self.lacks_watch_cache
+    }
+
+    /// Records that the server has paged a list that a watch cache would have sent whole.
+    pub(super) fn watch_cache_missing(&mut self) {
+        self.lacks_watch_cache = true;
+    }
+
+    pub(super) fn reduced_page_size(&self) -> Option<u32> {
+        self.reduced_page_size
+    }
+
+    /// Records that the server has aborted a slow page after `received` objects. Returns the new page size.
+    pub(super) fn reduce_page_size(&mut self, received: usize, configured: u32) -> u32 {
+        // A quarter leaves room for larger objects.
+        let limit = (received / 4).max(MIN_PAGE_SIZE).min(configured as usize) as u32;
+        self.reduced_page_size = Some(limit);
+        limit
+    }
+
+    /// Records that a paged list was committed at `version`, which is empty if the list had none.
+    pub(super) fn pages_committed(&mut self, version: &Version) {
+        self.reduced_page_size = None;
+        self.is_unversioned = version.is_empty();
+    }
+}
+
+/// Polling.
+impl Fallbacks {
+    /// True if an earlier response suggests that the resource cannot be watched.
+    pub(super) fn seems_unwatchable(&self) -> bool {
+        self.is_unversioned || self.rejected_watches > 0
+    }
+
+    /// True if so many watches were rejected with 405 that the next 405 is no failure.
+    pub(super) fn expects_watch_rejection(&self) -> bool {
+        self.rejected_watches >= REPORTED_REJECTIONS
+    }
+
+    /// Counts a watch or streaming list that got 405 Method Not Allowed.
+    pub(super) fn watch_not_allowed(&mut self) {
+        self.rejected_watches = self.rejected_watches.saturating_add(1);
+    }
+
+    pub(super) fn watch_opened(&mut self) {
+        self.rejected_watches = 0;
+    }
+}

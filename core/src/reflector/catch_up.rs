@@ -15,7 +15,7 @@
 
 use super::cursor::Freshness;
 use super::failure::{Fault, reason};
-use super::probing::Attempt;
+use super::restore_check::Attempt;
 use super::tuning::why;
 use super::{Effect, ListStrategy, Reflector, State};
 use crate::object::Version;

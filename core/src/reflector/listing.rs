@@ -330,7 +330,7 @@ impl Reflector {
     fn continue_after_pages(&mut self, now: Time, version: Version) {
         self.fallbacks.pages_committed(&version);
         self.cursor.follow_list(version);
-        self.memory.restart_quiet_period(now);
+        self.restore_check.restart_quiet_period(now);
         self.memory.repeats.forget(Phase::Listing);
         if self.cursor.version().is_empty() {
             self.wait_for_poll(now);

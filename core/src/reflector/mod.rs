@@ -62,6 +62,7 @@ mod polling;
 pub(crate) mod probe_budget;
 mod probing;
 mod progress;
+mod restore_check;
 pub(crate) mod rollback;
 mod stream;
 mod streaming;
@@ -96,6 +97,7 @@ use listing::Listing;
 use memory::{Memory, WallClock};
 use opening::Opening;
 use probing::Probing;
+use restore_check::RestoreCheck;
 use streaming::Streaming;
 use watching::Watching;
 
@@ -188,6 +190,7 @@ pub(crate) struct Reflector {
     accept: Accept,
     cursor: Cursor,
     fallbacks: Fallbacks,
+    restore_check: RestoreCheck,
     memory: Memory,
     backoff: Backoff,
     rng: Rng,
@@ -203,6 +206,7 @@ impl Reflector {
         Reflector {
             cursor: Cursor::new(&config),
             fallbacks: Fallbacks::default(),
+            restore_check: RestoreCheck::default(),
             memory: Memory::new(),
             accept: accept.within(config.limits),
             backoff: Backoff::new(&config.tuning),
@@ -349,8 +353,8 @@ impl Reflector {
         let Some(due) = self.state_deadline().filter(|deadline| deadline.at <= now) else { return };
         // A late tick is not the server's silence. While watches get no response, the whole period is excluded later,
         // when one opens.
-        if self.memory.unopened_since.is_none() && !matches!(self.state, State::Opening(_)) {
-            self.memory.exclude_from_quiet_period(now, due.at);
+        if !self.restore_check.awaits_open_watch() && !matches!(self.state, State::Opening(_)) {
+            self.restore_check.exclude_from_quiet_period(now, due.at);
         }
         match core::mem::replace(&mut self.state, State::Idle) {
             State::Listing(state) => self.listing_timed_out(now, state),
@@ -377,7 +381,7 @@ impl Reflector {
             State::Listing(state) => state.deadline(tuning),
             State::Streaming(state) => state.deadline(tuning),
             State::Opening(state) => state.deadline(tuning),
-            State::Watching(state) => state.deadline(tuning, &self.memory, self.cursor.version()),
+            State::Watching(state) => self.watching_deadline(state),
             State::Probing(state) => Some(state.deadline(tuning)),
             State::Checking(state) => state.deadline(tuning),
             State::Backoff(state) => Some(state.deadline()),
@@ -402,7 +406,7 @@ impl Reflector {
     /// The body of `id` is being read again.
     pub(crate) fn resume(&mut self, now: Time, id: RequestId) {
         if let Some(since) = self.exchange_mut(id).and_then(|exchange| exchange.resume(now)) {
-            self.memory.exclude_from_quiet_period(now, since);
+            self.restore_check.exclude_from_quiet_period(now, since);
         }
     }
 
@@ -605,7 +609,7 @@ impl Reflector {
 
     /// Records that an event or a bookmark arrived.
     fn event_or_bookmark_received(&mut self, now: Time) {
-        self.memory.restart_quiet_period(now);
+        self.restore_check.restart_quiet_period(now);
         self.memory.record.mark_healthy();
         self.reset_failures();
     }

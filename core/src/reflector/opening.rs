@@ -60,10 +60,7 @@ impl Reflector {
             Some(Ok(body)) => {
                 let held_for =
                     if self.reads_api_server() { now.since(opening.exchange.sent_at) } else { Duration::ZERO };
-                self.memory.schedule_restore_check(now, held_for);
-                if let Some(since) = self.memory.unopened_since.take() {
-                    self.memory.exclude_from_quiet_period(now, since);
-                }
+                self.restore_check.watch_opened(now, held_for);
                 if held_for >= LATE_HEADERS {
                     self.effects.push_back(Effect::WatchBuffered);
                 }
@@ -112,7 +109,7 @@ impl Reflector {
         match opening.exchange.failure() {
             Some((status, retry_after)) => self.watch_rejected(now, &status, retry_after),
             None => {
-                self.memory.server_timed_out();
+                self.restore_check.server_timed_out();
                 let delay = opening.exchange.delay_after_loss(now, &self.config.tuning);
                 let what = "the response to a watch";
                 let fault =
@@ -123,10 +120,16 @@ impl Reflector {
     }
 
     fn note_unopened(&mut self, opening: &Opening) {
-        self.memory.unopened_since.get_or_insert(opening.exchange.sent_at);
+        self.restore_check.watch_failed_to_open(opening.exchange.sent_at);
         if opening.exchange.awaits_head() {
-            self.memory.server_failed();
+            self.server_failed();
         }
+    }
+
+    /// Records that a watch has got a 5xx, or no response.
+    fn server_failed(&mut self) {
+        self.restore_check.server_failed();
+        self.memory.idle_timeout.server_failed();
     }
 
     /// Decides between watching again and relisting after an error. An HTTP status and an ERROR event with the same
@@ -139,7 +142,7 @@ impl Reflector {
         self.backoff.watch_rejected();
         // Proxies differ in the code with which they respond for a server that is down.
         if status.code >= 500 {
-            self.memory.server_failed();
+            self.server_failed();
         }
         if status.code == 405 {
             if self.fallbacks.expects_watch_rejection() {

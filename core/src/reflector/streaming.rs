@@ -219,7 +219,7 @@ impl Reflector {
         self.memory.catch_up.bytes = streaming.meter.bytes();
         self.memory.presence.listed(streaming.meter.objects());
         self.cursor.list_received(&streaming.freshness, &version);
-        self.memory.restart_quiet_period(now);
+        self.restore_check.restart_quiet_period(now);
         self.memory.repeats.forget(Phase::Streaming);
         self.watch_opened();
         self.fallbacks.stream_completed();

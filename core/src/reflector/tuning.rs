@@ -109,6 +109,13 @@ pub struct Tuning {
     pub catch_up_relist_bytes: u64,
 }
 
+impl Tuning {
+    /// False if `version_probe` disables the check for a restore.
+    pub(super) fn probes_versions(&self) -> bool {
+        self.version_probe != Duration::MAX
+    }
+}
+
 impl Default for Tuning {
     fn default() -> Self {
         let ms = Duration::from_millis;

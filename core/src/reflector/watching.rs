@@ -17,10 +17,8 @@ use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::idle_timeout::Break;
-use super::memory::Memory;
-use super::probing::{Attempt, RestoreCheck};
 use super::stream::{Piece, StreamReader};
-use super::tuning::{Tuning, why};
+use super::tuning::why;
 use super::{Effect, End, ItemSource, Phase, Reflector, State, unreadable};
 use crate::object::{Version, VersionRef};
 use crate::time::{Deadline, Duration, Time};
@@ -47,14 +45,6 @@ impl Watching {
 
     pub(super) fn after_list(self, listed_for: Duration) -> Self {
         Watching { listed_for, ..self }
-    }
-
-    pub(super) fn deadline(&self, tuning: &Tuning, memory: &Memory, cursor: &Version) -> Option<Deadline> {
-        // If the server sends no bookmarks, silence is normal.
-        let silence = (memory.unbookmarked < tuning.unbookmarked_streams).then_some(tuning.watch_silence);
-        let stream = self.exchange.deadline(tuning, silence)?;
-        let probe = memory.probe_at(tuning, cursor, self.exchange.opened_at).map(|at| Deadline { at, why: why::PROBE });
-        Deadline::sooner(probe, Some(stream))
     }
 }
 
@@ -201,7 +191,7 @@ impl Reflector {
         if cause == Break::IdleTimeout {
             self.fail(now, Phase::Watching, fault, Delay::None, Next::Watch);
         } else {
-            self.memory.watch_broke(silence);
+            self.restore_check.watch_broke(silence);
             self.fail(now, Phase::Watching, fault, delay, Next::Watch);
         }
     }
@@ -227,26 +217,51 @@ impl Reflector {
         self.continue_at(now, until, Next::Watch);
     }
 
-    /// The deadline `due` has passed.
+    /// The first of: the end of the allowed silence, the time by which the server must end the watch, and the probe.
+    pub(super) fn watching_deadline(&self, watching: &Watching) -> Option<Deadline> {
+        let tuning = &self.config.tuning;
+        // If the server sends no bookmarks, silence is normal.
+        let silence = (self.memory.unbookmarked < tuning.unbookmarked_streams).then_some(tuning.watch_silence);
+        let stream = watching.exchange.deadline(tuning, silence)?;
+        let probe = self.probe_at(watching).map(|at| Deadline { at, why: why::PROBE });
+        Deadline::sooner(probe, Some(stream))
+    }
+
+    /// When a probe replaces this watch if it stays silent. `None` if there is no version to compare.
+    fn probe_at(&self, watching: &Watching) -> Option<Time> {
+        let at = self.restore_check.probe_at(&self.config.tuning, watching.exchange.opened_at);
+        (!self.cursor.version().is_unset()).then_some(at)
+    }
+
+    /// Handles the deadline `due`, which has passed.
     pub(super) fn watching_timed_out(&mut self, now: Time, watching: Watching, due: Time) {
-        let is_probe_due = self
-            .memory
-            .probe_at(&self.config.tuning, self.cursor.version(), watching.exchange.opened_at)
-            .is_some_and(|at| at <= due);
-        if is_probe_due && self.postpone_probe(now) {
+        if self.probe_at(&watching).is_some_and(|at| at <= due) {
+            self.replace_with_probe(now, watching);
+        } else {
+            self.reopen_after_timeout(now, &watching, due);
+        }
+    }
+
+    fn replace_with_probe(&mut self, now: Time, watching: Watching) {
+        let Some(attempt) = self.restore_check.try_start(now, self.cursor.version()) else {
             self.state = State::Watching(watching);
             return;
-        }
+        };
         self.effects.push_back(Effect::Cancel(watching.exchange.id));
         self.note_health(now, &watching);
-        // The connection of a silent stream may be dead, but that of a watch after an outage or a failed probe has just worked.
-        let is_early_probe =
-            is_probe_due && (self.memory.restore_check != RestoreCheck::Unneeded || self.memory.probe_retry.is_some());
-        self.memory.fresh_connection |= !is_early_probe;
-        if is_probe_due {
-            self.begin_probe(now, self.memory.due_attempt(now).unwrap_or(Attempt::Full));
-            return;
+        // The connection of a long silent watch may be dead, but that of a watch after a failure has just worked.
+        if !self.restore_check.follows_failure() {
+            self.memory.fresh_connection = true;
         }
+        self.begin_probe(now, attempt);
+    }
+
+    /// Replaces a watch that was silent for too long, or that the server has not ended in time.
+    fn reopen_after_timeout(&mut self, now: Time, watching: &Watching, due: Time) {
+        self.effects.push_back(Effect::Cancel(watching.exchange.id));
+        self.note_health(now, watching);
+        self.memory.fresh_connection = true;
+
         let tuning = &self.config.tuning;
         if watching.exchange.is_overdue(due, tuning) {
             let fault = Fault::timeout("the server to close the watch after its timeoutSeconds");

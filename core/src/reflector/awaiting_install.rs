@@ -41,14 +41,14 @@ pub trait DiscoveryCache: Send + Sync + core::panic::RefUnwindSafe {
 
 impl Reflector {
     pub(crate) fn share_discovery(&mut self, cache: Arc<dyn DiscoveryCache>) {
-        self.memory.presence.discovery = Some(cache);
+        self.presence.discovery = Some(cache);
     }
 
     pub(super) fn wait_for_install(&mut self, now: Time) {
-        self.memory.record.mark_healthy();
-        self.memory.repeats.forget(Phase::Listing);
+        self.health.mark_healthy();
+        self.repeats.forget(Phase::Listing);
         self.reset_failures();
-        let presence = &self.memory.presence;
+        let presence = &self.presence;
         let is_eager = presence.absence.as_ref().is_some_and(|absence| now.since(absence.since) < EAGER_PERIOD);
         let (interval, next) = if presence.is_passive {
             (CONFIRMATION_LIFETIME, Next::List)
@@ -65,7 +65,7 @@ impl Reflector {
 
     /// Reads the sentinel from the shared cache, or requests it.
     pub(super) fn check_for_install(&mut self, now: Time) {
-        let presence = &self.memory.presence;
+        let presence = &self.presence;
         let Some(absence) = presence.confirmed_absence(now).filter(|_| !self.is_catching_up()) else {
             return self.begin_list(now);
         };
@@ -80,7 +80,7 @@ impl Reflector {
     /// Handles the response to a poll of discovery, and lists if the document has changed. `document` is `None` if the
     /// request has failed. The list then reports what is wrong with the server.
     pub(super) fn sentinel_read(&mut self, now: Time, document: Option<&[u8]>) {
-        let Some(absence) = &mut self.memory.presence.absence else { return self.begin_list(now) };
+        let Some(absence) = &mut self.presence.absence else { return self.begin_list(now) };
         if document.is_some_and(|document| absence.sentinel.is_unchanged(document, &self.config.resource)) {
             self.wait_for_install(now);
         } else {
@@ -91,7 +91,7 @@ impl Reflector {
 
     /// Sets whether another reflector polls for the resource. One that stops being passive lists at once.
     pub(crate) fn set_passive(&mut self, now: Time, is_passive: bool) -> bool {
-        let presence = &mut self.memory.presence;
+        let presence = &mut self.presence;
         let was_passive = core::mem::replace(&mut presence.is_passive, is_passive);
         let lists = was_passive && !is_passive && presence.is_absent() && self.phase == Phase::Polling;
         if lists {

@@ -161,25 +161,25 @@ impl CatchUp {
 
 impl Reflector {
     pub(crate) fn request_catch_up(&mut self, round: u64) {
-        self.memory.catch_up.requested = self.memory.catch_up.requested.max(round);
+        self.catch_up.requested = self.catch_up.requested.max(round);
     }
 
     /// Divides the size up to which a round lists among this reflector and `siblings` others.
     pub(crate) fn share_relist_limit(&mut self, siblings: usize) {
-        self.memory.catch_up.siblings = siblings as u64;
+        self.catch_up.siblings = siblings as u64;
     }
 
     pub(crate) fn is_catching_up(&self) -> bool {
-        self.memory.catch_up.is_pending()
+        self.catch_up.is_pending()
     }
 
     pub(crate) fn caught_up(&self) -> u64 {
-        self.memory.catch_up.confirmed
+        self.catch_up.confirmed
     }
 
     /// Everything before an [`Effect::CaughtUp`] is in the store.
     pub(crate) fn catch_up_committed(&mut self, round: u64) {
-        let catch_up = &mut self.memory.catch_up;
+        let catch_up = &mut self.catch_up;
         catch_up.confirmed = catch_up.confirmed.max(round);
         if matches!(catch_up.step, RoundProgress::Committing) {
             catch_up.step = RoundProgress::Idle;
@@ -188,11 +188,11 @@ impl Reflector {
 
     /// Starts a requested round, or finishes one whose watch has reached its target. A list in flight is not interrupted.
     pub(crate) fn advance_catch_up(&mut self, now: Time) {
-        if !self.memory.catch_up.is_pending() {
+        if !self.catch_up.is_pending() {
             return;
         }
         self.check_target();
-        let may_start = self.memory.catch_up.may_start(now);
+        let may_start = self.catch_up.may_start(now);
         match &self.state {
             State::Opening(_) | State::Watching(_) => {
                 if may_start || self.catch_up_deadline().is_some_and(|deadline| deadline.at <= now) {
@@ -217,7 +217,7 @@ impl Reflector {
     }
 
     pub(super) fn catch_up_deadline(&self) -> Option<Deadline> {
-        let catch_up = &self.memory.catch_up;
+        let catch_up = &self.catch_up;
         let is_interruptible = matches!(self.state, State::Opening(_) | State::Watching(_) | State::Backoff(_));
         let is_reading = self.exchange().is_some_and(|exchange| !exchange.is_paused());
         match catch_up.step {
@@ -237,7 +237,7 @@ impl Reflector {
     /// Sends the request that the round needs in place of an ordinary watch. Returns false if it needs none.
     pub(super) fn send_catch_up(&mut self, now: Time) -> bool {
         self.check_target();
-        let catch_up = &mut self.memory.catch_up;
+        let catch_up = &mut self.catch_up;
         let may_start = catch_up.may_start(now);
         match &mut catch_up.step {
             RoundProgress::Idle if !may_start => return false,
@@ -278,7 +278,7 @@ impl Reflector {
     }
 
     fn check_target(&mut self) {
-        let catch_up = &mut self.memory.catch_up;
+        let catch_up = &mut self.catch_up;
         let RoundProgress::Watching { target, .. } = &catch_up.step else { return };
         let is_trusted = self.cursor.is_trusted() && !matches!(self.state, State::Stopped);
         if is_trusted && self.cursor.version().compare(target).is_some_and(Ordering::is_ge) {

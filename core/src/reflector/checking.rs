@@ -107,11 +107,11 @@ impl Reflector {
 
     /// Handles a 404. Reuses a recent confirmation, unless a catch-up needs a fresh one or the informer is degraded.
     pub(super) fn begin_check(&mut self, now: Time) {
-        let is_confirmed = self.memory.presence.confirmed_absence(now).is_some();
-        if is_confirmed && !self.memory.catch_up.is_pending() && self.health().degraded_since.is_none() {
+        let is_confirmed = self.presence.confirmed_absence(now).is_some();
+        if is_confirmed && !self.catch_up.is_pending() && self.health().degraded_since.is_none() {
             self.wait_for_install(now);
         } else {
-            self.send_check(now, InstallCheck::new(self.memory.presence.objects > 0));
+            self.send_check(now, InstallCheck::new(self.presence.objects > 0));
         }
     }
 
@@ -177,8 +177,8 @@ impl Reflector {
         match finding {
             Finding::Continue => self.send_check(now, check),
             Finding::NotInstalled(objects) => self.not_installed(now, objects, check.into_sentinel()),
-            Finding::Known(_) if !self.memory.presence.has_retried => {
-                self.memory.presence.has_retried = true;
+            Finding::Known(_) if !self.presence.has_retried => {
+                self.presence.has_retried = true;
                 self.continue_at(now, now + self.config.tuning.pace, Next::List);
             }
             Finding::Known(why) => self.fail(now, Phase::Listing, not_found(&why), delay, Next::List),
@@ -188,7 +188,7 @@ impl Reflector {
 
     /// Puts the response to the current request of `check` in the shared cache, if it is a discovery document.
     fn share_document(&self, check: &InstallCheck, document: &[u8], requested_at: Time) {
-        let Some(cache) = &self.memory.presence.discovery else { return };
+        let Some(cache) = &self.presence.discovery else { return };
         if !check.reads_definition() {
             cache.put(&check.path(&self.config.resource), document, requested_at);
         }
@@ -206,7 +206,7 @@ impl Reflector {
 
     /// Records that the resource is confirmed absent. `objects` says what is known about its cached objects.
     fn not_installed(&mut self, now: Time, objects: Objects, sentinel: Sentinel) {
-        let presence = &mut self.memory.presence;
+        let presence = &mut self.presence;
         let is_newly_absent = !presence.is_absent();
         let since = presence.absence.as_ref().map_or(now, |absence| absence.since);
         presence.absence = Some(Absence { since, confirmed_at: Some(now), sentinel });
@@ -225,7 +225,7 @@ impl Reflector {
         }
         // There is nothing to watch, so the last version cannot be resumed, and only a list can complete a catch-up.
         self.cursor.require_latest();
-        self.memory.catch_up.require_list();
+        self.catch_up.require_list();
         let version = self.cursor.version().clone();
         self.effects.push_back(Effect::NotInstalled {
             attempt: self.attempts,
@@ -238,7 +238,7 @@ impl Reflector {
     /// Called when an [`Effect::NotInstalled`] needed no store change. It counts as a committed list.
     pub(crate) fn absence_applied(&mut self, attempt: u64) {
         self.cursor.list_committed(attempt);
-        self.memory.catch_up.list_committed(attempt);
+        self.catch_up.list_committed(attempt);
     }
 }
 

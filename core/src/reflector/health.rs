@@ -57,7 +57,7 @@ impl Record {
         self.first_failure = None;
     }
 
-    pub(super) fn health(&self) -> Health {
+    pub(super) fn current(&self) -> Health {
         Health {
             last_contact: self.last_contact,
             last_event: self.last_event,

@@ -128,7 +128,7 @@ impl Reflector {
     /// Sends the first request of a list. A `limit` of 0 turns paging off.
     fn begin_pages_at(&mut self, now: Time, freshness: Freshness, limit: u32) {
         let attempt = self.next_attempt();
-        self.memory.catch_up.list_sent(attempt, &freshness);
+        self.catch_up.list_sent(attempt, &freshness);
         let mut query = Vec::new();
         if limit > 0 {
             query.push(("limit", limit.to_string()));
@@ -278,8 +278,8 @@ impl Reflector {
             self.begin_pages_at(now, Freshness::Latest, self.config.page_size);
             return;
         }
-        self.memory.catch_up.bytes = listing.meter.bytes();
-        self.memory.presence.listed(listing.meter.objects());
+        self.catch_up.bytes = listing.meter.bytes();
+        self.presence.listed(listing.meter.objects());
         self.cursor.list_received(&listing.freshness, &version);
         if rolled_back {
             self.cursor.rollback_found(listing.attempt);
@@ -317,7 +317,7 @@ impl Reflector {
     /// Records that the list of `attempt` was committed to the store, and starts the watch if it was waiting for that.
     pub(crate) fn list_committed(&mut self, now: Time, attempt: u64) {
         self.cursor.list_committed(attempt);
-        self.memory.catch_up.list_committed(attempt);
+        self.catch_up.list_committed(attempt);
         if let State::Listing(listing) = &self.state {
             if let Some(version) = listing.finished_version(attempt) {
                 self.continue_after_pages(now, version.clone());
@@ -331,7 +331,7 @@ impl Reflector {
         self.fallbacks.pages_committed(&version);
         self.cursor.follow_list(version);
         self.restore_check.restart_quiet_period(now);
-        self.memory.repeats.forget(Phase::Listing);
+        self.repeats.forget(Phase::Listing);
         if self.cursor.version().is_empty() {
             self.wait_for_poll(now);
             return;

@@ -29,9 +29,25 @@
 //!   any state ── stop ──► Stopped
 //! ```
 //!
-//! Each state has its own file. `exchange` tracks the request in flight, `memory` holds what outlives a state,
-//! `failure` describes errors, and `rollback` shares a restore with other informers. All timers come from
-//! `Reflector::deadline`.
+//! This is client-go's `ListAndWatch` as a state machine. Each state has its own file, and this one passes each input
+//! to the current state. To follow an event, read `Reflector::body`, then `watching.rs`, which ends in `Effect::Items`.
+//! `exchange.rs` tracks the request in flight, and all timers come from `Reflector::deadline`.
+//!
+//! The data that outlives a state is divided by what it decides:
+//!
+//! | File | Decides |
+//! |---|---|
+//! | `cursor.rs` | From which version the next watch or list starts |
+//! | `requests.rs` | Whether the next request needs a new connection or new credentials |
+//! | `backoff.rs` | How long a retry waits |
+//! | `watch_failures.rs` | When failing watches lead to a list |
+//! | `fallbacks.rs` | Whether to stream, page or poll |
+//! | `restore_check.rs`, `rollback.rs` | When to check for a restored server, and which informers list after one |
+//! | `idle_timeout.rs` | Whether watches must end before a proxy closes them |
+//! | `wall_clock.rs` | Whether the host was suspended |
+//! | `catch_up.rs` | When the cache has every write that was made before a given moment |
+//! | `checking.rs` | Whether an optional resource is installed |
+//! | `health.rs`, `failure.rs` | What is reported to users |
 //!
 //! Invariants:
 //!
@@ -55,13 +71,13 @@ mod health;
 mod idle_timeout;
 mod initial_events;
 mod listing;
-mod memory;
 mod opening;
 mod phase;
 mod polling;
 pub(crate) mod probe_budget;
 mod probing;
 mod progress;
+mod requests;
 mod restore_check;
 pub(crate) mod rollback;
 mod stream;
@@ -69,6 +85,8 @@ mod streaming;
 #[cfg(test)]
 mod tests;
 mod tuning;
+mod wall_clock;
+mod watch_failures;
 mod watching;
 
 pub use config::{ListStrategy, ReflectorConfig};
@@ -80,29 +98,29 @@ pub use tuning::{Tuning, why};
 
 use crate::object::{Resource, Version};
 use crate::rng::Rng;
-use crate::selector::Shard;
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::foreign;
-use crate::wire::{Accept, Head, RawBatch, RawItem, Request, RequestId, Verb};
+use crate::wire::{Accept, Head, RawBatch, RawItem, Request, RequestId};
 use alloc::collections::VecDeque;
 use alloc::string::String;
-use alloc::vec::Vec;
 use backoff::{BackingOff, Backoff, Delay, Next};
-use checking::Checking;
+use catch_up::CatchUp;
+use checking::{Checking, Presence};
 use cursor::Cursor;
 use exchange::Exchange;
-use failure::Fault;
+use failure::{Fault, Repeats};
 use fallbacks::Fallbacks;
+use health::Record;
+use idle_timeout::IdleTimeout;
 use listing::Listing;
-use memory::{Memory, WallClock};
 use opening::Opening;
 use probing::Probing;
+use requests::Requests;
 use restore_check::RestoreCheck;
 use streaming::Streaming;
+use wall_clock::WallClock;
+use watch_failures::WatchFailures;
 use watching::Watching;
-
-/// The upper limit for `min_watch_timeout`, far above any server's own limit.
-const MAX_WATCH_TIMEOUT: Duration = Duration::from_secs(86_400);
 
 /// How a response ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -188,42 +206,58 @@ enum ItemSource {
 pub(crate) struct Reflector {
     config: ReflectorConfig,
     accept: Accept,
-    cursor: Cursor,
-    fallbacks: Fallbacks,
-    restore_check: RestoreCheck,
-    memory: Memory,
-    backoff: Backoff,
     rng: Rng,
     state: State,
-    effects: VecDeque<Effect>,
-    requests: u64,
-    attempts: u64,
+    /// The state as users see it.
     phase: Phase,
+    effects: VecDeque<Effect>,
+    /// The number of the latest attempt. Each list, with all its pages, is one attempt, and so is each opened watch.
+    attempts: u64,
+
+    // What outlives a state. The module documentation says what each part decides.
+    cursor: Cursor,
+    requests: Requests,
+    backoff: Backoff,
+    watch_failures: WatchFailures,
+    fallbacks: Fallbacks,
+    restore_check: RestoreCheck,
+    idle_timeout: IdleTimeout,
+    wall_clock: WallClock,
+    catch_up: CatchUp,
+    presence: Presence,
+    health: Record,
+    repeats: Repeats,
 }
 
 impl Reflector {
     pub(crate) fn new(config: ReflectorConfig, accept: Accept, rng: Rng) -> Self {
         Reflector {
-            cursor: Cursor::new(&config),
-            fallbacks: Fallbacks::default(),
-            restore_check: RestoreCheck::default(),
-            memory: Memory::new(),
             accept: accept.within(config.limits),
-            backoff: Backoff::new(&config.tuning),
-            config,
             rng,
             state: State::Idle,
-            effects: VecDeque::new(),
-            requests: 0,
-            attempts: 0,
             phase: Phase::Idle,
+            effects: VecDeque::new(),
+            attempts: 0,
+            cursor: Cursor::new(&config),
+            requests: Requests::default(),
+            backoff: Backoff::new(&config.tuning),
+            watch_failures: WatchFailures::default(),
+            fallbacks: Fallbacks::default(),
+            restore_check: RestoreCheck::default(),
+            idle_timeout: IdleTimeout::default(),
+            wall_clock: WallClock::default(),
+            catch_up: CatchUp::default(),
+            presence: Presence::default(),
+            health: Record::default(),
+            repeats: Repeats::default(),
+            config,
         }
     }
 
     /// Records that the cache was preloaded at `version`, so the first list is requested like a relist.
     pub(crate) fn preloaded(&mut self, version: Version) {
         // The number of objects is unknown, so assume that there are some.
-        self.memory.presence.listed(1);
+        self.presence.listed(1);
         self.cursor.preloaded(version);
     }
 
@@ -236,7 +270,7 @@ impl Reflector {
     }
 
     pub(crate) fn health(&self) -> Health {
-        self.memory.record.health()
+        self.health.current()
     }
 
     pub(crate) fn poll(&mut self) -> Option<Effect> {
@@ -289,11 +323,11 @@ impl Reflector {
     }
 
     pub(crate) fn head(&mut self, now: Time, id: RequestId, head: &Head) {
-        let unix = self.memory.unix(now);
+        let unix = self.wall_clock.unix(now);
         // HTTP has one head per response, so a second one is a bug in the adapter and is ignored.
         let Some(exchange) = self.exchange_mut(id).filter(|exchange| exchange.awaits_head()) else { return };
         exchange.set_wall_clock(unix);
-        self.memory.record.contact(now);
+        self.health.contact(now);
         match core::mem::replace(&mut self.state, State::Idle) {
             State::Listing(state) => self.listing_head(now, state, head),
             State::Streaming(state) => self.streaming_head(now, state, head),
@@ -310,7 +344,7 @@ impl Reflector {
     pub(crate) fn body(&mut self, now: Time, id: RequestId, bytes: &mut &[u8]) -> bool {
         let Some(exchange) = self.exchange_mut(id) else { return false };
         let is_read = exchange.body(now, bytes);
-        self.memory.record.contact(now);
+        self.health.contact(now);
         if !is_read {
             return false;
         }
@@ -412,10 +446,8 @@ impl Reflector {
 
     /// Records the wall clock. If it has jumped ahead of the monotonic clock, the host was suspended.
     pub(crate) fn wall_clock(&mut self, now: Time, unix: Duration) {
-        let expected = self.memory.unix(now);
-        self.memory.wall = Some(WallClock { unix, at: now });
-        // A backward jump cannot be a suspend, and is ignored.
-        if expected.is_none_or(|expected| unix.saturating_sub(expected) < self.config.tuning.suspend) {
+        let was_suspended = self.wall_clock.set(now, unix).is_some_and(|gain| gain >= self.config.tuning.suspend);
+        if !was_suspended {
             return;
         }
         match core::mem::replace(&mut self.state, State::Idle) {
@@ -430,7 +462,7 @@ impl Reflector {
             | State::Backoff(_)
             | State::Stopped) => {
                 self.state = state;
-                self.memory.fresh_connection = true;
+                self.requests.require_new_connection();
             }
         }
         self.check(now);
@@ -490,18 +522,6 @@ impl Reflector {
         self.attempts
     }
 
-    fn send(&mut self, now: Time, verb: Verb, mut query: Vec<(&'static str, String)>) -> RequestId {
-        let config = &self.config;
-        if let Some(selector) = &config.label_selector {
-            query.push(("labelSelector", selector.clone()));
-        }
-        if let Some(selector) = &config.field_selector {
-            query.push(("fieldSelector", selector.clone()));
-        }
-        query.extend(config.shard.and_then(Shard::to_query).map(|selector| ("shardSelector", selector)));
-        self.send_without_selectors(now, verb, query)
-    }
-
     /// Passes items on for decoding, except those of other shards: the server may have ignored the shard selector.
     fn emit_items(&mut self, attempt: u64, source: ItemSource, mut batch: RawBatch) {
         let staged = source == ItemSource::List;
@@ -520,38 +540,6 @@ impl Reflector {
         }
     }
 
-    fn send_without_selectors(&mut self, now: Time, verb: Verb, query: Vec<(&'static str, String)>) -> RequestId {
-        self.send_to(now, verb, self.config.resource.path(self.config.namespace.as_deref()), query)
-    }
-
-    fn send_to(&mut self, now: Time, verb: Verb, path: String, query: Vec<(&'static str, String)>) -> RequestId {
-        self.requests += 1;
-        self.memory.last_sent = now;
-        let id = RequestId(self.requests);
-        let accept_encoding = self.accept_encoding(verb, &query);
-        let config = &self.config;
-        self.effects.push_back(Effect::Send(Request {
-            id,
-            verb,
-            path,
-            query,
-            accept: if verb == Verb::Get { "application/json" } else { self.accept.header(verb) },
-            accept_encoding,
-            fresh_connection: core::mem::take(&mut self.memory.fresh_connection),
-            refresh_credentials: core::mem::take(&mut self.memory.refresh_credentials),
-            connect_within: config.tuning.connect,
-        }));
-        id
-    }
-
-    /// `timeoutSeconds` for a watch, uniform in [min, 2·min], at least 1.
-    fn watch_timeout(&mut self) -> u64 {
-        let min = self.config.min_watch_timeout.min(MAX_WATCH_TIMEOUT);
-        let low = min.as_secs() + u64::from(min.subsec_nanos() > 0);
-        let high = (min.saturating_mul(2).as_secs()).max(low);
-        (low + self.rng.below(high - low + 1)).max(1)
-    }
-
     /// False for a custom source, which has no proxy and ignores `timeoutSeconds`.
     fn reads_api_server(&self) -> bool {
         self.config.tuning.watch_grace != Duration::MAX
@@ -565,14 +553,14 @@ impl Reflector {
     /// Emits a failure, and notes whether the next request needs new credentials or a new connection.
     fn report(&mut self, now: Time, phase: Phase, fault: Fault, retry_in: Option<Duration>) {
         if fault.code == 401 {
-            self.memory.refresh_credentials = true;
+            self.requests.require_new_credentials();
         }
         if fault.reason == reason::DEADLINE {
             // The connection of a request that timed out may be dead.
-            self.memory.fresh_connection = true;
+            self.requests.require_new_connection();
         }
-        self.memory.record.failed(now);
-        let repeats = self.memory.repeats.count(phase, &fault);
+        self.health.failed(now);
+        let repeats = self.repeats.count(phase, &fault);
         let subject = failure::subject(&self.config.resource, self.config.namespace.as_deref());
         let Fault { code, reason, message, is_routine } = fault;
         self.effects.push_back(Effect::Failure(Failure {
@@ -593,7 +581,7 @@ impl Reflector {
         let delay = self.next_delay(delay);
         self.backoff.is_resuming = next == Next::Watch;
         if next == Next::Watch {
-            self.memory.catch_up.request_failed(&fault);
+            self.catch_up.request_failed(&fault);
         }
         self.report(now, phase, fault, Some(delay));
         self.continue_at(now, now + delay, next);
@@ -601,26 +589,29 @@ impl Reflector {
 
     /// A watch was accepted, or a streaming list reached its end marker.
     fn watch_opened(&mut self) {
-        self.memory.record.opened();
+        self.health.opened();
         self.fallbacks.watch_opened();
-        self.memory.presence.watch_opened();
+        self.presence.watch_opened();
         self.backoff.watch_opened(&self.config.tuning);
     }
 
     /// Records that an event or a bookmark arrived.
     fn event_or_bookmark_received(&mut self, now: Time) {
         self.restore_check.restart_quiet_period(now);
-        self.memory.record.mark_healthy();
+        self.health.mark_healthy();
         self.reset_failures();
     }
 
     /// Resets the backoff and the counts of consecutive watch failures.
     fn reset_failures(&mut self) {
+        self.reset_failures_except_silence();
+        self.watch_failures.reset_silence();
+    }
+
+    fn reset_failures_except_silence(&mut self) {
         self.backoff.reset(&self.config.tuning);
-        self.memory.repeats.forget(Phase::Watching);
-        self.memory.short_watches = 0;
-        self.memory.internal_errors = 0;
-        self.memory.was_silent = false;
+        self.repeats.forget(Phase::Watching);
+        self.watch_failures.reset_errors();
     }
 
     #[cfg(not(debug_assertions))]

@@ -37,7 +37,7 @@ impl Reflector {
     pub(super) fn begin_watch(&mut self, now: Time) {
         if !self.send_catch_up(now) {
             let full = self.watch_timeout();
-            let shortened = self.memory.idle_timeout.watch_timeout(now, &mut self.rng);
+            let shortened = self.idle_timeout.watch_timeout(now, &mut self.rng);
             self.send_watch(now, shortened.map_or(full, |shortened| shortened.min(full)));
         }
     }
@@ -129,7 +129,7 @@ impl Reflector {
     /// Records that a watch has got a 5xx, or no response.
     fn server_failed(&mut self) {
         self.restore_check.server_failed();
-        self.memory.idle_timeout.server_failed();
+        self.idle_timeout.server_failed();
     }
 
     /// Decides between watching again and relisting after an error. An HTTP status and an ERROR event with the same
@@ -160,13 +160,7 @@ impl Reflector {
             self.cursor.require_latest();
             Next::List
         } else if is_internal(status) {
-            self.memory.internal_errors += 1;
-            if self.memory.internal_errors >= self.config.tuning.internal_errors {
-                self.memory.internal_errors = 0;
-                Next::List
-            } else {
-                Next::Watch
-            }
+            self.watch_failures.internal_error(&self.config.tuning)
         } else if matches!(status.code, 401 | 429) {
             Next::Watch
         } else {

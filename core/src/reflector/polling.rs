@@ -27,7 +27,7 @@ impl Reflector {
 
     /// Waits for the next poll. The cache is as current as this resource allows, so the informer is healthy.
     pub(super) fn wait_for_poll(&mut self, now: Time) {
-        self.memory.record.mark_healthy();
+        self.health.mark_healthy();
         self.reset_failures();
         let interval = self.config.tuning.poll_interval.max(self.config.tuning.pace);
         let until = now + interval + self.rng.span(interval / 4);

@@ -168,7 +168,7 @@ impl Reflector {
         }
         self.restore_check.restart_quiet_period(now);
         if !self.cursor.is_ahead_of(&newest) {
-            self.memory.catch_up.probed(now, &newest);
+            self.catch_up.probed(now, &newest);
             self.begin_watch(now);
             return;
         }

@@ -86,7 +86,7 @@ impl Reflector {
         }
         self.cursor.require_latest();
         self.cursor.distrust_until(self.attempts + 1);
-        if let Some(absence) = &mut self.memory.presence.absence {
+        if let Some(absence) = &mut self.presence.absence {
             absence.confirmed_at = None;
         }
         match &mut self.state {

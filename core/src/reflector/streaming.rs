@@ -76,9 +76,7 @@ impl Reflector {
     /// True if the next list is a streaming one.
     pub(super) fn streams(&self) -> bool {
         match self.config.strategy {
-            ListStrategy::Auto | ListStrategy::Compressed => {
-                self.fallbacks.may_stream() && !self.memory.presence.is_absent()
-            }
+            ListStrategy::Auto | ListStrategy::Compressed => self.fallbacks.may_stream() && !self.presence.is_absent(),
             ListStrategy::Streaming => true,
             ListStrategy::Paged => false,
         }
@@ -93,7 +91,7 @@ impl Reflector {
             Freshness::NotOlder(version) => version.to_string(),
         };
         let attempt = self.next_attempt();
-        self.memory.catch_up.list_sent(attempt, &freshness);
+        self.catch_up.list_sent(attempt, &freshness);
         let timeout = self.watch_timeout();
         let query = vec![
             ("watch", "true".into()),
@@ -216,11 +214,11 @@ impl Reflector {
             self.begin_stream(now);
             return None;
         }
-        self.memory.catch_up.bytes = streaming.meter.bytes();
-        self.memory.presence.listed(streaming.meter.objects());
+        self.catch_up.bytes = streaming.meter.bytes();
+        self.presence.listed(streaming.meter.objects());
         self.cursor.list_received(&streaming.freshness, &version);
         self.restore_check.restart_quiet_period(now);
-        self.memory.repeats.forget(Phase::Streaming);
+        self.repeats.forget(Phase::Streaming);
         self.watch_opened();
         self.fallbacks.stream_completed();
         self.cursor.follow_list(version.clone());
@@ -281,7 +279,7 @@ impl Reflector {
             self.streaming_rejected(now, &streaming, &status, retry_after.map_or(Delay::Step, Delay::RetryAfter));
         } else if streaming.can_stall() {
             // The cause may also be a dead connection.
-            self.memory.fresh_connection = true;
+            self.requests.require_new_connection();
             self.fallbacks.suspect_buffering(streaming.looks_buffered());
             self.stalled(now);
         } else {

@@ -75,7 +75,7 @@ impl Reflector {
                 Piece::Control(Control::Bookmark { version, .. }) => {
                     watching.seen += 1;
                     watching.bookmarked = true;
-                    self.memory.unbookmarked = 0;
+                    self.watch_failures.bookmark_received();
                     self.event_or_bookmark_received(now);
                     if !version.is_unset() {
                         self.cursor.follow_watch(version.clone());
@@ -116,8 +116,8 @@ impl Reflector {
                 break;
             }
             taken += 1;
-            self.memory.catch_up.count(&item);
-            self.memory.presence.count(item.kind);
+            self.catch_up.count(&item);
+            self.presence.count(item.kind);
             // An object without a version does not move the cursor.
             if !item.version.is_empty() {
                 let version = VersionRef::of(item.version);
@@ -148,7 +148,7 @@ impl Reflector {
         if taken > 0 {
             batch.truncate(taken);
             watching.seen += taken as u64;
-            self.memory.record.event(now);
+            self.health.event(now);
             self.emit_items(watching.attempt, ItemSource::Watch, batch);
         }
         fault
@@ -179,7 +179,7 @@ impl Reflector {
 
     /// Handles a connection that broke after `silence`, with the transport's error `text`.
     fn watching_broken(&mut self, now: Time, silence: Duration, text: &str, delay: Delay) {
-        let cause = if self.reads_api_server() { self.memory.idle_timeout.broke(now, silence) } else { Break::Active };
+        let cause = if self.reads_api_server() { self.idle_timeout.broke(now, silence) } else { Break::Active };
         let fault = match cause {
             Break::Active => Fault::new(reason::RESET, text),
             Break::Idle | Break::IdleTimeout => {
@@ -200,20 +200,13 @@ impl Reflector {
     fn watching_closed(&mut self, now: Time, watching: &Watching, delay: Delay) {
         let open_for = now.since(watching.exchange.opened_at);
         if watching.seen == 0 && open_for < self.config.tuning.short_watch {
-            self.memory.short_watches += 1;
-            let next = if self.memory.short_watches >= self.config.tuning.short_watches {
-                self.memory.short_watches = 0;
-                Next::List
-            } else {
-                Next::Watch
-            };
+            let next = self.watch_failures.short_watch(&self.config.tuning);
             let text = format!("the watch ended after {} ms without an event", open_for.as_millis());
             self.fail(now, Phase::Watching, Fault::new(reason::SHORT_WATCH, text), delay, next);
             return;
         }
-        self.memory.short_watches = 0;
-        self.memory.internal_errors = 0;
-        let until = self.memory.last_sent + self.config.tuning.pace;
+        self.watch_failures.reset_errors();
+        let until = self.requests.last_sent_at() + self.config.tuning.pace;
         self.continue_at(now, until, Next::Watch);
     }
 
@@ -221,7 +214,7 @@ impl Reflector {
     pub(super) fn watching_deadline(&self, watching: &Watching) -> Option<Deadline> {
         let tuning = &self.config.tuning;
         // If the server sends no bookmarks, silence is normal.
-        let silence = (self.memory.unbookmarked < tuning.unbookmarked_streams).then_some(tuning.watch_silence);
+        let silence = self.watch_failures.expects_bookmarks(tuning).then_some(tuning.watch_silence);
         let stream = watching.exchange.deadline(tuning, silence)?;
         let probe = self.probe_at(watching).map(|at| Deadline { at, why: why::PROBE });
         Deadline::sooner(probe, Some(stream))
@@ -251,7 +244,7 @@ impl Reflector {
         self.note_health(now, &watching);
         // The connection of a long silent watch may be dead, but that of a watch after a failure has just worked.
         if !self.restore_check.follows_failure() {
-            self.memory.fresh_connection = true;
+            self.requests.require_new_connection();
         }
         self.begin_probe(now, attempt);
     }
@@ -260,24 +253,13 @@ impl Reflector {
     fn reopen_after_timeout(&mut self, now: Time, watching: &Watching, due: Time) {
         self.effects.push_back(Effect::Cancel(watching.exchange.id));
         self.note_health(now, watching);
-        self.memory.fresh_connection = true;
+        self.requests.require_new_connection();
 
         let tuning = &self.config.tuning;
         if watching.exchange.is_overdue(due, tuning) {
             let fault = Fault::timeout("the server to close the watch after its timeoutSeconds");
             self.report(now, Phase::Watching, fault, Some(Duration::ZERO));
-            self.begin_watch(now);
-            return;
-        }
-        if !watching.bookmarked {
-            self.memory.unbookmarked += 1;
-            if self.memory.unbookmarked >= tuning.unbookmarked_streams {
-                // The server seems to send no bookmarks, so this silence is not reported. The watch was cancelled
-                // above, and is still reopened.
-                self.memory.was_silent = false;
-            }
-        }
-        if core::mem::replace(&mut self.memory.was_silent, true) {
+        } else if self.watch_failures.silent_watch(watching.bookmarked, tuning) {
             let fault = Fault::timeout("an event or bookmark on two consecutive watches");
             self.report(now, Phase::Watching, fault, Some(Duration::ZERO));
         }
@@ -289,29 +271,22 @@ impl Reflector {
     pub(super) fn watching_suspended(&mut self, now: Time, watching: &Watching) {
         self.effects.push_back(Effect::Cancel(watching.exchange.id));
         self.note_health(now, watching);
-        self.memory.fresh_connection = true;
-        let until = self.memory.last_sent + self.config.tuning.pace;
+        self.requests.require_new_connection();
+        let until = self.requests.last_sent_at() + self.config.tuning.pace;
         self.continue_at(now, until, Next::Watch);
     }
 
     fn note_health(&mut self, now: Time, watching: &Watching) {
-        self.memory.idle_timeout.survived(watching.exchange.longest_silence);
+        self.idle_timeout.survived(watching.exchange.longest_silence);
         let open_for = now.since(watching.exchange.opened_at);
         let tuning = &self.config.tuning;
         if open_for >= tuning.short_watch {
-            self.memory.record.mark_healthy();
+            self.health.mark_healthy();
         }
         if open_for.saturating_sub(watching.listed_for) >= tuning.healthy_watch {
-            self.reset_failures_after_long_watch();
+            // A silent watch is long too, and two of those in a row must still be reported.
+            self.reset_failures_except_silence();
         }
-    }
-
-    /// Resets the failure counts after a long-lived watch, even one without events. `was_silent` is kept, so that two
-    /// silent watches in a row are still reported.
-    fn reset_failures_after_long_watch(&mut self) {
-        let silent = self.memory.was_silent;
-        self.reset_failures();
-        self.memory.was_silent = silent;
     }
 
     fn abort_watching(&mut self, now: Time, watching: &Watching, fault: Fault) {

@@ -84,7 +84,7 @@ mod stream;
 mod streaming;
 #[cfg(test)]
 mod tests;
-mod tuning;
+pub(crate) mod tuning;
 mod wall_clock;
 mod watch_failures;
 mod watching;
@@ -538,11 +538,6 @@ impl Reflector {
         if skipped_events {
             self.effects.push_back(Effect::Bookmark(self.cursor.version().clone()));
         }
-    }
-
-    /// False for a custom source, which has no proxy and ignores `timeoutSeconds`.
-    fn reads_api_server(&self) -> bool {
-        self.config.tuning.watch_grace != Duration::MAX
     }
 
     /// Draws the delay before a retry, and advances the backoff.

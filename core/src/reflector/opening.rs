@@ -11,7 +11,7 @@ use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::stream::StreamReader;
-use super::tuning::Tuning;
+use super::tuning::{Tuning, Upstream};
 use super::watching::Watching;
 use super::{Effect, End, Phase, Reflector, State};
 use crate::time::{Deadline, Duration, Time};
@@ -58,8 +58,10 @@ impl Reflector {
     pub(super) fn opening_head(&mut self, now: Time, mut opening: Opening, head: &Head) {
         match opening.exchange.head(now, head) {
             Some(Ok(body)) => {
-                let held_for =
-                    if self.reads_api_server() { now.since(opening.exchange.sent_at) } else { Duration::ZERO };
+                let held_for = match self.config.tuning.upstream() {
+                    Upstream::ApiServer => now.since(opening.exchange.sent_at),
+                    Upstream::CustomSource => Duration::ZERO,
+                };
                 self.restore_check.watch_opened(now, held_for);
                 if held_for >= LATE_HEADERS {
                     self.effects.push_back(Effect::WatchBuffered);
@@ -112,8 +114,10 @@ impl Reflector {
                 self.restore_check.server_timed_out();
                 let delay = opening.exchange.delay_after_loss(now, &self.config.tuning);
                 let what = "the response to a watch";
-                let fault =
-                    if self.reads_api_server() { opening.exchange.stream_timeout(what) } else { Fault::timeout(what) };
+                let fault = match self.config.tuning.upstream() {
+                    Upstream::ApiServer => opening.exchange.stream_timeout(what),
+                    Upstream::CustomSource => Fault::timeout(what),
+                };
                 self.fail(now, Phase::Watching, fault, delay, Next::Watch);
             }
         }

@@ -78,6 +78,10 @@ pub struct Tuning {
     /// The timeout for the body of an error response. After it, the status code alone is used. Default: 5 s.
     pub error_body: Duration,
     /// How long after its `timeoutSeconds` the client closes a watch. Default: 10 s.
+    ///
+    /// `Duration::MAX` never closes a watch for that reason, and declares that the informer reads a custom source,
+    /// which has no proxy. The informer then does not learn idle timeouts from broken watches, and does not take late
+    /// response headers for a buffering proxy or an outage. To keep both with an API server, use a long finite value.
     pub watch_grace: Duration,
     /// A watch that ends sooner than this without an event has failed. A connection that closes this soon without a
     /// response counts as refused. Default: 1 s.
@@ -109,7 +113,32 @@ pub struct Tuning {
     pub catch_up_relist_bytes: u64,
 }
 
+/// What a reflector reads from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Upstream {
+    /// A Kubernetes API server, possibly behind a proxy.
+    ApiServer,
+    /// The program's own `ListerWatcher`, which has no proxy and ignores `timeoutSeconds`.
+    CustomSource,
+}
+
+/// The [`Tuning::watch_grace`] that selects [`Upstream::CustomSource`].
+const CUSTOM_SOURCE_GRACE: Duration = Duration::MAX;
+
+/// Turns off the timeouts and checks that assume an API server.
+pub fn tune_for_custom_source(tuning: &mut Tuning) {
+    // A source need not send bookmarks or end its watches, and a version probe would be a full list.
+    tuning.watch_silence = Duration::MAX;
+    tuning.watch_grace = CUSTOM_SOURCE_GRACE;
+    tuning.version_probe = Duration::MAX;
+    tuning.catch_up_relist_bytes = u64::MAX;
+}
+
 impl Tuning {
+    pub(super) fn upstream(&self) -> Upstream {
+        if self.watch_grace == CUSTOM_SOURCE_GRACE { Upstream::CustomSource } else { Upstream::ApiServer }
+    }
+
     /// False if `version_probe` disables the check for a restore.
     pub(super) fn probes_versions(&self) -> bool {
         self.version_probe != Duration::MAX

@@ -18,7 +18,7 @@ use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::idle_timeout::Break;
 use super::stream::{Piece, StreamReader};
-use super::tuning::why;
+use super::tuning::{Upstream, why};
 use super::{Effect, End, ItemSource, Phase, Reflector, State, unreadable};
 use crate::object::{Version, VersionRef};
 use crate::time::{Deadline, Duration, Time};
@@ -179,7 +179,10 @@ impl Reflector {
 
     /// Handles a connection that broke after `silence`, with the transport's error `text`.
     fn watching_broken(&mut self, now: Time, silence: Duration, text: &str, delay: Delay) {
-        let cause = if self.reads_api_server() { self.idle_timeout.broke(now, silence) } else { Break::Active };
+        let cause = match self.config.tuning.upstream() {
+            Upstream::ApiServer => self.idle_timeout.broke(now, silence),
+            Upstream::CustomSource => Break::Active,
+        };
         let fault = match cause {
             Break::Active => Fault::new(reason::RESET, text),
             Break::Idle | Break::IdleTimeout => {

@@ -6,6 +6,7 @@ use crate::error::Error;
 use crate::guard::Quiet;
 use crate::informer::spec::InformerSpec;
 use crate::sync::Arc;
+use informer_core::__private::informer::tune_for_custom_source;
 use informer_core::Version;
 use informer_core::reflector::ListStrategy;
 use informer_core::wire::{Head, Request, Verb};
@@ -87,11 +88,7 @@ impl<T> InformerSpec<T> {
             return Err(Error::ScopedSource(config.resource.to_string()));
         }
         config.strategy = ListStrategy::Paged;
-        // A source need not send bookmarks or end its watches, and a version probe would be a full list.
-        config.tuning.watch_silence = Duration::MAX;
-        config.tuning.watch_grace = Duration::MAX;
-        config.tuning.version_probe = Duration::MAX;
-        config.tuning.catch_up_relist_bytes = u64::MAX;
+        tune_for_custom_source(&mut config.tuning);
         Ok(self)
     }
 }

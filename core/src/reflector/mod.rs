@@ -141,7 +141,7 @@ pub enum End {
     },
 }
 
-/// What the informer must do next, in order.
+/// What the informer must do next, in order. `informer/control` carries each one out.
 pub(crate) enum Effect {
     Send(Request),
     Cancel(RequestId),
@@ -203,6 +203,9 @@ enum ItemSource {
 }
 
 /// The list-and-watch state machine. Its caller drains the effects with [`poll`](Self::poll) after each input.
+///
+/// An input moves the current state out of `state`, and passes it to a method such as `watching_body`. That method
+/// puts it back, or enters another state.
 pub(crate) struct Reflector {
     config: ReflectorConfig,
     accept: Accept,
@@ -343,9 +346,9 @@ impl Reflector {
     /// can be so even if `bytes` is now empty, because the decompressor may hold more output.
     pub(crate) fn body(&mut self, now: Time, id: RequestId, bytes: &mut &[u8]) -> bool {
         let Some(exchange) = self.exchange_mut(id) else { return false };
-        let is_read = exchange.body(now, bytes);
+        let needs_parsing = exchange.body(now, bytes);
         self.health.contact(now);
-        if !is_read {
+        if !needs_parsing {
             return false;
         }
         let more = match core::mem::replace(&mut self.state, State::Idle) {
@@ -588,13 +591,6 @@ impl Reflector {
         self.fallbacks.watch_opened();
         self.presence.watch_opened();
         self.backoff.watch_opened(&self.config.tuning);
-    }
-
-    /// Records that an event or a bookmark arrived.
-    fn event_or_bookmark_received(&mut self, now: Time) {
-        self.restore_check.restart_quiet_period(now);
-        self.health.mark_healthy();
-        self.reset_failures();
     }
 
     /// Resets the backoff and the counts of consecutive watch failures.

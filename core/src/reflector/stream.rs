@@ -20,6 +20,9 @@ pub(super) enum Piece {
     Broken(WireError),
 }
 
+/// The pieces of one chunk. Usually that is one batch of events, or one bookmark.
+type Pieces = SmallVec<[Piece; 2]>;
+
 impl StreamReader {
     pub(super) fn new(body: Body, frames: WatchParser) -> Self {
         StreamReader { body, frames }
@@ -36,47 +39,41 @@ impl StreamReader {
 
     /// Consumes a prefix of `bytes`, up to about [`MAX_BYTES_PER_FEED`] after decompression. Returns the complete
     /// pieces, and whether more may be decoded without new input. A [`Piece::Broken`] is always last.
-    pub(super) fn feed(&mut self, bytes: &mut &[u8]) -> (SmallVec<[Piece; 2]>, bool) {
-        let mut pieces = SmallVec::new();
-        let mut batch = RawBatch::new();
-        let flush = |batch: &mut RawBatch, pieces: &mut SmallVec<[Piece; 2]>| {
-            if !batch.is_empty() {
-                pieces.push(Piece::Events(core::mem::take(batch)));
-            }
-        };
-        let mut produced = 0;
-        while produced < MAX_BYTES_PER_FEED {
-            let mut plain = match self.body.pull(bytes) {
-                Ok(Some(plain)) => plain,
-                Ok(None) => {
-                    flush(&mut batch, &mut pieces);
-                    return (pieces, false);
-                }
-                Err(error) => {
-                    flush(&mut batch, &mut pieces);
-                    pieces.push(Piece::Broken(error));
-                    return (pieces, false);
-                }
-            };
-            produced += plain.len();
-            batch.reserve(plain.len());
-            while !plain.is_empty() {
-                match self.frames.feed(plain, &mut batch) {
-                    Ok(Progress::All) => break,
-                    Ok(Progress::Control { consumed, control }) => {
-                        flush(&mut batch, &mut pieces);
-                        pieces.push(Piece::Control(control));
-                        plain = &plain[consumed..];
-                    }
-                    Err(error) => {
-                        flush(&mut batch, &mut pieces);
-                        pieces.push(Piece::Broken(error));
-                        return (pieces, false);
-                    }
-                }
+    pub(super) fn feed(&mut self, bytes: &mut &[u8]) -> (Pieces, bool) {
+        let mut pieces = Pieces::new();
+        let mut events = RawBatch::new();
+        let outcome = self.parse(bytes, &mut events, &mut pieces);
+        flush(&mut events, &mut pieces);
+        match outcome {
+            Ok(more) => (pieces, more),
+            Err(error) => {
+                pieces.push(Piece::Broken(error));
+                (pieces, false)
             }
         }
-        flush(&mut batch, &mut pieces);
-        (pieces, self.body.may_have_more(bytes))
+    }
+
+    /// Does the work of [`feed`](Self::feed), but leaves the events after the last control frame in `events`.
+    fn parse(&mut self, bytes: &mut &[u8], events: &mut RawBatch, pieces: &mut Pieces) -> Result<bool, WireError> {
+        let mut produced = 0;
+        while produced < MAX_BYTES_PER_FEED {
+            let Some(mut plain) = self.body.pull(bytes)? else { return Ok(false) };
+            produced += plain.len();
+            events.reserve(plain.len());
+            while !plain.is_empty() {
+                let Progress::Control { consumed, control } = self.frames.feed(plain, events)? else { break };
+                flush(events, pieces);
+                pieces.push(Piece::Control(control));
+                plain = &plain[consumed..];
+            }
+        }
+        Ok(self.body.may_have_more(bytes))
+    }
+}
+
+/// Moves the events so far, if any, into a piece of their own.
+fn flush(events: &mut RawBatch, pieces: &mut Pieces) {
+    if !events.is_empty() {
+        pieces.push(Piece::Events(core::mem::take(events)));
     }
 }

@@ -1,17 +1,18 @@
 //! The state `Watching`: a watch is open. The cursor is the resource version from which the next watch resumes.
 //!
-//! ```text
-//! events, bookmarks ──► the cursor moves
-//!   │ clean end: Opening, no sooner than 800 ms after the last request
-//!   │ clean end within a second, nothing received: Backoff, then Opening; a list after three in a row
-//!   │ broken: Backoff, then Opening; without the backoff if a proxy's idle timeout is the cause
-//!   │ silent for 150 s, or not ended in time: Opening on a fresh connection
-//!   │ suspended: Opening on a fresh connection, no sooner than 800 ms after the last request
-//!   │ no event or bookmark for 10 min, across reconnects, for 1 to 15 s after an outage, or for a backoff step after a failed probe: Probing
-//!   │ a version below the cursor: applied and reported, Backoff, then a list of the newest state
-//!   │ a deletion below the cursor: applied, and the cursor stays, unless the cache has another version of the object
-//!   └ ERROR, something unreadable: Backoff, then a list (or Opening, for an internal error)
-//! ```
+//! | What happens | What follows |
+//! |---|---|
+//! | An event or a bookmark | The cursor moves, and the watch continues |
+//! | A clean end | `Opening`, no sooner than 800 ms after the last request |
+//! | A clean end within a second, with nothing received | `Backoff`, then `Opening`; a list after three in a row |
+//! | A broken connection | `Backoff`, then `Opening`; no backoff if a proxy's idle timeout is the cause |
+//! | Silence for 150 s, or no end in time | `Opening` on a new connection |
+//! | A suspend of the host | The same, no sooner than 800 ms after the last request |
+//! | Silence until the [check for a restore](super::restore_check) is due | `Probing` |
+//! | A version below the cursor | It is applied and reported; `Backoff`, then a list of the newest state |
+//! | A deletion below the cursor | It is applied; the cursor stays, unless the cache has another version of the object |
+//! | An ERROR event | As for a watch that is rejected while it is [opening](super::opening) |
+//! | An unreadable frame | `Backoff`, then a list |
 
 use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
@@ -22,7 +23,7 @@ use super::tuning::{Upstream, why};
 use super::{Effect, End, ItemSource, Phase, Reflector, State, unreadable};
 use crate::object::{Version, VersionRef};
 use crate::time::{Deadline, Duration, Time};
-use crate::wire::{Control, ItemKind, RawBatch};
+use crate::wire::{Control, ItemKind, RawBatch, RawItem, Status};
 use alloc::format;
 use alloc::vec::Vec;
 
@@ -31,16 +32,15 @@ pub(super) struct Watching {
     pub(super) exchange: Exchange,
     pub(super) attempt: u64,
     reader: StreamReader,
-    /// The number of events and bookmarks received.
-    seen: u64,
-    bookmarked: bool,
+    had_event: bool,
+    had_bookmark: bool,
     /// How long the stream was a streaming list. A slow list does not make the watch after it a healthy one.
     listed_for: Duration,
 }
 
 impl Watching {
     pub(super) fn new(exchange: Exchange, attempt: u64, reader: StreamReader) -> Self {
-        Watching { exchange, attempt, reader, seen: 0, bookmarked: false, listed_for: Duration::ZERO }
+        Watching { exchange, attempt, reader, had_event: false, had_bookmark: false, listed_for: Duration::ZERO }
     }
 
     pub(super) fn after_list(self, listed_for: Duration) -> Self {
@@ -48,110 +48,164 @@ impl Watching {
     }
 }
 
+/// Why the reflector cancels a watch that the server has not ended.
+enum Abort {
+    /// The server has sent an ERROR event.
+    Rejected(Status),
+    /// A frame cannot be read, so a change may be missing.
+    Unreadable(Fault),
+    /// A version is older than the cursor, so the server may have been restored.
+    WentBackwards(Fault),
+}
+
+/// How the version of an event relates to the cursor.
+enum EventOrder {
+    /// The version is not older, and becomes the cursor.
+    InOrder,
+    /// The object has no version, so the cursor stays.
+    Unversioned,
+    /// A deletion with an older version, so the cursor stays. Some aggregated servers give a deletion the object's
+    /// last version. The decode job compares it with the cache.
+    OlderDeletion,
+    /// Any other event with an older version.
+    Backwards,
+}
+
+impl EventOrder {
+    fn of(event: &RawItem<'_>, cursor: VersionRef<'_>) -> Self {
+        if event.version.is_empty() {
+            EventOrder::Unversioned
+        } else if !VersionRef::of(event.version).is_before(&cursor) {
+            EventOrder::InOrder
+        } else if event.kind == ItemKind::Deleted {
+            EventOrder::OlderDeletion
+        } else {
+            EventOrder::Backwards
+        }
+    }
+}
+
 impl Reflector {
+    /// Parses a prefix of `bytes` and handles its frames. Returns true if more may be parsed without new input.
     pub(super) fn watching_body(&mut self, now: Time, mut watching: Watching, bytes: &mut &[u8]) -> bool {
         let (pieces, more) = watching.reader.feed(bytes);
         self.watching_pieces(now, watching, pieces.into_iter());
         more
     }
 
-    /// Handles the parsed frames of a watch, and aborts it at the first fault.
+    /// Handles the parsed frames of a watch, and aborts it at the first fault. This is client-go's `handleAnyWatch`.
     pub(super) fn watching_pieces(&mut self, now: Time, mut watching: Watching, pieces: impl Iterator<Item = Piece>) {
         for piece in pieces {
-            match piece {
-                Piece::Events(batch) => {
-                    if let Some(fault) = self.events(now, &mut watching, batch) {
-                        self.abort_watching(now, &watching, fault);
-                        return;
-                    }
-                }
-                Piece::Control(Control::Bookmark { version, .. }) if self.cursor.is_ahead_of(&version) => {
-                    let fault = went_backwards(version.borrowed(), self.cursor.version().borrowed());
-                    self.cursor.rewind(version.clone());
-                    self.effects.push_back(Effect::Bookmark(version));
-                    self.abort_watching(now, &watching, fault);
-                    return;
-                }
+            let abort = match piece {
+                Piece::Events(batch) => self.events_received(now, &mut watching, batch),
                 Piece::Control(Control::Bookmark { version, .. }) => {
-                    watching.seen += 1;
-                    watching.bookmarked = true;
-                    self.watch_failures.bookmark_received();
-                    self.event_or_bookmark_received(now);
-                    if !version.is_unset() {
-                        self.cursor.follow_watch(version.clone());
-                        self.effects.push_back(Effect::Bookmark(version));
-                    }
+                    self.bookmark_received(now, &mut watching, version)
                 }
-                Piece::Control(Control::Error(status)) => {
-                    self.effects.push_back(Effect::Cancel(watching.exchange.id));
-                    self.note_health(now, &watching);
-                    self.watch_rejected(now, &status, status.retry_after);
-                    return;
-                }
+                Piece::Control(Control::Error(status)) => Some(Abort::Rejected(status)),
                 Piece::Control(Control::Unknown { event_type }) => {
                     let text = format!("unknown watch event type {event_type:?}");
-                    self.abort_watching(now, &watching, Fault::new(reason::UNDECODABLE, text));
-                    return;
+                    Some(Abort::Unreadable(Fault::new(reason::UNDECODABLE, text)))
                 }
-                Piece::Broken(error) => {
-                    self.abort_watching(now, &watching, Fault::wire(&error));
-                    return;
-                }
+                Piece::Broken(error) => Some(Abort::Unreadable(Fault::wire(&error))),
+            };
+            if let Some(abort) = abort {
+                self.abort_watching(now, &watching, abort);
+                return;
             }
         }
         self.enter(Phase::Watching, State::Watching(watching));
     }
 
-    /// Takes events until one ends the stream, and returns that one's fault. An unreadable event is dropped; one whose
-    /// version is below the cursor is still applied.
-    fn events(&mut self, now: Time, watching: &mut Watching, mut batch: RawBatch) -> Option<Fault> {
-        let mut taken = 0;
-        let mut in_order = 0;
-        let mut cursor = None;
-        let mut fault = None;
-        let mut behind_cursor = Vec::new();
-        for (at, item) in batch.iter().enumerate() {
-            fault = unreadable(&item, &self.config.resource);
-            if fault.is_some() {
+    /// Moves the cursor over a batch of events and passes them on for decoding, up to the first that aborts the watch.
+    /// That event is dropped if it is unreadable, and still applied if its version went backwards.
+    fn events_received(&mut self, now: Time, watching: &mut Watching, mut batch: RawBatch) -> Option<Abort> {
+        let mut accepted = 0;
+        let mut has_progress = false;
+        let mut older_deletions = Vec::new();
+        let mut abort = None;
+        // Borrowed from the batch, so that only the last version is copied.
+        let mut new_cursor = None;
+
+        for (index, event) in batch.iter().enumerate() {
+            if let Some(fault) = unreadable(&event, &self.config.resource) {
+                abort = Some(Abort::Unreadable(fault));
                 break;
             }
-            taken += 1;
-            self.catch_up.count(&item);
-            self.presence.count(item.kind);
-            // An object without a version does not move the cursor.
-            if !item.version.is_empty() {
-                let version = VersionRef::of(item.version);
-                let previous = cursor.unwrap_or_else(|| self.cursor.version().borrowed());
-                let is_behind = version.is_before(&previous);
-                // Some aggregated servers give a deletion the object's last version. The decode job compares it with the cache.
-                if is_behind && item.kind == ItemKind::Deleted {
-                    behind_cursor.push(at);
-                    continue;
+            accepted += 1;
+            self.catch_up.count(&event);
+            self.presence.count(event.kind);
+
+            let version = VersionRef::of(event.version);
+            let cursor = new_cursor.unwrap_or_else(|| self.cursor.version().borrowed());
+            match EventOrder::of(&event, cursor) {
+                EventOrder::InOrder => {
+                    new_cursor = Some(version);
+                    has_progress = true;
                 }
-                cursor = Some(version);
-                if is_behind {
-                    fault = Some(went_backwards(version, previous));
+                EventOrder::Unversioned => has_progress = true,
+                EventOrder::OlderDeletion => older_deletions.push(index),
+                EventOrder::Backwards => {
+                    new_cursor = Some(version);
+                    abort = Some(Abort::WentBackwards(went_backwards(version, cursor)));
                     break;
                 }
             }
-            in_order += 1;
         }
-        if let Some(cursor) = cursor {
-            self.cursor.follow_watch(cursor.to_version());
+
+        if let Some(version) = new_cursor {
+            self.cursor.follow_watch(version.to_version());
         }
-        for at in behind_cursor {
-            batch.mark_behind_cursor(at);
-        }
-        if in_order > 0 {
+        if has_progress {
             self.event_or_bookmark_received(now);
         }
-        if taken > 0 {
-            batch.truncate(taken);
-            watching.seen += taken as u64;
+        for index in older_deletions {
+            batch.mark_behind_cursor(index);
+        }
+        if accepted > 0 {
+            batch.truncate(accepted);
+            watching.had_event = true;
             self.health.event(now);
             self.emit_items(watching.attempt, ItemSource::Watch, batch);
         }
-        fault
+        abort
+    }
+
+    /// Moves the cursor to the `version` of a bookmark, if it has one.
+    fn bookmark_received(&mut self, now: Time, watching: &mut Watching, version: Version) -> Option<Abort> {
+        if self.cursor.is_ahead_of(&version) {
+            let fault = went_backwards(version.borrowed(), self.cursor.version().borrowed());
+            self.cursor.rewind(version.clone());
+            self.effects.push_back(Effect::Bookmark(version));
+            return Some(Abort::WentBackwards(fault));
+        }
+
+        watching.had_bookmark = true;
+        self.watch_failures.bookmark_received();
+        self.event_or_bookmark_received(now);
+        if !version.is_unset() {
+            self.cursor.follow_watch(version.clone());
+            self.effects.push_back(Effect::Bookmark(version));
+        }
+        None
+    }
+
+    /// Records that the watch works.
+    fn event_or_bookmark_received(&mut self, now: Time) {
+        self.restore_check.restart_quiet_period(now);
+        self.health.mark_healthy();
+        self.reset_failures();
+    }
+
+    fn abort_watching(&mut self, now: Time, watching: &Watching, abort: Abort) {
+        self.cancel_watch(now, watching);
+        match abort {
+            Abort::Rejected(status) => self.watch_rejected(now, &status, status.retry_after),
+            Abort::Unreadable(fault) => self.fail(now, Phase::Watching, fault, Delay::Step, Next::List),
+            Abort::WentBackwards(fault) => {
+                self.distrust_versions();
+                self.fail(now, Phase::Watching, fault, Delay::Step, Next::List);
+            }
+        }
     }
 
     /// Handles a deletion whose `version` is below the cursor, and is not that of the cached object.
@@ -166,8 +220,9 @@ impl Reflector {
         self.fail(now, Phase::Watching, fault, Delay::Step, Next::List);
     }
 
+    /// Handles a watch that the server or the network has ended.
     pub(super) fn watching_end(&mut self, now: Time, watching: Watching, end: &End) {
-        self.note_health(now, &watching);
+        self.record_lifetime(now, &watching);
         let delay = self.backoff.watch_lost(&self.config.tuning);
         match end {
             End::Closed => self.watching_closed(now, &watching, delay),
@@ -202,15 +257,15 @@ impl Reflector {
     /// Handles a clean end, which is normal. If the last frame was truncated, the next watch receives it again.
     fn watching_closed(&mut self, now: Time, watching: &Watching, delay: Delay) {
         let open_for = now.since(watching.exchange.opened_at);
-        if watching.seen == 0 && open_for < self.config.tuning.short_watch {
+        let was_empty = !watching.had_event && !watching.had_bookmark;
+        if was_empty && open_for < self.config.tuning.short_watch {
             let next = self.watch_failures.short_watch(&self.config.tuning);
             let text = format!("the watch ended after {} ms without an event", open_for.as_millis());
             self.fail(now, Phase::Watching, Fault::new(reason::SHORT_WATCH, text), delay, next);
             return;
         }
         self.watch_failures.reset_errors();
-        let until = self.requests.last_sent_at() + self.config.tuning.pace;
-        self.continue_at(now, until, Next::Watch);
+        self.reopen_paced(now);
     }
 
     /// The first of: the end of the allowed silence, the time by which the server must end the watch, and the probe.
@@ -243,8 +298,7 @@ impl Reflector {
             self.state = State::Watching(watching);
             return;
         };
-        self.effects.push_back(Effect::Cancel(watching.exchange.id));
-        self.note_health(now, &watching);
+        self.cancel_watch(now, &watching);
         // The connection of a long silent watch may be dead, but that of a watch after a failure has just worked.
         if !self.restore_check.follows_failure() {
             self.requests.require_new_connection();
@@ -254,15 +308,14 @@ impl Reflector {
 
     /// Replaces a watch that was silent for too long, or that the server has not ended in time.
     fn reopen_after_timeout(&mut self, now: Time, watching: &Watching, due: Time) {
-        self.effects.push_back(Effect::Cancel(watching.exchange.id));
-        self.note_health(now, watching);
+        self.cancel_watch(now, watching);
         self.requests.require_new_connection();
 
         let tuning = &self.config.tuning;
         if watching.exchange.is_overdue(due, tuning) {
             let fault = Fault::timeout("the server to close the watch after its timeoutSeconds");
             self.report(now, Phase::Watching, fault, Some(Duration::ZERO));
-        } else if self.watch_failures.silent_watch(watching.bookmarked, tuning) {
+        } else if self.watch_failures.silent_watch(watching.had_bookmark, tuning) {
             let fault = Fault::timeout("an event or bookmark on two consecutive watches");
             self.report(now, Phase::Watching, fault, Some(Duration::ZERO));
         }
@@ -272,14 +325,24 @@ impl Reflector {
     /// Reopens the watch after the host was suspended. The server may have closed the stream long ago, and its reset
     /// may never arrive. The new watch replays the events that were missed.
     pub(super) fn watching_suspended(&mut self, now: Time, watching: &Watching) {
-        self.effects.push_back(Effect::Cancel(watching.exchange.id));
-        self.note_health(now, watching);
+        self.cancel_watch(now, watching);
         self.requests.require_new_connection();
+        self.reopen_paced(now);
+    }
+
+    /// Sends the next watch, but no sooner than `Tuning::pace` after the last request.
+    fn reopen_paced(&mut self, now: Time) {
         let until = self.requests.last_sent_at() + self.config.tuning.pace;
         self.continue_at(now, until, Next::Watch);
     }
 
-    fn note_health(&mut self, now: Time, watching: &Watching) {
+    fn cancel_watch(&mut self, now: Time, watching: &Watching) {
+        self.effects.push_back(Effect::Cancel(watching.exchange.id));
+        self.record_lifetime(now, watching);
+    }
+
+    /// Records how long a watch has lasted, however it has ended. A long watch counts as healthy even without events.
+    fn record_lifetime(&mut self, now: Time, watching: &Watching) {
         self.idle_timeout.survived(watching.exchange.longest_silence);
         let open_for = now.since(watching.exchange.opened_at);
         let tuning = &self.config.tuning;
@@ -290,15 +353,6 @@ impl Reflector {
             // A silent watch is long too, and two of those in a row must still be reported.
             self.reset_failures_except_silence();
         }
-    }
-
-    fn abort_watching(&mut self, now: Time, watching: &Watching, fault: Fault) {
-        self.effects.push_back(Effect::Cancel(watching.exchange.id));
-        self.note_health(now, watching);
-        if fault.reason == reason::WENT_BACKWARDS {
-            self.distrust_versions();
-        }
-        self.fail(now, Phase::Watching, fault, Delay::Step, Next::List);
     }
 }
 

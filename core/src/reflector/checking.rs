@@ -18,7 +18,7 @@ use super::backoff::{Delay, Next};
 use super::exchange::Exchange;
 use super::failure::{Fault, reason};
 use super::tuning::Tuning;
-use super::{Effect, End, Phase, Reflector, State};
+use super::{Effect, End, NotInstalled, Phase, Reflector, State};
 use crate::time::{Deadline, Time};
 use crate::wire::{Body, Head, ItemKind, Status, Verb};
 use alloc::format;
@@ -227,11 +227,11 @@ impl Reflector {
         self.cursor.require_latest();
         self.catch_up.require_list();
         let version = self.cursor.version().clone();
-        self.effects.push_back(Effect::NotInstalled {
+        self.effects.push_back(Effect::NotInstalled(NotInstalled {
             attempt: self.attempts,
             version,
-            clear: objects == Objects::Deleted,
-        });
+            objects_deleted: objects == Objects::Deleted,
+        }));
         self.wait_for_install(now);
     }
 

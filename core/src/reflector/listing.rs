@@ -14,7 +14,7 @@ use super::failure::{Fault, reason};
 use super::progress::Meter;
 use super::stream::MAX_BYTES_PER_FEED;
 use super::tuning::Tuning;
-use super::{Effect, End, ItemSource, Phase, Reflector, State};
+use super::{CompleteList, Effect, End, ItemSource, Phase, Reflector, State};
 use crate::object::{Resource, Version};
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::{Body, Head, ListEnd, ListParser, RawBatch, Status, Verb, WireError, excerpt};
@@ -271,8 +271,13 @@ impl Reflector {
             self.next_page(now, listing, end.continue_token);
             return;
         }
-        let rolled_back = self.cursor.is_ahead_of(&version);
-        if rolled_back && !self.accept_older(now, &version, &listing.freshness, Phase::Listing) {
+        self.last_page_complete(now, listing, version);
+    }
+
+    /// Finishes the list at `version`, unless it came from a stale watch cache.
+    fn last_page_complete(&mut self, now: Time, mut listing: Listing, version: Version) {
+        let is_older = self.cursor.is_ahead_of(&version);
+        if is_older && !self.accept_older(now, &version, &listing.freshness, Phase::Listing) {
             // This happens at most once, because a list of the newest state is always accepted.
             self.discard();
             self.begin_pages_at(now, Freshness::Latest, self.config.page_size);
@@ -281,16 +286,16 @@ impl Reflector {
         self.catch_up.bytes = listing.meter.bytes();
         self.presence.listed(listing.meter.objects());
         self.cursor.list_received(&listing.freshness, &version);
-        if rolled_back {
+        if is_older {
             self.cursor.rollback_found(listing.attempt);
         }
         let rolled_back = !self.cursor.is_trusted();
-        self.effects.push_back(Effect::Finish {
+        self.effects.push_back(Effect::Finish(CompleteList {
             attempt: listing.attempt,
             phase: Phase::Listing,
             version: version.clone(),
             rolled_back,
-        });
+        }));
         listing.version = Some(version);
         self.state = State::Listing(listing);
     }

@@ -151,24 +151,13 @@ pub(crate) enum Effect {
         staged: bool,
         batch: RawBatch,
     },
-    /// The staged list is complete at `version`; `phase` tells a paged list from a streaming one. If `rolled_back`, the
-    /// server was restored to an older state, so a cached version may now have different content.
-    Finish {
-        attempt: u64,
-        phase: Phase,
-        version: Version,
-        rolled_back: bool,
-    },
+    /// The staged list is complete.
+    Finish(CompleteList),
     /// The staged list of this attempt was aborted.
     Discard {
         attempt: u64,
     },
-    /// The resource is not installed; this replaces the list of `attempt`. If `clear`, its objects were deleted.
-    NotInstalled {
-        attempt: u64,
-        version: Version,
-        clear: bool,
-    },
+    NotInstalled(NotInstalled),
     /// All events up to this version have been emitted.
     Bookmark(Version),
     /// All events that this catch-up round needs have been emitted.
@@ -178,6 +167,24 @@ pub(crate) enum Effect {
     WatchBuffered,
     Phase(Phase),
     Progress(ListProgress),
+}
+
+/// A list whose items have all been emitted.
+pub(crate) struct CompleteList {
+    pub(crate) attempt: u64,
+    /// `Listing` or `Streaming`, for failure reports.
+    pub(crate) phase: Phase,
+    pub(crate) version: Version,
+    /// The server was restored to an older state, so a cached version may now have different content.
+    pub(crate) rolled_back: bool,
+}
+
+/// The finding that an optional resource is not installed. It takes the place of the list of `attempt`.
+pub(crate) struct NotInstalled {
+    pub(crate) attempt: u64,
+    pub(crate) version: Version,
+    /// The resource's objects are known to be deleted, so they leave the cache.
+    pub(crate) objects_deleted: bool,
 }
 
 // There is one per informer. A box would save a kilobyte, but cost an allocation on every transition.

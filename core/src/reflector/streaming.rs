@@ -22,7 +22,7 @@ use super::progress::Meter;
 use super::stream::{Piece, StreamReader};
 use super::tuning::{Tuning, why};
 use super::watching::Watching;
-use super::{Effect, End, ItemSource, ListStrategy, Phase, Reflector, State, unreadable};
+use super::{CompleteList, Effect, End, ItemSource, ListStrategy, Phase, Reflector, State, unreadable};
 use crate::object::Version;
 use crate::time::{Deadline, Duration, Time};
 use crate::wire::{Control, Head, Status, Verb};
@@ -207,8 +207,8 @@ impl Reflector {
             self.abort_streaming(now, &streaming, Fault::new(reason::UNDECODABLE, text));
             return None;
         }
-        let rolled_back = self.cursor.is_ahead_of(&version);
-        if rolled_back && !self.accept_older(now, &version, &streaming.freshness, Phase::Streaming) {
+        let is_older = self.cursor.is_ahead_of(&version);
+        if is_older && !self.accept_older(now, &version, &streaming.freshness, Phase::Streaming) {
             self.effects.push_back(Effect::Cancel(streaming.exchange.id));
             self.discard();
             self.begin_stream(now);
@@ -222,16 +222,16 @@ impl Reflector {
         self.watch_opened();
         self.fallbacks.stream_completed();
         self.cursor.follow_list(version.clone());
-        if rolled_back {
+        if is_older {
             self.cursor.rollback_found(streaming.attempt);
         }
         let rolled_back = !self.cursor.is_trusted();
-        self.effects.push_back(Effect::Finish {
+        self.effects.push_back(Effect::Finish(CompleteList {
             attempt: streaming.attempt,
             phase: Phase::Streaming,
             version,
             rolled_back,
-        });
+        }));
         let Streaming { exchange, attempt, reader, .. } = streaming;
         let listed_for = now.since(exchange.opened_at);
         let reader = reader.expect("the reader produced the end marker");

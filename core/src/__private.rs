@@ -17,7 +17,7 @@ pub mod queue {
 
     /// When the key of a new ticket became ready.
     pub fn queued_at<K>(queue: &WorkQueue<K>, ticket: &Ticket) -> Time {
-        queue.origin(ticket).1
+        queue.queued_at(ticket)
     }
 }
 

@@ -44,7 +44,7 @@ use super::outcome::Verdict;
 use super::overdue::{CANCELLATION_GRACE, DEADLINE_ADVICE, Overdue, RunTracker};
 use crate::escape::Escaped;
 use crate::object::Key;
-use crate::queue::{FOLLOW_UP, KeyState, Limiter, Place, Priority, QueueConfig, Ticket, WorkQueue};
+use crate::queue::{KeyState, Limiter, Origin, Place, Priority, QueueConfig, Ticket, WorkQueue};
 use crate::time::{Clock, Deadline, Duration, Time};
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -128,7 +128,7 @@ pub struct Run {
     /// The key has waited with the backlog because of its last failure.
     pub(super) was_demoted: bool,
     deadline: Option<Time>,
-    source: u16,
+    origin: Origin,
     pub(super) queued_at: Time,
     started: Time,
     min_retry_delay: Duration,
@@ -139,7 +139,7 @@ impl Run {
     /// requeue.
     #[doc(hidden)]
     pub fn source(&self) -> u16 {
-        self.source
+        self.origin.number()
     }
 
     /// When the run was handed out.
@@ -263,7 +263,7 @@ pub struct Controller {
     tracker: RunTracker,
     debounce: Duration,
     /// The keys that are waiting out the debounce, with the source of their first event.
-    debounced: BTreeMap<Key, u16>,
+    debounced: BTreeMap<Key, Origin>,
     /// The timers of [`follow_up_after`]. They are apart from the queue's, which keeps only a key's earliest one.
     follow_ups: WorkQueue<Key>,
 }
@@ -298,7 +298,7 @@ impl Controller {
     ///
     /// Returns false, and changes nothing, if the controller is stopping or draining.
     pub fn enqueue(&mut self, now: Time, key: Key) -> bool {
-        self.enqueue_event(now, key, Priority::Normal, 0)
+        self.enqueue_event(now, key, Priority::Normal, Origin::UNNAMED.number())
     }
 
     /// Like [`enqueue`](Self::enqueue), with a priority and the index of the event's source, which [`Run::source`]
@@ -330,7 +330,7 @@ impl Controller {
         self.queue.end_demotion(&key);
         let added = self.queue.add_after(now, key.clone(), debounce);
         if added {
-            self.debounced.entry(key).or_insert(source);
+            self.debounced.entry(key).or_insert(Origin::from_number(source));
         }
         self.check_step();
         added
@@ -339,7 +339,7 @@ impl Controller {
     /// Like [`enqueue_event`](Self::enqueue_event), without the debounce.
     #[doc(hidden)]
     pub fn enqueue_from(&mut self, now: Time, key: Key, priority: Priority, source: u16) -> bool {
-        let added = self.queue.add_from(self.clock.advance(now), key, priority, source);
+        let added = self.queue.add_from(self.clock.advance(now), key, priority, Origin::from_number(source));
         self.check_step();
         added
     }
@@ -354,7 +354,7 @@ impl Controller {
     fn queue_follow_ups(&mut self, now: Time) {
         while let Some((key, ticket)) = self.follow_ups.get(now) {
             self.follow_ups.done(now, ticket);
-            self.queue.add_from(now, key, Priority::Normal, FOLLOW_UP);
+            self.queue.add_from(now, key, Priority::Normal, Origin::FOLLOW_UP);
         }
     }
 
@@ -385,17 +385,22 @@ impl Controller {
             return None;
         }
         self.queue_follow_ups(now);
-        let (key, ticket, source, queued_at) = loop {
+        loop {
             let (key, ticket) = self.queue.get_at_least(now, lowest)?;
-            let (source, queued_at) = self.queue.origin(&ticket);
-            let source = self.debounced.remove(&key).unwrap_or(source);
+            let origin = self.debounced.remove(&key).unwrap_or(self.queue.origin(&ticket));
             // The caller merges later events into a key that it holds, so that key has to come back as a reconcile.
-            if may_run(&key, if source == FOLLOW_UP { 0 } else { source }) {
-                break (key, ticket, source, queued_at);
+            let origin_if_held = if origin == Origin::FOLLOW_UP { Origin::UNNAMED } else { origin };
+            if may_run(&key, origin_if_held.number()) {
+                return Some(self.start_run(now, key, ticket, origin));
             }
             self.queue.done(now, ticket);
-        };
+        }
+    }
+
+    /// Starts the run of a key that the queue has just handed out.
+    fn start_run(&mut self, now: Time, key: Key, ticket: Ticket, origin: Origin) -> Run {
         self.follow_ups.cancel_delay_of(&key);
+        let queued_at = self.queue.queued_at(&ticket);
         let priority = self.queue.priority(&ticket);
         let was_demoted = self.queue.was_demoted(&ticket);
         self.queue.end_demotion(&key);
@@ -403,7 +408,7 @@ impl Controller {
         self.counts.reconciles += 1;
         let (number, deadline) = self.tracker.start(now, &key, attempt);
         self.check_step();
-        Some(Run {
+        Run {
             key,
             attempt,
             ticket,
@@ -412,11 +417,11 @@ impl Controller {
             priority,
             was_demoted,
             deadline,
-            source,
+            origin,
             queued_at,
             started: now,
             min_retry_delay: Duration::ZERO,
-        })
+        }
     }
 
     /// Returns a key that [`next_if`](Self::next_if) removed to the queue. A demoted key returns to the backlog.
@@ -648,7 +653,7 @@ pub fn enqueue_after(controller: &mut Controller, now: Time, key: Key, delay: Du
 }
 
 /// The [`Run::source`] of a follow-up.
-pub const FOLLOW_UP_SOURCE: u16 = FOLLOW_UP;
+pub const FOLLOW_UP_SOURCE: u16 = Origin::FOLLOW_UP.number();
 
 /// Schedules a run of `key` that does not call the reconciler. Any run that starts earlier cancels it, and any other cause
 /// that joins it in the queue makes it a reconcile.
@@ -741,7 +746,7 @@ mod tests {
         let mut runs = Vec::new();
         while !controller.is_idle() || next_timer(controller).is_some() {
             let run = wait(controller, &mut now);
-            runs.push((now.since(Time::ZERO).as_secs(), run.source() == FOLLOW_UP));
+            runs.push((now.since(Time::ZERO).as_secs(), run.source() == FOLLOW_UP_SOURCE));
             controller.finished(now, run, Verdict::Done);
         }
         runs

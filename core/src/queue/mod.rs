@@ -53,29 +53,32 @@
 //! assert_eq!(queue.tracked(), 0);
 //! ```
 
+mod entry;
 mod limiter;
 #[cfg(test)]
 mod model;
+mod origin;
 mod ready;
 #[cfg(test)]
 mod tests;
 mod timers;
 
+pub use entry::{KeyState, Place};
 pub use limiter::{Bucket, Limiter};
 pub use ready::Priority;
+
+pub(crate) use origin::Origin;
 
 use crate::time::{Clock, Deadline, Duration, Time};
 use core::fmt;
 use core::hash::{BuildHasher, Hash};
+use entry::{Entry, Stage, TicketNumber};
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use limiter::Tokens;
 use ready::{Rank, Ready};
 use slab::Slab;
 use timers::{NO_TIMER, NO_TOKEN, Timers};
-
-/// The source of a run in which only the library has work to do. Any other add of the key replaces it.
-pub(crate) const FOLLOW_UP: u16 = u16::MAX - 1;
 
 /// Debug builds check every entry after each call only while the queue's capacity is at most this, because the check
 /// takes time proportional to the capacity.
@@ -119,32 +122,6 @@ pub struct Ticket {
     number: u32,
 }
 
-/// A key's state, apart from any delay.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Place {
-    /// Neither ready nor in processing. The key is tracked because it is delayed or has failures.
-    Idle,
-    /// Waiting to be handed out.
-    Ready,
-    /// Handed out and not yet done.
-    Processing,
-    /// In processing and added again since. It becomes ready as soon as it is done.
-    ProcessingAgain,
-}
-
-/// The queue's state for one key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct KeyState {
-    /// Whether the key is idle, ready or in processing.
-    pub place: Place,
-    /// When its delay ends, if it has one.
-    pub due: Option<Time>,
-    /// The number of failures since the last [`forget`](WorkQueue::forget).
-    pub retries: u32,
-}
-
 /// A queue of keys, each handed out to one worker at a time; see the [module](self).
 pub struct WorkQueue<K> {
     clock: Clock,
@@ -173,31 +150,6 @@ enum QueuePhase {
     Open,
     ShutDown,
     Draining,
-}
-
-/// The state of one tracked key.
-struct Entry<K> {
-    key: K,
-    /// Kept so that neither growth of the table nor removal reads the key again.
-    hash: u64,
-    failures: u32,
-    /// Position in `timers`, or [`NO_TIMER`].
-    timer: u32,
-    /// The ticket number while the key is processed; its position while it is ready with low priority.
-    ticket: u32,
-    place: Place,
-    /// Which list a ready key is in, or was taken from.
-    rank: Rank,
-    /// The source of the add that queued the key, and its time.
-    source: u16,
-    queued_at: Time,
-}
-
-impl<K> Entry<K> {
-    /// True if nothing refers to the key any more.
-    fn is_vacant(&self) -> bool {
-        self.place == Place::Idle && self.failures == 0 && self.timer == NO_TIMER
-    }
 }
 
 impl<K> WorkQueue<K> {
@@ -266,12 +218,12 @@ impl<K> WorkQueue<K> {
 
     /// The keys that are ready or in processing, for reporting a drain that takes too long.
     pub fn unfinished(&self) -> impl Iterator<Item = &K> {
-        self.entries.iter().filter(|(_, entry)| entry.place != Place::Idle).map(|(_, entry)| &entry.key)
+        self.entries.iter().filter(|(_, entry)| entry.stage.place() != Place::Idle).map(|(_, entry)| &entry.key)
     }
 
     fn state_of(&self, entry: &Entry<K>) -> KeyState {
         let due = self.timers.get(entry.timer).map(|timer| timer.at);
-        KeyState { place: entry.place, due, retries: entry.failures }
+        KeyState { place: entry.stage.place(), due, retries: entry.failures }
     }
 
     /// Shuts the queue down. Further adds are ignored and delays are dropped, but ready keys are still handed out. It
@@ -315,50 +267,54 @@ impl<K> WorkQueue<K> {
             let entry = &mut self.entries[due.slot as usize];
             entry.timer = NO_TIMER;
             let priority = entry.rank.returning();
-            self.make_ready(due.slot, priority, 0, due.at.min(now));
+            self.make_ready(due.slot, priority, Origin::UNNAMED, due.at.min(now));
         }
     }
 
-    /// Queues a key. A key in processing is marked to run again, and a ready key keeps its position unless its priority
-    /// rises.
-    fn make_ready(&mut self, slot: u32, priority: Priority, source: u16, at: Time) {
+    /// Queues a key, or merges the add if the key is queued already. A key in processing is marked to run again.
+    fn make_ready(&mut self, slot: u32, priority: Priority, origin: Origin, at: Time) {
         let entry = &mut self.entries[slot as usize];
-        if entry.place != Place::Ready {
+        if entry.stage.place() != Place::Ready {
             entry.rank = entry.rank.after_add(priority);
         }
-        match entry.place {
-            Place::Idle => {
-                entry.place = Place::Ready;
-                match priority {
-                    Priority::Normal => self.ready.push(slot),
-                    Priority::Low => entry.ticket = self.ready.push_low(slot),
+        let raises_priority = priority == Priority::Normal && origin != Origin::FOLLOW_UP;
+        match entry.stage {
+            Stage::Idle => {
+                entry.stage = Stage::join(&mut self.ready, slot, priority);
+                entry.origin = origin;
+                entry.queued_at = at;
+                self.adds += 1;
+            }
+            Stage::Processing(ticket) => {
+                entry.stage = Stage::ProcessingAgain(ticket);
+                entry.origin = origin;
+                entry.queued_at = at;
+                self.again += 1;
+                self.adds += 1;
+            }
+            Stage::ReadyLow(position) if raises_priority => {
+                self.ready.promote(position);
+                entry.stage = Stage::Ready;
+                entry.rank = entry.rank.promoted();
+                entry.origin = origin;
+            }
+            // The key is queued already, and keeps its position.
+            Stage::Ready | Stage::ReadyLow(_) | Stage::ProcessingAgain(_) => {
+                if entry.origin == Origin::FOLLOW_UP {
+                    entry.origin = origin;
                 }
             }
-            Place::Processing => {
-                entry.place = Place::ProcessingAgain;
-                self.again += 1;
-            }
-            Place::Ready if source == FOLLOW_UP => return,
-            Place::Ready if (entry.rank.priority(), priority) == (Priority::Low, Priority::Normal) => {
-                entry.rank = if entry.rank == Rank::Demoted { Rank::Promoted } else { Rank::Normal };
-                entry.source = source;
-                return self.ready.promote(entry.ticket);
-            }
-            Place::Ready | Place::ProcessingAgain if entry.source == FOLLOW_UP => {
-                entry.source = source;
-                return;
-            }
-            Place::Ready | Place::ProcessingAgain => return,
         }
-        entry.source = source;
-        entry.queued_at = at;
-        self.adds += 1;
     }
 
-    /// The source and time of the add that queued the key of a new ticket.
-    pub(crate) fn origin(&self, ticket: &Ticket) -> (u16, Time) {
-        let entry = &self.entries[ticket.slot as usize];
-        (entry.source, entry.queued_at)
+    /// What has queued the key of a new ticket.
+    pub(crate) fn origin(&self, ticket: &Ticket) -> Origin {
+        self.entries[ticket.slot as usize].origin
+    }
+
+    /// When the key of a new ticket was queued.
+    pub(crate) fn queued_at(&self, ticket: &Ticket) -> Time {
+        self.entries[ticket.slot as usize].queued_at
     }
 
     /// The priority with which the key of a new ticket has waited.
@@ -401,7 +357,7 @@ impl<K> WorkQueue<K> {
     fn add_at(&mut self, slot: u32, at: Time, token: Time) {
         if at <= self.clock.now() {
             let priority = self.entries[slot as usize].rank.returning();
-            return self.make_ready(slot, priority, 0, self.clock.now());
+            return self.make_ready(slot, priority, Origin::UNNAMED, self.clock.now());
         }
         let entries = &mut self.entries;
         let position = entries[slot as usize].timer;
@@ -472,11 +428,11 @@ impl<K> WorkQueue<K> {
         let mut delayed = 0;
         for (slot, entry) in &self.entries {
             assert!(!entry.is_vacant(), "slot {slot} is vacant but not freed");
-            assert_eq!(entry.place == Place::Ready, ready[slot], "slot {slot} is {:?}", entry.place);
+            assert_eq!(entry.stage.place() == Place::Ready, ready[slot], "slot {slot} is {:?}", entry.stage.place());
             let found = self.table.find(entry.hash, |at| *at as usize == slot);
             assert!(found.is_some(), "slot {slot} is not in the table");
-            processing += usize::from(matches!(entry.place, Place::Processing | Place::ProcessingAgain));
-            again += usize::from(entry.place == Place::ProcessingAgain);
+            processing += usize::from(matches!(entry.stage.place(), Place::Processing | Place::ProcessingAgain));
+            again += usize::from(entry.stage.place() == Place::ProcessingAgain);
             delayed += usize::from(entry.timer != NO_TIMER);
         }
         assert_eq!((processing, again, delayed), (self.processing, self.again, self.timers.len()));
@@ -513,16 +469,16 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
 
     /// Like [`add`](Self::add), with a priority. Adding a waiting key again can raise its priority, but never lowers it.
     pub fn add_with_priority(&mut self, now: Time, key: K, priority: Priority) -> bool {
-        self.add_from(now, key, priority, 0)
+        self.add_from(now, key, priority, Origin::UNNAMED)
     }
 
-    pub(crate) fn add_from(&mut self, now: Time, key: K, priority: Priority, source: u16) -> bool {
+    pub(crate) fn add_from(&mut self, now: Time, key: K, priority: Priority, origin: Origin) -> bool {
         self.advance(now);
         if self.is_shutting_down() {
             return false;
         }
         let slot = self.slot(key);
-        self.make_ready(slot, priority, source, self.clock.now());
+        self.make_ready(slot, priority, origin, self.clock.now());
         self.check_step();
         true
     }
@@ -625,8 +581,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         };
         self.tickets = self.tickets.wrapping_add(1);
         let entry = &mut self.entries[slot as usize];
-        entry.place = Place::Processing;
-        entry.ticket = self.tickets;
+        entry.stage = Stage::Processing(TicketNumber(self.tickets));
         let handed_out = (entry.key.clone(), Ticket { slot, number: self.tickets });
         self.processing += 1;
         self.check_step();
@@ -640,30 +595,21 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     /// If another queue handed the ticket out.
     pub fn done(&mut self, now: Time, ticket: Ticket) {
         self.advance(now);
-        let place = match self.entries.get(ticket.slot as usize) {
-            Some(entry) if entry.ticket == ticket.number => entry.place,
-            _ => Place::Idle,
-        };
-        match place {
-            Place::Processing => {
-                self.entries[ticket.slot as usize].place = Place::Idle;
+        let Some(entry) = self.entries.get_mut(ticket.slot as usize) else { foreign_ticket() };
+        let number = TicketNumber(ticket.number);
+        match entry.stage {
+            Stage::Processing(issued) if issued == number => {
+                entry.stage = Stage::Idle;
                 self.drop_if_vacant(ticket.slot);
             }
-            Place::ProcessingAgain => {
-                let entry = &mut self.entries[ticket.slot as usize];
-                entry.place = Place::Ready;
-                if entry.rank == Rank::Demoted {
-                    entry.ticket = self.ready.push_low(ticket.slot);
-                } else {
-                    entry.rank = Rank::Normal;
-                    self.ready.push(ticket.slot);
-                }
+            Stage::ProcessingAgain(issued) if issued == number => {
+                let priority = entry.rank.returning();
+                entry.rank = entry.rank.after_add(priority);
+                entry.stage = Stage::join(&mut self.ready, ticket.slot, priority);
                 self.again -= 1;
             }
-            Place::Idle | Place::Ready => {
-                panic!(
-                    "WorkQueue::done: this ticket belongs to another queue; pass it to the queue whose `get` returned it"
-                )
+            Stage::Idle | Stage::Ready | Stage::ReadyLow(_) | Stage::Processing(_) | Stage::ProcessingAgain(_) => {
+                foreign_ticket()
             }
         }
         self.processing -= 1;
@@ -685,18 +631,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             hashbrown::hash_table::Entry::Occupied(found) => *found.get(),
             hashbrown::hash_table::Entry::Vacant(free) => {
                 assert!(entries.len() < Self::MAX_KEYS, "WorkQueue: more than {} keys at a time", Self::MAX_KEYS);
-                let entry = Entry {
-                    key,
-                    hash,
-                    failures: 0,
-                    timer: NO_TIMER,
-                    ticket: 0,
-                    place: Place::Idle,
-                    rank: Rank::Normal,
-                    source: 0,
-                    queued_at: Time::ZERO,
-                };
-                let slot = entries.insert(entry) as u32;
+                let slot = entries.insert(Entry::new(key, hash)) as u32;
                 free.insert(slot);
                 slot
             }
@@ -715,6 +650,11 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
             assert_eq!(self.find(&entry.key), Some(slot as u32), "slot {slot} cannot be found by its key");
         }
     }
+}
+
+#[cold]
+fn foreign_ticket() -> ! {
+    panic!("WorkQueue::done: this ticket belongs to another queue; pass it to the queue whose `get` returned it")
 }
 
 impl<K> fmt::Debug for WorkQueue<K> {

@@ -40,6 +40,11 @@ impl Rank {
         }
     }
 
+    /// The rank of a ready key of low priority, after an add with normal priority.
+    pub(super) fn promoted(self) -> Rank {
+        if self == Rank::Demoted { Rank::Promoted } else { Rank::Normal }
+    }
+
     /// The rank of a key that is not ready, after an add with `priority`.
     pub(super) fn after_add(self, priority: Priority) -> Rank {
         match (priority, self) {
@@ -54,14 +59,19 @@ impl Rank {
 /// still drains under constant load.
 const NORMAL_TURNS: u8 = 7;
 
-/// Fills the position of a promoted slot, so that the other positions stay valid.
-const PROMOTED: u32 = u32::MAX;
+/// Fills the position of a slot that has left the low-priority list, so that the other positions stay valid.
+const GAP: u32 = u32::MAX;
+
+/// Where a key is among those of low priority. It is packed so that an entry's `Stage` takes five bytes and not eight.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(C, packed)]
+pub(super) struct LowPosition(u32);
 
 /// The slots of the ready keys.
 #[derive(Default)]
 pub(super) struct Ready {
     normal: VecDeque<u32>,
-    /// The keys of low priority. Never starts with [`PROMOTED`].
+    /// The keys of low priority. Never starts with [`GAP`].
     low: VecDeque<u32>,
     /// The position of the front of `low`. Positions wrap around.
     low_front: u32,
@@ -86,25 +96,26 @@ impl Ready {
     }
 
     /// Returns the position to pass to [`promote`](Self::promote).
-    pub(super) fn push_low(&mut self, slot: u32) -> u32 {
+    pub(super) fn push_low(&mut self, slot: u32) -> LowPosition {
         self.len += 1;
         self.low.push_back(slot);
-        self.low_front.wrapping_add(self.low.len() as u32 - 1)
+        LowPosition(self.low_front.wrapping_add(self.low.len() as u32 - 1))
     }
 
     /// Moves a low-priority slot behind the normal ones.
-    pub(super) fn promote(&mut self, position: u32) {
+    pub(super) fn promote(&mut self, LowPosition(position): LowPosition) {
         let index = position.wrapping_sub(self.low_front) as usize;
-        self.normal.push_back(core::mem::replace(&mut self.low[index], PROMOTED));
+        self.normal.push_back(core::mem::replace(&mut self.low[index], GAP));
         self.trim();
     }
 
+    /// Takes the first normal key, or the first low-priority key if it is their turn.
     #[inline]
     pub(super) fn pop(&mut self) -> Option<u32> {
         self.len = self.len.checked_sub(1)?;
         match self.low.front_mut() {
             Some(front) if self.normal.is_empty() || self.turns == NORMAL_TURNS => {
-                let slot = core::mem::replace(front, PROMOTED);
+                let slot = core::mem::replace(front, GAP);
                 self.turns = 0;
                 self.trim();
                 return Some(slot);
@@ -123,15 +134,16 @@ impl Ready {
         Some(slot)
     }
 
+    /// Removes the gaps at the front of `low`.
     fn trim(&mut self) {
-        while self.low.front() == Some(&PROMOTED) {
+        while self.low.front() == Some(&GAP) {
             self.low.pop_front();
             self.low_front = self.low_front.wrapping_add(1);
         }
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &u32> {
-        self.normal.iter().chain(self.low.iter().filter(|slot| **slot != PROMOTED))
+        self.normal.iter().chain(self.low.iter().filter(|slot| **slot != GAP))
     }
 }
 

@@ -353,7 +353,7 @@ fn promoted_key_keeps_the_start_and_the_cause_of_its_wait_for_one_run() {
     queue.add(ms(70_000), "a");
     let (_, ticket) = queue.get_at_least(ms(70_000), Priority::Normal).unwrap();
     assert!(queue.was_demoted(&ticket));
-    assert_eq!(queue.origin(&ticket).1, ms(1_000));
+    assert_eq!(queue.queued_at(&ticket), ms(1_000));
 
     queue.add_after(ms(70_000), "a", secs(1));
     queue.done(ms(70_000), ticket);

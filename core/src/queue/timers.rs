@@ -1,8 +1,8 @@
 //! An indexed min-heap of the delayed keys' due times.
 //!
-//! The heap reports each timer's position through the `place` callbacks. A timer can thus be moved earlier or removed,
-//! and no stale timer outlives its key. Each node has four children, so a million timers are ten levels deep, and a
-//! sift reads one or two cache lines per level.
+//! The heap reports each timer's new position by calling `moved(slot, position)`. A timer can thus be made earlier or
+//! removed, and no stale timer outlives its key. Each node has four children, so a million timers are ten levels deep,
+//! and a sift reads one or two cache lines per level.
 
 use crate::time::Time;
 use alloc::vec::Vec;
@@ -37,7 +37,7 @@ impl Timer {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Timers {
     heap: Vec<Timer>,
-    set: u32,
+    last_order: u32,
 }
 
 impl Timers {
@@ -58,42 +58,42 @@ impl Timers {
     }
 
     /// Sets a timer for a slot that has none.
-    pub(super) fn set(&mut self, at: Time, slot: u32, token: Time, place: impl FnMut(u32, u32)) {
+    pub(super) fn set(&mut self, at: Time, slot: u32, token: Time, moved: impl FnMut(u32, u32)) {
         let timer = Timer { at, order: self.next_order(), slot, token };
         self.heap.push(timer);
-        self.sift_up(self.heap.len() - 1, place);
+        self.sift_up(self.heap.len() - 1, moved);
     }
 
     /// Makes the timer at `position` due at `at`, if that is earlier.
-    pub(super) fn make_earlier(&mut self, position: u32, at: Time, place: impl FnMut(u32, u32)) {
+    pub(super) fn make_earlier(&mut self, position: u32, at: Time, moved: impl FnMut(u32, u32)) {
         let order = self.next_order();
         let timer = &mut self.heap[position as usize];
         if at < timer.at {
             timer.at = at;
             timer.order = order;
-            self.sift_up(position as usize, place);
+            self.sift_up(position as usize, moved);
         }
     }
 
     fn next_order(&mut self) -> u32 {
-        self.set = self.set.wrapping_add(1);
-        self.set
+        self.last_order = self.last_order.wrapping_add(1);
+        self.last_order
     }
 
     /// Takes out the first timer if it is due at `now`.
-    pub(super) fn pop_due(&mut self, now: Time, place: impl FnMut(u32, u32)) -> Option<Timer> {
+    pub(super) fn pop_due(&mut self, now: Time, moved: impl FnMut(u32, u32)) -> Option<Timer> {
         let due = *self.heap.first().filter(|timer| timer.at <= now)?;
         self.heap.swap_remove(0);
         if !self.heap.is_empty() {
-            self.sift_down(0, place);
+            self.sift_down(0, moved);
         }
         Some(due)
     }
 
     /// Removes the timer at `position`. No timer may be due at time zero.
-    pub(super) fn remove(&mut self, position: u32, mut place: impl FnMut(u32, u32)) {
-        self.make_earlier(position, Time::ZERO, &mut place);
-        self.pop_due(Time::ZERO, place);
+    pub(super) fn remove(&mut self, position: u32, mut moved: impl FnMut(u32, u32)) {
+        self.make_earlier(position, Time::ZERO, &mut moved);
+        self.pop_due(Time::ZERO, moved);
     }
 
     /// Takes out all timers, in no particular order.
@@ -101,7 +101,7 @@ impl Timers {
         core::mem::take(&mut self.heap)
     }
 
-    fn sift_up(&mut self, mut at: usize, mut place: impl FnMut(u32, u32)) {
+    fn sift_up(&mut self, mut at: usize, mut moved: impl FnMut(u32, u32)) {
         let timer = self.heap[at];
         while at > 0 {
             let parent = (at - 1) / CHILDREN;
@@ -109,14 +109,14 @@ impl Timers {
                 break;
             }
             self.heap[at] = self.heap[parent];
-            place(self.heap[at].slot, at as u32);
+            moved(self.heap[at].slot, at as u32);
             at = parent;
         }
         self.heap[at] = timer;
-        place(timer.slot, at as u32);
+        moved(timer.slot, at as u32);
     }
 
-    fn sift_down(&mut self, mut at: usize, mut place: impl FnMut(u32, u32)) {
+    fn sift_down(&mut self, mut at: usize, mut moved: impl FnMut(u32, u32)) {
         let timer = self.heap[at];
         loop {
             let children = at * CHILDREN + 1..self.heap.len().min(at * CHILDREN + 1 + CHILDREN);
@@ -127,11 +127,11 @@ impl Timers {
                 break;
             }
             self.heap[at] = self.heap[least];
-            place(self.heap[at].slot, at as u32);
+            moved(self.heap[at].slot, at as u32);
             at = least;
         }
         self.heap[at] = timer;
-        place(timer.slot, at as u32);
+        moved(timer.slot, at as u32);
     }
 
     /// Asserts the heap order, and that each slot has the position of its timer.

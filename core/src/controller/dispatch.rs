@@ -11,6 +11,9 @@
 //! While `Running`, each free worker gets a ready key. While `Draining`, queued keys still run but none are added. While
 //! `Stopping`, no run starts. In the last two, [`is_stopped`](Controller::is_stopped) is true once no work remains.
 //!
+//! It makes the decisions of a client-go controller's `processNextWorkItem`: `next` is the queue's `Get`, and `finished`
+//! is `Forget` or `AddRateLimited`, and then `Done`.
+//!
 //! The machine runs nothing itself. The driver calls [`next`](Controller::next) until it returns `None`, runs the
 //! reconciles, reports each with [`finished`](Controller::finished), and calls again at
 //! [`next_deadline`](Controller::next_deadline). The [module documentation](super) has a complete example.
@@ -40,77 +43,15 @@
 //! assert!(controller.next(deadline).is_some());
 //! ```
 
+use super::config::ControllerConfig;
+use super::finished::{Counts, Finished};
 use super::outcome::Verdict;
-use super::overdue::{CANCELLATION_GRACE, DEADLINE_ADVICE, Overdue, RunTracker};
-use crate::escape::Escaped;
+use super::overdue::{CANCELLATION_GRACE, Overdue, RunTracker};
 use crate::object::Key;
-use crate::queue::{KeyState, Limiter, Origin, Place, Priority, QueueConfig, Ticket, WorkQueue};
+use crate::queue::{KeyState, Origin, Place, Priority, QueueConfig, Ticket, WorkQueue};
 use crate::time::{Clock, Deadline, Duration, Time};
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
-use core::fmt;
-
-/// Settings of a [`Controller`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ControllerConfig {
-    /// How many keys run at a time, at least 1.
-    pub workers: usize,
-    /// Settings of the work queue.
-    pub queue: QueueConfig,
-    /// How long a run may take; unlimited if `None` or zero. See [`Run::deadline`] and [`Controller::overdue`].
-    pub reconcile_deadline: Option<Duration>,
-    /// The driver [cancels](Controller::cut_short) runs at their deadline, so a run is reported as
-    /// [overdue](Controller::overdue) only if it is still running a second later.
-    pub cuts_short: bool,
-    /// How long a key waits after its first event, so that a burst causes one run. Later events do not extend the wait.
-    pub debounce: Duration,
-}
-
-impl ControllerConfig {
-    /// The default number of workers: enough that one slow object does not block the others, and too few to load the
-    /// server. Unbounded concurrency has caused controller outages.
-    pub const WORKERS: usize = 4;
-
-    /// Returns the default settings. `seed` seeds the queue's hash table: see [`QueueConfig::seed`].
-    pub const fn new(seed: u64) -> Self {
-        ControllerConfig {
-            workers: Self::WORKERS,
-            queue: QueueConfig::new(seed),
-            reconcile_deadline: None,
-            cuts_short: false,
-            debounce: Duration::ZERO,
-        }
-    }
-
-    /// Sets the number of workers; 0 counts as 1.
-    #[must_use]
-    pub const fn workers(mut self, workers: usize) -> Self {
-        self.workers = if workers == 0 { 1 } else { workers };
-        self
-    }
-
-    /// Sets the rate limiter for retries.
-    #[must_use]
-    pub fn limiter(mut self, limiter: Limiter) -> Self {
-        self.queue.limiter = limiter;
-        self
-    }
-
-    /// Sets the deadline for each run; zero disables it.
-    #[must_use]
-    pub const fn reconcile_deadline(mut self, deadline: Duration) -> Self {
-        self.reconcile_deadline = Some(deadline);
-        self
-    }
-
-    /// Declares that the driver cancels runs at their deadline.
-    #[must_use]
-    pub const fn cuts_short(mut self) -> Self {
-        self.cuts_short = true;
-        self
-    }
-}
 
 /// One reconcile in progress. Pass it to [`Controller::finished`] whatever happens, even after a panic. Otherwise its
 /// key never runs again and its worker is never freed.
@@ -120,6 +61,7 @@ pub struct Run {
     key: Key,
     attempt: u32,
     ticket: Ticket,
+    /// Identifies the run to the tracker of deadlines.
     number: u64,
     /// How many runs the controller had started, this one included.
     pub(super) serial: u64,
@@ -167,78 +109,6 @@ impl Run {
     pub fn deadline(&self) -> Option<Time> {
         self.deadline
     }
-}
-
-/// The result of one reconcile, and when its key runs next. `Display` gives a log line.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Finished {
-    /// The key that was reconciled.
-    pub key: Key,
-    /// Which attempt it was.
-    pub attempt: u32,
-    /// How it ended.
-    pub verdict: Verdict,
-    /// When it ended.
-    pub at: Time,
-    /// When the key becomes ready again by itself, if it does; a change makes it ready sooner.
-    pub due: Option<Time>,
-    /// The name of the controller. Runtimes set it; it is empty in the bare core and for acknowledged streams.
-    pub controller: Arc<str>,
-    /// How long the key waited for a worker.
-    pub queued_for: Duration,
-    /// How long the reconcile took.
-    pub duration: Duration,
-}
-
-impl fmt::Display for Finished {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Escaped::write(f, |f| {
-            write!(f, "{}: attempt {} ", self.key, self.attempt)?;
-            match &self.verdict {
-                Verdict::Done => return f.write_str("done"),
-                Verdict::GiveUp(message) => return write!(f, "failed: {message}; not retried until something changes"),
-                Verdict::RequeueAfter(_) => f.write_str("done")?,
-                Verdict::Retry(message) | Verdict::RetryAfter(message, _) => write!(f, "failed: {message}")?,
-                Verdict::Panicked(message) => write!(f, "panicked: {message}")?,
-                Verdict::Unanswered => f.write_str("was dropped without an acknowledgement")?,
-                Verdict::CutShort(deadline) => {
-                    write!(f, "was cancelled at its deadline of {deadline:?} ({DEADLINE_ADVICE})")?;
-                }
-            }
-            match self.due.map(|due| due.since(self.at)) {
-                Some(delay) if self.verdict.is_success() => write!(f, "; again in {delay:?}"),
-                Some(delay) => write!(f, "; retrying in {delay:?}"),
-                None if self.verdict.is_success() => f.write_str("; not requeued, as the controller is stopping"),
-                None => f.write_str("; not retrying, as the controller is stopping"),
-            }
-        })
-    }
-}
-
-/// Reconcile counters. Each finished reconcile counts in `reconciles` and in exactly one other field, apart from
-/// `overdue`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Counts {
-    /// Runs that were started.
-    pub reconciles: u64,
-    /// Runs that succeeded.
-    pub done: u64,
-    /// Runs that succeeded and asked to be requeued.
-    pub requeued: u64,
-    /// Runs that failed and are retried.
-    pub failures: u64,
-    /// Runs that failed and are not retried.
-    pub given_up: u64,
-    /// Runs that panicked.
-    pub panics: u64,
-    /// Items that were dropped without being acknowledged.
-    pub unanswered: u64,
-    /// Runs that were cancelled at their deadline.
-    pub cut_short: u64,
-    /// Runs that were reported as still running past their deadline.
-    pub overdue: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -459,22 +329,34 @@ impl Controller {
     pub fn finished(&mut self, now: Time, run: Run, verdict: Verdict) -> Finished {
         let now = self.clock.advance(now);
         let Run { key, attempt, ticket, number, queued_at, started, min_retry_delay, .. } = run;
-        match verdict {
-            Verdict::Done => self.counts.done += 1,
-            Verdict::RequeueAfter(_) => self.counts.requeued += 1,
-            Verdict::Retry(_) | Verdict::RetryAfter(..) => self.counts.failures += 1,
-            Verdict::Panicked(_) => self.counts.panics += 1,
-            Verdict::Unanswered => self.counts.unanswered += 1,
-            Verdict::CutShort(_) => self.counts.cut_short += 1,
-            Verdict::GiveUp(_) => self.counts.given_up += 1,
+        self.counts.record(&verdict);
+        let due = self.schedule_next_run(now, &key, &verdict, min_retry_delay);
+        if !verdict.is_success() {
+            self.replace_follow_up_with_reconcile(now, &key);
         }
-        let is_scheduled = match &verdict {
+        self.queue.done(now, ticket);
+        self.tracker.end(number);
+        self.check_step();
+        let queued_for = started.since(queued_at);
+        let duration = now.since(started);
+        Finished { key, attempt, verdict, at: now, due, controller: Arc::default(), queued_for, duration }
+    }
+
+    /// Forgets the key's failures or counts another, and requeues it if the verdict says so. Returns when it is due.
+    fn schedule_next_run(
+        &mut self,
+        now: Time,
+        key: &Key,
+        verdict: &Verdict,
+        min_retry_delay: Duration,
+    ) -> Option<Time> {
+        let is_scheduled = match verdict {
             Verdict::Done | Verdict::GiveUp(_) => {
-                self.queue.forget(&key);
+                self.queue.forget(key);
                 false
             }
             Verdict::RequeueAfter(delay) => {
-                self.queue.forget(&key);
+                self.queue.forget(key);
                 self.queue.add_after(now, key.clone(), *delay)
             }
             Verdict::RetryAfter(_, delay) => {
@@ -485,18 +367,14 @@ impl Controller {
             }
         };
         // With a zero delay the key is ready already, and has no due time.
-        let due = is_scheduled.then(|| self.queue.state(&key).and_then(|state| state.due).unwrap_or(now));
-        // A follow-up that succeeds would reset the backoff, so its time goes to a reconcile.
-        if let Some(due) = self.follow_ups.state(&key).and_then(|state| state.due).filter(|_| !verdict.is_success()) {
-            self.follow_ups.cancel_delay_of(&key);
-            self.queue.add_after(now, key.clone(), due.since(now));
-        }
-        self.queue.done(now, ticket);
-        self.tracker.end(number);
-        self.check_step();
-        let queued_for = started.since(queued_at);
-        let duration = now.since(started);
-        Finished { key, attempt, verdict, at: now, due, controller: Arc::default(), queued_for, duration }
+        is_scheduled.then(|| self.queue.state(key).and_then(|state| state.due).unwrap_or(now))
+    }
+
+    /// Gives the time of a failing key's follow-up to a reconcile. The follow-up would succeed, and reset the backoff.
+    fn replace_follow_up_with_reconcile(&mut self, now: Time, key: &Key) {
+        let Some(due) = self.follow_ups.state(key).and_then(|state| state.due) else { return };
+        self.follow_ups.cancel_delay_of(key);
+        self.queue.add_after(now, key.clone(), due.since(now));
     }
 
     /// Records that a run was cancelled at its [deadline](Run::deadline). That counts as a failure, and its key is
@@ -710,7 +588,7 @@ pub fn skip_delays_until(controller: &mut Controller, now: Time, until: Time) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::queue::{Bucket, Place};
+    use crate::queue::{Bucket, Limiter, Place};
     use crate::rng::Rng;
     use crate::time::Duration;
     use std::collections::BTreeMap;

@@ -88,18 +88,22 @@ pub mod acked;
 pub(crate) mod admission;
 pub(crate) mod backoff;
 pub(crate) mod concurrency;
+mod config;
 pub(crate) mod dependencies;
 pub(crate) mod dispatch;
 pub(crate) mod echoes;
 pub(crate) mod ending;
+mod finished;
 pub(crate) mod outcome;
 mod overdue;
 mod predicate;
 mod source;
 
 pub use crate::operator::{Child, IntoChild, Plan, Readiness, Rollout};
-pub use dispatch::{Controller, ControllerConfig, Counts, Finished, Run};
+pub use config::ControllerConfig;
+pub use dispatch::{Controller, Run};
 pub use ending::End;
+pub use finished::{Counts, Finished};
 pub use outcome::{Outcome, ReconcileError, Verdict};
 pub use overdue::Overdue;
 pub use predicate::{

@@ -87,7 +87,7 @@ impl<'a, 's> Plan<'a, 's> {
                     // Too many distinct values to visit. Take every object that has the label, and test the value
                     // later.
                     let mut blocks = Blocks::new();
-                    index.holders(|block| blocks.push(block));
+                    index.blocks_with_any_value(|block| blocks.push(block));
                     object_tests.requirements.extend(Some(requirement).filter(|_| !matches!(span, Span::All)));
                     blocks
                 }

@@ -1,24 +1,28 @@
 //! [`Index`]: from a value to the objects that have it, and back from an object to its values.
 //!
+//! client-go's index is a map from a value to a set of keys. Here that set is a *bucket*, and holds the objects' slots
+//! in the store. Each bucket has a number:
+//!
 //! ```text
-//! value ── table ──► bucket number ──► Bucket { value, slots }
-//!                        ▲
-//! slot ── numbers ───────┤   four bytes per slot; an object with several values refers to a separate list
-//! integer ── integers ───┘   label indexes only, for the `>` and `<` requirements
+//! value ──── by_value ──► bucket number ──► Bucket { value, slots }
+//!                            ▲
+//! slot ───── memberships ────┤   so that an update need not run the index function on the old object
+//! integer ── integers ───────┘   label indexes only, for the `>` and `<` requirements
 //! ```
 //!
 //! An index function gives zero, one or many values per object. It runs when the object is decoded, outside every lock;
 //! the store only moves slot numbers between buckets. A change costs the same in a bucket of a thousand as in one of a
 //! million objects, and a value costs about six bytes beside its text where its bucket has a hundred objects or more
-//! (`tests/memory.rs` measures it).
+//! (`tests/integration/memory.rs` measures it).
 //!
-//! Invariants, asserted by `check`: `buckets` and `numbers` mirror each other, no bucket in the table is empty, and
+//! Invariants, asserted by `check`: `buckets` and `memberships` mirror each other, no bucket in the table is empty, and
 //! `integers` has exactly the label values that parse as integers.
 
 pub(crate) mod build;
 mod cursor;
 mod def;
 mod indexers;
+mod memberships;
 mod postings;
 mod value;
 
@@ -33,9 +37,8 @@ pub(crate) use indexers::AllValues;
 pub(super) use value::ValueType;
 
 use crate::object::Obj;
-use crate::store::bitset::{self, Block};
-use crate::store::slot::{CHUNK, Slot};
-use alloc::boxed::Box;
+use crate::store::bitset::Block;
+use crate::store::slot::Slot;
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -43,13 +46,14 @@ use core::hash::BuildHasher;
 use core::ops::Bound;
 use foldhash::fast::SeedableRandomState;
 use hashbrown::HashTable;
+use memberships::Memberships;
 use postings::Postings;
 use smallvec::SmallVec;
 
 /// The bucket numbers of one object. Up to four need no allocation.
-type Numbers = SmallVec<[u32; 4]>;
+type BucketNumbers = SmallVec<[u32; 4]>;
 
-/// One index.
+/// One index of a store.
 #[derive(Clone)]
 pub(crate) struct Index {
     name: Arc<str>,
@@ -59,9 +63,9 @@ pub(crate) struct Index {
     /// Bucket numbers by value.
     by_value: HashTable<u32>,
     buckets: Vec<Bucket>,
+    /// The numbers of the empty buckets, which new values reuse.
     free: Vec<u32>,
-    numbers: BySlot,
-    several: Lists,
+    memberships: Memberships,
     /// For a label index, the integer values with their buckets, in numeric order.
     integers: BTreeSet<(i64, u32)>,
     /// How many objects have a value.
@@ -99,8 +103,7 @@ impl Index {
             by_value: HashTable::new(),
             buckets: Vec::new(),
             free: Vec::new(),
-            numbers: BySlot::default(),
-            several: Lists::default(),
+            memberships: Memberships::default(),
             integers: BTreeSet::new(),
             objects: 0,
             turnover: 0,
@@ -162,54 +165,56 @@ impl Index {
         let mut values = values.into_iter();
         let first = values.next();
         let second = values.next();
-        let old = self.numbers.get(slot);
-        // Fast path: almost every update leaves the values unchanged.
-        match (first, second) {
-            (None, _) if old == Number::NONE => return,
-            (Some(value), None) => {
-                if old.bucket().is_some_and(|bucket| self.buckets[bucket as usize].value.as_bytes() == value) {
-                    return;
-                }
-            }
-            (None, _) | (Some(_), Some(_)) => {}
+
+        // Fast path: almost every update leaves the values unchanged, and most objects have at most one.
+        let is_unchanged = match (first, second) {
+            (None, _) => self.memberships.is_in_none(slot),
+            (Some(value), None) => self.memberships.only_bucket(slot).is_some_and(|only| self.has_value(only, value)),
+            (Some(_), Some(_)) => false,
+        };
+        if is_unchanged {
+            return;
         }
-        let mut new: Numbers = first.into_iter().chain(second).chain(values).map(|value| self.bucket(value)).collect();
+
+        let values = first.into_iter().chain(second).chain(values);
+        let mut new: BucketNumbers = values.map(|value| self.find_or_add_bucket(value)).collect();
         new.sort_unstable();
         new.dedup();
-        self.place(slot, &new);
+        self.move_to(slot, &new);
     }
 
     /// Takes `slot` out of all its buckets.
     pub(crate) fn clear(&mut self, slot: Slot) {
-        self.place(slot, &[]);
+        self.move_to(slot, &[]);
     }
 
     /// Moves `slot` into the buckets `new`, which are sorted, and out of all others. Removes buckets that become empty.
-    fn place(&mut self, slot: Slot, new: &[u32]) {
-        let old = self.numbers.get(slot);
-        let before = Numbers::from_slice(old.all(&self.several));
-        if *before == *new {
+    /// This is client-go's `updateIndices`.
+    fn move_to(&mut self, slot: Slot, new: &[u32]) {
+        let old = BucketNumbers::from_slice(self.memberships.of(slot));
+        if *old == *new {
             return;
         }
-        for number in new.iter().filter(|number| before.binary_search(number).is_err()) {
-            self.buckets[*number as usize].slots.insert(slot);
+
+        let joined = new.iter().filter(|number| old.binary_search(number).is_err());
+        for &number in joined {
+            self.buckets[number as usize].slots.insert(slot);
         }
-        for number in before.iter().filter(|number| new.binary_search(number).is_err()) {
-            self.buckets[*number as usize].slots.remove(slot);
-            if self.buckets[*number as usize].slots.is_empty() {
-                self.drop_bucket(*number);
+        let left = old.iter().filter(|number| new.binary_search(number).is_err());
+        for &number in left {
+            let slots = &mut self.buckets[number as usize].slots;
+            slots.remove(slot);
+            if slots.is_empty() {
+                self.drop_bucket(number);
             }
         }
-        if let Some(list) = old.list() {
-            self.several.remove(list);
+
+        if old.is_empty() {
+            self.objects += 1;
+        } else if new.is_empty() {
+            self.objects -= 1;
         }
-        self.objects = self.objects + usize::from(!new.is_empty()) - usize::from(!before.is_empty());
-        let number = match new {
-            [] => Number::NONE,
-            [one] => Number(*one),
-            several => Number::of_list(self.several.insert(several.into())),
-        };
-        self.numbers.set(slot, number);
+        self.memberships.set(slot, new);
     }
 
     /// The bucket number of `value`, if any object has it.
@@ -222,11 +227,16 @@ impl Index {
     }
 
     fn find_bytes(&self, hash: u64, value: &[u8]) -> Option<u32> {
-        self.by_value.find(hash, |number| self.buckets[*number as usize].value.as_bytes() == value).copied()
+        self.by_value.find(hash, |number| self.has_value(*number, value)).copied()
+    }
+
+    #[inline]
+    fn has_value(&self, bucket: u32, value: &[u8]) -> bool {
+        self.buckets[bucket as usize].value.as_bytes() == value
     }
 
     /// The bucket of `value`, which may be new and empty: the caller puts a slot into it.
-    fn bucket(&mut self, value: &[u8]) -> u32 {
+    fn find_or_add_bucket(&mut self, value: &[u8]) -> u32 {
         let hash = self.hash(value);
         if let Some(number) = self.find_bytes(hash, value) {
             return number;
@@ -243,10 +253,12 @@ impl Index {
             None => {
                 postings::make_room(&mut self.buckets);
                 self.buckets.push(bucket);
-                Number::of_bucket(self.buckets.len() - 1)
+                memberships::bucket_number(self.buckets.len() - 1)
             }
         };
-        self.integers.extend(integer.map(|integer| (integer, number)));
+        if let Some(integer) = integer {
+            self.integers.insert((integer, number));
+        }
         let buckets = &self.buckets;
         let hasher = &self.hasher;
         self.by_value.insert_unique(hash, number, |number| hasher.hash_one(buckets[*number as usize].value.as_bytes()));
@@ -255,7 +267,10 @@ impl Index {
 
     /// Parses a label's value for the `>` and `<` requirements. `None` for other indexes.
     fn integer(&self, value: &ValueText) -> Option<i64> {
-        matches!(self.source, IndexedBy::Label(_)).then(|| value.as_str().parse().ok()).flatten()
+        match self.source {
+            IndexedBy::Label(_) => value.as_str().parse().ok(),
+            IndexedBy::Namespace | IndexedBy::Function => None,
+        }
     }
 
     fn drop_bucket(&mut self, number: u32) {
@@ -293,6 +308,7 @@ impl Index {
             Span::Above(bound) => Some((Bound::Excluded((bound, u32::MAX)), Bound::Unbounded)),
             Span::Below(bound) => Some((Bound::Unbounded, Bound::Excluded((bound, 0)))),
         };
+        // One of these two is `None`. Chaining them gives both cases one iterator type.
         let all = range.is_none().then(|| self.values_from(0).map(|(number, _, _)| number));
         let integers = range.map(|range| self.integers.range(range).map(|(_, number)| *number));
         all.into_iter().flatten().chain(integers.into_iter().flatten())
@@ -310,12 +326,8 @@ impl Index {
 
     /// Passes the slots that have any value to `each`, as one block per chunk. It reads four bytes per slot, regardless
     /// of the number of values.
-    pub(crate) fn holders(&self, mut each: impl FnMut(Block)) {
-        let chunks = self.numbers.0.iter().flat_map(|chunk| chunk.chunks_exact(CHUNK));
-        for (number, numbers) in (0..).zip(chunks) {
-            let has_value = numbers.iter().rev().map(|number| u64::from(*number != Number::NONE));
-            bitset::emit(Block { number, bits: has_value.fold(0, |bits, bit| bits << 1 | bit) }, &mut each);
-        }
+    pub(crate) fn blocks_with_any_value(&self, each: impl FnMut(Block)) {
+        self.memberships.slots_in_any(each);
     }
 
     /// The values in use, each with the number of its objects.
@@ -348,8 +360,8 @@ impl Index {
 
     /// The value in the lowest-numbered bucket of `slot`. For a single-valued index, that is its only value.
     pub(crate) fn value(&self, slot: Slot) -> Option<&str> {
-        let first = self.numbers.get(slot).all(&self.several).first().copied();
-        first.map(|number| self.buckets[number as usize].value.as_str())
+        let first = *self.memberships.of(slot).first()?;
+        Some(self.buckets[first as usize].value.as_str())
     }
 
     /// Asserts the invariants of the module header.
@@ -363,133 +375,15 @@ impl Index {
             bucket.slots.check();
             held += bucket.slots.len();
             for slot in bucket.slots.iter() {
-                let numbers = self.numbers.get(slot);
                 assert!(
-                    numbers.all(&self.several).contains(&(number as u32)),
+                    self.memberships.of(slot).contains(&(number as u32)),
                     "{slot:?} must refer to its bucket {number}"
                 );
             }
             let found = self.find(bucket.value.as_str()).is_some_and(|found| found as usize == number);
             assert_eq!(found, !bucket.slots.is_empty(), "bucket {number} is in the table if it has a slot");
         }
-        let all: Vec<Number> = self.numbers.iter().collect();
-        assert_eq!(
-            all.iter().map(|number| number.all(&self.several).len()).sum::<usize>(),
-            held,
-            "slots and buckets must have the same memberships"
-        );
-        assert_eq!(
-            all.iter().filter(|number| **number != Number::NONE).count(),
-            self.objects,
-            "the object count is wrong"
-        );
-        let lists = all.iter().filter(|number| number.list().is_some()).count();
-        assert_eq!(lists, self.several.len(), "no list without its slot");
-    }
-}
-
-/// A slot's entry: no bucket, one bucket number, or the index of a list of buckets.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Number(u32);
-
-impl Number {
-    const NONE: Number = Number(u32::MAX);
-    /// Numbers from here on refer to lists.
-    const LISTS: u32 = 1 << 31;
-
-    /// # Panics
-    ///
-    /// If there are 2^31 values. Higher numbers refer to lists.
-    fn of_bucket(number: usize) -> u32 {
-        assert!(number < Number::LISTS as usize, "an index holds at most 2^31 values");
-        number as u32
-    }
-
-    /// # Panics
-    ///
-    /// If 2^31 - 1 objects have several values.
-    fn of_list(number: usize) -> Number {
-        assert!(number < (Number::LISTS - 1) as usize, "an index holds at most 2^31 - 1 objects with several values");
-        Number(Number::LISTS | number as u32)
-    }
-
-    fn bucket(self) -> Option<u32> {
-        (self.0 < Number::LISTS).then_some(self.0)
-    }
-
-    fn list(self) -> Option<usize> {
-        (self != Number::NONE && self.0 >= Number::LISTS).then(|| (self.0 - Number::LISTS) as usize)
-    }
-
-    /// All bucket numbers, in ascending order.
-    fn all<'a>(&'a self, lists: &'a Lists) -> &'a [u32] {
-        match (self.bucket(), self.list()) {
-            (Some(_), _) => core::slice::from_ref(&self.0),
-            (None, Some(list)) => &lists.lists[list],
-            (None, None) => &[],
-        }
-    }
-}
-
-/// The bucket numbers of objects with several values.
-#[derive(Clone, Default)]
-struct Lists {
-    lists: Vec<Box<[u32]>>,
-    free: Vec<usize>,
-}
-
-impl Lists {
-    fn insert(&mut self, list: Box<[u32]>) -> usize {
-        match self.free.pop() {
-            Some(number) => {
-                self.lists[number] = list;
-                number
-            }
-            None => {
-                postings::make_room(&mut self.lists);
-                self.lists.push(list);
-                self.lists.len() - 1
-            }
-        }
-    }
-
-    fn remove(&mut self, number: usize) {
-        self.lists[number] = Box::default();
-        self.free.push(number);
-    }
-
-    #[cfg(debug_assertions)]
-    fn len(&self) -> usize {
-        self.lists.len() - self.free.len()
-    }
-}
-
-/// A [`Number`] per slot. It is chunked because growing one array would copy it while readers wait for the lock.
-#[derive(Clone, Default)]
-#[allow(clippy::vec_box)] // the box is the point: growing moves a pointer, not a kilobyte
-struct BySlot(Vec<Box<[Number; BY_SLOT]>>);
-
-/// A chunk is 1 KiB: an index over few objects costs no more.
-const BY_SLOT: usize = 256;
-
-const _: () = assert!(BY_SLOT % CHUNK == 0, "`holders` needs whole store chunks");
-
-impl BySlot {
-    fn get(&self, slot: Slot) -> Number {
-        self.0.get(slot.index() / BY_SLOT).map_or(Number::NONE, |chunk| chunk[slot.index() % BY_SLOT])
-    }
-
-    fn set(&mut self, slot: Slot, number: Number) {
-        let chunk = slot.index() / BY_SLOT;
-        if chunk >= self.0.len() {
-            self.0.resize_with(chunk + 1, || Box::new([Number::NONE; BY_SLOT]));
-        }
-        self.0[chunk][slot.index() % BY_SLOT] = number;
-    }
-
-    #[cfg(debug_assertions)]
-    fn iter(&self) -> impl Iterator<Item = Number> {
-        self.0.iter().flat_map(|chunk| chunk.iter().copied())
+        self.memberships.check(self.objects, held);
     }
 }
 

@@ -105,7 +105,7 @@ impl RawBatch {
         })
     }
 
-    /// Marks the deletion at `index` as one whose version is no position in the watch.
+    /// Marks the deletion at `index` as older than an earlier event, so that its version does not become the store's.
     pub(crate) fn mark_behind_cursor(&mut self, index: usize) {
         self.items[index].is_behind_cursor = true;
     }
@@ -214,10 +214,14 @@ impl RawBatch {
                 start
             }
         };
+
+        // The marks count from the start of the frame, and the spans of an entry from that of its object. A field that
+        // is not plain text gets a decoded copy behind the object.
         let json = start..start + length;
         let mut spans = marks.item_spans();
         for (index, span) in spans.iter_mut().enumerate().filter(|(_, span)| span.is_present()) {
-            (span.start, span.end) = (span.start - base, span.end - base);
+            span.start -= base;
+            span.end -= base;
             let raw = span.of(&self.bytes[json.clone()]);
             if marks.is_escaped(index) || !raw.is_ascii() {
                 let text = unescape(repair_utf8(raw).as_bytes()).unwrap_or_default();
@@ -239,6 +243,7 @@ impl RawBatch {
 
     /// Appends a protobuf object, followed by the parts of its identity that it does not contain.
     pub(crate) fn append_protobuf(&mut self, kind: ItemKind, api_version: &str, object_kind: &str, object: &[u8]) {
+        // `metadata` is field 1 of every object, and the identity is among the first six fields of `ObjectMeta`.
         let metadata = first_fields(object).and_then(|[metadata]| first_fields(metadata.bytes()?));
         let [name, _, namespace, _, uid, version] = metadata.unwrap_or([Payload::Absent; 6]);
         let [namespace, name, uid, version] =
@@ -249,7 +254,8 @@ impl RawBatch {
         self.bytes.extend_from_slice(object);
         let spans = identity.map(|text| {
             let mut from = text.as_ptr().addr().wrapping_sub(object.as_ptr().addr());
-            if from >= object.len() {
+            let is_inside_object = from < object.len();
+            if !is_inside_object {
                 from = self.bytes.len() - start;
                 self.bytes.extend_from_slice(text.as_bytes());
             }

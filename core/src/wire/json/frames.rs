@@ -25,7 +25,7 @@
 //! ```
 
 use super::scan::{Field, Marks, Shape, is_space};
-use super::sniff::{Opening, foreign};
+use super::sniff::{BodyStart, not_json};
 use super::value_buffer::{Json, ValueBuffer};
 use crate::object::Version;
 use crate::wire::batch::{ItemKind, RawBatch};
@@ -81,8 +81,9 @@ pub enum Control {
 pub struct FrameDecoder {
     limits: Limits,
     buffer: ValueBuffer,
-    opening: Opening,
-    is_open: bool,
+    start: BodyStart,
+    /// The first frame has begun, so `start` has nothing more to check.
+    has_first_frame: bool,
     /// Bytes of the body before the current feed.
     offset: u64,
     failed: Option<WireError>,
@@ -92,8 +93,8 @@ impl FrameDecoder {
     /// Creates a decoder for one body.
     pub fn new(limits: Limits) -> Self {
         let buffer = ValueBuffer::new();
-        let opening = Opening::default();
-        FrameDecoder { limits, buffer, opening, is_open: false, offset: 0, failed: None }
+        let start = BodyStart::default();
+        FrameDecoder { limits, buffer, start, has_first_frame: false, offset: 0, failed: None }
     }
 
     /// Parses the next chunk and appends each complete event to `out`. Stops after a control frame.
@@ -120,25 +121,16 @@ impl FrameDecoder {
 
     /// True if the body may end here, because no frame is incomplete.
     pub fn is_clean(&self) -> bool {
-        !self.buffer.is_partial() && self.opening.at_the_end().is_none()
+        !self.buffer.is_partial() && !self.start.is_inside_mark()
     }
 
     /// Parses frames from `at`, and appends their events to `out`. Stops after the first control frame, and returns it.
     fn read(&mut self, bytes: &[u8], at: &mut usize, out: &mut RawBatch) -> Result<Option<Control>, WireError> {
-        while let Some(&byte) = bytes.get(*at) {
-            if !self.buffer.is_partial() {
-                if is_space(byte) && self.opening.at_the_end().is_none() {
-                    *at += 1;
-                    continue;
-                }
-                if !self.is_open && !self.opening.accept(&bytes[*at..])? {
-                    *at += 1;
-                    continue;
-                }
-                self.is_open = true;
-                if byte != b'{' {
-                    return Err(foreign(&bytes[*at..]));
-                }
+        while *at < bytes.len() {
+            let is_in_frame = self.buffer.is_partial() || self.starts_frame(&bytes[*at..])?;
+            if !is_in_frame {
+                *at += 1;
+                continue;
             }
             let Some(frame) = self.buffer.read(Shape::Frame, bytes, at, self.offset, self.limits)? else { break };
             if let Some(control) = handle_frame(frame.json, &frame.marks, self.limits, out)? {
@@ -146,6 +138,18 @@ impl FrameDecoder {
             }
         }
         Ok(None)
+    }
+
+    /// Looks at the first byte of `rest`, outside any frame. Returns true if it opens one, and false to skip it.
+    fn starts_frame(&mut self, rest: &[u8]) -> Result<bool, WireError> {
+        if is_space(rest[0]) && !self.start.is_inside_mark() {
+            return Ok(false);
+        }
+        if !self.has_first_frame {
+            self.has_first_frame = self.start.accept(rest)?;
+            return Ok(self.has_first_frame);
+        }
+        if rest[0] == b'{' { Ok(true) } else { Err(not_json(rest)) }
     }
 }
 
@@ -159,6 +163,7 @@ fn handle_frame(
     let not_an_event = || WireError::NotAnEvent { prefix: excerpt(&frame) };
     let event_type = marks.text(Field::Type, &frame);
     let is_event = matches!(event_type.as_deref(), Some("ADDED" | "MODIFIED" | "DELETED"));
+    // An event that is too deep is quarantined later, and does not end the watch.
     if marks.is_too_deep() && !is_event {
         return Err(limits.too_deep());
     }

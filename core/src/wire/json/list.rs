@@ -27,7 +27,7 @@
 //! ```
 
 use super::scan::{Shape, is_space, unescape};
-use super::sniff::Opening;
+use super::sniff::BodyStart;
 use super::value_buffer::ValueBuffer;
 use crate::object::Version;
 use crate::wire::batch::{ItemKind, RawBatch};
@@ -59,7 +59,7 @@ pub struct ListDecoder {
     limits: Limits,
     phase: ExpectedToken,
     buffer: ValueBuffer,
-    opening: Opening,
+    start: BodyStart,
     /// Bytes of the body before the current feed.
     offset: u64,
     member: Member,
@@ -104,7 +104,7 @@ impl ListDecoder {
             limits,
             phase: ExpectedToken::Start,
             buffer: ValueBuffer::new(),
-            opening: Opening::default(),
+            start: BodyStart::default(),
             offset: 0,
             member: Member::Other,
             has_items: false,
@@ -141,7 +141,7 @@ impl ListDecoder {
         if let Some(error) = self.failed {
             return Err(error);
         }
-        if let Some(error) = self.opening.at_the_end() {
+        if let Some(error) = self.start.at_the_end() {
             return Err(error);
         }
         if self.phase != ExpectedToken::Finished {
@@ -188,7 +188,7 @@ impl ListDecoder {
                     self.closed()?;
                 }
                 (ExpectedToken::Start, _) => {
-                    if self.opening.accept(&bytes[at..])? {
+                    if self.start.accept(&bytes[at..])? {
                         self.phase = ExpectedToken::KeyOrEnd;
                     }
                     at += 1;

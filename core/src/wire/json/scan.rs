@@ -1,5 +1,8 @@
 //! An incremental JSON scanner that finds the end of a value and the object's identity fields in one pass.
 //!
+//! Given `{"type":"ADDED","object":{"metadata":{"name":"a"},"spec":{…}}}`, it returns the frame's length and *marks*:
+//! the byte ranges of `ADDED`, of the object and of `a`.
+//!
 //! List items and watch events are therefore not scanned again for their metadata. In most of an object (spec, status,
 //! managedFields) the scanner only tracks strings and brackets. It follows the grammar in the frame, the object and its
 //! metadata.
@@ -136,7 +139,7 @@ impl Marks {
         }
     }
 
-    fn forget(&mut self, fields: core::ops::Range<usize>) {
+    fn clear(&mut self, fields: core::ops::Range<usize>) {
         for index in fields {
             self.spans[index] = Span::default();
             self.escaped &= !(1 << index);
@@ -192,12 +195,14 @@ enum ScannedObject {
 pub(crate) struct Scanner {
     shape: Shape,
     state: State,
-    place: ScannedObject,
+    object: ScannedObject,
+    /// The member of `object` whose value is being read.
     field: Field,
     /// The next byte to look at.
     pos: usize,
     /// Start of the inside of the string that is being read.
-    token: usize,
+    string_start: usize,
+    /// That string contains a backslash.
     escaped: bool,
     /// The buffer ended after a backslash.
     in_escape: bool,
@@ -216,10 +221,10 @@ impl Scanner {
         Scanner {
             shape,
             state: State::Value,
-            place: ScannedObject::Top,
+            object: ScannedObject::Top,
             field: Field::Other,
             pos: 0,
-            token: 0,
+            string_start: 0,
             escaped: false,
             in_escape: false,
             depth: 0,
@@ -241,17 +246,17 @@ impl Scanner {
                     if !self.skip(buf)? {
                         return Ok(None);
                     }
-                    self.end_value();
+                    self.end_value(self.pos);
                 }
                 State::KeyString => {
                     let Some(end) = self.string(buf) else { return Ok(None) };
-                    self.field = self.field_of(buf.get(self.token..end).unwrap_or(&[]));
+                    self.field = self.field_of(buf.get(self.string_start..end).unwrap_or(&[]));
                     self.state = State::Colon;
                 }
                 State::ValueString => {
                     let Some(end) = self.string(buf) else { return Ok(None) };
-                    self.marks.set(self.marked_string(), self.token, end, self.escaped);
-                    self.end_value();
+                    self.marks.set(self.marked_string(), self.string_start, end, self.escaped);
+                    self.end_value(self.pos);
                 }
                 State::Scalar => {
                     let rest = buf.get(self.pos..).unwrap_or(&[]);
@@ -260,7 +265,7 @@ impl Scanner {
                         return Ok(None);
                     };
                     self.pos += length;
-                    self.end_value();
+                    self.end_value(self.pos);
                 }
                 State::Value | State::KeyOrEnd | State::Key | State::Colon | State::CommaOrEnd => {
                     let Some(&byte) = buf.get(self.pos) else { return Ok(None) };
@@ -280,7 +285,7 @@ impl Scanner {
 
     /// Discards the scanned bytes, so that the next buffer starts at the current position, and returns their number.
     /// Only valid for [`Shape::Any`], which has no marks.
-    pub(crate) fn forget(&mut self) -> usize {
+    pub(crate) fn discard_scanned(&mut self) -> usize {
         debug_assert!(self.shape == Shape::Any);
         core::mem::take(&mut self.pos)
     }
@@ -295,16 +300,14 @@ impl Scanner {
             (State::CommaOrEnd, b',') => self.state = State::Key,
             (State::KeyOrEnd | State::CommaOrEnd, b'}') => {
                 self.close();
-                (self.place, self.field) = match self.place {
+                (self.object, self.field) = match self.object {
                     ScannedObject::Metadata => (ScannedObject::Item, Field::Metadata),
                     ScannedObject::Item if self.shape == Shape::Frame => (ScannedObject::Frame, Field::Object),
                     ScannedObject::Item | ScannedObject::Frame | ScannedObject::Top => {
                         (ScannedObject::Top, Field::Other)
                     }
                 };
-                self.pos += 1;
-                self.end_value();
-                self.pos -= 1; // the caller steps over the bracket
+                self.end_value(self.pos + 1);
             }
             (State::KeyOrEnd, _) => return unexpected("a key in quotes or \"}\""),
             (State::Key, _) => return unexpected("a key in quotes"),
@@ -314,26 +317,27 @@ impl Scanner {
         Ok(())
     }
 
-    /// The first byte of a value.
+    /// Handles the first byte of a value.
     fn value_at(&mut self, byte: u8) -> Result<(), ScanError> {
-        match (self.place, self.field) {
+        // A later duplicate of a field replaces an earlier one, whatever it is.
+        match (self.object, self.field) {
             (ScannedObject::Frame, Field::Object) => {
-                // A later duplicate replaces an earlier one, whatever it is.
-                self.marks.forget(OF_ITEM);
+                self.marks.clear(OF_ITEM);
                 self.marks.set(Field::Object, self.pos, self.pos, false);
             }
-            (ScannedObject::Item, Field::Metadata) => self.marks.forget(OF_METADATA),
+            (ScannedObject::Item, Field::Metadata) => self.marks.clear(OF_METADATA),
             (ScannedObject::Item | ScannedObject::Metadata | ScannedObject::Frame, field)
                 if (field as usize) < MARKED =>
             {
-                self.marks.forget(field as usize..field as usize + 1);
+                self.marks.clear(field as usize..field as usize + 1);
             }
             _ => {}
         }
         match CLASS[byte as usize] {
             QUOTE => self.start_string(State::ValueString),
             OPEN => {
-                let inner = match (self.place, self.field, self.shape) {
+                // Only three objects are parsed member by member. Every other object or array is skipped.
+                let inner = match (self.object, self.field, self.shape) {
                     _ if byte == b'[' => None,
                     (ScannedObject::Top, _, Shape::Item) | (ScannedObject::Frame, Field::Object, _) => {
                         Some(ScannedObject::Item)
@@ -345,7 +349,10 @@ impl Scanner {
                 self.skip_from = self.depth;
                 self.open(byte)?;
                 match inner {
-                    Some(place) => (self.place, self.state) = (place, State::KeyOrEnd),
+                    Some(object) => {
+                        self.object = object;
+                        self.state = State::KeyOrEnd;
+                    }
                     None => self.state = State::Skip,
                 }
             }
@@ -357,7 +364,7 @@ impl Scanner {
 
     fn start_string(&mut self, state: State) {
         self.state = state;
-        self.token = self.pos + 1;
+        self.string_start = self.pos + 1;
         self.escaped = false;
     }
 
@@ -389,11 +396,11 @@ impl Scanner {
         }
     }
 
-    /// Finishes the value that ended at `pos`: the top-level value, or a member of a parsed object.
-    fn end_value(&mut self) {
-        if (self.place, self.field) == (ScannedObject::Frame, Field::Object) {
+    /// Finishes the value that ends before `end`: the top-level value, or a member of a parsed object.
+    fn end_value(&mut self, end: usize) {
+        if (self.object, self.field) == (ScannedObject::Frame, Field::Object) {
             let start = self.marks.span(Field::Object).start as usize;
-            self.marks.set(Field::Object, start, self.pos, false);
+            self.marks.set(Field::Object, start, end, false);
         }
         self.state = if self.depth == 0 { State::Done } else { State::CommaOrEnd };
     }
@@ -446,8 +453,10 @@ impl Scanner {
                     at += 1;
                 }
                 CLOSE => {
-                    if (self.stack & 1 == 1) != (byte == b'}') && self.depth <= TRACKED {
-                        let expected = if self.stack & 1 == 1 { "\"}\"" } else { "\"]\"" };
+                    let is_in_object = self.stack & 1 == 1;
+                    let closes_object = byte == b'}';
+                    if is_in_object != closes_object && self.depth <= TRACKED {
+                        let expected = if is_in_object { "\"}\"" } else { "\"]\"" };
                         return Err(ScanError::Unexpected { at, expected });
                     }
                     self.close();
@@ -467,7 +476,7 @@ impl Scanner {
     /// The field whose value this key names.
     fn field_of(&self, key: &[u8]) -> Field {
         let decoded = if self.escaped { unescape(key) } else { None };
-        match (self.place, decoded.as_deref().map_or(key, str::as_bytes)) {
+        match (self.object, decoded.as_deref().map_or(key, str::as_bytes)) {
             (ScannedObject::Frame, b"type") => Field::Type,
             (ScannedObject::Frame, b"object") => Field::Object,
             (ScannedObject::Item, b"metadata") => Field::Metadata,
@@ -493,6 +502,8 @@ const SHORT: usize = 24;
 /// The position of the first quote or backslash.
 #[inline]
 fn quote_or_backslash(bytes: &[u8]) -> Option<usize> {
+    const QUOTES: u64 = u64::from_le_bytes([b'"'; 8]);
+    const BACKSLASHES: u64 = u64::from_le_bytes([b'\\'; 8]);
     /// Sets the highest bit of each zero byte. Bytes after the first zero may be false positives.
     const fn zeros(word: u64) -> u64 {
         word.wrapping_sub(0x0101_0101_0101_0101) & !word & 0x8080_8080_8080_8080
@@ -501,7 +512,7 @@ fn quote_or_backslash(bytes: &[u8]) -> Option<usize> {
     while at < SHORT {
         let Some(word) = bytes.get(at..).and_then(|rest| rest.first_chunk()) else { break };
         let word = u64::from_le_bytes(*word);
-        let found = zeros(word ^ 0x2222_2222_2222_2222) | zeros(word ^ 0x5c5c_5c5c_5c5c_5c5c);
+        let found = zeros(word ^ QUOTES) | zeros(word ^ BACKSLASHES);
         if found != 0 {
             return Some(at + found.trailing_zeros() as usize / 8);
         }

@@ -8,13 +8,14 @@ use crate::wire::excerpt::excerpt;
 
 const BYTE_ORDER_MARK: [u8; 3] = [0xef, 0xbb, 0xbf];
 
-/// How much of a byte order mark has been seen.
+/// Checks the bytes before the first object of a body.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Opening {
+pub(crate) struct BodyStart {
+    /// How many bytes of a byte order mark have been seen.
     mark: usize,
 }
 
-impl Opening {
+impl BodyStart {
     /// Looks at the first byte of `rest`. `Ok(true)` if it opens an object, `Ok(false)` if it may belong to a byte
     /// order mark.
     pub(crate) fn accept(&mut self, rest: &[u8]) -> Result<bool, WireError> {
@@ -23,16 +24,21 @@ impl Opening {
             self.mark += 1;
             return if self.mark == BYTE_ORDER_MARK.len() { Err(WireError::ByteOrderMark) } else { Ok(false) };
         }
-        if self.mark == 0 && first == Some(b'{') { Ok(true) } else { Err(foreign(rest)) }
+        if self.mark == 0 && first == Some(b'{') { Ok(true) } else { Err(not_json(rest)) }
+    }
+
+    /// True if the body so far is the beginning of a byte order mark.
+    pub(crate) fn is_inside_mark(self) -> bool {
+        self.mark > 0
     }
 
     /// The error of a body that ended within a byte order mark.
     pub(crate) fn at_the_end(self) -> Option<WireError> {
-        (self.mark > 0).then_some(WireError::ByteOrderMark)
+        self.is_inside_mark().then_some(WireError::ByteOrderMark)
     }
 }
 
 /// The error for a body that is not a JSON object, quoting `rest`.
-pub(crate) fn foreign(rest: &[u8]) -> WireError {
+pub(crate) fn not_json(rest: &[u8]) -> WireError {
     WireError::NotJson { prefix: excerpt(rest) }
 }

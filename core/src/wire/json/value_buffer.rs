@@ -76,32 +76,50 @@ impl ValueBuffer {
         offset: u64,
         limits: Limits,
     ) -> Result<Option<Value<'a>>, WireError> {
-        let limit = limits.bytes();
-        let Some(scanner) = &mut self.scanner else {
-            self.partial.clear();
-            if self.partial.capacity() > MAX_RETAINED {
-                self.partial = Vec::new();
-            }
+        if self.is_partial() {
+            self.continue_value(bytes, at, limits)
+        } else {
             self.start = offset + *at as u64;
-            let mut scanner = Scanner::new(shape, limits.depth);
-            let rest = bytes.get(*at..).unwrap_or(&[]);
-            let seen = &rest[..rest.len().min(limit)];
-            if let Some(end) = scanner.scan(seen).map_err(|error| wire_error(error, self.start, limits))? {
-                *at += end;
-                return Ok(Some(Value {
-                    json: Json::Borrowed(&seen[..end]),
-                    marks: *scanner.marks(),
-                    start: self.start,
-                }));
-            }
-            if seen.len() < rest.len() {
-                return Err(WireError::TooLarge { limit });
-            }
-            self.partial.extend_from_slice(seen);
-            self.scanner = Some(scanner);
-            *at = bytes.len();
-            return Ok(None);
-        };
+            self.begin_value(shape, bytes, at, limits)
+        }
+    }
+
+    /// Scans a new value where it is, and copies it only if the chunk ends first.
+    fn begin_value<'a>(
+        &mut self,
+        shape: Shape,
+        bytes: &'a [u8],
+        at: &mut usize,
+        limits: Limits,
+    ) -> Result<Option<Value<'a>>, WireError> {
+        self.partial.clear();
+        if self.partial.capacity() > MAX_RETAINED {
+            self.partial = Vec::new();
+        }
+
+        let limit = limits.bytes();
+        let mut scanner = Scanner::new(shape, limits.depth);
+        let rest = bytes.get(*at..).unwrap_or(&[]);
+        let allowed = &rest[..rest.len().min(limit)];
+        if let Some(end) = scanner.scan(allowed).map_err(|error| wire_error(error, self.start, limits))? {
+            *at += end;
+            let json = Json::Borrowed(&allowed[..end]);
+            return Ok(Some(Value { json, marks: *scanner.marks(), start: self.start }));
+        }
+        if rest.len() > limit {
+            return Err(WireError::TooLarge { limit });
+        }
+
+        self.partial.extend_from_slice(rest);
+        self.scanner = Some(scanner);
+        *at = bytes.len();
+        Ok(None)
+    }
+
+    /// Appends to a value that an earlier chunk has begun, in steps, until the scanner finds its end.
+    fn continue_value(&mut self, bytes: &[u8], at: &mut usize, limits: Limits) -> Result<Option<Value<'_>>, WireError> {
+        let scanner = self.scanner.as_mut().expect("a value is partial");
+        let limit = limits.bytes();
         while *at < bytes.len() {
             let before = self.partial.len();
             let step = STEP.min(bytes.len() - *at).min(limit - before);
@@ -137,7 +155,7 @@ impl ValueBuffer {
         let scanner = self.scanner.get_or_insert_with(|| Scanner::new(Shape::Any, limits.depth));
         let rest = bytes.get(*at..).unwrap_or(&[]);
         let end = scanner.scan(rest).map_err(|error| wire_error(error, start, limits))?;
-        *at += scanner.forget();
+        *at += scanner.discard_scanned();
         debug_assert!(end.is_some() || *at == bytes.len(), "an incomplete value must consume the whole chunk");
         if end.is_some() {
             self.scanner = None;

@@ -35,7 +35,7 @@ pub(super) struct Backoff {
     /// The server was unreachable, and no watch has opened since.
     was_unreachable: bool,
     /// The last failure was followed by a watch from the same version, not by a list.
-    pub(super) is_resuming: bool,
+    is_resuming: bool,
     /// A watch has expired since the server was last healthy or unreachable.
     has_expired: bool,
     /// The server rejected an attempt to resume or sent `Retry-After`, as it does after a restart.
@@ -63,6 +63,11 @@ impl Backoff {
         if core::mem::take(&mut self.was_unreachable) {
             self.step = tuning.backoff;
         }
+    }
+
+    /// Records which request follows a failure.
+    pub(super) fn retries_with(&mut self, next: Next) {
+        self.is_resuming = next == Next::Watch;
     }
 
     /// The server responded to a watch with an error.

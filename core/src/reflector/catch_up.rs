@@ -47,7 +47,7 @@ pub(super) struct CatchUp {
     confirmed: u64,
     step: RoundProgress,
     /// The estimated size of a list.
-    pub(super) bytes: u64,
+    bytes: u64,
     /// How many other reflectors catch up at the same time and share the size limit of a list.
     siblings: u64,
     /// When the whole budget is available again.
@@ -121,6 +121,12 @@ impl CatchUp {
         }
     }
 
+    /// Records the size of a complete list.
+    pub(super) fn listed(&mut self, bytes: u64) {
+        self.bytes = bytes;
+    }
+
+    /// Adjusts the estimated size of a list for one watch event.
     pub(super) fn count(&mut self, event: &RawItem<'_>) {
         if event.kind == ItemKind::Added {
             self.bytes += event.json.len() as u64;

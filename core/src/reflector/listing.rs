@@ -283,7 +283,7 @@ impl Reflector {
             self.begin_pages_at(now, Freshness::Latest, self.config.page_size);
             return;
         }
-        self.catch_up.bytes = listing.meter.bytes();
+        self.catch_up.listed(listing.meter.bytes());
         self.presence.listed(listing.meter.objects());
         self.cursor.list_received(&listing.freshness, &version);
         if is_older {

@@ -584,7 +584,7 @@ impl Reflector {
     /// Reports a fault, and continues with `next` after the backoff.
     fn fail(&mut self, now: Time, phase: Phase, fault: Fault, delay: Delay, next: Next) {
         let delay = self.next_delay(delay);
-        self.backoff.is_resuming = next == Next::Watch;
+        self.backoff.retries_with(next);
         if next == Next::Watch {
             self.catch_up.request_failed(&fault);
         }

@@ -214,7 +214,7 @@ impl Reflector {
             self.begin_stream(now);
             return None;
         }
-        self.catch_up.bytes = streaming.meter.bytes();
+        self.catch_up.listed(streaming.meter.bytes());
         self.presence.listed(streaming.meter.objects());
         self.cursor.list_received(&streaming.freshness, &version);
         self.restore_check.restart_quiet_period(now);

@@ -8,11 +8,12 @@
 //!     └──────────► Stopping ◄─────────┘
 //! ```
 //!
-//! While `Running`, each free worker gets a ready key. While `Draining`, queued keys still run but none are added. While
-//! `Stopping`, no run starts. In the last two, [`is_stopped`](Controller::is_stopped) is true once no work remains.
+//! While `Running`, each free worker gets a ready key. While `Draining`, queued keys still run but none are added.
+//! While `Stopping`, no run starts. In the last two, [`is_stopped`](Controller::is_stopped) is true once no work
+//! remains.
 //!
-//! It makes the decisions of a client-go controller's `processNextWorkItem`: `next` is the queue's `Get`, and `finished`
-//! is `Forget` or `AddRateLimited`, and then `Done`.
+//! It makes the decisions of a client-go controller's `processNextWorkItem`: `next` is the queue's `Get`, and
+//! `finished` is `Forget` or `AddRateLimited`, and then `Done`.
 //!
 //! The machine runs nothing itself. The driver calls [`next`](Controller::next) until it returns `None`, runs the
 //! reconciles, reports each with [`finished`](Controller::finished), and calls again at
@@ -236,8 +237,8 @@ impl Controller {
         self.next_if(now, |_, _| true)
     }
 
-    /// Like [`next`](Self::next), but removes the keys for which `may_run(key, source)` is false from the queue, without
-    /// counting a reconcile or resetting their backoff. The caller must enqueue them again later.
+    /// Like [`next`](Self::next), but removes the keys for which `may_run(key, source)` is false from the queue,
+    /// without counting a reconcile or resetting their backoff. The caller must enqueue them again later.
     #[doc(hidden)]
     pub fn next_if(&mut self, now: Time, may_run: impl FnMut(&Key, u16) -> bool) -> Option<Run> {
         self.next_at_least(now, Priority::Low, may_run)
@@ -431,8 +432,8 @@ impl Controller {
     }
 
     /// Stops the controller after its queued and running keys are done. New keys are rejected, delayed keys and
-    /// events that are still being debounced do not run, and failures are not retried. Before [`open`](Self::open) nothing
-    /// can run, so this acts as [`stop`](Self::stop).
+    /// events that are still being debounced do not run, and failures are not retried. Before [`open`](Self::open)
+    /// nothing can run, so this acts as [`stop`](Self::stop).
     pub fn drain(&mut self) {
         match self.phase {
             DispatchPhase::Gated => self.stop(),
@@ -533,8 +534,8 @@ pub fn enqueue_after(controller: &mut Controller, now: Time, key: Key, delay: Du
 /// The [`Run::source`] of a follow-up.
 pub const FOLLOW_UP_SOURCE: u16 = Origin::FOLLOW_UP.number();
 
-/// Schedules a run of `key` that does not call the reconciler. Any run that starts earlier cancels it, and any other cause
-/// that joins it in the queue makes it a reconcile.
+/// Schedules a run of `key` that does not call the reconciler. Any run that starts earlier cancels it, and any other
+/// cause that joins it in the queue makes it a reconcile.
 pub fn follow_up_after(controller: &mut Controller, now: Time, key: Key, delay: Duration) {
     let now = controller.clock.advance(now);
     controller.follow_ups.add_after(now, key, delay);
@@ -566,7 +567,8 @@ pub fn cancel_delay(controller: &mut Controller, run: &Run) {
     controller.check_step();
 }
 
-/// Cancels the retry or requeue of a key, and resets its failures. An event that is queued or being debounced still runs.
+/// Cancels the retry or requeue of a key, and resets its failures. An event that is queued or being debounced still
+/// runs.
 pub fn forget_key(controller: &mut Controller, key: &Key) {
     if !controller.debounced.contains_key(key) {
         controller.queue.cancel_delay_of(key);

@@ -5,7 +5,8 @@ use super::{Priority, Ticket, WorkQueue};
 use core::hash::Hash;
 
 impl<K: Clone + Eq + Hash> WorkQueue<K> {
-    /// Makes a key that is being processed return with low priority, unless it is added with normal priority after this call.
+    /// Makes a key that is being processed return with low priority, unless it is added with normal priority after this
+    /// call.
     pub(crate) fn demote(&mut self, ticket: &Ticket) {
         self.entries[ticket.slot as usize].rank = Rank::Demoted;
     }

@@ -184,7 +184,8 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         self.add_with_priority(now, key, Priority::Normal)
     }
 
-    /// Like [`add`](Self::add), with a priority. Adding a waiting key again can raise its priority, but never lowers it.
+    /// Like [`add`](Self::add), with a priority. Adding a waiting key again can raise its priority, but never lowers
+    /// it.
     pub fn add_with_priority(&mut self, now: Time, key: K, priority: Priority) -> bool {
         self.add_from(now, key, priority, Origin::UNNAMED)
     }

@@ -55,8 +55,8 @@ impl Rank {
     }
 }
 
-/// Normal keys in a row before a waiting low-priority key gets a turn. Live changes keep most of the workers, and a backlog
-/// still drains under constant load.
+/// Normal keys in a row before a waiting low-priority key gets a turn. Live changes keep most of the workers, and a
+/// backlog still drains under constant load.
 const NORMAL_TURNS: u8 = 7;
 
 /// Fills the position of a slot that has left the low-priority list, so that the other positions stay valid.

@@ -5,8 +5,9 @@
 //! later:        the sentinel document, shared ── changed, unreadable or the check is old ──► Listing
 //! ```
 //!
-//! An operator and its CRDs are often installed together, so the first minute is fast. A kind that is still missing then
-//! usually stays missing, and all such kinds of a factory share one discovery request. Discovery only decides when to list.
+//! An operator and its CRDs are often installed together, so the first minute is fast. A kind that is still missing
+//! then usually stays missing, and all such kinds of a factory share one discovery request. Discovery only decides when
+//! to list.
 
 use super::absence::InstallCheck;
 use super::backoff::{BackingOff, Next};
@@ -27,8 +28,8 @@ const DOCUMENT_LIFETIME: Duration = Duration::from_secs(22);
 /// The delay between two lists without a [`DiscoveryCache`]. With its jitter it stays below 30 s.
 const UNSHARED_INTERVAL: Duration = Duration::from_secs(23);
 
-/// How long further 404s need no new check after an absence was confirmed. A new check notices a resource that was added
-/// to another version of its group.
+/// How long further 404s need no new check after an absence was confirmed. A new check notices a resource that was
+/// added to another version of its group.
 pub(super) const CONFIRMATION_LIFETIME: Duration = Duration::from_secs(600);
 
 /// The latest discovery documents, shared by informers that have the same server and clock.

@@ -10,8 +10,8 @@
 //! Requests are numbered, and a number is called a round. Only a consistent read that was sent after a request can
 //! confirm it, so a read carries the highest round at the time of sending. Later requests share the next read.
 //!
-//! A list is the most expensive request, so repeated rounds have a budget. Beyond it, they are paced and use the probe. A
-//! server that is overloaded or unreachable gets the same request again, never a list in its place.
+//! A list is the most expensive request, so repeated rounds have a budget. Beyond it, they are paced and use the probe.
+//! A server that is overloaded or unreachable gets the same request again, never a list in its place.
 
 use super::cursor::Freshness;
 use super::failure::{Fault, reason};
@@ -192,7 +192,8 @@ impl Reflector {
         }
     }
 
-    /// Starts a requested round, or finishes one whose watch has reached its target. A list in flight is not interrupted.
+    /// Starts a requested round, or finishes one whose watch has reached its target. A list in flight is not
+    /// interrupted.
     pub(crate) fn advance_catch_up(&mut self, now: Time) {
         if !self.catch_up.is_pending() {
             return;

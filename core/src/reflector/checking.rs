@@ -53,7 +53,8 @@ pub(super) struct Absence {
 }
 
 impl Presence {
-    /// Returns the absence if it was confirmed within [`CONFIRMATION_LIFETIME`], so that another 404 needs no new check.
+    /// Returns the absence if it was confirmed within [`CONFIRMATION_LIFETIME`], so that another 404 needs no new
+    /// check.
     pub(super) fn confirmed_absence(&self, now: Time) -> Option<&Absence> {
         self.absence
             .as_ref()

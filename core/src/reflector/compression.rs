@@ -1,16 +1,17 @@
 //! Which requests accept gzip.
 //!
-//! It saves most of a list's bytes. Kubernetes compresses pages, and from 1.37 also streaming lists. On a watch, it would
-//! cost a decoder's memory and CPU time for each event, and a proxy that compresses may hold events back. So a plain watch
-//! replaces a compressed stream at its end marker. Such a proxy may hold the marker back too, so that is opt-in.
+//! It saves most of a list's bytes. Kubernetes compresses pages, and from 1.37 also streaming lists. On a watch, it
+//! would cost a decoder's memory and CPU time for each event, and a proxy that compresses may hold events back. So a
+//! plain watch replaces a compressed stream at its end marker. Such a proxy may hold the marker back too, so that is
+//! opt-in.
 
 use super::{ListStrategy, Reflector};
 use crate::time::Duration;
 use crate::wire::{Body, Verb};
 use alloc::string::String;
 
-/// After a longer list, the compressed stream continues as the watch. A busy kind may keep only 75 s of history, so a new
-/// watch from the list's version could expire, and every further list would end the same way.
+/// After a longer list, the compressed stream continues as the watch. A busy kind may keep only 75 s of history, so a
+/// new watch from the list's version could expire, and every further list would end the same way.
 const MAX_AGE_FOR_NEW_WATCH: Duration = Duration::from_secs(30);
 
 /// True if a plain watch replaces the stream `body`, whose list was requested `age` ago.

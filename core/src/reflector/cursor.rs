@@ -1,7 +1,8 @@
 //! [`Cursor`]: the resource version from which the next watch resumes, and whether it can be trusted.
 //!
 //! It corresponds to `lastSyncResourceVersion` and `isLastSyncResourceVersionUnavailable` in client-go's reflector.
-//! The cursor moves when an event is received, so it can be ahead of the store, which moves when the event is committed.
+//! The cursor moves when an event is received, so it can be ahead of the store, which moves when the event is
+//! committed.
 
 use super::ReflectorConfig;
 use crate::object::Version;

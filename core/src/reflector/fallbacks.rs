@@ -1,5 +1,7 @@
 //! [`Fallbacks`]: which ways of reading the collection have failed on this server.
 //!
+//! Most failures affect only the next request. These fallbacks last longer:
+//!
 //! | Preferred | Fallback | Until |
 //! |---|---|---|
 //! | a compressed streaming list | a plain one | the informer stops |

@@ -132,7 +132,8 @@ pub enum End {
     Refused(String),
     /// The TLS handshake failed, or the connection broke before the body was complete.
     Broken(String),
-    /// The request was not sent, for example because the server's certificate is not trusted. It is retried with backoff.
+    /// The request was not sent, for example because the server's certificate is not trusted. It is retried with
+    /// backoff.
     Unsent {
         /// One of [`reason`], for [`Failure::reason`].
         reason: &'static str,

@@ -1,4 +1,5 @@
-//! The state `Probing`: asks the server for its newest version, if a watch is silent for long or after an outage, or to catch up.
+//! The state `Probing`: asks the server for its newest version, if a watch is silent for long or after an outage, or to
+//! catch up.
 //!
 //! A server that was restored from a backup accepts a watch from a version that is now in its future. The watch stays
 //! silent until the server reaches that version again, with different changes under the same versions. The watch
@@ -178,6 +179,7 @@ impl Reflector {
              from a backup"
         );
         self.report(now, Phase::Listing, Fault::new(reason::WENT_BACKWARDS, text), Some(Duration::ZERO));
+        // No watch starts from this version, because a list comes first.
         self.cursor.rewind(newest);
         self.distrust_versions();
         self.begin_list(now);

@@ -21,8 +21,8 @@ use crate::rng::Rng;
 use crate::time::{Duration, Time};
 use alloc::sync::Arc;
 
-/// An outage that is long enough for a restore. Its probe is due at once, because a restored server must be probed before new
-/// writes take it past our version again.
+/// An outage that is long enough for a restore. Its probe is due at once, because a restored server must be probed
+/// before new writes take it past our version again.
 const LONG_OUTAGE: Duration = Duration::from_secs(5);
 
 /// How long the first watch after a shorter outage may be silent before a probe. Busy watches then need none.

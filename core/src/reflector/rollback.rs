@@ -13,8 +13,8 @@ use super::backoff::Next;
 use super::{Phase, Reflector, State};
 use crate::time::{Duration, Time};
 
-/// How many rollbacks in a row one informer may announce. An aggregated server with its own versions may go backwards all
-/// the time, and must not keep the other informers listing.
+/// How many rollbacks in a row one informer may announce. An aggregated server with its own versions may go backwards
+/// all the time, and must not keep the other informers listing.
 const BUDGET: u32 = 3;
 
 /// How long it takes to regain one announcement of the budget.

@@ -362,7 +362,8 @@ impl Reflector {
         self.begin_pages(now);
     }
 
-    /// The server treats the request as an ordinary watch, as some aggregated API servers do, or a proxy drops the end marker.
+    /// The server treats the request as an ordinary watch, as some aggregated API servers do, or a proxy drops the end
+    /// marker.
     fn stalled(&mut self, now: Time) {
         self.fallbacks.disable_streaming();
         let text = "the server sent no end marker after the initial objects";

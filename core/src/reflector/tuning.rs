@@ -107,9 +107,9 @@ pub struct Tuning {
     /// The delay between two lists of a resource that cannot be watched, plus up to a quarter of jitter. Never less
     /// than `pace`. Default: 30 s.
     pub poll_interval: Duration,
-    /// To catch up with the server, a collection of up to this many bytes is listed again: 4 MiB. A larger one waits for
-    /// a bookmark instead, which takes one to two seconds, and so does one that has to catch up repeatedly. The namespaces of a
-    /// multi-namespace informer share this size.
+    /// To catch up with the server, a collection of up to this many bytes is listed again: 4 MiB. A larger one waits
+    /// for a bookmark instead, which takes one to two seconds, and so does one that has to catch up repeatedly. The
+    /// namespaces of a multi-namespace informer share this size.
     pub catch_up_relist_bytes: u64,
 }
 

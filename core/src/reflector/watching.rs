@@ -10,7 +10,7 @@
 //! | A suspend of the host | The same, no sooner than 800 ms after the last request |
 //! | Silence until the [check for a restore](super::restore_check) is due | `Probing` |
 //! | A version below the cursor | It is applied and reported; `Backoff`, then a list of the newest state |
-//! | A deletion below the cursor | It is applied; the cursor stays, unless the cache has another version of the object |
+//! | A deletion below the cursor | The same if the cache has another version of the object; else only applied |
 //! | An ERROR event | As for a watch that is rejected while it is [opening](super::opening) |
 //! | An unreadable frame | `Backoff`, then a list |
 

@@ -37,8 +37,8 @@ impl FlowControl {
     }
 }
 
-/// The rest of a response body whose parsing was interrupted. gzip can expand a chunk a thousandfold, so it is parsed in
-/// steps, as the decoder makes room.
+/// The rest of a response body whose parsing was interrupted. gzip can expand a chunk a thousandfold, so it is parsed
+/// in steps, as the decoder makes room.
 ///
 /// The body is paused while this exists, so `bytes` is limited to what the driver had read before the pause. It may be
 /// empty while the decompressor still has output.

@@ -10,8 +10,8 @@ const RUNTIME: &str = "error sync clock guard observe config transport api cache
     reconcile controller testing metrics leader sharding manager program executor __private wrappers exports prelude compat";
 /// Folders of the runtime that hold top-level modules.
 const RUNTIME_GROUPS: [&str; 5] = ["base", "client", "informers", "operators", "adapters"];
-const ADAPTER: &str =
-    "time plain_writes socket transport client shared request driver items informer factory controller standalone manager operator";
+const ADAPTER: &str = "time plain_writes socket transport client shared request driver items informer factory \
+                       controller standalone manager operator";
 
 fn stem(path: &Path) -> String {
     path.file_stem().unwrap().to_str().unwrap().to_string()

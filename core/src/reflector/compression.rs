@@ -4,6 +4,7 @@
 //! would cost a decoder's memory and CPU time for each event, and a proxy that compresses may hold events back. So a
 //! plain watch replaces a compressed stream at its end marker. Such a proxy may hold the marker back too, so that is
 //! opt-in.
+//! The adapters opt in by default where the server is known to compress.
 
 use super::{ListStrategy, Reflector};
 use crate::time::Duration;

@@ -12,13 +12,17 @@ use alloc::string::String;
 #[non_exhaustive]
 pub enum ListStrategy {
     /// Tries a streaming list, and falls back to a paged list if the server rejects it or never completes it.
+    ///
+    /// On an adapter's client from a kubeconfig with an https server, it acts as `Compressed` if `/version` shows
+    /// Kubernetes 1.37 or later.
     #[default]
     Auto,
     /// Uses only streaming lists (client-go's `WatchList`).
     Streaming,
     /// Uses only paged lists.
     Paged,
-    /// Like `Auto`, but a streaming list accepts gzip, which Kubernetes sends from 1.37. Use it on a slow link.
+    /// Like `Auto`, but a streaming list accepts gzip, which Kubernetes sends from 1.37. Use it on a slow link where
+    /// `Auto` does not choose it.
     ///
     /// A second watch request follows a compressed list. Behind a proxy that buffers what it compresses, the first list
     /// times out after 15 or 60 s. The retry of an interrupted list is therefore not compressed.

@@ -395,7 +395,7 @@ impl Config {
         self
     }
 
-    /// Keeps an exec plugin away from the terminal, for a full-screen or graphical program.
+    /// Keeps an exec plugin, and the progress line of a plan, away from the terminal, for a full-screen or graphical program.
     ///
     /// The plugin gets no standard input, and on Windows no console. Its stderr is not copied to the program's, but errors
     /// still include it. A login prompt therefore shows only in the error "has not finished yet". A plugin with

@@ -42,7 +42,7 @@ pub enum ManagerError {
     Signals(io::Error),
     /// The caches did not sync within the sync timeout.
     NotSynced(Error),
-    /// The informer of this collection panicked, so its cache is no longer updated.
+    /// The informer of this collection panicked or its async runtime shut down, so its cache is no longer updated.
     InformerDied(String),
     /// This replica was the leader and lost its Lease. Running reconciles were cancelled. With
     /// [`standby_on_lease_loss`](super::ManagerOptions::standby_on_lease_loss), they or a leader task did not end in time.
@@ -94,7 +94,9 @@ impl fmt::Display for ManagerError {
             ManagerError::Listen(address, error) => write!(f, "cannot listen on {address}: {error}"),
             ManagerError::Signals(error) => write!(f, "cannot install the SIGTERM and SIGINT handlers: {error}"),
             ManagerError::NotSynced(error) => write!(f, "{error}"),
-            ManagerError::InformerDied(subject) => write!(f, "the informer of {subject} panicked"),
+            ManagerError::InformerDied(subject) => {
+                write!(f, "the informer of {subject} panicked, or its async runtime shut down")
+            }
             ManagerError::LeaseLost { lease, cause, last_error } => {
                 write!(f, "lost the Lease {lease}: {cause}")?;
                 last_error.iter().try_for_each(|error| write!(f, "; last error: {error}"))

@@ -1,5 +1,6 @@
 //! [`ProgressLine`]: one line on standard error that is overwritten, if that is a terminal.
 
+use crate::config::auth::Terminal;
 use std::io::{self, IsTerminal, Write};
 
 /// Returns to the start of the line and erases it.
@@ -12,8 +13,8 @@ pub(super) struct ProgressLine {
 }
 
 impl ProgressLine {
-    pub(super) fn new() -> Self {
-        ProgressLine { is_terminal: io::stderr().is_terminal(), shown: String::new() }
+    pub(super) fn new(terminal: Terminal) -> Self {
+        ProgressLine { is_terminal: terminal == Terminal::Shared && io::stderr().is_terminal(), shown: String::new() }
     }
 
     pub(super) fn show(&mut self, text: &str) {

@@ -17,9 +17,14 @@ use crate::sync::{Arc, Mutex, thread};
 use signal_hook::SigId;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc;
+use std::time::Duration;
 use std::{io, mem, process};
 
 const SIGNALS: [i32; 2] = [SIGTERM, SIGINT];
+
+/// How long the exit waits for its log line.
+const LOG_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// `None` until the handlers are installed.
 static RECEIVERS: Mutex<Option<Receivers>> = Mutex::new(None);
@@ -99,16 +104,34 @@ fn deliver(signal: i32) {
     let receivers = guard.as_mut().expect("this thread was started under the lock that stored them");
     let ends_process = receivers.ends_process(signal);
     let managers = mem::take(&mut receivers.managers);
+    let is_first = !receivers.has_delivered;
     receivers.has_delivered = true;
     drop(guard);
 
     if ends_process {
+        if is_first {
+            log_exit(signal);
+        }
         // Raising the signal again would have no effect on PID 1 of a container.
         process::exit(128 + signal);
     }
     for manager in managers {
         manager.stop_for(StopReason::Signal);
     }
+}
+
+/// Explains the exit to a program whose own handler we do not know of. A subscriber that blocks must not prevent the exit,
+/// so this logs on another thread.
+fn log_exit(signal: i32) {
+    let (logging, logged) = mpsc::channel::<()>();
+    _ = thread::Builder::new().name("informer-signals".into()).spawn(move || {
+        tracing::info!(
+            "exiting on signal {signal}, because no manager is running; if this program has its own shutdown, set \
+             ManagerOptions::handle_signals(false)"
+        );
+        drop(logging);
+    });
+    _ = logged.recv_timeout(LOG_TIMEOUT);
 }
 
 /// True if the process is known to catch `signal`. Without unsafe code, only Linux reveals that.

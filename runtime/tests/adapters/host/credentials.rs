@@ -12,7 +12,11 @@ fn server() -> MockServer {
 }
 
 fn with_plugin(server: &MockServer, script: &str) -> Config {
-    let exec = json!({"apiVersion": "client.authentication.k8s.io/v1", "command": "sh", "args": ["-c", script]});
+    with_exec(server, json!({"command": "sh", "args": ["-c", script]}))
+}
+
+fn with_exec(server: &MockServer, mut exec: serde_json::Value) -> Config {
+    exec["apiVersion"] = "client.authentication.k8s.io/v1".into();
     let text = kubeconfig_text(&json!({"server": server.url}), &json!({"exec": exec}));
     Config::from_trusted_kubeconfig_str(&text, None).unwrap().with_ca(&*server.ca)
 }
@@ -27,6 +31,14 @@ fn plugins_output_decides_if_the_host_ignores_sigchld() {
 
         let error = writer(with_plugin(&server, "echo expired >&2; exit 1"), LONG)("1").unwrap_err().to_string();
         assert!(error.contains("returned neither a token") && error.contains("stderr: expired"), "{error}");
+
+        let write_with_own_path = |command| {
+            let env = json!([{"name": "PATH", "value": "/nowhere:/bin"}]);
+            writer(with_exec(&server, json!({"command": command, "args": ["-c", PRINT_TOKEN], "env": env})), LONG)("1")
+        };
+        write_with_own_path("sh").unwrap();
+        let error = write_with_own_path("no-such-plugin").unwrap_err().to_string();
+        assert!(error.contains("was not found"), "{error}");
     });
 }
 

@@ -56,12 +56,14 @@ fn first_signal_after_a_plan_is_left_to_the_hosts_handler() {
 #[test]
 fn first_signal_that_the_host_does_not_handle_ends_the_process() {
     let output = output_of(&[], || {
+        tracing_subscriber::fmt().with_writer(std::io::stderr).init();
         handle(SIGINT);
         run_a_manager_to_its_end();
         raise(SIGTERM).unwrap();
         thread::sleep(LONG);
     });
     assert_eq!(output.status.code(), Some(143));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("handle_signals(false)"), "{output:?}");
 }
 
 #[test]

@@ -106,7 +106,8 @@ impl Exec {
                 .stderr(Stdio::piped())
                 .spawn()
         };
-        let child = spawn(&self.command);
+        let child =
+            if self.is_missing_from_own_path() { Err(io::ErrorKind::NotFound.into()) } else { spawn(&self.command) };
         #[cfg(windows)]
         let child = child.or_else(|error| spawn(&self.find_with_pathext().ok_or(error)?));
         let child = child.map_err(|error| self.not_started(&error))?;
@@ -135,6 +136,14 @@ impl Exec {
             Err(error) => Err(error.to_string()),
         };
         output.map_err(|why| credential_error(why + &self.stderr_note()))
+    }
+
+    /// True if the plugin's `env` sets a PATH that lacks its command. std would then wait for a child that has failed to
+    /// start, and that wait panics if the program ignores SIGCHLD.
+    fn is_missing_from_own_path(&self) -> bool {
+        let Some((_, path)) = self.env.iter().rfind(|(name, _)| name == "PATH") else { return false };
+        let lacks_command = |folder: PathBuf| matches!(folder.join(&self.command).try_exists(), Ok(false));
+        cfg!(unix) && std::env::split_paths(path).all(lacks_command)
     }
 
     /// Finds a plugin such as `gcloud.cmd`. kubectl tries each extension in `PATHEXT`, but `Command` only `.exe`.

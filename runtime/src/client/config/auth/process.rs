@@ -21,7 +21,7 @@ pub(crate) struct Captured {
     pub(super) stderr: Mutex<Vec<u8>>,
 }
 
-/// Whether a child process may use the program's standard input and standard error.
+/// Whether the library and its child processes may use the program's standard input and standard error.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Terminal {
     Shared,

@@ -47,7 +47,7 @@ impl ManagerCore {
         if !self.check_for_plan(host, &log).await? {
             return Ok(log.finish());
         }
-        let mut progress = ProgressLine::new();
+        let mut progress = ProgressLine::new(self.handle.factory().config().terminal);
         progress.show("Planning: waiting for the caches");
         self.planning = Some(Planning {
             log: Arc::clone(&log),

@@ -32,6 +32,7 @@ fn prometheus_scrapes_each_deployment_under_the_job_of_its_rules() {
         assert_eq!(rule["metadata"], monitor["metadata"]);
         assert_eq!(rule["spec"], json!({"groups": [group]}));
         for alert in group["rules"].as_array().unwrap() {
+            assert_eq!(alert["labels"]["namespace"], "ops", "{alert}");
             let expression = alert["expr"].as_str().unwrap();
             let selectors = expression.matches('{').count();
             assert_eq!(expression.matches(&format!(r#"job="ops/{name}""#)).count(), selectors, "{expression}");

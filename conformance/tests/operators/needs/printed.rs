@@ -33,6 +33,31 @@ fn alerts_in_examples_deploy_are_the_printed_ones() {
     assert!(printed == file, "put this into examples/deploy/prometheus/alerts.yaml:\n{printed}");
 }
 
+fn alerts_in(namespace: &str) -> String {
+    manifests(&tasks::operator(Release::new(None)), &ManifestOptions { only_alerts: true, ..in_namespace(namespace) })
+}
+
+#[test]
+fn every_alert_has_the_namespace_as_a_label() {
+    for namespace in ["ops", "123", "no"] {
+        let file: Value = serde_saphyr::from_str(&alerts_in(namespace)).unwrap();
+        for rule in file["groups"][0]["rules"].as_array().unwrap() {
+            assert_eq!(rule["labels"]["namespace"], namespace, "{rule}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs promtool"]
+fn promtool_finds_the_namespace_on_firing_alerts() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("alerts.yaml"), alerts_in("ops")).unwrap();
+    std::fs::write(folder.path().join("test.yaml"), include_str!("namespace.test.yaml")).unwrap();
+    let mut promtool = std::process::Command::new("promtool");
+    let output = promtool.args(["test", "rules", "test.yaml"]).current_dir(&folder).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+}
+
 #[test]
 fn network_policy_restricts_only_the_port_of_the_metrics() {
     for (port, open) in [(8080, vec![[1, 8079], [8081, 65535]]), (1, vec![[2, 65535]]), (65535, vec![[1, 65534]])] {

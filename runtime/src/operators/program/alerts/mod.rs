@@ -1,7 +1,8 @@
 //! The alerts of an installation, as a rule file or as objects for the Prometheus Operator.
 //!
 //! The two rule files in this folder are their only source. Each starts with the line `groups:`, and has `JOB` in place
-//! of the scrape job. promtool tests them with `alerts.test.yaml` in `examples/deploy/prometheus` and `webhook/tests`.
+//! of the scrape job. Each rule has `labels: {…}` on one line.
+//! promtool tests them with `alerts.test.yaml` in `examples/deploy/prometheus` and `webhook/tests`.
 
 use crate::manager::task::BoxError;
 use serde_json::{Value, json};
@@ -56,7 +57,13 @@ impl Target {
             Component::Operator => include_str!("operator.yaml"),
             Component::WebhookServer => include_str!("webhooks.yaml"),
         };
-        source.replace("JOB", &self.job())
+        let rules = source.replace("JOB", &self.job());
+
+        // An `AlertmanagerConfig` matches only alerts with its own namespace, and `by` and `absent` drop that label.
+        match &self.namespace {
+            Some(namespace) => rules.replace("labels: {", &format!(r#"labels: {{namespace: "{namespace}", "#)),
+            None => rules,
+        }
     }
 
     /// The Prometheus Operator names the job of a PodMonitor `NAMESPACE/NAME`.

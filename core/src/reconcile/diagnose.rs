@@ -132,10 +132,13 @@ pub(super) fn name_cause(ready: &mut Condition, conclusion: &Conclusion, cause: 
 fn inherited_cause(machine: &Machine<'_>, parent: &dyn Cached, id: &ChildRef) -> Option<String> {
     let parent = parent.masked(ProgressDelay::FIELDS).ok()?;
     let ready = condition(&parent, machine.rules.ready_type());
-    let message = ready.message().split(&format!("; {BLOCKED}: ")).next()?;
-    let cause =
-        if ready.reason() == POD_PROBLEM { message } else { message.split_once(&format!("; {POD_PROBLEM}: "))?.1 };
-    cause.strip_prefix(&subject(machine, id)).map(String::from)
+    named_cause(ready.reason(), ready.message())?.strip_prefix(&subject(machine, id)).map(String::from)
+}
+
+/// The cause that [`name_cause`] has put into a `Ready` with this reason and message.
+pub(super) fn named_cause<'a>(reason: &str, message: &'a str) -> Option<&'a str> {
+    let message = message.split(&format!("; {BLOCKED}: ")).next()?;
+    if reason == POD_PROBLEM { Some(message) } else { Some(message.split_once(&format!("; {POD_PROBLEM}: "))?.1) }
 }
 
 /// Leaves out those whose controller has not reacted yet, because their Pods say nothing about the spec.

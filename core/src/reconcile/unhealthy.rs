@@ -1,8 +1,10 @@
 //! [`UnhealthyParents`]: the parents whose stored `Ready` or `DataIntact` is false. It is for metrics, and no decision reads it.
 
 use super::caches::Cached;
+use super::diagnose::named_cause;
 use super::rules::Rules;
 use crate::object::Key;
+use crate::operator::readiness::POD_PROBLEM;
 use crate::operator::view::condition;
 use crate::operator::volumes::RECORD_FIELDS;
 use crate::time::Duration;
@@ -25,6 +27,9 @@ const OTHER: &str = "Other";
 const RESERVED: [&str; 7] =
     ["ClaimDeleted", "NewPassword", "VolumeReplaced", "Held", "AwaitingRollout", "Running", OTHER];
 
+/// These can last without a fault, so no alert fires for them.
+const SILENT: [&str; 3] = ["Held", "AwaitingRollout", "Running"];
+
 /// A condition of one parent that is false.
 pub struct FalseCondition {
     /// `Ready` or `DataIntact`, even if the controller has renamed them.
@@ -42,11 +47,22 @@ impl FalseCondition {
         for (name, type_) in [("Ready", rules.ready_type()), ("DataIntact", &rules.data_intact_type())] {
             let stored = condition(&parent, type_);
             if stored.is_false() {
-                let reason = if stored.reason().len() <= MAX_REASON_BYTES { stored.reason() } else { OTHER };
+                let reason = counted_reason(stored.reason(), stored.message());
                 found.push(FalseCondition { name, reason: reason.into(), since: stored.last_transition().seconds() });
             }
         }
         found
+    }
+}
+
+/// A silent reason must not hide a Pod problem. For example, a Job with a wrong image stays `Running` for ever.
+fn counted_reason<'a>(reason: &'a str, message: &str) -> &'a str {
+    if SILENT.contains(&reason) && named_cause(reason, message).is_some() {
+        POD_PROBLEM
+    } else if reason.len() > MAX_REASON_BYTES {
+        OTHER
+    } else {
+        reason
     }
 }
 

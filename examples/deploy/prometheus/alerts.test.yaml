@@ -103,6 +103,20 @@ tests:
           - {labels: '{alertname="OperatorParentUnhealthy", controller="app", condition="Ready", severity="warning"}', value: 1}
       - {expr: *firing, eval_time: 46m, exp_samples: []}
 
+  - name: a Job whose Pod does not start, and a long Job whose Pod has a brief problem
+    interval: 1m
+    input_series:
+      - {series: 'up{job="app-operator", instance="a"}', values: 1x90}
+      - {series: 'informer_unhealthy_parents_oldest_seconds{job="app-operator", instance="a", controller="broken", condition="Ready", reason="Running"}', values: 0 stale}
+      - {series: 'informer_unhealthy_parents_oldest_seconds{job="app-operator", instance="a", controller="broken", condition="Ready", reason="PodProblem"}', values: _ 60+60x89}
+      - {series: 'informer_unhealthy_parents_oldest_seconds{job="app-operator", instance="a", controller="long", condition="Ready", reason="Running"}', values: 0+60x49 stale _x4 3300+60x35}
+      - {series: 'informer_unhealthy_parents_oldest_seconds{job="app-operator", instance="a", controller="long", condition="Ready", reason="PodProblem"}', values: _x50 3000+60x4 stale}
+    promql_expr_test:
+      - expr: count by (alertname, controller) (count_over_time(ALERTS{alertstate="firing"}[90m]))
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="OperatorParentUnhealthy", controller="broken"}', value: 1}
+
   - name: data at risk, as the leader and a standby see it
     interval: 1m
     input_series:

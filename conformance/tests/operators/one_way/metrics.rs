@@ -3,6 +3,7 @@
 use super::*;
 use informer_tokio::ManagerHandle;
 use informer_tokio::prometheus_client::{encoding::text::encode, registry::Registry};
+use k8s_openapi::api::batch::v1::Job;
 use test_support::sample;
 
 const OLDEST_FAILURE: &str = "informer_controller_oldest_failure_seconds";
@@ -89,6 +90,61 @@ fn age_is_that_of_the_stored_condition_under_its_own_type() {
         assert_eq!(replica.unhealthy("", "DataIntact", "VolumeReplaced"), Some(1.0));
         assert_eq!(replica.unhealthy("", "Ready", "Theirs"), None);
     }
+}
+
+#[test]
+fn pod_problem_replaces_only_the_reasons_that_never_alert() {
+    let site = Site::simulated();
+    let replica = Replica::start(&site, reconciler);
+    site.cluster.inject(Fault::fail(403).resource("dbs/status").always());
+    let reasons = ["Running", "Held", "AwaitingRollout", "NewPassword"];
+    for reason in reasons {
+        for (name, message) in [("broken", "it waits; PodProblem: StatefulSet a: it fails"), ("healthy", "it waits")] {
+            let name = format!("{name}-{}", reason.to_lowercase());
+            let ready = json!({
+                "type": "Ready", "status": "False", "reason": reason, "message": message,
+                "lastTransitionTime": "2020-01-01T00:00:00Z",
+            });
+            site.create(&name, json!({}));
+            let status = json!({"status": {"members": 0, "conditions": [ready]}});
+            site.cluster.patch("dbs", &site.key(&name), &status).unwrap();
+        }
+    }
+
+    let count = |reason| replica.unhealthy("", "Ready", reason).unwrap_or(0.0);
+    until("all parents", || reasons.map(count).iter().sum::<f64>() + count("PodProblem") == 8.0);
+    assert_eq!(reasons.map(count), [1.0, 1.0, 1.0, 2.0]);
+}
+
+/// The Pods are first listed after ten seconds.
+#[test]
+fn job_whose_pod_cannot_start_counts_as_a_pod_problem() {
+    fn pod_spec() -> Value {
+        json!({"restartPolicy": "Never", "containers": [{"name": "main", "image": "typo"}]})
+    }
+    let site = Site::simulated();
+    let replica = Replica::start(&site, |dbs| {
+        dbs.named("dbs").manages_kind::<Job>().reconcile(|db, cx| async move {
+            let template = json!({"metadata": {"labels": {"db": "a"}}, "spec": pod_spec()});
+            let spec = json!({"manualSelector": true, "selector": {"matchLabels": {"db": "a"}}, "template": template});
+            let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "a"}, "spec": spec});
+            cx.apply_child(&db, job).await?;
+            Ok(End::complete())
+        })
+    });
+    site.create("a", json!({}));
+    until("the Job", || replica.unhealthy("", "Ready", "Running") == Some(1.0));
+
+    let uid = site.get("jobs", "a")["metadata"]["uid"].take();
+    let owner = json!({"apiVersion": "batch/v1", "kind": "Job", "name": "a", "uid": uid});
+    let metadata = json!({"name": "a-0", "namespace": "shop", "labels": {"db": "a"}, "ownerReferences": [owner]});
+    let status = json!({"containerStatuses": [{"name": "main", "state": {"waiting": {"reason": "ErrImagePull"}}}]});
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec(), "status": status});
+    site.cluster.apply(&pod.to_string()).unwrap();
+    until("the cause", || site.ready("a").contains("cannot pull the image typo"));
+    until("the gauge", || replica.unhealthy("", "Ready", "PodProblem") == Some(1.0));
+    assert_eq!(replica.unhealthy("", "Ready", "Running"), None);
+    assert!(site.ready("a").starts_with("False Running: "));
 }
 
 #[test]

@@ -13,6 +13,7 @@ ignored_tests() { # LIBTEST-ARGUMENT…
     needs "the previous release" previous_release test -d "${INFORMER_RELEASED-}"
     needs Go client_go_ command -v go
     needs "the Go modules" protobuf::tests::fixtures:: peers/protobuf/generate --check
+    needs "a mount namespace" mount_namespace unshare --map-root-user --mount true
     needs IPv6 ipv6 python3 -c 'import socket; socket.socket(socket.AF_INET6).bind(("::1", 0))'
     KUBEBUILDER_ASSETS=${test_kit_assets:-${assets#bin }} \
         cargo test "${all_tests[@]}" --no-fail-fast -- --ignored --nocapture --test-threads 1 "${skips[@]}" "$@"

@@ -189,6 +189,31 @@ fn process_metrics_are_exported_unless_the_registry_has_them() {
     }
 }
 
+/// A step of the wall clock moves the boot time in `/proc/stat`. The test runs itself again, over a copy of that file.
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "needs a mount namespace"]
+fn start_time_ignores_a_clock_step_in_a_mount_namespace() {
+    let stat = fs::read_to_string("/proc/stat").unwrap();
+    let Some(copy) = std::env::var_os("INFORMER_PROC_STAT") else {
+        let folder = Folder::new("stat");
+        let script = r#"mount --bind "$INFORMER_PROC_STAT" /proc/stat && exec "$0" --ignored --exact "$1""#;
+        let mut command = Command::new("unshare");
+        command.args(["--map-root-user", "--mount", "sh", "-c", script]);
+        command.arg(std::env::current_exe().unwrap()).arg(thread::current().name().unwrap());
+        let output = run_tool(command.env("INFORMER_PROC_STAT", folder.write("stat", &stat)));
+        assert!(output.contains("1 passed"), "{output}");
+        return;
+    };
+    let served = serve();
+    let manager = Manager::new(client(&served), options()).unwrap();
+    let start_time =
+        || test_support::sample(&get(&manager.handle(), "/metrics").1, "process_start_time_seconds").unwrap();
+    let before = start_time();
+    fs::write(copy, stat.replace("btime ", "btime 1")).unwrap();
+    assert_eq!(start_time(), before);
+}
+
 #[test]
 #[ignore = "needs promtool"]
 fn metrics_pass_promtool() {

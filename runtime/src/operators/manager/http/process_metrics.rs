@@ -1,6 +1,7 @@
 //! The standard `process_*` metrics, from `/proc`.
 
 use procfs::process::{LimitValue, Process};
+use std::sync::OnceLock;
 
 /// Appends the series that `body` lacks. They are not in the registry, because the user's may already have a process
 /// collector, and a series must not appear twice. A value that cannot be read is left out.
@@ -16,7 +17,7 @@ pub(super) fn append(body: &mut String) {
         add("process_cpu_seconds_total", "counter", "User and system CPU time.", seconds(stat.utime + stat.stime));
         add("process_resident_memory_bytes", "gauge", "Resident memory.", (stat.rss * procfs::page_size()) as f64);
         add("process_virtual_memory_bytes", "gauge", "Virtual memory.", stat.vsize as f64);
-        if let Ok(boot) = procfs::boot_time_secs() {
+        if let Some(boot) = boot_time() {
             let start = boot as f64 + seconds(stat.starttime);
             add("process_start_time_seconds", "gauge", "Start time since the Unix epoch.", start);
         }
@@ -27,4 +28,14 @@ pub(super) fn append(body: &mut String) {
     if let Ok(LimitValue::Value(limit)) = process.limits().map(|limits| limits.max_open_files.soft_limit) {
         add("process_max_fds", "gauge", "Limit of open file descriptors.", limit as f64);
     }
+}
+
+/// In seconds since the Unix epoch. It is read once, because it moves when the wall clock steps, which would look like a
+/// restart. procfs keeps it only for each thread.
+fn boot_time() -> Option<u64> {
+    static FIRST: OnceLock<u64> = OnceLock::new();
+    if FIRST.get().is_none() {
+        _ = FIRST.set(procfs::boot_time_secs().ok()?);
+    }
+    FIRST.get().copied()
 }

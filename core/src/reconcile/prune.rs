@@ -22,6 +22,7 @@ use super::retention::{PruneCandidate, retain};
 use super::rollout::AskRollout;
 use super::shared_apply::SharedApply;
 use super::skipped::ReadSkipped;
+use super::state::Task;
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, ConfirmedParent, Deletion, Leftover, Note};
 use crate::operator::children::{PatchFormat, Proof, Purpose, Stored};
@@ -175,9 +176,11 @@ impl Prune {
     /// Takes the response to `GetParent`, for a parent that the cache shows as being deleted.
     fn confirmed_deletion(&self, machine: &mut Machine<'_>) -> Outcome<ConfirmedParent> {
         let only_withdraws = !self.awaits_deletions;
+        // A cleanup has already read the parent. Its 403 may come from a restarted server whose RBAC has not synced.
+        let may_lack_get = !matches!(machine.run.task(), Task::Cleanup(_));
         let live = match ready!(machine.stored_parent()) {
             // A role may lack `get`, and its deletions must still finish.
-            Err(failure) if failure.is_forbidden() => None,
+            Err(failure) if failure.is_forbidden() && may_lack_get => None,
             // Otherwise the shared fields would stay for good.
             Err(_) if only_withdraws && is_last_attempt(machine)? => None,
             result => result?,

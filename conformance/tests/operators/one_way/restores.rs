@@ -234,13 +234,48 @@ fn namesake_does_not_stop_a_withdrawal() {
 }
 
 #[test]
-fn failed_read_of_the_parent_stops_pruning_unless_it_is_forbidden() {
-    for (code, keeps_claim) in [(403, false), (500, true)] {
+fn failed_read_of_the_parent_stops_the_pruning_of_a_cleanup() {
+    for code in [403, 500] {
         let scene = Scene::new(Site::simulated(), Cleanup::DeletesChildren);
         scene.site.cluster.inject(Fault::fail(code).method("GET").resource("dbs").name("a").always());
         scene.resume(1);
-        assert_eq!(scene.has_claim(), keeps_claim, "{code}");
+        assert!(scene.has_claim(), "{code}");
     }
+}
+
+#[test]
+fn forbidden_read_of_a_restored_parent_withdraws_nothing() {
+    let scene = Scene::new(Site::simulated(), Cleanup::Completes);
+    scene.restore();
+    scene.site.cluster.inject(Fault::fail(403).method("GET").resource("dbs").name("a").always());
+    scene.resume(1);
+    assert_eq!(scene.shared_field(), "ours");
+}
+
+#[test]
+fn older_form_deletes_children_under_a_role_without_get() {
+    let site = Site::simulated();
+    site.cluster.apply(&crd().to_string()).unwrap();
+    site.create("a", json!({}));
+    site.cluster.patch("dbs", "shop/a", &json!({"metadata": {"finalizers": [FINALIZER]}})).unwrap();
+    let _entered = site.runtime.enter();
+    let factory: Factory = site.cluster.factory().unwrap();
+    let dbs = Controller::new(factory.informer::<Db>()).field_manager("db-operator").manages_kind::<ConfigMap>();
+    let _controller = dbs.start(|key, cx| async move {
+        let db = cx.get(&key).unwrap();
+        if db.metadata.is_terminating() {
+            cx.delete_children(&db).await?;
+        } else {
+            cx.apply_child(&db, config_map("a", "ours")).await?;
+        }
+        Ok(Outcome::done())
+    });
+    factory.start();
+    until("the child", || !site.get("configmaps", "a").is_null());
+
+    site.cluster.inject(Fault::fail(403).method("GET").resource("dbs").name("a").always());
+    site.cluster.delete("dbs", "shop/a").unwrap();
+    until("the deletion of the child", || site.get("configmaps", "a").is_null());
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use crate::client::Client;
 use informer_core::reflector::End;
 use informer_core::wire::{Head, RequestId};
+use informer_runtime::__private::stack_size_for_many;
 use informer_runtime::factory::FactoryCore;
 use informer_runtime::informer::driver::Drive;
 use informer_runtime::sync::Life;
@@ -59,7 +60,7 @@ impl Inner {
         work: impl FnOnce() + Send + 'static,
     ) -> io::Result<()> {
         let wait_guards = (wait_guard, self.core.lives().enter());
-        let thread = std::thread::Builder::new().name(name.replace('\0', " "));
+        let thread = std::thread::Builder::new().name(name.replace('\0', " ")).stack_size(stack_size_for_many());
         let spawned = thread.spawn(move || {
             let _wait_guards = wait_guards;
             work();

@@ -1,5 +1,6 @@
 //! tokio's timers and scheduler, as an [`Executor`].
 
+use informer_runtime::__private::stack_size;
 use informer_runtime::clock::AsyncRuntime;
 use informer_runtime::executor::{BoxFuture, Executor, Sleep, Spawner};
 use informer_runtime::sync::Arc;
@@ -24,14 +25,11 @@ pub(crate) fn now() -> Instant {
 static DETACHED: LazyLock<Runtime> = LazyLock::new(|| {
     let runtime = Builder::new_current_thread()
         .thread_name("informer-handler")
-        .thread_stack_size(STACK_SIZE)
+        .thread_stack_size(stack_size())
         .thread_keep_alive(IDLE_TIMEOUT)
         .build();
     runtime.expect("a runtime without IO opens nothing")
 });
-
-/// The stack size of the program's own runtime cannot be read, so this is generous. Unused pages take no memory.
-const STACK_SIZE: usize = 16 << 20;
 
 /// How long an idle thread of that pool stays.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);

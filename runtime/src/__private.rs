@@ -28,6 +28,7 @@ pub use crate::observe::panics::PanicSite;
 pub use crate::observe::trace::{CacheLookup, Reconciled, StatedChild};
 pub use crate::program::{AnyOperator, Placement, Program, Watched, heartbeat};
 pub use crate::reconcile::{Pending, SendRequest, run_blocking};
+pub use crate::sync::stack::{stack_size, stack_size_for_many};
 #[cfg(feature = "async")]
 pub use crate::transport::plain_writes::join_slices;
 pub use crate::transport::socket_option::unless_reset;

@@ -4,7 +4,7 @@ use crate::conversion::{Definition, TypeName, catching_panics};
 use crate::convertible::Converted;
 use crate::merge::{Merged, merge};
 use crate::review::{Context, Host, Review, User};
-use crate::server::{ADMISSION, runtime};
+use crate::server::{ADMISSION, on_new_thread, runtime};
 use crate::storage::with_defaults;
 use crate::{BoxError, Webhooks};
 use informer_core::Resource;
@@ -90,8 +90,7 @@ impl Webhooks {
             return Err(format!("no validator or mutator has the kind {name}").into());
         }
         // A runtime cannot block the thread of an async test.
-        let result = std::thread::scope(|scope| scope.spawn(|| self.admit_here(&name, object, old)).join());
-        result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        on_new_thread(|| self.admit_here(&name, object, old))?
     }
 
     fn admit_here(&self, name: &TypeName, object: &Value, old: Option<&Value>) -> Result<Admitted, BoxError> {

@@ -3,7 +3,7 @@
 use crate::conversion::Definition;
 use crate::manifests::{CERTIFICATE_FOLDER, Printer};
 use crate::readiness::{DEFINITIONS, StartupCheck};
-use crate::server::{Server, runtime};
+use crate::server::{Server, on_new_thread, runtime};
 use crate::{BoxError, Webhooks, certificate, outage};
 use informer_core::Key;
 use informer_core::operator::Need;
@@ -73,7 +73,7 @@ fn block_on<T: Send>(work: impl Future<Output = Result<T, BoxError>> + Send) -> 
         runtime.shutdown_background();
         result
     };
-    std::thread::scope(|scope| scope.spawn(run).join()).unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    on_new_thread(run)?
 }
 
 async fn serve(webhooks: Webhooks, options: ServeOptions) -> Result<(), BoxError> {

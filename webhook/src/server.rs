@@ -23,6 +23,7 @@ use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
+use informer_runtime::__private::{stack_size, stack_size_for_many};
 use informer_tokio::__private::PlainWrites;
 use informer_tokio::Client;
 use std::convert::Infallible;
@@ -106,7 +107,20 @@ impl Content {
 
 /// One thread does the IO, and the functions run on others.
 pub(crate) fn runtime() -> io::Result<Runtime> {
-    Builder::new_multi_thread().worker_threads(1).thread_name("informer-webhook").enable_all().build()
+    Builder::new_multi_thread()
+        .worker_threads(1)
+        .thread_name("informer-webhook")
+        .thread_stack_size(stack_size_for_many())
+        .enable_all()
+        .build()
+}
+
+/// Runs `work` on a new thread, where a runtime can block even if the caller is inside another.
+pub(crate) fn on_new_thread<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().stack_size(stack_size()).spawn_scoped(scope, work)?;
+        Ok(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })
 }
 
 impl Server {

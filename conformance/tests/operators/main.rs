@@ -7,3 +7,4 @@ mod hub;
 mod needs;
 mod node;
 mod one_way;
+mod stacks;

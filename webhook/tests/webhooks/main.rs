@@ -15,6 +15,7 @@ mod real;
 #[path = "../node/site.rs"]
 #[allow(dead_code, reason = "what only the node needs")]
 mod site;
+mod stacks;
 mod startup;
 mod stored;
 mod tls;

@@ -41,6 +41,7 @@ pub mod deferred_spawn;
 pub mod mailbox;
 #[cfg(all(test, shuttle))]
 mod schedules;
+pub(crate) mod stack;
 #[cfg(feature = "async")]
 mod task;
 mod wait_group;

@@ -3,6 +3,7 @@
 
 long models step "thread interleavings" .ci/schedules
 long builds step "lowest direct dependencies" .ci/lowest-versions
+long builds step "an operator with arbitrary_precision" conformance/arbitrary-precision/test
 step "code for each kind" .ci/code-per-kind
 long peers step "benchmarks, once each" cargo test -q --no-fail-fast --bench decode --bench fanout --bench lookup --bench queue --bench relist
 # Without optimization, each of these takes more than a minute for one iteration.

@@ -82,6 +82,11 @@ pub mod needs {
     };
 }
 
+/// JSON numbers that do not depend on serde_json's features.
+pub mod number {
+    pub use crate::object::number::{PlainValue, canonical, parse_value};
+}
+
 /// Parsers of the API's dates and quantities.
 pub mod parse {
     pub use crate::wire::date::parse_timestamp;

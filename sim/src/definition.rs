@@ -8,6 +8,7 @@ use crate::schema::structural::{cel_rules, patterns};
 use crate::schema::{self, items, text};
 use crate::shape::{OtherNames, ScalePaths, Shape};
 use crate::status::{Named, Status};
+use informer_core::__private::number::parse_value;
 use informer_core::Resource;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -42,7 +43,7 @@ impl Definition {
         let named =
             Named { group: "apiextensions.k8s.io".into(), kind: "CustomResourceDefinition".into(), name: name.clone() };
         let malformed = |error| Status::bad_request(format!("{named} cannot be handled: spec: {error}"));
-        let spec: Value = serde_json::from_str(draft.get("spec").unwrap_or("{}")).map_err(malformed)?;
+        let spec: Value = parse_value(draft.get("spec").unwrap_or("{}")).map_err(malformed)?;
         let causes = validate::identity(name, &spec);
         if !causes.is_empty() {
             return Err(Status::invalid(&named, causes));

@@ -4,6 +4,7 @@
 //! [`members`] parses one level of an object, [`minify`] removes whitespace outside strings, [`same`] compares by
 //! value, and [`merge`] applies a merge patch (RFC 7386).
 
+use informer_core::__private::number::parse_value;
 use serde::Deserialize;
 use serde::de::{Deserializer, Error as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
@@ -138,8 +139,7 @@ pub(crate) fn minify(text: &str) -> Cow<'_, str> {
 
 /// Returns true if both texts encode the same value, ignoring member order and string escapes.
 pub(crate) fn same(a: &str, b: &str) -> bool {
-    let value = serde_json::from_str::<serde_json::Value>;
-    a == b || matches!((value(a), value(b)), (Ok(a), Ok(b)) if a == b)
+    a == b || matches!((parse_value(a), parse_value(b)), (Ok(a), Ok(b)) if a == b)
 }
 
 /// Appends `"name":` to an object under construction, with a comma if it is not the first member.

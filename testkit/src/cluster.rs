@@ -7,6 +7,7 @@ use crate::pod_state::PodState;
 use crate::real::{Identity, Real};
 use crate::script::{Change, Script};
 use crate::state::{self, Fields};
+use informer_core::__private::number::parse_value;
 use informer_core::{Escaped, Resource};
 use informer_runtime::Config;
 use informer_runtime::testing::AnyFactory;
@@ -514,7 +515,7 @@ fn warn_once(warning: String) {
 }
 
 pub(crate) fn parse(object: &StoredObject) -> Value {
-    serde_json::from_str(object.json()).unwrap_or_default()
+    parse_value(object.json()).unwrap_or_default()
 }
 
 pub(crate) fn find(server: &Server, name: &str) -> Result<Resource, Error> {

@@ -7,6 +7,7 @@ use crate::review::{Context, Host, Review, User};
 use crate::server::{ADMISSION, on_new_thread, runtime};
 use crate::storage::with_defaults;
 use crate::{BoxError, Webhooks};
+use informer_core::__private::number::parse_value;
 use informer_core::Resource;
 use informer_core::object::DecodeError;
 use serde_json::Value;
@@ -111,7 +112,7 @@ impl Webhooks {
         for stage in Stage::ALL {
             if self.functions(stage, name).next().is_some() && self.is_called(stage, &object, old) {
                 let subject = Subject { name, object: &to_raw_value(&object)?, old: raw_old.as_deref() };
-                object = serde_json::from_str(self.run(stage, &subject, &context)?.get())?;
+                object = parse_value(self.run(stage, &subject, &context)?.get())?;
             }
         }
         Ok(Admitted { object, warnings: context.take_warnings() })
@@ -187,7 +188,7 @@ impl Webhooks {
         sent: &TypeName,
     ) -> Result<[Box<RawValue>; 2], BoxError> {
         let convert = |object: &RawValue, schema: &Value| {
-            let mut object = with_defaults(serde_json::from_str(object.get())?, schema);
+            let mut object = with_defaults(parse_value(object.get())?, schema);
             self.convert_to(&mut object, &sent.version)?;
             Ok::<_, BoxError>(to_raw_value(&object)?)
         };

@@ -1,6 +1,7 @@
 //! Converts an object between the versions of its CRD, through the version of the operator's type.
 
 use crate::{BoxError, Webhooks};
+use informer_core::__private::number::parse_value;
 use informer_core::{Key, Resource};
 use serde::Deserialize;
 use serde_json::value::{RawValue, to_raw_value};
@@ -88,7 +89,7 @@ impl Webhooks {
         if from == to {
             return Ok(Cow::Borrowed(object));
         }
-        let mut object = serde_json::from_str(object.get())?;
+        let mut object = parse_value(object.get())?;
         self.convert_to(&mut object, &to.version)?;
         Ok(Cow::Owned(to_raw_value(&object)?))
     }

@@ -27,6 +27,7 @@ use crate::review::Context;
 use crate::storage::{pruned, with_defaults, with_status_defaults};
 use crate::violations::check_converted_metadata;
 use crate::{BoxError, Webhooks};
+use informer_core::__private::number::parse_value;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::cell::LazyCell;
@@ -151,7 +152,7 @@ impl Webhooks {
 
 impl Storage<'_> {
     fn write(&self, object: &RawValue) -> Written {
-        self.convert(serde_json::from_str(object.get()).map_err(|error| error.to_string())?, self.version)
+        self.convert(parse_value(object.get()).map_err(|error| error.to_string())?, self.version)
     }
 
     /// Converts the object to `version`. It does so twice if the schema lacks one of the object's fields.

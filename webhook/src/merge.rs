@@ -6,6 +6,7 @@
 use crate::pairing::{Pairing, Source, hash, origins, sources};
 use crate::round_trips::join;
 use crate::unknown_fields::UnknownFields;
+use informer_core::__private::number::parse_value;
 use serde::Deserialize;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Result, Value};
@@ -200,7 +201,7 @@ fn unordered_hash(value: &Value) -> u64 {
 
 fn without_equal_members(pair: [&RawValue; 2]) -> Result<[Value; 2]> {
     if !pair.iter().all(|value| value.get().starts_with('{')) {
-        return Ok([serde_json::from_str(pair[0].get())?, serde_json::from_str(pair[1].get())?]);
+        return Ok([parse_value(pair[0].get())?, parse_value(pair[1].get())?]);
     }
     let [sent, mut changed] = pair.map(|value| parts::<Members<'_>>(Some(value)));
     let mut sent_rest = Map::new();
@@ -213,11 +214,11 @@ fn without_equal_members(pair: [&RawValue; 2]) -> Result<[Value; 2]> {
                 sent_rest.insert(name.clone(), old);
                 changed_rest.insert(name, new);
             }
-            None => _ = sent_rest.insert(name, serde_json::from_str(old.get())?),
+            None => _ = sent_rest.insert(name, parse_value(old.get())?),
         }
     }
     for (name, added) in changed {
-        changed_rest.insert(name, serde_json::from_str(added.get())?);
+        changed_rest.insert(name, parse_value(added.get())?);
     }
     Ok([sent_rest.into(), changed_rest.into()])
 }

@@ -20,6 +20,7 @@
 //!
 //! In this file, `item` is a position in the later list, and `old` one in the earlier list.
 
+use informer_core::__private::number::parse_value;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::cmp::Reverse;
@@ -418,7 +419,7 @@ fn texts<'a>(list: &[&'a RawValue]) -> Vec<&'a str> {
 
 /// An item without its `null` members.
 fn parse(item: &RawValue) -> Value {
-    let mut item: Value = serde_json::from_str(item.get()).unwrap_or_default();
+    let mut item: Value = parse_value(item.get()).unwrap_or_default();
     if let Some(members) = item.as_object_mut() {
         members.retain(|_, value| !value.is_null());
     }

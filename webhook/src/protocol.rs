@@ -6,6 +6,7 @@ use crate::review::{Context, Host, TimedOut, User};
 use crate::{BoxError, FieldErrors, Webhooks, merge};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use hyper::StatusCode;
+use informer_core::__private::number::parse_value;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
@@ -123,7 +124,7 @@ pub(crate) fn convert(webhooks: &Webhooks, body: &[u8]) -> Result<Vec<u8>, Refus
     let version = request.desired_api_version.rsplit('/').next().unwrap_or_default();
     // One at a time, because a parsed object takes many times its size.
     let converted = request.objects.iter().map(|object| -> Result<_, BoxError> {
-        let mut object: Value = serde_json::from_str(object.get())?;
+        let mut object: Value = parse_value(object.get())?;
         let key = ["namespace", "name"].map(|part| object["metadata"][part].as_str().unwrap_or_default()).join("/");
         let name = TypeName::of(&object);
         if let Err(error) = catching_panics(|| webhooks.convert_to(&mut object, version)) {

@@ -3,6 +3,7 @@
 use crate::conversion::{Definition, TypeName, Version};
 use crate::violations::{Violation, check_converted_metadata, violations};
 use crate::{BoxError, Webhooks};
+use informer_core::__private::number::canonical;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -25,7 +26,8 @@ impl Webhooks {
     /// A label or an annotation that a converter writes must be a string with a valid key. A label's value must be
     /// valid too.
     pub fn check_round_trips(&self, crd: &impl Serialize, examples: &[Value]) -> Result<(), BoxError> {
-        let crd = serde_json::to_value(crd)?;
+        let crd = canonical(serde_json::to_value(crd)?);
+        let examples = Vec::from_iter(examples.iter().cloned().map(canonical));
         let versions = Vec::from_iter(Definition(&crd).versions());
         if versions.len() < 2 || examples.is_empty() {
             return Err("check_round_trips needs a CRD with two or more versions, and an example".into());
@@ -33,7 +35,7 @@ impl Webhooks {
         let fields = Vec::from_iter(versions.iter().map(|version| declared_fields(version.schema, "")));
         for (version, own_fields) in versions.iter().zip(&fields) {
             let mut covered = BTreeSet::new();
-            for (number, example) in (1..).zip(examples) {
+            for (number, example) in (1..).zip(&examples) {
                 let result = self.round_trip(example, version, &mut covered);
                 let result = result.and_then(|()| self.check_schema(example, version, &versions));
                 result.map_err(|error| format!("example {number}: {error}"))?;
@@ -53,6 +55,7 @@ impl Webhooks {
         let excused = Vec::from_iter(own.flat_map(|own| violations(example, own.schema, "")).map(|it| it.keyword));
         let mut converted = example.clone();
         self.convert_to(&mut converted, to.name)?;
+        let converted = canonical(converted);
         let introduced = violations(&converted, to.schema, "").into_iter().filter(|it| !excused.contains(&it.keyword));
         for Violation { field, keyword } in introduced {
             let message = format!("the conversion to {} violates its schema: {field} ({keyword})", to.name);
@@ -70,7 +73,7 @@ impl Webhooks {
         self.convert_to(&mut converted, version)?;
         check_converted_metadata(object, &converted)
             .map_err(|error| format!("after the conversion to {version}, {error}"))?;
-        Ok(converted)
+        Ok(canonical(converted))
     }
 
     /// Adds the fields that `example` has in the version `via` to `covered`.

@@ -2,7 +2,7 @@
 
 use crate::merge::{Members, parts};
 use crate::pairing::{hash, sources};
-use serde_json::Value;
+use informer_core::__private::number::canonical;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,7 +36,7 @@ impl UnknownFields {
                     Some(typed) => self.collect(member, typed, &path),
                     // These hold no data, and a type that has the field often leaves them out.
                     None if matches!(member.get(), "null" | "[]") => {}
-                    None => self.0.entry(path).or_default().push(hash(parts::<Value>(Some(member)))),
+                    None => self.0.entry(path).or_default().push(hash(canonical(parts(Some(member))))),
                 }
             }
         } else if typed.get().starts_with('[') {

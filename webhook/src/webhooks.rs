@@ -5,6 +5,7 @@ use crate::admission::{Admission, Call, Change, Decode, Function, Stage};
 use crate::conversion::Converter;
 use crate::review::Review;
 use informer_core::__private::decode::{Misfits, decode_parent};
+use informer_core::__private::number::parse_value;
 use informer_core::Object;
 use informer_core::operator::Need;
 use serde::Serialize;
@@ -264,7 +265,7 @@ fn mutator<T: Object + Serialize>(
         let read = move |json: &RawValue| {
             let object = decode(json.get().as_bytes(), &T::resource()).ok()?;
             // `to_value` would compile a second serializer for `T`.
-            serde_json::from_str(to_raw_value(&object).ok()?.get()).ok()
+            parse_value(to_raw_value(&object).ok()?.get()).ok()
         };
         Ok(Some(Change { before, after: to_raw_value(&object)?, read: Box::new(read) }))
     })

@@ -6,5 +6,6 @@
 mod hub;
 mod needs;
 mod node;
+mod numbers;
 mod one_way;
 mod stacks;

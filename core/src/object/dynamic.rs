@@ -1,5 +1,6 @@
 //! [`DynamicObject`]: an object of any kind that keeps its JSON.
 
+use super::number::serialize_members;
 use super::{DecodeError, LossyObjectMeta, Object, Resource};
 use alloc::borrow::ToOwned;
 use alloc::boxed::Box;
@@ -133,7 +134,7 @@ impl Serialize for DynamicObject {
                 fields.insert(name.into(), value.into());
             }
         }
-        fields.serialize(serializer)
+        serialize_members(&fields, serializer)
     }
 }
 

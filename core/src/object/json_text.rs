@@ -1,5 +1,6 @@
 //! [`JsonText`]: deserializes any value into its JSON text, without building a tree.
 
+use super::number::{KEEPS_TEXT, parse_value};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
@@ -7,6 +8,9 @@ use core::ops::Range;
 use serde::Deserializer;
 use serde::de::{DeserializeSeed, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
+
+/// With `arbitrary_precision`, serde_json passes a float as a map that starts with this text. The value is its digits.
+const NUMBER_START: &str = r#"{"$serde_json::private::Number""#;
 
 /// Appends a value to the string as compact JSON. Members are sorted by their text, so equal values give equal text.
 pub(super) struct JsonText<'a>(pub(super) &'a mut String);
@@ -94,12 +98,18 @@ impl<'de> Visitor<'de> for JsonText<'_> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut input: A) -> Result<(), A::Error> {
         let text = self.0;
+        let opening = text.len();
         text.push('{');
         let mut members = Vec::new();
         let mut start = text.len();
         while input.next_key_seed(Name(text))?.is_some() {
             if !text[start..].starts_with('"') {
                 return Err(A::Error::custom("a key is not a string"));
+            }
+            if KEEPS_TEXT && text[opening..] == *NUMBER_START {
+                text.truncate(opening);
+                let number = parse_value(input.next_value::<String>()?).map_err(A::Error::custom)?;
+                return JsonText(text).push_scalar(number);
             }
             text.push(':');
             input.next_value_seed(JsonText(text))?;

@@ -2,6 +2,7 @@
 
 use super::json_text::JsonText;
 use super::meta::{Identity, LossyObjectMeta, Meta, OwnerRef, OwnerReference, null_is_default};
+use super::number::{PlainValue, serialize_members};
 use super::string_map::StringMap;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -74,7 +75,7 @@ pub struct Metadata {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub managed_fields: Option<ManagedFields>,
     /// All other fields, by their JSON names.
-    #[serde(flatten)]
+    #[serde(flatten, serialize_with = "serialize_members")]
     pub other: BTreeMap<String, Value>,
 }
 
@@ -100,7 +101,8 @@ impl<'de> Deserialize<'de> for ManagedFields {
 
 impl Serialize for ManagedFields {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serde_json::from_str::<Value>(&self.0).map_err(serde::ser::Error::custom)?.serialize(serializer)
+        let entries = serde_json::from_str(&self.0).map_err(serde::ser::Error::custom)?;
+        PlainValue(&entries).serialize(serializer)
     }
 }
 

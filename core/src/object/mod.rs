@@ -42,6 +42,7 @@ mod meta;
 mod metadata;
 mod metadata_only;
 pub(crate) mod no_metadata;
+pub(crate) mod number;
 mod owner;
 mod presized;
 pub(crate) mod projection;

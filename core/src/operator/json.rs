@@ -1,5 +1,6 @@
 //! JSON helpers for desired objects and `managedFields`.
 
+use crate::object::number::{PlainNumber, canonical, parse_value};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde_json::{Map, Value};
@@ -7,9 +8,7 @@ use xxhash_rust::xxh64::xxh64;
 
 /// Converts through text, because `to_value` would widen the `f32` 0.1 to 0.10000000149011612.
 pub(super) fn to_json(value: &dyn erased_serde::Serialize) -> Result<Value, String> {
-    serde_json::to_vec(value)
-        .and_then(|text| serde_json::from_slice(&text))
-        .map_err(|error| crate::redact::describe_json_error(&error))
+    serde_json::to_vec(value).and_then(parse_value).map_err(|error| crate::redact::describe_json_error(&error))
 }
 
 /// Removes null members and writes whole numbers as integers, as the server does.
@@ -34,8 +33,9 @@ pub(super) fn normalize_numbers(value: &mut Value) {
         Value::Object(fields) => fields.values_mut().for_each(normalize_numbers),
         Value::Array(items) => items.iter_mut().for_each(normalize_numbers),
         Value::Number(number) => {
-            if let Some(whole) = number.as_f64().filter(|float| number.is_f64() && *float as i64 as f64 == *float) {
-                *number = (whole as i64).into();
+            if let Some(PlainNumber::Float(float)) = PlainNumber::of(number) {
+                let whole = float as i64;
+                *value = if whole as f64 == float { whole.into() } else { float.into() };
             }
         }
         Value::Null | Value::Bool(_) | Value::String(_) => {}
@@ -71,7 +71,7 @@ pub(crate) fn hash(value: &Value) -> u64 {
             }
             Value::String(text) => write(b'"', text.len(), text, bytes),
             Value::Null | Value::Bool(_) | Value::Number(_) => {
-                let text = value.to_string();
+                let text = canonical(value.clone()).to_string();
                 write(b'=', text.len(), &text, bytes);
             }
         }

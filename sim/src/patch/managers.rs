@@ -3,6 +3,7 @@
 use super::fields::{self, Changes, FieldSet, Path};
 use crate::schema::{Schema, items, text};
 use crate::status::{Cause, Status};
+use informer_core::__private::number::parse_value;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -178,7 +179,7 @@ pub(crate) fn untyped(config: &Value, why: &str) -> Status {
 
 /// The fields that still have the values of the last client-side `kubectl apply`. kubectl may take them over.
 fn applied_client_side(live: &Value, schema: Schema<'_>) -> FieldSet {
-    let last = serde_json::from_str(text(&live["metadata"]["annotations"][LAST_APPLIED])).unwrap_or(json!({}));
+    let last = parse_value(text(&live["metadata"]["annotations"][LAST_APPLIED])).unwrap_or(json!({}));
     let mut claimed = FieldSet::new();
     match fields::claimed(&last, schema, &[], &mut claimed) {
         Ok(()) => &claimed - &Changes::between(live, &last, schema).written,

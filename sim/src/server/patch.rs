@@ -15,6 +15,7 @@ use crate::schema::normalize::prune;
 use crate::schema::{Schema, take, text};
 use crate::status::{Cause, Status};
 use crate::text::{members, merge};
+use informer_core::__private::number::{canonical, parse_value};
 use json_patch::PatchOperation;
 use serde_json::{Value, json};
 
@@ -75,7 +76,7 @@ impl Server {
 
     /// Reads and checks the body of an apply, and drops the parts that this path cannot write.
     fn read_configuration(&self, target: &Target, body: &[u8]) -> Result<Value, Status> {
-        let mut config: Value = serde_json::from_slice(body).map_err(|error| {
+        let mut config = parse_value(body).map_err(|error| {
             Status::bad_request(format!("error decoding patch: {error}; YAML bodies are not simulated, send JSON"))
         })?;
         let table = &self.tables[target.table];
@@ -154,6 +155,9 @@ fn json_patched(old: &str, operations: &[PatchOperation]) -> Result<String, Stat
             (PatchOperation::Test(test), true) if test.value.is_null() => continue,
             (PatchOperation::Replace(it), true) => {
                 PatchOperation::Add(json_patch::AddOperation { path: it.path, value: it.value })
+            }
+            (PatchOperation::Test(it), _) => {
+                PatchOperation::Test(json_patch::TestOperation { path: it.path, value: canonical(it.value) })
             }
             (operation, _) => operation,
         };

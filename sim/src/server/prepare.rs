@@ -13,6 +13,7 @@ use crate::schema::check::{check, check_names};
 use crate::schema::normalize::{fill_defaults, prune, rewrite_quantities};
 use crate::schema::{Schema, take};
 use crate::status::{Cause, Named, Status};
+use informer_core::__private::number::parse_value;
 use informer_core::wire::query_pairs;
 use serde_json::{Value, json};
 
@@ -91,7 +92,7 @@ pub(super) fn split_managed(json: &str) -> Result<(Value, Value), Status> {
 }
 
 pub(super) fn parse(json: &[u8]) -> Result<Value, Status> {
-    serde_json::from_slice(json).map_err(|error| Status::bad_request(format!("error decoding JSON: {error}")))
+    parse_value(json).map_err(|error| Status::bad_request(format!("error decoding JSON: {error}")))
 }
 
 /// An object before its first write. No manager owns its fields.

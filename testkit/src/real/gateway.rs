@@ -4,6 +4,7 @@ use super::http::{Response, Upstream, header};
 use super::lock;
 use crate::error::Error;
 use crate::objects::{Refusal, items, text};
+use informer_core::__private::number::parse_value;
 use informer_core::wire::{percent_decode, query_pairs};
 use informer_core::{Key, Resource};
 use informer_sim::__private::ClientWarning;
@@ -197,7 +198,7 @@ impl Gateway {
             return Ok(Value::Null);
         }
         let (code, bytes) = (response.status, response.bytes().map_err(failed)?);
-        let body = serde_json::from_slice::<Value>(&bytes).unwrap_or_default();
+        let body = parse_value(&bytes).unwrap_or_default();
         if code < 300 {
             return Ok(body);
         }

@@ -5,6 +5,7 @@ mod functions;
 mod helm;
 mod manifests;
 mod monitoring;
+mod numbers;
 mod options;
 mod patches;
 mod process;

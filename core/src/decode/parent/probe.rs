@@ -3,6 +3,7 @@
 //! An error of `serde_json` names a missing field or the expected variants only in its message. This deserializer accepts
 //! the same input, and its error keeps them.
 
+use crate::object::number::PlainNumber;
 use alloc::format;
 use alloc::string::{String, ToString};
 use core::any::type_name;
@@ -128,12 +129,28 @@ impl<'de> Deserializer<'de> for Node<'de> {
         match self.0 {
             Value::Null => visitor.visit_unit(),
             Value::Bool(flag) => visitor.visit_bool(*flag),
-            Value::Number(number) => number.deserialize_any(visitor).map_err(Misfit::custom),
+            Value::Number(number) => match PlainNumber::of(number) {
+                Some(PlainNumber::Unsigned(number)) => visitor.visit_u64(number),
+                Some(PlainNumber::Negative(number)) => visitor.visit_i64(number),
+                Some(PlainNumber::Float(number)) => visitor.visit_f64(number),
+                None => number.deserialize_any(visitor),
+            }
+            .map_err(Misfit::custom),
             Value::String(text) if text == MARKER => visitor.visit_bytes(&[]),
             Value::String(text) => visitor.visit_borrowed_str(text),
             Value::Array(items) => visitor.visit_seq(Items(items.iter().enumerate())),
             Value::Object(members) => visitor.visit_map(Members(members.iter().peekable())),
         }
+    }
+
+    fn deserialize_i128<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+        let Value::Number(number) = self.0 else { return self.deserialize_any(visitor) };
+        number.deserialize_i128(visitor).map_err(Misfit::custom)
+    }
+
+    fn deserialize_u128<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+        let Value::Number(number) = self.0 else { return self.deserialize_any(visitor) };
+        number.deserialize_u128(visitor).map_err(Misfit::custom)
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
@@ -179,7 +196,7 @@ impl<'de> Deserializer<'de> for Node<'de> {
     }
 
     serde::forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit unit_struct tuple
+        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf unit unit_struct tuple
         tuple_struct identifier ignored_any
     }
 }

@@ -6,6 +6,7 @@ mod serializer;
 #[cfg(test)]
 mod tests;
 
+use crate::object::number::canonical;
 use core::fmt;
 use serde::de::{DeserializeSeed, IgnoredAny, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -25,7 +26,7 @@ impl FieldMask {
     pub fn parse(self, json: &[u8]) -> serde_json::Result<Value> {
         let mut parser = serde_json::Deserializer::from_slice(json);
         let masked = self.deserialize(&mut parser).and_then(|value| parser.end().map(|()| value));
-        masked.or_else(|_| serde_json::from_slice(json))
+        masked.or_else(|_| serde_json::from_slice(json)).map(canonical)
     }
 
     fn is_all(self) -> bool {

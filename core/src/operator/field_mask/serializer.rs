@@ -1,6 +1,7 @@
 //! A serializer that skips the members outside a [`FieldMask`], without calling their `Serialize`.
 
 use super::FieldMask;
+use crate::object::number::PlainNumber;
 use alloc::string::String;
 use serde::ser::{Error as _, Impossible, SerializeMap, SerializeStruct};
 use serde::{Serialize, Serializer};
@@ -17,7 +18,7 @@ impl FieldMask {
 
 fn has_float(value: &Value) -> bool {
     match value {
-        Value::Number(number) => number.is_f64(),
+        Value::Number(number) => matches!(PlainNumber::of(number), Some(PlainNumber::Float(_))),
         Value::Array(items) => items.iter().any(has_float),
         Value::Object(fields) => fields.values().any(has_float),
         Value::Null | Value::Bool(_) | Value::String(_) => false,

@@ -4,6 +4,7 @@
 //! field, another type, or a missing enum value. A later release may have removed those on purpose, so a schema names its release.
 
 use super::KindUse;
+use crate::object::number::canonical;
 use crate::operator::json::{items, members, text};
 use crate::operator::{openapi, releases};
 use alloc::format;
@@ -134,7 +135,11 @@ fn compare(expected: &Value, installed: &Value, path: &str, lacking: &mut Vec<St
         return lacking.push(format!("the type {wanted} of {path} (it has {actual})"));
     }
     if let Some(allowed) = installed["enum"].as_array().filter(|allowed| !allowed.is_empty()) {
-        let is_same = |a: &Value, b: &Value| a == b || (a.is_number() && a.as_f64() == b.as_f64());
+        let is_same = |a: &Value, b: &Value| match (a, b) {
+            (Value::Number(_), _) => a.as_f64() == b.as_f64(),
+            (Value::String(_), _) => a == b,
+            _ => canonical(a.clone()) == canonical(b.clone()),
+        };
         let is_refused = |value: &&Value| !value.is_null() && !allowed.iter().any(|other| is_same(value, other));
         let refused = items(&expected["enum"]).iter().filter(is_refused);
         lacking.extend(refused.map(|value| format!("the value {value} of {path}")));

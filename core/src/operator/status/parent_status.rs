@@ -3,6 +3,7 @@
 use super::report::with_defaults;
 use crate::decode::parent::{IGNORE_MISFITS, Misfits, decode_status_fields};
 use crate::object::Condition;
+use crate::object::number::serialize_members;
 use crate::operator::json::to_json;
 use alloc::vec::Vec;
 use core::ops::Deref;
@@ -46,7 +47,7 @@ struct Stored {
     observed_generation: Option<i64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     conditions: Vec<Condition>,
-    #[serde(flatten)]
+    #[serde(flatten, serialize_with = "serialize_members")]
     fields: Map<alloc::string::String, Value>,
 }
 

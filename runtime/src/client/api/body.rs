@@ -71,6 +71,14 @@ impl Formatter for ServerFormat {
         if is_whole(value) { write!(out, "{value}") } else { CompactFormatter.write_f64(out, value) }
     }
 
+    /// With serde_json's `arbitrary_precision`, the numbers of a `Value` arrive as text.
+    fn write_number_str<W: Write + ?Sized>(&mut self, out: &mut W, text: &str) -> io::Result<()> {
+        match text.parse::<f64>() {
+            Ok(float) if text.contains(['.', 'e', 'E']) && float.is_finite() => self.write_f64(out, float),
+            Ok(_) | Err(_) => out.write_all(text.as_bytes()),
+        }
+    }
+
     /// An apply body is parsed as YAML, which rejects these characters or treats them as line breaks.
     fn write_string_fragment<W: Write + ?Sized>(&mut self, out: &mut W, text: &str) -> io::Result<()> {
         let mut start = 0;

@@ -9,6 +9,7 @@ use crate::reconcile::session::Session;
 use crate::reconcile::{AppliedChild, Pending, SendRequest};
 use crate::sync::Arc;
 use informer_core::__private::decode::{Misfits, decode_parent, decode_status_fields};
+use informer_core::__private::number::parse_value;
 use informer_core::__private::readiness::{READINESS_FIELDS, RECONCILE_FAILED};
 use informer_core::__private::reconcile::{Cached, MayRollOut, Prune, SetStatus};
 use informer_core::__private::status::{StatusReport, StatusUpdate};
@@ -167,7 +168,7 @@ fn report_edit(
     after: &dyn erased_serde::Serialize,
 ) -> Result<(), Error> {
     // Through text, which keeps the digits of an `f32`.
-    let parse = |json: serde_json::Result<Vec<u8>>| serde_json::from_slice(&json?);
+    let parse = |json: serde_json::Result<Vec<u8>>| parse_value(json?);
     let states = parse(before).and_then(|before| Ok((before, parse(serde_json::to_vec(after))?)));
     report(scope, |report| {
         let (before, mut after) = states.map_err(|error| error.to_string())?;

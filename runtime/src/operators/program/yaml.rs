@@ -1,5 +1,6 @@
 //! Prints objects as YAML. The order of members does not depend on serde_json's feature `preserve_order`.
 
+use informer_core::__private::number::PlainValue;
 use serde::ser::{Serialize, Serializer};
 use serde_json::Value;
 use serde_saphyr::{DoubleQuoted, FlowMap};
@@ -61,7 +62,9 @@ impl Serialize for Node<'_> {
             }
             Value::Array(items) => serializer.collect_seq(items.iter().map(Node::of)),
             Value::String(text) if !is_word(text) => DoubleQuoted(text).serialize(serializer),
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => self.value.serialize(serializer),
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
+                PlainValue(self.value).serialize(serializer)
+            }
         }
     }
 }

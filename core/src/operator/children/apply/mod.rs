@@ -44,6 +44,7 @@ use super::refusal::Refusal;
 use super::repair::{Diagnoser, ImmutableChange, Repair};
 use super::step::{Known, Stored};
 use crate::object::Resource;
+use crate::object::number::parse_value;
 use crate::time::Time;
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -285,7 +286,7 @@ impl<'a> Apply<'a> {
             (State::Reading, ApplyResponse::Cached(object)) => self.decide_on(Stored::Cached(object)),
             (State::ReadingSchema(refused), ApplyResponse::Schema(fields)) => self.schema_read(fields, refused),
             (State::Applying(body), ApplyResponse::Server(result)) => self.applied(result, body),
-            (state, ApplyResponse::Server(result)) => match result.map(|body| serde_json::from_slice(&body)) {
+            (state, ApplyResponse::Server(result)) => match result.map(parse_value) {
                 Ok(Ok(object)) => self.dispatch(state, Ok(object)),
                 Ok(Err(_)) => ApplyStep::Fail(ApplyFailure::BadResponse),
                 Err(refusal) => self.dispatch(state, Err(refusal)),

@@ -55,7 +55,8 @@ pub mod errors {
 /// Namespace sets, relists, indexes and versions.
 pub mod informer {
     pub use crate::event::objects_of;
-    pub use crate::informer::namespaces::plumbing::{MachineExt, NamespacesExt, cluster_wide_with_fallback};
+    pub use crate::informer::any_machine::AnyMachine;
+    pub use crate::informer::namespaces::plumbing::{NamespacesExt, cluster_wide_with_fallback};
     pub use crate::informer::registry::by_type_id::ByTypeId;
     pub use crate::informer::untyped::ControlInput;
     pub use crate::object::identity::stored_version;

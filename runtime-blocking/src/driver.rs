@@ -17,7 +17,7 @@ use std::mem;
 use std::task::{Wake, Waker};
 
 /// The state of the driver thread: a factory's running informers and their open requests.
-pub(crate) struct Driver {
+pub(crate) struct DriverThread {
     inner: Arc<Inner>,
     /// Ids are never reused, so a late event for a stopped informer is ignored.
     informers: BTreeMap<usize, Running>,
@@ -51,9 +51,9 @@ impl Wake for Commands {
     }
 }
 
-impl Driver {
+impl DriverThread {
     pub(crate) fn new(inner: Arc<Inner>) -> Self {
-        Driver {
+        DriverThread {
             inner,
             informers: BTreeMap::new(),
             next: 0,
@@ -212,7 +212,7 @@ impl Driver {
     }
 }
 
-impl Drop for Driver {
+impl Drop for DriverThread {
     /// Cancels every reader, even if the driver panicked.
     fn drop(&mut self) {
         self.links.values().for_each(|link| cancel(link));

@@ -6,7 +6,7 @@
 //! ```
 
 use crate::client::Client;
-use crate::driver::Driver;
+use crate::driver::DriverThread;
 use crate::shared::{Inner, Message, spawn_failed};
 use informer_runtime::__private::{
     CatchUpWait, Wait, block_on_wait, mark_started, set_run_driver, wait_stopped, with_factory_client,
@@ -103,7 +103,7 @@ impl Inner {
             let inner = Arc::clone(self);
             self.try_spawn(name, None, move || {
                 let _stop = StopOnDrop(Arc::clone(&inner));
-                Driver::new(inner).run();
+                DriverThread::new(inner).run();
             })
         });
         thread.unwrap_or_else(|error| spawn_failed(name, &error));

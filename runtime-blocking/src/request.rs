@@ -112,6 +112,7 @@ impl Reader {
         loop {
             check_wanted(self.link.wait_for_room())?;
             let Some(chunk) = incoming.wire.chunk()? else { break };
+            // Only a streaming list lingers. A watch event goes to the driver at once.
             if pacer.should_merge(chunk.len()) && linger::is_allowed(&self.link) {
                 self.merge_and_linger(chunk, &mut incoming.wire, &mut pacer)?;
             } else {
@@ -143,6 +144,7 @@ impl Reader {
 
     fn push(&self, event: Event) {
         if let Event::Body(chunk) = &event {
+            // Counts towards the limit at which `wait_for_room` blocks.
             self.link.came(cost(chunk));
         }
         self.inner.send_to_driver(Message::Io(self.key, event));

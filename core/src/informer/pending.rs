@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! list items ─► staged ─┐
-//! watch events ─────────┼─► queue ─► commit ─► Output::Commit
+//! watch events ─────────┼─► fifo ──► commit ─► Output::Commit
 //! manual input ─► fed ──┘
 //!
 //! superseded or aborted ─► unwanted ─► Output::Unwanted
@@ -26,7 +26,7 @@ pub(super) struct Pending<T> {
     staged: Staged<T>,
     /// New values for preloaded objects. They are the same states, so they need not wait for the end of their list.
     replacements: Vec<Item<T>>,
-    pub(super) queue: Queue<T>,
+    pub(super) fifo: Queue<T>,
     commit: Option<Commit<T>>,
     unwanted: Vec<Obj<T>>,
     /// An output for `unwanted` is waiting to be polled.
@@ -75,7 +75,7 @@ impl<T> Pending<T> {
             fed: VecDeque::new(),
             staged: Staged::default(),
             replacements: Vec::new(),
-            queue: Queue::new(queue),
+            fifo: Queue::new(queue),
             commit: None,
             unwanted: Vec::new(),
             is_announced: false,
@@ -92,7 +92,7 @@ impl<T> Pending<T> {
         for item in decoded.items {
             match destination {
                 Destination::Staged => self.staged.push(item),
-                Destination::Queue => self.queue.push(item, &mut self.unwanted),
+                Destination::Queue => self.fifo.push(item, &mut self.unwanted),
                 Destination::Unwanted => item.discard(&mut self.unwanted),
             }
         }
@@ -127,25 +127,25 @@ impl<T> AnyPending for Pending<T> {
     }
 
     fn queue_staged(&mut self, version: Version, rolled_back: bool) {
-        self.queue.replace(take(&mut self.staged).complete(rolled_back), version);
+        self.fifo.replace(take(&mut self.staged).complete(rolled_back), version);
     }
 
     fn queue_empty_list(&mut self, version: Version) {
-        self.queue.replace(Staged::default(), version);
+        self.fifo.replace(Staged::default(), version);
     }
 
     fn queue_bookmark(&mut self, version: Version) {
-        self.queue.bookmark(version);
+        self.fifo.bookmark(version);
     }
 
     fn queue_fed(&mut self) -> Content {
         match self.fed.pop_front().expect("a manual input is pending").into_work(&mut self.unwanted) {
             ManualWork::Changes(items) => {
-                self.queue.push_batch(items, &mut self.unwanted);
+                self.fifo.push_batch(items, &mut self.unwanted);
                 Content::Changes
             }
             ManualWork::List(staged, version) => {
-                self.queue.replace(staged, version);
+                self.fifo.replace(staged, version);
                 Content::List
             }
         }
@@ -154,7 +154,7 @@ impl<T> AnyPending for Pending<T> {
     fn prepare_commit(&mut self) -> Option<Content> {
         debug_assert!(self.commit.is_none(), "Input::Committed was passed before its Output::Commit was polled");
         self.commit = if self.replacements.is_empty() {
-            self.queue.pop()
+            self.fifo.pop()
         } else {
             let change = Change::Events(take(&mut self.replacements));
             Some(Commit { change, version: VersionUpdate::Keep, notifications: Vec::new(), scope: None })
@@ -171,7 +171,7 @@ impl<T> AnyPending for Pending<T> {
             self.discard_fed(fed);
         }
         self.discard_staged();
-        while let Some(commit) = self.queue.pop() {
+        while let Some(commit) = self.fifo.pop() {
             commit.discard(&mut self.unwanted);
         }
     }

@@ -1,4 +1,6 @@
 //! Converts between the public [`Input`] and [`Output`], and the forms without objects that [`Control`] uses.
+//!
+//! The objects of an input go to [`Pending`] instead, in [`ObjectInput::pass_to`].
 
 use super::control::Control;
 use super::io::{HandlerId, Input, Notice, Output};
@@ -92,11 +94,13 @@ impl<T> ObjectInput<T> {
                 if let Some(version) = decoded.went_backwards.take() {
                     control.reflector.deletion_went_backwards(now, version);
                 }
-                pending.add_decoded(control.decoded(decoded.ticket), decoded);
+                // Watch events enter the FIFO here. The items of a list are staged until its end.
+                let destination = control.decoded(decoded.ticket);
+                pending.add_decoded(destination, decoded);
             }
             ObjectInput::Committed(receipt) => {
                 control.committed(now, receipt.first_list, &receipt.quarantine.reported);
-                pending.queue.recycle(receipt.spare);
+                pending.fifo.recycle(receipt.spare);
             }
             ObjectInput::Fed(fed) => {
                 if control.feed(fed.is_list(), &fed) {

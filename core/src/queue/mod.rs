@@ -2,13 +2,16 @@
 //!
 //! A key is queued at most once, and is never processed by two workers at the same time.
 //!
+//! Programs use the adapters' `WorkQueue`, in `runtime/src/informers/workqueue`. That adds a lock and waiting to this
+//! one, and calls `done` when an item is dropped.
+//!
 //! ```text
 //!            add                 get                  done
 //!   (idle) ───────► ready ──────────────► processing ───────► (idle)
-//!     │ ▲             ▲                     │     ▲
-//!     │ │ due         │ done                │ add │ add
-//!     ▼ │             │                     ▼     │
-//!   delayed           └─────────────── processing, again
+//!     │             ▲   ▲                   │
+//!     │ add_after   │   │ done              │ add
+//!     ▼         due │   │                   ▼
+//!   delayed ────────┘   └───────────── processing, again
 //! ```
 //!
 //! - Keys of one [`Priority`] are handed out in the order in which they became ready. A key that is added while it is

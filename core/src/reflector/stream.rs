@@ -61,6 +61,7 @@ impl StreamReader {
             produced += plain.len();
             events.reserve(plain.len());
             while !plain.is_empty() {
+                // `feed` appends objects to `events`. It returns early only at a control frame, such as a bookmark.
                 let Progress::Control { consumed, control } = self.frames.feed(plain, events)? else { break };
                 flush(events, pieces);
                 pieces.push(Piece::Control(control));

@@ -1,9 +1,9 @@
 //! Content negotiation: the `Accept` header of a list or watch, and the parser for the response's `Content-Type`.
 
 use super::limits::DEPTH;
-use super::protobuf::frames::Frames;
+use super::protobuf::frames::Frames as ProtobufFrames;
 use super::protobuf::list::List;
-use super::{FrameDecoder, Head, Limits, ListDecoder, ListEnd, Progress, RawBatch, Verb, WireError};
+use super::{FrameDecoder as JsonFrames, Head, Limits, ListDecoder, ListEnd, Progress, RawBatch, Verb, WireError};
 use crate::object::protobuf::PARTIAL_KIND;
 
 const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
@@ -47,7 +47,7 @@ impl Accept {
     }
 
     pub(crate) fn watch_parser(self, head: &Head, limits: Limits) -> WatchParser {
-        self.parser(head, || FrameDecoder::new(limits), || Frames::new(limits))
+        self.parser(head, || JsonFrames::new(limits), || ProtobufFrames::new(limits))
     }
 
     fn parser<J, P>(self, head: &Head, json: impl FnOnce() -> J, protobuf: impl FnOnce() -> P) -> Parser<J, P> {
@@ -59,7 +59,7 @@ impl Accept {
 }
 
 pub(crate) type ListParser = Parser<ListDecoder, List>;
-pub(crate) type WatchParser = Parser<FrameDecoder, Frames>;
+pub(crate) type WatchParser = Parser<JsonFrames, ProtobufFrames>;
 
 /// Parses one response body in either encoding.
 pub(crate) struct Parser<J, P> {

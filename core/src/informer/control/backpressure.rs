@@ -1,4 +1,4 @@
-//! Pauses the response body while decoding or a handler is behind.
+//! Passes each chunk of a response body to the reflector, and pauses the body while decoding or a handler is behind.
 
 use super::Control;
 use crate::informer::untyped::Action;

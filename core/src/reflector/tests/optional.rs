@@ -1,7 +1,7 @@
 //! Optional resources: what proves that one is not installed, and what happens to the cache.
 
 use super::harness::{World, config, end_marker, event, list, status};
-use crate::__private::informer::{DiscoveryCache, MachineExt, Relist};
+use crate::__private::informer::{AnyMachine, DiscoveryCache, Relist};
 use crate::informer::{InformerConfig, Input, MultiNamespace, Notice, Output};
 use crate::object::{DynamicObject, Resource};
 use crate::reflector::{End, ListStrategy, Phase};

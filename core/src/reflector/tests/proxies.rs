@@ -1,7 +1,7 @@
 //! Proxies that close idle connections, buffer responses or drop the end marker, and the probes after a broken connection.
 
 use super::harness::{World, bookmark, config, end_marker, event, list, too_large};
-use crate::__private::informer::{MachineExt, ProbeBudget, SharedProbeBudget};
+use crate::__private::informer::{AnyMachine, ProbeBudget, SharedProbeBudget};
 use crate::informer::Input;
 use crate::object::Version;
 use crate::reflector::{ListStrategy, Phase};

@@ -1,7 +1,7 @@
 //! Sharing a rollback: who announces it, and how the other informers list again.
 
 use super::harness::{World, bookmark, end_marker, event, list};
-use crate::__private::informer::{MachineExt, Relist, Rollbacks};
+use crate::__private::informer::{AnyMachine, Relist, Rollbacks};
 use crate::informer::Input;
 use crate::reflector::{ListStrategy, Phase};
 use crate::time::{Duration, Time};

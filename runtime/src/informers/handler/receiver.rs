@@ -9,6 +9,10 @@
 //! | The rest of the cursor | A compare-and-swap | `advance_to_new_claim` |
 //! | The ring | The channel's lock | `take_from_ring` |
 //!
+//! The cursor is the core's [`Walk`], which `Ring::turn` lends. Its `place` is its position, `reach` is the position a few
+//! notifications later, and `stretch` is the slice up to a position. `take_made` takes a notification that the cursor
+//! owns, as in a resync.
+//!
 //! Between its notifications, the ring holds [`Marker`]s: the end of the initial state, and then any barriers.
 
 use super::channel::{Channel, Marker, Report};

@@ -2,7 +2,7 @@
 
 use super::namespaces::NamespaceSet;
 use crate::sync::Arc;
-use informer_core::__private::informer::{MachineExt, NamespacesExt, cluster_wide_with_fallback};
+use informer_core::__private::informer::{AnyMachine, NamespacesExt, cluster_wide_with_fallback};
 use informer_core::informer::manual::{Change, Fed};
 use informer_core::informer::{Informer, InformerConfig, Input, MultiNamespace, Notice, Output};
 use informer_core::time::Time;
@@ -25,14 +25,14 @@ impl<T> Machine<T> {
         }
     }
 
-    pub(super) fn untyped(&self) -> &dyn MachineExt {
+    pub(super) fn untyped(&self) -> &dyn AnyMachine {
         match self {
             Machine::Single(machine) => machine,
             Machine::Multi(machine, _) => &**machine,
         }
     }
 
-    pub(super) fn untyped_mut(&mut self) -> &mut dyn MachineExt {
+    pub(super) fn untyped_mut(&mut self) -> &mut dyn AnyMachine {
         match self {
             Machine::Single(machine) => machine,
             Machine::Multi(machine, _) => &mut **machine,

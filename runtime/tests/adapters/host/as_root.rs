@@ -66,8 +66,7 @@ fn paused_watch_and_slow_response_outlast_the_keepalive() {
     const OBJECTS: usize = 3000;
 
     in_own_network(|| {
-        let mut config = SimConfig::default();
-        config.watch_backlog = OBJECTS;
+        let config = SimConfig { watch_backlog: OBJECTS, ..SimConfig::default() };
         let served = serve_with(config, SERVER, &[]);
         let relay = Relay::to(served.addr());
         let factory = factory_of(&relay.url());

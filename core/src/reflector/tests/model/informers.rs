@@ -3,7 +3,7 @@
 use super::history::{END, History, SECOND, START};
 use super::server::{Frame, Objects, Request, Response, Server};
 use super::trace::Trace;
-use crate::__private::informer::{MachineExt, Rollbacks};
+use crate::__private::informer::{AnyMachine, Rollbacks};
 use crate::informer::Input;
 use crate::reflector::ListStrategy;
 use crate::reflector::tests::harness::{World, bookmark, config, end_marker, error_event, event, list, too_large};

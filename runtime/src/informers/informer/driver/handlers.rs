@@ -11,7 +11,7 @@ use crate::handler::{AnyChannel, Pushed};
 use crate::informer::InformerState;
 use crate::observe::Observed;
 use crate::sync::Arc;
-use informer_core::__private::informer::{ControlInput, MachineExt};
+use informer_core::__private::informer::{AnyMachine, ControlInput};
 use informer_core::Key;
 use informer_core::informer::HandlerId;
 use informer_core::store::QuarantineChange;
@@ -107,7 +107,7 @@ impl Handlers {
     pub(super) fn deliver(
         &mut self,
         now: Time,
-        machine: &mut dyn MachineExt,
+        machine: &mut dyn AnyMachine,
         push: &dyn Fn(&dyn AnyChannel) -> Pushed,
     ) {
         let InformerState { status, shared, .. } = &*self.state;
@@ -134,7 +134,7 @@ impl Handlers {
     }
 
     /// Reports to the machine whether each ring is full. Returns the name of the first handler with a full ring.
-    pub(super) fn update_backlogs(&self, now: Time, machine: &mut dyn MachineExt) -> Option<String> {
+    pub(super) fn update_backlogs(&self, now: Time, machine: &mut dyn AnyMachine) -> Option<String> {
         let mut first_full = None;
         for channel in &self.attached {
             let full = channel.is_full();

@@ -16,12 +16,12 @@ use crate::cache::mutation_detector::{BETWEEN_SLICES, Detector, SLICE};
 use crate::clock::random_seed;
 use crate::guard::{Quiet, drop_each};
 use crate::informer::machine::Machine;
-use crate::informer::reclaim::Replaced;
+use crate::informer::reclaim::Reclaimer;
 use crate::informer::{InformerSpec, Inner};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
 use informer_core::__private::decode::{Filter, decode_as_parents, filter_mut, is_saved_in_part};
-use informer_core::__private::informer::{ControlInput, MachineExt, left_out};
+use informer_core::__private::informer::{AnyMachine, ControlInput, left_out};
 use informer_core::__private::projection::{decode_unchanged_again, projection_of};
 use informer_core::decode::{Codec, DecodeJob};
 use informer_core::informer::manual::{Change, Fed};
@@ -42,7 +42,7 @@ pub(super) struct Pipeline<T> {
     /// The store, and the other state that the informer's handles share.
     inner: Arc<Inner<T>>,
     /// The objects that commits have replaced. The next decode drops them, and reuses their memory.
-    replaced: Replaced<T>,
+    reclaimer: Reclaimer<T>,
     /// The mutation detector, if the program has enabled it.
     detector: Option<Quiet<Box<Detector<T>>>>,
     delayed: Option<DelayedCommit<T>>,
@@ -69,8 +69,8 @@ pub(super) enum Yield {
 pub(super) trait AnyPipeline: Any + Send {
     /// Decodes, commits and delivers until the driver must do something.
     fn run(&mut self, now: Time, handlers: &mut Handlers) -> Yield;
-    fn machine(&self) -> &dyn MachineExt;
-    fn machine_mut(&mut self) -> &mut dyn MachineExt;
+    fn machine(&self) -> &dyn AnyMachine;
+    fn machine_mut(&mut self) -> &mut dyn AnyMachine;
     /// As [`Machine::update_namespaces`].
     fn update_namespaces(&mut self, now: Time);
     /// The codec's filter.
@@ -89,7 +89,7 @@ pub(super) trait AnyPipeline: Any + Send {
 }
 
 impl dyn AnyPipeline {
-    /// Passes an input to the state machine.
+    /// Passes an input to the state machine. It continues in the core's `Control::handle`.
     pub(super) fn handle(&mut self, now: Time, input: ControlInput<'_>) {
         self.machine_mut().handle_control(now, input);
     }
@@ -141,11 +141,11 @@ impl<T: Send + Sync + 'static> AnyPipeline for Pipeline<T> {
         wait_for_next_slice(now)
     }
 
-    fn machine(&self) -> &dyn MachineExt {
+    fn machine(&self) -> &dyn AnyMachine {
         self.machine.untyped()
     }
 
-    fn machine_mut(&mut self) -> &mut dyn MachineExt {
+    fn machine_mut(&mut self) -> &mut dyn AnyMachine {
         self.machine.untyped_mut()
     }
 
@@ -162,7 +162,7 @@ impl<T: Send + Sync + 'static> AnyPipeline for Pipeline<T> {
     }
 
     fn drop_replaced(&mut self) {
-        self.replaced.clear();
+        self.reclaimer.clear();
     }
 
     fn begin_mutation_checks(&mut self) {
@@ -200,7 +200,7 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
             distrusts_preloaded,
             codec: Quiet::new(spec.codec),
             inner,
-            replaced: Replaced::new(),
+            reclaimer: Reclaimer::new(),
             detector: spec.mutations.map(|check| Quiet::new(Box::new(Detector::new(check)))),
             delayed: None,
         }
@@ -211,30 +211,30 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
     }
 
     pub(super) fn feed(&mut self, now: Time, fed: Fed<T>) {
-        self.replaced.drop_passed(1);
+        self.reclaimer.drop_passed(1);
         self.machine.handle(now, Input::Fed(fed));
     }
 
     /// Turns raw items into objects with their index values, and passes them back to the state machine.
     fn decode(&mut self, now: Time, mut job: DecodeJob) {
         // A controller can make these objects its parents after the informer has started.
-        if let Some(probe) = self.inner.parent_probe.get() {
+        if let Some(find_misfit) = self.inner.parent_probe.get() {
             let misfits = self.inner.misfits.get().copied().unwrap_or_default();
-            decode_as_parents(&mut self.codec, *probe, misfits);
+            decode_as_parents(&mut self.codec, *find_misfit, misfits);
         }
         job.hash_for(&self.codec);
         if self.distrusts_preloaded && !self.machine.untyped().has_synced() {
             decode_unchanged_again(&mut job);
         }
 
-        // Look the items up in the store, so that unchanged objects are not decoded again. If an index is removed
-        // during the decode, `indexers` may be the last reference to its function.
+        // `probe` looks the items up in the store, so that unchanged objects are not decoded again. If an index is
+        // removed during the decode, `indexers` drops its function, and `Quiet` catches a panic of that drop.
         let indexers = Quiet::new(self.inner.store.read(|store| {
             job.probe(store);
             store.indexers()
         }));
 
-        let replaced = self.replaced.take(&job);
+        let replaced = self.reclaimer.take(&job);
         let decoded = self.inner.shared.decode_pool.decode(job, &self.codec, &indexers, replaced);
         self.machine.handle(now, Input::Decoded(decoded));
     }
@@ -287,7 +287,7 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
             if !batch.is_empty() {
                 self.deliver(now, batch, handlers);
             }
-        } else if let Some(batch) = self.replaced.publish(&mut committed.notifications) {
+        } else if let Some(batch) = self.reclaimer.make_batch(&mut committed.notifications) {
             self.deliver(now, batch, handlers);
         }
 

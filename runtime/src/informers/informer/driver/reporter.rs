@@ -7,7 +7,7 @@ use crate::observe::tracing::Span;
 use crate::observe::undecodable::{Entry, UndecodableLog};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
-use informer_core::__private::informer::MachineExt;
+use informer_core::__private::informer::AnyMachine;
 use informer_core::informer::Notice;
 use informer_core::reflector::Phase;
 use informer_core::wire::Request;
@@ -53,7 +53,7 @@ impl Reporter {
 
     /// Notifies the observer when backpressure starts or ends. The driver calls this only when it is idle, so a handler
     /// that has room for a moment and fills up again counts as blocking throughout.
-    pub(super) fn report_backpressure(&mut self, state: &InformerState, machine: &dyn MachineExt) {
+    pub(super) fn report_backpressure(&mut self, state: &InformerState, machine: &dyn AnyMachine) {
         let is_blocked = machine.is_held_up();
         if is_blocked == self.reported_blocked || machine.phase() == Phase::Stopped {
             return;

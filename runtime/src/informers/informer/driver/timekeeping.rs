@@ -5,7 +5,7 @@
 use crate::guard;
 use crate::informer::InformerState;
 use crate::informer::wakeups::TimerDuty;
-use informer_core::__private::informer::{ControlInput, MachineExt};
+use informer_core::__private::informer::{AnyMachine, ControlInput};
 use informer_core::time::{Deadline, Duration, Time};
 
 /// The longest that all drivers of a factory sleep. The monotonic clock stops while the machine is suspended,
@@ -27,7 +27,7 @@ pub(super) struct Timekeeping {
 
 impl Timekeeping {
     /// Passes the wall clock to the state machine at first, and whenever it has jumped.
-    pub(super) fn sync_wall_clock(&mut self, now: Time, state: &InformerState, machine: &mut dyn MachineExt) {
+    pub(super) fn sync_wall_clock(&mut self, now: Time, state: &InformerState, machine: &mut dyn AnyMachine) {
         let Ok(unix) = guard::call(|| (state.shared.wall_clock)()) else { return };
         let is_first = self.last_reading.is_none();
         let has_jumped = self.last_reading.is_some_and(|last| unix.abs_diff(last.expected_at(now)) >= MAX_DRIFT);

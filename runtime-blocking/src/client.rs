@@ -1,6 +1,6 @@
 //! [`Client`]: sends API calls on the calling thread. `Api` and most methods come from `informer_runtime::api::adapter`.
 
-use crate::transport::{Handle, Limits, ResponseLimit, Transport, Watcher, Wire};
+use crate::transport::{Handle, Limits, Transport, Watcher, Wire};
 use informer_runtime::api::adapter::{Attempt, ClientSettings, Response};
 use informer_runtime::sync::Arc;
 use informer_runtime::transport::error::Fault;
@@ -55,7 +55,7 @@ impl Client {
         let outgoing = attempt.outgoing(self.config())?;
         let limits = Limits {
             connect: attempt.deadline,
-            response: ResponseLimit::At(attempt.deadline),
+            response: Some(attempt.deadline),
             cancellation: attempt.cancellation.0,
         };
         let mut incoming = self.transport.exchange(&outgoing, &limits, &NoWatcher)?;

@@ -3,7 +3,6 @@
 mod http1;
 mod socket;
 mod stream;
-mod version_check;
 
 pub(crate) use http1::Wire;
 pub(crate) use socket::Handle;
@@ -41,19 +40,10 @@ pub(crate) struct Transport {
 pub(crate) struct Limits {
     /// The deadline for establishing the connection.
     pub(crate) connect: Instant,
-    pub(crate) response: ResponseLimit,
+    /// The deadline for the whole response. `None` if the caller enforces it.
+    pub(crate) response: Option<Instant>,
     /// Ends the exchange before its deadlines.
     pub(crate) cancellation: Option<Cancellation>,
-}
-
-/// When the whole response must have arrived.
-#[derive(Clone, Copy)]
-pub(crate) enum ResponseLimit {
-    /// The caller enforces its own limit.
-    None,
-    At(Instant),
-    /// This long after the connection is established.
-    AfterConnect(Duration),
 }
 
 /// A response whose head has arrived.
@@ -102,11 +92,7 @@ impl Transport {
             let opened = idle.is_none();
             let mut wire = idle.map_or_else(|| self.connect(outgoing, limits, watcher), Ok)?;
             watcher.connected(&mut wire)?;
-            wire.set_deadline(match limits.response {
-                ResponseLimit::None => None,
-                ResponseLimit::At(deadline) => Some(deadline),
-                ResponseLimit::AfterConnect(timeout) => Some(Instant::now() + timeout),
-            })?;
+            wire.set_deadline(limits.response)?;
             wire.set_cancellation(limits.cancellation.clone());
             match wire.send(outgoing) {
                 Ok(head) => {

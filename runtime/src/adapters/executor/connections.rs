@@ -3,7 +3,6 @@
 use super::inbox::ResponseSink;
 use super::shared::Transport;
 use super::task::{BoxFuture, Executor};
-use super::version_check::choose_encoding;
 use crate::api::adapter::{Attempt, Response};
 use crate::config::Config;
 use crate::error::Error;
@@ -63,13 +62,10 @@ impl<C: Connections> Transport for C {
     fn exchange<'a>(&'a self, request: Request, sink: &'a ResponseSink) -> BoxFuture<'a, Result<(), Fault>> {
         // A watch stays in the loop below for minutes. This step is boxed, so that the watch keeps no memory for it.
         let start = Box::pin(async move {
-            let mut timeout = request.connect_within;
+            let timeout = request.connect_within;
             let refresh = request.refresh_credentials;
             let mut outgoing = prepare(self, refresh, move |config| Outgoing::request(config, &request)).await?;
             outgoing.suspect_chosen_at = sink.previous_connected_at;
-            if sink.needs_version_check {
-                timeout = choose_encoding(self, &mut outgoing, timeout).await?;
-            }
             let (head, body) = send_to_sink(self, &outgoing, timeout, sink).await?;
             sink.head(head).await;
             Ok::<_, Fault>((body, outgoing.watch))
@@ -182,7 +178,7 @@ async fn prepare<C: Connections>(
     Ok(built.ok_or_else(|| Fault::broken("the runtime is shutting down"))??)
 }
 
-pub(super) async fn send<C: Connections, F: Future<Output = ()> + Send>(
+async fn send<C: Connections, F: Future<Output = ()> + Send>(
     connections: &C,
     outgoing: &Outgoing,
     timeout: Duration,

@@ -137,7 +137,7 @@ use std::time::Duration;
 ///
 /// | Limit | Value |
 /// |---|---|
-/// | TCP keepalive | After 30 s of silence, three probes 5 s apart |
+/// | TCP keepalive | After 30 s of silence, 15 probes a second apart. `with_pings` does not extend this. |
 /// | Sent data that the peer does not take | 45 s, on Linux |
 /// | HTTP/2 ping | After 30 s of silence, with 15 s to respond (`with_pings`). An unused connection is closed instead. |
 /// | HTTP/2 streams per connection | 100, or the server's limit if lower; more requests open another connection |

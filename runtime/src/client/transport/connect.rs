@@ -71,11 +71,11 @@ pub fn configure_tcp<'a>(socket: impl Into<SockRef<'a>>) {
     // Requests are written whole, so waiting for more data only delays them.
     let _ = socket.set_tcp_nodelay(true);
     // Keeps NAT gateways and load balancers from dropping a quiet watch, and detects a dead peer.
-    // With three probes 5 s apart that takes 45 s, as with HTTP/2's pings. The peer's kernel responds to the probes, so
-    // a slow server and a paused watch are not affected.
+    // That takes 45 s, as with HTTP/2's pings. The probes are close together, so that a connection survives an outage that
+    // ends within that time. The peer's kernel responds to them, so a slow server and a paused watch are not affected.
     let keepalive = TcpKeepalive::new().with_time(KEEPALIVE_IDLE);
     #[cfg(any(target_os = "linux", target_os = "macos", target_os = "freebsd", windows))]
-    let keepalive = keepalive.with_interval(Duration::from_secs(5)).with_retries(3);
+    let keepalive = keepalive.with_interval(Duration::from_secs(1)).with_retries(15);
     let _ = socket.set_tcp_keepalive(&keepalive);
     // No probe is sent while a request is unacknowledged, and Linux would retransmit that for 15 minutes.
     #[cfg(target_os = "linux")]

@@ -58,7 +58,7 @@ impl Client {
             response: Some(attempt.deadline),
             cancellation: attempt.cancellation.0,
         };
-        let mut incoming = self.transport.exchange(&outgoing, &limits, &NoWatcher)?;
+        let mut incoming = self.transport.exchange(&outgoing, limits, &NoWatcher)?;
         let mut response = Response::new(incoming.head.clone());
         while let Some(chunk) = incoming.wire.chunk()? {
             response.push(&chunk)?;

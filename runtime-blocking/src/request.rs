@@ -10,10 +10,11 @@
 //! cancelled while it connects may outlive a stop, but it runs no user code and delivers nothing.
 
 use crate::shared::{Event, Inner, Message, RequestKey};
-use crate::transport::{Handle, Limits, ResponseLimit, Watcher, Wire};
+use crate::transport::{Handle, Limits, Watcher, Wire};
 use informer_core::reflector::End;
 use informer_core::wire::Request;
 use informer_runtime::__private::linger::{self, Pacer};
+use informer_runtime::__private::version_check;
 use informer_runtime::guard;
 use informer_runtime::informer::driver::Drive;
 use informer_runtime::informer::source::Source;
@@ -98,15 +99,12 @@ impl Reader {
             return Ok(());
         }
         let mut outgoing = Outgoing::request(transport.config(), request)?;
-        let limits = Limits {
-            connect: deadline(Instant::now(), request.connect_within),
-            response: ResponseLimit::None,
-            cancellation: None,
-        };
+        let limits =
+            Limits { connect: deadline(Instant::now(), request.connect_within), response: None, cancellation: None };
         if self.needs_version_check {
-            transport.choose_encoding(&mut outgoing, limits.connect, self)?;
+            version_check::require(&mut outgoing);
         }
-        let mut incoming = transport.exchange(&outgoing, &limits, self)?;
+        let mut incoming = transport.exchange(&outgoing, limits, self)?;
         self.push(Event::Head(std::mem::take(&mut incoming.head)));
         let mut pacer = Pacer::new(transport.config());
         loop {

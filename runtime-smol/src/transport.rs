@@ -4,6 +4,7 @@ use crate::socket::{SmolNetwork, SmolSocket};
 use crate::time::EXECUTOR;
 use bytes::Bytes;
 use informer_core::wire::Head;
+use informer_runtime::__private::version_check::{VersionRequest, await_turn, read_version, with_encoding};
 use informer_runtime::config::HttpVersion;
 use informer_runtime::executor::{Connections, Executor, Http1Connection, Lost, Pool, dial};
 use informer_runtime::sync::Arc;
@@ -52,12 +53,17 @@ impl Connections for Connector {
             self.retire();
         }
         loop {
-            let (mut connection, opened) = match attempts.may_take_idle().then(|| self.take_idle()).flatten() {
+            let (mut connection, mut opened) = match attempts.may_take_idle().then(|| self.take_idle()).flatten() {
                 Some(idle) => (idle, false),
                 None => (Connection::new(dial::<SmolNetwork>(&self.route, outgoing, connect_timeout).await?.0), true),
             };
             connected().await;
-            match connection.send(outgoing).await {
+            if let Some(request) = await_turn(self, outgoing).await {
+                let Some(reused) = request_version(connection, request, outgoing).await else { continue };
+                connection = reused;
+                opened = false;
+            }
+            match connection.send(&with_encoding(&self.route, outgoing)).await {
                 Ok(head) => return Ok((head, connection)),
                 Err(Lost { fault, unread, dead, answered }) => {
                     if !attempts.retry(Unanswered { unread, dead, answered, opened }, None) {
@@ -81,4 +87,16 @@ impl Connections for Connector {
     fn retire(&self) {
         self.idle.clear();
     }
+}
+
+/// Returns the connection if `list` can follow on it.
+async fn request_version(
+    mut connection: Connection,
+    request: VersionRequest<'_>,
+    list: &Outgoing,
+) -> Option<Connection> {
+    let outgoing = request.outgoing(list).ok()?;
+    let response = async move { Some((connection.send(&outgoing).await.ok()?, connection)) };
+    let mut connection = read_version::<Connector>(request, response).await?;
+    connection.is_usable().then_some(connection)
 }

@@ -50,6 +50,8 @@ pub mod linger {
 
 /// Whether a server compresses streaming lists.
 pub mod version_check {
+    #[cfg(feature = "async")]
+    pub use crate::executor::version_check::*;
     pub use crate::transport::version_check::*;
 }
 

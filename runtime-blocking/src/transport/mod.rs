@@ -3,15 +3,17 @@
 mod http1;
 mod socket;
 mod stream;
+mod version_check;
 
 pub(crate) use http1::Wire;
 pub(crate) use socket::Handle;
 
 use informer_core::wire::Head;
 use informer_runtime::__private::Cancellation;
+use informer_runtime::__private::version_check::with_encoding;
 use informer_runtime::Error;
 use informer_runtime::config::{Config, HttpVersion};
-use informer_runtime::sync::Arc;
+use informer_runtime::sync::{Arc, deadline};
 use informer_runtime::transport::blocking_call::{Answered, Aside};
 use informer_runtime::transport::connect::dial_blocking;
 use informer_runtime::transport::error::Fault;
@@ -24,6 +26,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
 use stream::Stream;
+use version_check::{await_turn, request_version};
 
 /// A dial cannot be interrupted, so one that may have to be cancelled gives up after this long.
 const CANCELLABLE_DIAL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -74,7 +77,7 @@ impl Transport {
     pub(crate) fn exchange(
         &self,
         outgoing: &Outgoing,
-        limits: &Limits,
+        mut limits: Limits,
         watcher: &dyn Watcher,
     ) -> Result<Incoming, Fault> {
         if self.route.fetches_credentials() {
@@ -89,12 +92,21 @@ impl Transport {
         }
         loop {
             let idle = attempts.may_take_idle().then(|| self.take_idle()).flatten();
-            let opened = idle.is_none();
-            let mut wire = idle.map_or_else(|| self.connect(outgoing, limits, watcher), Ok)?;
+            let mut opened = idle.is_none();
+            let mut wire = idle.map_or_else(|| self.connect(outgoing, &limits, watcher), Ok)?;
             watcher.connected(&mut wire)?;
+            if let Some(request) = await_turn(&self.route, outgoing) {
+                let exchange = request_version(&mut wire, request, outgoing);
+                // If the list has to connect again, it gets its whole timeout for that.
+                limits.connect = deadline(Instant::now(), timeout);
+                if exchange.is_err() || !wire.is_usable() {
+                    continue;
+                }
+                opened = false;
+            }
             wire.set_deadline(limits.response)?;
             wire.set_cancellation(limits.cancellation.clone());
-            match wire.send(outgoing) {
+            match wire.send(&with_encoding(&self.route, outgoing)) {
                 Ok(head) => {
                     self.route.responded(outgoing, head.status);
                     return Ok(Incoming { wire, head });

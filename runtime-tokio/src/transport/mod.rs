@@ -29,6 +29,7 @@ use crate::time::EXECUTOR;
 use bytes::Bytes;
 use informer_core::wire::Head;
 use informer_runtime::__private::linger;
+use informer_runtime::__private::version_check::{VersionRequest, await_turn, read_version, with_encoding};
 use informer_runtime::config::HttpVersion;
 use informer_runtime::executor::{Connections, Executor, Http1Connection, Lost, dial};
 use informer_runtime::sync::{Arc, Mutex};
@@ -67,6 +68,19 @@ impl Checkout {
                 Ok(ResponseParts { head: connection.send(outgoing).await?, body: Body::Http1(connection) })
             }
             Checkout::Http2(slot) => slot.send(outgoing).await,
+        }
+    }
+
+    /// Returns the HTTP/1.1 connection if `list` can follow on it. An HTTP/2 connection is in its pool.
+    async fn request_version(self, request: VersionRequest<'_>, list: &Outgoing) -> Option<Checkout> {
+        let outgoing = request.outgoing(list).ok()?;
+        let response = async move {
+            let ResponseParts { head, body } = self.send(&outgoing).await.ok()?;
+            Some((head, body))
+        };
+        match read_version::<Connector>(request, response).await? {
+            Body::Http1(mut connection) => connection.is_usable().then_some(Checkout::Http1(connection)),
+            Body::Http2(_) => None,
         }
     }
 }
@@ -174,13 +188,18 @@ impl Connections for Connector {
             self.retire_once(&mut attempts);
         }
         loop {
-            let (checkout, opened) = self.acquire(outgoing, within, &attempts).await?;
+            let (mut checkout, mut opened) = self.acquire(outgoing, within, &attempts).await?;
             connected().await;
+            if let Some(request) = await_turn(self, outgoing).await {
+                let Some(reused) = checkout.request_version(request, outgoing).await else { continue };
+                checkout = reused;
+                opened = false;
+            }
             let shared = match &checkout {
                 Checkout::Http1(_) => None,
                 Checkout::Http2(slot) => Some(slot.streams().clone()),
             };
-            match checkout.send(outgoing).await {
+            match checkout.send(&with_encoding(&self.route, outgoing)).await {
                 Ok(ResponseParts { head, body }) => return Ok((head, body)),
                 Err(Lost { fault, unread, dead, answered }) => {
                     if !attempts.retry(Unanswered { unread, dead, answered, opened }, shared) {

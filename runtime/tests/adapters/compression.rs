@@ -3,6 +3,7 @@
 use super::mock_server::{MockServer, Request};
 use super::*;
 use adapter::ListStrategy;
+use informer_runtime::config::HttpVersion;
 use serde_json::{Value, json};
 
 const INFORMERS: usize = 5;
@@ -38,8 +39,8 @@ fn kubeconfig(url: &str, disable_compression: bool) -> Config {
     Config::from_kubeconfig_str(&kubeconfig_text(&cluster, &json!({"token": "t"})), None).unwrap()
 }
 
-fn start(server: &MockServer, config: Config, strategy: ListStrategy, failures: &Log) -> Factory {
-    let factory = Factory::with_options(Client::connect(config.with_ca(&*server.ca)).unwrap(), failures.of_failures());
+fn start(config: Config, strategy: ListStrategy, failures: &Log) -> Factory {
+    let factory = Factory::with_options(Client::connect(config).unwrap(), failures.of_failures());
     for number in 0..INFORMERS {
         factory.informer_with(paged::<ConfigMap>().strategy(strategy).namespace(&format!("n{number}")));
     }
@@ -52,7 +53,7 @@ fn start(server: &MockServer, config: Config, strategy: ListStrategy, failures: 
 fn assert_sync(server: &MockServer, config: Config, strategy: ListStrategy, versions: usize, encoding: &str) {
     on_runtime(|| {
         let failures = Log::default();
-        let factory = start(server, config, strategy, &failures);
+        let factory = start(config.with_ca(&*server.ca), strategy, &failures);
         block_on(factory.synced(LONG)).unwrap();
         block_on(factory.stop(LONG)).unwrap();
         assert_eq!(failures.lines(), [""; 0]);
@@ -102,4 +103,26 @@ fn version_is_requested_only_for_auto_on_a_kubeconfig_with_https() {
         let server = server(https, || minor("37"));
         assert_sync(&server, kubeconfig(&server.url, disable_compression), strategy, 0, encoding);
     }
+}
+
+/// A second handshake, or a wait for another list's, could use up the connect timeout on a slow link.
+#[test]
+fn version_check_neither_adds_a_connection_nor_delays_one() {
+    on_runtime(|| {
+        let served = serve();
+        let ca = support::tls::authority("cluster");
+        let upstream = support::tls::tls_proxy(&ca, served.addr());
+        let all_connect = std::sync::Barrier::new(INFORMERS);
+        // Lets exactly one connection for each informer pass, and only once all have arrived.
+        let gate = Acceptor::threaded(move |client| {
+            all_connect.wait();
+            test_support::splice(&client, &std::net::TcpStream::connect(upstream).unwrap());
+        });
+        let text = kubeconfig_text(&json!({"server": format!("https://{}", gate.address())}), &json!({}));
+        let config = Config::from_kubeconfig_str(&text, None).unwrap().with_ca(&*ca.pem);
+        let failures = Log::default();
+        let factory = start(config.with_http_version(HttpVersion::Http1), ListStrategy::Auto, &failures);
+        block_on(factory.synced(LONG)).unwrap();
+        assert_eq!(failures.lines(), [""; 0]);
+    });
 }

@@ -21,7 +21,7 @@ mod shared;
 mod socket;
 mod task;
 mod time_slice;
-mod version_check;
+pub(crate) mod version_check;
 
 pub use connections::{Connections, call};
 pub use controller::Workers;

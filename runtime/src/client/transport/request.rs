@@ -57,6 +57,8 @@ pub struct Outgoing {
     pub fresh: bool,
     /// When the suspected connection was last chosen for a request of this informer.
     pub(crate) suspect_chosen_at: Option<std::time::Instant>,
+    /// The request accepts gzip if the server is known to send it.
+    pub(crate) needs_version_check: bool,
     pub(crate) gate: Option<Arc<SendGate>>,
     pub(crate) warnings: Warnings,
     /// The plugin credential that authorized this request.
@@ -142,6 +144,7 @@ impl Outgoing {
             repeatable: false,
             fresh: false,
             suspect_chosen_at: None,
+            needs_version_check: false,
             gate: None,
             warnings: Warnings::default(),
             credential: None,

@@ -4,13 +4,12 @@
 //! So a streaming list accepts gzip by default only if `/version` shows Kubernetes 1.37 or later.
 //!
 //! ```text
-//! Unknown ── a list's turn ──► Requesting ── any outcome on an open connection ──► Known
-//!    ▲                             │
-//!    └────── no connection ────────┘
+//! the first list:  connect ─► GET /version ──────────► send the list
+//! other lists:     connect ─► wait for that request ─► send the list
 //! ```
 //!
-//! The first list sends the request, and the other lists wait for it. A failure to connect is that list's own failure, so
-//! a server that is down gets no further dials.
+//! The check begins when a list has its connection, and uses that connection. So it costs one round trip and no handshake,
+//! and takes nothing from the connect timeout. If the check breaks the connection, the list connects again.
 
 use super::error::Fault;
 use super::request::Outgoing;
@@ -18,10 +17,11 @@ use super::route::Route;
 use crate::sync::{Mutex, Signal};
 use http::header::{ACCEPT, ACCEPT_ENCODING, HeaderValue};
 use serde::Deserialize;
+use std::borrow::Cow;
 use std::fmt;
 use std::time::Duration;
 
-/// How long the response may take once the connection is open.
+/// How long a list waits for the response.
 pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The size limit of the response. A real one has about 400 bytes.
@@ -32,7 +32,7 @@ const FIRST_COMPRESSING_MINOR: u32 = 37;
 
 /// What one client knows of its server's version.
 #[derive(Default)]
-pub struct VersionCheck {
+pub(super) struct VersionCheck {
     state: Mutex<State>,
     request_ended: Signal,
 }
@@ -42,55 +42,9 @@ enum State {
     #[default]
     Unknown,
     Requesting,
-    Known {
-        compresses: bool,
-    },
-}
-
-/// What a list does before it is sent.
-pub enum Turn<'a> {
-    /// Nothing.
-    Proceed,
-    /// It requests the version.
-    Request(VersionRequest<'a>),
-    /// It waits for another list's request.
-    Wait {
-        /// Notified when that request ends.
-        signal: &'a Signal,
-        /// The generation to wait past.
-        seen: u64,
-        /// When to go on without the version.
-        timeout: Duration,
-    },
-}
-
-impl VersionCheck {
-    /// The check of the client that has this route.
-    pub fn of(route: &Route) -> &Self {
-        &route.version_check
-    }
-
-    /// Decides what a list with this connect timeout does first.
-    pub fn turn(&self, connect_timeout: Duration) -> Turn<'_> {
-        let seen = self.request_ended.generation();
-        let mut state = self.state.lock();
-        match *state {
-            State::Known { .. } => Turn::Proceed,
-            // The other half is left for the list's own connection.
-            State::Requesting => Turn::Wait { signal: &self.request_ended, seen, timeout: connect_timeout / 2 },
-            State::Unknown => {
-                *state = State::Requesting;
-                Turn::Request(VersionRequest { check: self, outcome: Mutex::new(State::Unknown) })
-            }
-        }
-    }
-
-    /// Makes a streaming list accept gzip if the server is known to send it.
-    pub fn choose_encoding(&self, list: &mut Outgoing) {
-        if *self.state.lock() == (State::Known { compresses: true }) {
-            list.head.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
-        }
-    }
+    Compresses,
+    /// Also after any failure of the request.
+    Plain,
 }
 
 impl fmt::Debug for VersionCheck {
@@ -99,18 +53,63 @@ impl fmt::Debug for VersionCheck {
     }
 }
 
-/// The request for the version. Dropping it publishes the outcome so far, and releases the waiting lists.
+/// What a request does between connecting and being sent.
+pub enum Turn<'a> {
+    /// Nothing.
+    Proceed,
+    /// It requests the version.
+    Request(VersionRequest<'a>),
+    /// It waits up to [`RESPONSE_TIMEOUT`] for another list's request.
+    Wait {
+        /// Notified when that request ends.
+        signal: &'a Signal,
+        /// The generation to wait past.
+        seen: u64,
+    },
+}
+
+/// Marks a streaming list as one that accepts gzip if the server is known to send it.
+pub fn require(list: &mut Outgoing) {
+    list.needs_version_check = true;
+}
+
+/// Decides what `outgoing` does now that it has a connection.
+pub fn turn<'a>(route: &'a Route, outgoing: &Outgoing) -> Turn<'a> {
+    if !outgoing.needs_version_check {
+        return Turn::Proceed;
+    }
+    let check = &route.version_check;
+    let seen = check.request_ended.generation();
+    let mut state = check.state.lock();
+    match *state {
+        State::Compresses | State::Plain => Turn::Proceed,
+        State::Requesting => Turn::Wait { signal: &check.request_ended, seen },
+        State::Unknown => {
+            *state = State::Requesting;
+            Turn::Request(VersionRequest { route, outcome: State::Plain })
+        }
+    }
+}
+
+/// Returns `outgoing` with the encoding that the check allows.
+pub fn with_encoding<'a>(route: &Route, outgoing: &'a Outgoing) -> Cow<'a, Outgoing> {
+    let mut outgoing = Cow::Borrowed(outgoing);
+    if outgoing.needs_version_check && *route.version_check.state.lock() == State::Compresses {
+        outgoing.to_mut().head.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
+    }
+    outgoing
+}
+
+/// The one request for the version. Dropping it publishes the outcome, and releases the waiting lists.
 pub struct VersionRequest<'a> {
-    check: &'a VersionCheck,
-    outcome: Mutex<State>,
+    route: &'a Route,
+    outcome: State,
 }
 
 impl VersionRequest<'_> {
-    /// Builds the request from that of the list.
-    ///
-    /// It counts as a watch too. On HTTP/2 the list therefore follows on the same connection, without a second handshake.
-    pub fn outgoing(route: &Route, list: &Outgoing) -> Result<Outgoing, Fault> {
-        let server = &route.config().server;
+    /// Builds the request, with the credentials of the authorized `list`.
+    pub fn outgoing(&self, list: &Outgoing) -> Result<Outgoing, Fault> {
+        let server = &self.route.config().server;
         let url = format!("{}://{}{}", server.scheme().as_str(), server.authority(), server.target("/version"));
         let mut outgoing = list.clone();
         *outgoing.head.uri_mut() = url.parse().map_err(Fault::broken)?;
@@ -118,32 +117,19 @@ impl VersionRequest<'_> {
         Ok(outgoing)
     }
 
-    /// Records that the request has a connection. From then on it is not repeated, whatever follows.
-    pub fn connected(&self) {
-        *self.outcome.lock() = State::Known { compresses: false };
-    }
-
-    /// True after [`connected`](Self::connected).
-    pub fn is_connected(&self) -> bool {
-        *self.outcome.lock() != State::Unknown
-    }
-
     /// Records the response.
-    pub fn responded(&self, status: u16, body: &[u8]) {
-        *self.outcome.lock() = State::Known { compresses: status == 200 && compresses_streams(body) };
-    }
-
-    /// Takes the result of the exchange, and returns the failure that the list must report as its own.
-    pub fn finish(self, exchange: Result<(), Fault>) -> Result<(), Fault> {
-        if self.is_connected() { Ok(()) } else { exchange }
+    pub fn responded(mut self, status: u16, body: &[u8]) {
+        if status == 200 && compresses_streams(body) {
+            self.outcome = State::Compresses;
+        }
     }
 }
 
 impl Drop for VersionRequest<'_> {
     fn drop(&mut self) {
-        let outcome = *self.outcome.lock();
-        *self.check.state.lock() = outcome;
-        self.check.request_ended.notify();
+        let check = &self.route.version_check;
+        *check.state.lock() = self.outcome;
+        check.request_ended.notify();
     }
 }
 
@@ -185,20 +171,5 @@ mod tests {
         ] {
             assert_eq!(compresses_streams(response.as_bytes()), compresses, "{response}");
         }
-    }
-
-    #[test]
-    fn cancelled_request_is_repeated_only_if_it_had_no_connection() {
-        let check = VersionCheck::default();
-        let turn = || check.turn(Duration::from_secs(10));
-        let Turn::Request(unconnected) = turn() else { panic!("the first list requests") };
-        let Turn::Wait { signal, seen, .. } = turn() else { panic!("the second list waits") };
-        drop(unconnected);
-        assert!(signal.generation() > seen);
-
-        let Turn::Request(connected) = turn() else { panic!("nothing was sent yet") };
-        connected.connected();
-        drop(connected);
-        assert!(matches!(turn(), Turn::Proceed));
     }
 }

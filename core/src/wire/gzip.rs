@@ -110,13 +110,15 @@ pub struct Gunzip {
     content_sum: Crc32,
     /// Length of the content, modulo 2³² as in the trailer.
     length: u32,
-    inflate: Box<DecompressorOxide>,
+    /// This and the window are allocated with the first compressed data. When many informers start, most have only their
+    /// headers for a while, and a small list then frees both before the next one needs them.
+    inflate: Option<Box<DecompressorOxide>>,
     window: Box<[u8]>,
     at: usize,
 }
 
 impl Gunzip {
-    /// Creates a decoder for one body. It allocates about 75 KB.
+    /// Creates a decoder for one body. It allocates about 75 KB when the data begin.
     pub fn new() -> Self {
         Gunzip {
             part: Part::Boundary,
@@ -126,8 +128,8 @@ impl Gunzip {
             header_sum: Crc32::new(),
             content_sum: Crc32::new(),
             length: 0,
-            inflate: Box::default(),
-            window: vec![0; WINDOW].into_boxed_slice(),
+            inflate: None,
+            window: Box::default(),
             at: 0,
         }
     }
@@ -258,7 +260,9 @@ impl Gunzip {
                 return first;
             }
         }
-        self.inflate.init();
+        if let Some(inflate) = &mut self.inflate {
+            inflate.init();
+        }
         self.content_sum = Crc32::new();
         self.length = 0;
         self.at = 0;
@@ -267,8 +271,12 @@ impl Gunzip {
 
     /// Decompresses the next chunk. It is empty if more input is needed or the deflate stream has ended.
     fn inflate(&mut self, input: &mut &[u8]) -> Result<core::ops::Range<usize>, GzipError> {
+        if self.window.is_empty() {
+            self.window = vec![0; WINDOW].into_boxed_slice();
+        }
+        let inflate = self.inflate.get_or_insert_default();
         let flags = TINFL_FLAG_HAS_MORE_INPUT | TINFL_FLAG_IGNORE_ADLER32;
-        let (status, read, written) = decompress(&mut self.inflate, input, &mut self.window, self.at, flags);
+        let (status, read, written) = decompress(inflate, input, &mut self.window, self.at, flags);
         *input = input.get(read..).unwrap_or(&[]);
         let piece = self.at..self.at + written;
         self.content_sum.update(&self.window[piece.clone()]);

@@ -6,7 +6,6 @@
 use super::exit::with_sources;
 use super::task::BoxError;
 use crate::guard::{self, Quiet};
-use crate::sync::stack::stack_size;
 use crate::sync::{Arc, Mutex, Signal, thread, thread_local};
 use informer_core::Escaped;
 use std::cell::Cell;
@@ -97,8 +96,7 @@ impl Check {
         drop(state);
         if !is_running {
             let check = Arc::clone(self);
-            let thread = thread::Builder::new().name("informer-check".into()).stack_size(stack_size());
-            if let Err(error) = thread.spawn(move || check.call()) {
+            if let Err(error) = thread::Builder::new().name("informer-check".into()).spawn(move || check.call()) {
                 self.record(Err(format!("cannot start its thread: {error}")), CheckOutcome::Ended);
             }
         }

@@ -1,7 +1,6 @@
 //! [`Server`]: sockets and threads around the HTTP/1.1 server of `ureq-proto`. Each connection serves one request.
 
 use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::stack::stack_size_for_many;
 use crate::sync::{Arc, Weak};
 use http::{Method, Response, StatusCode, header};
 use socket2::{Domain, Socket, Type};
@@ -98,8 +97,7 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 }
 
 fn spawn(work: impl FnOnce() + Send + 'static) -> io::Result<JoinHandle<()>> {
-    // A scrape calls the user's collectors, which may read caches.
-    thread::Builder::new().name("informer-http".into()).stack_size(stack_size_for_many()).spawn(work)
+    thread::Builder::new().name("informer-http".into()).spawn(work)
 }
 
 /// Accepts connections, and serves each on its own thread. At the limit, the oldest one is closed.

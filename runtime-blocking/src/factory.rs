@@ -7,7 +7,7 @@
 
 use crate::client::Client;
 use crate::driver::DriverThread;
-use crate::shared::{Inner, Message, spawn_failed};
+use crate::shared::{DRIVER_THREAD, Inner, Message, spawn_failed};
 use informer_runtime::__private::{
     CatchUpWait, Wait, block_on_wait, mark_started, set_run_driver, wait_stopped, with_factory_client,
 };
@@ -98,7 +98,7 @@ impl Inner {
             mark_started(&self.core);
             return;
         }
-        let name = "informer-driver";
+        let name = DRIVER_THREAD;
         let thread = self.inbox.begin(|| {
             let inner = Arc::clone(self);
             self.try_spawn(name, None, move || {

@@ -3,12 +3,15 @@
 use crate::client::Client;
 use informer_core::reflector::End;
 use informer_core::wire::{Head, RequestId};
-use informer_runtime::__private::stack_size_for_many;
+use informer_runtime::__private::stack_size;
 use informer_runtime::factory::FactoryCore;
 use informer_runtime::informer::driver::Drive;
 use informer_runtime::sync::Life;
 use informer_runtime::sync::mailbox::Inbox;
 use std::io;
+
+/// The name of the thread that runs a factory's informers.
+pub(crate) const DRIVER_THREAD: &str = "informer-driver";
 
 /// The state that a factory's threads and handles share.
 pub(crate) struct Inner {
@@ -60,7 +63,11 @@ impl Inner {
         work: impl FnOnce() + Send + 'static,
     ) -> io::Result<()> {
         let wait_guards = (wait_guard, self.core.lives().enter());
-        let thread = std::thread::Builder::new().name(name.replace('\0', " ")).stack_size(stack_size_for_many());
+        let mut thread = std::thread::Builder::new().name(name.replace('\0', " "));
+        // Only the driver decodes. Hundreds of handlers with its stack could exceed a limit on the address space.
+        if name == DRIVER_THREAD {
+            thread = thread.stack_size(stack_size());
+        }
         let spawned = thread.spawn(move || {
             let _wait_guards = wait_guards;
             work();

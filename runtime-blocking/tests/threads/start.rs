@@ -73,3 +73,14 @@ fn exhaust_address_space() -> Vec<Vec<u8>> {
     }
     taken
 }
+
+#[test]
+fn hundred_handlers_fit_in_a_gibibyte_of_address_space() {
+    crate::shared::host::in_own_process(&["sh", "-c", r#"ulimit -d 1048576 && exec "$0" "$@""#], || {
+        let served = serve();
+        let factory = factory(&served);
+        let handlers: Vec<_> = (0..100).map(|_| factory.informer::<ConfigMap>().handle(|_| {})).collect();
+        factory.start();
+        assert!(handlers.iter().all(|handler| handler.wait_synced(LONG).unwrap()));
+    });
+}

@@ -21,6 +21,11 @@ fn h2(addr: SocketAddr) -> Client {
     Client::connect(config.with_http_version(HttpVersion::Http2)).unwrap()
 }
 
+fn from_kubeconfig(addr: SocketAddr, ca: &str) -> Client {
+    let kubeconfig = kubeconfig_text(&serde_json::json!({"server": format!("https://{addr}")}), &serde_json::json!({}));
+    Client::connect(Config::from_kubeconfig_str(&kubeconfig, None).unwrap().with_ca(ca)).unwrap()
+}
+
 /// Returns a factory and the log of its failures.
 fn observed(client: Client) -> (Factory, Log) {
     let failures = Log::default();
@@ -430,11 +435,27 @@ async fn streaming_list_follows_the_request_for_the_version_on_its_connection() 
     let ca = authority("cluster");
     let setup = Setup { tls: Some(TlsAcceptor::from(ca.server(&["h2"], None))), ..Setup::default() };
     let (addr, traffic) = front(&served, setup).await;
-    let kubeconfig = kubeconfig_text(&serde_json::json!({"server": format!("https://{addr}")}), &serde_json::json!({}));
-    let config = Config::from_kubeconfig_str(&kubeconfig, None).unwrap().with_ca(&*ca.pem);
-    let factory = Factory::new(Client::connect(config).unwrap());
+    let factory = Factory::new(from_kubeconfig(addr, &ca.pem));
     factory.informer::<ConfigMap>();
     factory.start();
     factory.synced(LONG).await.unwrap();
     assert_eq!([traffic.connections_of("/version"), traffic.connections_of("sendInitialEvents")], [[0], [0]]);
+}
+
+#[tokio::test]
+async fn request_for_the_version_that_is_reset_causes_no_failure() {
+    let served = serve();
+    let ca = authority("cluster");
+    let mut setup = Setup::with_policy(|_, request| match request.uri().path() {
+        "/version" => Action::Reset(Reason::INTERNAL_ERROR),
+        _ => Action::Forward,
+    });
+    setup.tls = Some(TlsAcceptor::from(ca.server(&["h2"], None)));
+    setup.max_streams = 1;
+    let (addr, traffic) = front(&served, setup).await;
+    let (factory, failures) = observed(from_kubeconfig(addr, &ca.pem));
+    factory.informer::<ConfigMap>();
+    factory.start();
+    factory.synced(LONG).await.unwrap();
+    assert_eq!((traffic.connections_of("/version").len(), failures.len()), (1, 0), "{failures:?}");
 }

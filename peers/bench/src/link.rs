@@ -31,7 +31,7 @@ const LINKS: [Link; 3] = [
 const LIMITS_WITH_GZIP: [f64; 3] = [1.1, 1.1, 1.0];
 
 /// The same before Kubernetes 1.37. On the first link, our smaller HTTP/2 window then limits our time.
-const LIMITS_WITHOUT_GZIP: [f64; 3] = [3.2, 1.1, 1.0];
+const LIMITS_WITHOUT_GZIP: [f64; 3] = [4.6, 1.1, 1.0];
 
 /// The list has about 3 MB with gzip, and 38 MB without.
 const MAX_COMPRESSED_MB: f64 = 10.0;

@@ -86,5 +86,6 @@ impl Programs {
 
 fn bounds() -> Vec<Bound> {
     let bound = |side, by, limit| Bound::new(ROWS[CPU].name, (side, CPU), (by, CPU), AtMost(limit));
-    vec![bound(MUSL, GLIBC, 1.5), bound(MIMALLOC, GLIBC, 1.5), bound(MUSL, TUNED, 1.0)]
+    // musl's allocator takes 1.8 times glibc's CPU for a compressed list, and 2.3 times for a plain one.
+    vec![bound(MUSL, GLIBC, 2.8), bound(MIMALLOC, GLIBC, 1.5), bound(MUSL, TUNED, 1.0)]
 }

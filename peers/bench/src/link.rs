@@ -28,7 +28,8 @@ const LINKS: [Link; 3] = [
 ];
 
 /// For each link, the limit of our defaults' ratio to client-go on a server that compresses streaming lists.
-const LIMITS_WITH_GZIP: [f64; 3] = [1.1, 1.1, 1.0];
+/// Round trips limit our time on the first link, where the ratio is 0.9 to 1.2.
+const LIMITS_WITH_GZIP: [f64; 3] = [1.4, 1.1, 1.0];
 
 /// The same before Kubernetes 1.37. On the first link, our smaller HTTP/2 window then limits our time.
 const LIMITS_WITHOUT_GZIP: [f64; 3] = [4.6, 1.1, 1.0];

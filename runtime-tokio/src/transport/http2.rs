@@ -4,7 +4,7 @@
 //! owns the socket. Here the limit decides when to open another connection.
 //!
 //! ```text
-//! begin ─► SETTINGS received ──► Connection ──► reserve a StreamSlot ──► send ──► head ──► chunks ──► end
+//! open ──► SETTINGS received ──► Connection ──► reserve a StreamSlot ──► send ──► head ──► chunks ──► end
 //!                                    │                                              └── dropped early: RST_STREAM
 //!                                    └── task: reads, writes, pings
 //! ```
@@ -51,10 +51,6 @@ const LARGE_STREAM_WINDOW: u32 = 4 * STREAM_WINDOW;
 /// unread data, `MAX_STREAMS` × `STREAM_WINDOW`.
 const MAX_STREAMS: u32 = 100;
 
-/// The stream limit until the server's SETTINGS replace it, which is how they are detected. No server chooses this one, and
-/// h2 uses `usize::MAX` if they have none.
-const LIMIT_BEFORE_SETTINGS: usize = usize::MAX - 1;
-
 /// The maximum size of a frame and of a response head.
 const BUFFER: u32 = 64 * 1024;
 
@@ -96,14 +92,8 @@ pub(super) fn stream_window(config: &Config) -> u32 {
     if config.large_http2_window { LARGE_STREAM_WINDOW } else { STREAM_WINDOW }
 }
 
-/// Begins the HTTP/2 handshake. The returned future waits for the server's SETTINGS, and then spawns the connection's task.
-///
-/// Until that future completes, the server's stream limit is unknown, so the connection must not be shared.
-pub(super) async fn begin(
-    socket: TokioSocket,
-    config: Pings,
-    window: u32,
-) -> Result<(Connection, impl Future<Output = Result<(), Fault>>), Fault> {
+/// Performs the HTTP/2 handshake and waits for the server's SETTINGS.
+pub(super) async fn open(socket: TokioSocket, config: Pings, window: u32) -> Result<Connection, Fault> {
     let TokioSocket { stream, reads } = socket;
     let broken = |error: h2::Error| with_source(&explain(&error), &error);
     let last_read = Arc::new(Mutex::new(Instant::now()));
@@ -114,31 +104,25 @@ pub(super) async fn begin(
         .max_frame_size(BUFFER)
         .max_header_list_size(BUFFER)
         .enable_push(false)
-        .initial_max_send_streams(LIMIT_BEFORE_SETTINGS);
+        // Zero until the server's SETTINGS arrive, which is how they are detected below.
+        .initial_max_send_streams(0);
     let tracked = TrackedStream { stream, last_read: Arc::clone(&last_read) };
     let (sender, mut io) = builder.handshake::<_, Bytes>(tracked).await.map_err(broken)?;
+    poll_fn(|cx| match Pin::new(&mut io).poll(cx) {
+        Poll::Ready(Ok(())) => Poll::Ready(Err(
+            Fault::broken(format_args!("HTTP/2: {CLOSED}")).because(io::Error::from(io::ErrorKind::UnexpectedEof))
+        )),
+        Poll::Ready(Err(error)) => Poll::Ready(Err(broken(error))),
+        Poll::Pending if io.max_concurrent_send_streams() > 0 => Poll::Ready(Ok(())),
+        Poll::Pending => Poll::Pending,
+    })
+    .await?;
     let streams = Streams::default();
     let wait_group = Arc::new(Lives::default());
-    let connection = Connection { sender, streams: streams.clone(), reads, wait_group: Arc::clone(&wait_group) };
-
-    let established =
-        async move {
-            poll_fn(|cx| match Pin::new(&mut io).poll(cx) {
-                Poll::Ready(Ok(())) => Poll::Ready(Err(Fault::broken(format_args!("HTTP/2: {CLOSED}"))
-                    .because(io::Error::from(io::ErrorKind::UnexpectedEof)))),
-                Poll::Ready(Err(error)) => Poll::Ready(Err(broken(error))),
-                Poll::Pending => match io.max_concurrent_send_streams() {
-                    0 | LIMIT_BEFORE_SETTINGS => Poll::Pending,
-                    _ => Poll::Ready(Ok(())),
-                },
-            })
-            .await?;
-            let pings = io.ping_pong().expect("ping_pong() is called once");
-            let silence = keep_alive(pings, config, last_read, streams.clone());
-            tokio::spawn(run(wait_group.enter(), streams, io, silence));
-            Ok(())
-        };
-    Ok((connection, established))
+    let pings = io.ping_pong().expect("ping_pong() is called once");
+    let silence = keep_alive(pings, config, last_read, streams.clone());
+    tokio::spawn(run(wait_group.enter(), streams.clone(), io, silence));
+    Ok(Connection { sender, streams, reads, wait_group })
 }
 
 /// The task of a connection. It owns the socket, which closes however the task ends.
@@ -373,12 +357,6 @@ mod tests {
 
     /// Large enough that only the flow-control windows block the server.
     const PIPE: usize = 256 * 1024 * 1024;
-
-    async fn open(socket: TokioSocket, config: Pings, window: u32) -> Result<Connection, Fault> {
-        let (connection, established) = begin(socket, config, window).await?;
-        established.await?;
-        Ok(connection)
-    }
 
     fn get(path: &str) -> Outgoing {
         let config = Config::from_url("http://server").unwrap();

@@ -29,7 +29,7 @@ use crate::time::EXECUTOR;
 use bytes::Bytes;
 use informer_core::wire::Head;
 use informer_runtime::__private::linger;
-use informer_runtime::__private::version_check::{Turn, VersionRequest, await_turn, read_version, turn, with_encoding};
+use informer_runtime::__private::version_check::{VersionRequest, await_turn, read_version, with_encoding};
 use informer_runtime::config::HttpVersion;
 use informer_runtime::executor::{Connections, Executor, Http1Connection, Lost, dial};
 use informer_runtime::sync::{Arc, Mutex};
@@ -40,9 +40,7 @@ use informer_runtime::transport::route::Route;
 use informer_runtime::{Config, Error};
 use pools::PoolsByRuntime;
 use socket::{Stream, TokioNetwork, TokioSocket};
-use std::future::{Future, poll_fn};
-use std::pin::pin;
-use std::task::Poll;
+use std::future::Future;
 use std::time::{Duration, Instant};
 
 /// A response whose head has arrived.
@@ -152,7 +150,8 @@ impl Connector {
         }
         let (stream, version) = dial::<TokioNetwork>(&self.route, outgoing, within).await?;
         let checkout = if version == HttpVersion::Http2 {
-            let (connection, slot) = Box::pin(self.open_http2(stream, outgoing)).await?;
+            let connection = http2::open(stream, self.config().pings, http2::stream_window(self.config())).await?;
+            let slot = connection.reserve().ok_or_else(|| Fault::refused("the server allows no HTTP/2 stream"))?;
             pool.add(connection);
             Checkout::Http2(slot)
         } else {
@@ -161,35 +160,6 @@ impl Connector {
         *self.last_version.lock() = Some(version);
         drop(opening);
         Ok((checkout, true))
-    }
-
-    /// Performs the HTTP/2 handshake, and reserves a stream for `outgoing`. If that needs the server's version, the
-    /// version is requested in the same round trip.
-    async fn open_http2(
-        &self,
-        socket: TokioSocket,
-        outgoing: &Outgoing,
-    ) -> Result<(http2::Connection, http2::StreamSlot), Fault> {
-        let (connection, established) =
-            http2::begin(socket, self.config().pings, http2::stream_window(self.config())).await?;
-        let mut reserved = None;
-        if let Turn::Request(request) = turn(&self.route, outgoing)
-            && let Some(slot) = connection.reserve()
-        {
-            let mut version = pin!(Checkout::Http2(slot).request_version(request, outgoing));
-            // The first poll queues the request, which `established` then writes.
-            let is_queued = poll_fn(|cx| Poll::Ready(version.as_mut().poll(cx).is_pending())).await;
-            established.await?;
-            // If the request for the version breaks the connection, this slot fails as unsent, and `outgoing` is retried.
-            reserved = connection.reserve();
-            if is_queued {
-                version.await;
-            }
-        } else {
-            established.await?;
-        }
-        let slot = reserved.or_else(|| connection.reserve());
-        Ok((connection, slot.ok_or_else(|| Fault::refused("the server allows no HTTP/2 stream"))?))
     }
 
     /// True if a connection that is being opened may serve many requests.
@@ -367,24 +337,6 @@ mod tests {
             let next = tokio::time::timeout(Duration::from_millis(20), old.next_chunk()).await;
             assert!(next.is_err(), "the stream is open");
         }
-    }
-
-    #[tokio::test]
-    async fn version_is_requested_before_the_servers_settings_and_may_hang() {
-        let connector = connector(|socket, connection| async move {
-            // Send no SETTINGS until the HEADERS frame of stream 1 has arrived.
-            let mut bytes = [0; 1024];
-            while !bytes.windows(6).any(|window| window == b"\x01\x05\0\0\0\x01") {
-                socket.peek(&mut bytes).await.unwrap();
-                tokio::task::yield_now().await;
-            }
-            number(socket, connection).await;
-        })
-        .await;
-        let mut list = outgoing(&connector, true, false, true);
-        informer_runtime::__private::version_check::require(&mut list);
-        let response = tokio::time::timeout(Duration::from_secs(60), send(&connector, &list)).await;
-        assert_eq!(response.unwrap().1, "0");
     }
 
     #[tokio::test]

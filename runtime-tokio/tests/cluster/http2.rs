@@ -443,19 +443,21 @@ async fn streaming_list_follows_the_request_for_the_version_on_its_connection() 
 }
 
 #[tokio::test]
-async fn request_for_the_version_that_is_reset_causes_no_failure() {
-    let served = serve();
-    let ca = authority("cluster");
-    let mut setup = Setup::with_policy(|_, request| match request.uri().path() {
-        "/version" => Action::Reset(Reason::INTERNAL_ERROR),
-        _ => Action::Forward,
-    });
-    setup.tls = Some(TlsAcceptor::from(ca.server(&["h2"], None)));
-    setup.max_streams = 1;
-    let (addr, traffic) = front(&served, setup).await;
-    let (factory, failures) = observed(from_kubeconfig(addr, &ca.pem));
-    factory.informer::<ConfigMap>();
-    factory.start();
-    factory.synced(LONG).await.unwrap();
-    assert_eq!((traffic.connections_of("/version").len(), failures.len()), (1, 0), "{failures:?}");
+async fn request_for_the_version_that_loses_its_stream_or_connection_causes_no_failure() {
+    for fault in [Action::Reset(Reason::INTERNAL_ERROR), Action::Abort] {
+        let served = serve();
+        let ca = authority("cluster");
+        let mut setup = Setup::with_policy(move |_, request| match request.uri().path() {
+            "/version" => fault,
+            _ => Action::Forward,
+        });
+        setup.tls = Some(TlsAcceptor::from(ca.server(&["h2"], None)));
+        setup.max_streams = 1;
+        let (addr, traffic) = front(&served, setup).await;
+        let (factory, failures) = observed(from_kubeconfig(addr, &ca.pem));
+        factory.informer::<ConfigMap>();
+        factory.start();
+        factory.synced(LONG).await.unwrap();
+        assert_eq!((traffic.connections_of("/version").len(), failures.len()), (1, 0), "{failures:?}");
+    }
 }

@@ -8,9 +8,8 @@
 //! other lists:     connect ─► wait for that request ─► send the list
 //! ```
 //!
-//! The check begins when a list has its connection, and uses that connection. So it costs no handshake, and one round
-//! trip, which on HTTP/2 overlaps the wait for the server's SETTINGS. If the check breaks the connection, the list connects
-//! again.
+//! The check begins when a list has its connection, and uses that connection. So it costs one round trip and no handshake,
+//! and takes nothing from the connect timeout. If the check breaks the connection, the list connects again.
 
 use super::error::Fault;
 use super::request::Outgoing;

@@ -6,7 +6,8 @@ start "live cluster, programs of the previous release" conformance/released
 # In a new clone, the README's commands cost these two and "README: all tests".
 step "README: build the main job" cargo build -q -p recovery
 step "README: build the tests" cargo test -q --no-run
-# That has built the command and the examples too.
+# That has built the command and the examples too. Of an example with `test = true`, it builds only the tests.
+step "README: build the tests, and the example log_agent" cargo build -q --example log_agent
 wanted "README: build the tests" && export INFORMER_PROGRAMS_ARE_BUILT=1
 step "build the other tests" cargo test -q "${all_tests[@]}" --no-run
 optional "tools" result_of "tools"

@@ -2,9 +2,9 @@
 
 use super::pause::{PausableTcp, ReadSwitch};
 use super::plain_writes::PlainWrites;
-use informer_runtime::config::ALPN_HTTP2;
+use informer_runtime::__private::configure_tcp_with_pings;
+use informer_runtime::config::{ALPN_HTTP2, Pings};
 use informer_runtime::executor::{Executor, Network, Socket};
-use informer_runtime::transport::connect::configure_tcp;
 use informer_runtime::transport::route::TlsHandshake;
 use std::future::poll_fn;
 use std::io;
@@ -72,8 +72,12 @@ impl Network for TokioNetwork {
     }
 
     async fn tcp(address: SocketAddr) -> io::Result<TokioSocket> {
+        Self::tcp_with_pings(address, Pings::default()).await
+    }
+
+    async fn tcp_with_pings(address: SocketAddr, pings: Pings) -> io::Result<TokioSocket> {
         let stream = TcpStream::connect(address).await?;
-        configure_tcp(&stream);
+        configure_tcp_with_pings(&stream, pings);
         let reads = ReadSwitch::default();
         Ok(TokioSocket { stream: Box::new(PlainWrites(PausableTcp::new(stream, reads.clone()))), reads })
     }

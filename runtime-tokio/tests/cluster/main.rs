@@ -8,6 +8,8 @@ mod harness;
 #[path = "../../../runtime/tests/adapters/mod.rs"]
 mod shared;
 
+#[cfg(target_os = "linux")]
+mod as_root;
 mod captured;
 mod client;
 mod controller;

@@ -1,7 +1,7 @@
 //! Opens a connection: the socket, then the handshakes that the [`Route`] lists.
 
 use super::socket::{Network, Socket};
-use crate::config::{Endpoint, HttpVersion};
+use crate::config::{HttpVersion, Pings};
 use crate::sync::Arc;
 use crate::transport::connect::{refused, shares};
 use crate::transport::dual_stack::{Dialed, FALLBACK_DELAY, Failure, Families, Family};
@@ -29,7 +29,7 @@ pub async fn dial<N: Network>(
         let reloaded = N::EXECUTOR.unblock(move || route.reload_files()).await;
         reloaded.ok_or_else(|| Fault::broken("the runtime is shutting down"))?;
     }
-    let mut socket = connect::<N>(route.first_hop(), timeout).await.map_err(|fault| route.dial_failed(fault))?;
+    let mut socket = connect::<N>(route, timeout).await.map_err(|fault| route.dial_failed(fault))?;
     let mut chose_http2 = false;
     for handshake in route.handshakes(outgoing) {
         match handshake {
@@ -70,7 +70,8 @@ async fn round_trip(socket: &mut impl Socket, mut send: &[u8], mut receive: &mut
 }
 
 /// Connects to a Unix socket, or tries a host's addresses, each with a share of `timeout`.
-async fn connect<N: Network>(peer: &Endpoint, timeout: Duration) -> Result<N::Socket, Fault> {
+async fn connect<N: Network>(route: &Route, timeout: Duration) -> Result<N::Socket, Fault> {
+    let peer = route.first_hop();
     #[cfg(unix)]
     if let Some(path) = peer.unix_socket() {
         let refused = |error| Fault::refused(format_args!("cannot connect to {}: {error}", path.display()));
@@ -80,19 +81,20 @@ async fn connect<N: Network>(peer: &Endpoint, timeout: Duration) -> Result<N::So
     let found = N::resolve(host, peer.port()).await;
     let found = found.map_err(|error| Fault::refused(format_args!("the name {host:?} cannot be resolved: {error}")))?;
     let families = Families::of(shares(found, timeout));
+    let pings = route.config().pings;
     let dialed = if families.fallback.is_empty() {
-        connect_in_turn::<N>(families.preferred).await
+        connect_in_turn::<N>(families.preferred, pings).await
     } else {
         // Boxed, so that other dials have no room for two attempts.
-        Box::pin(race::<N>(families)).await
+        Box::pin(race::<N>(families, pings)).await
     };
     dialed.map_err(|failures| refused(host, &failures))
 }
 
 /// Tries both families, as `transport::dual_stack` describes.
-async fn race<N: Network>(families: Families) -> Dialed<N::Socket> {
-    let mut preferred = pin!(connect_in_turn::<N>(families.preferred));
-    let mut fallback = pin!(connect_in_turn::<N>(families.fallback));
+async fn race<N: Network>(families: Families, pings: Pings) -> Dialed<N::Socket> {
+    let mut preferred = pin!(connect_in_turn::<N>(families.preferred, pings));
+    let mut fallback = pin!(connect_in_turn::<N>(families.fallback, pings));
     let mut head_start = N::EXECUTOR.sleep(FALLBACK_DELAY);
     let mut has_fallback_started = false;
     let mut is_fallback_first = false;
@@ -116,10 +118,11 @@ async fn race<N: Network>(families: Families) -> Dialed<N::Socket> {
     other.await.map_err(|more| failures.into_iter().chain(more).collect())
 }
 
-async fn connect_in_turn<N: Network>(family: Family) -> Dialed<N::Socket> {
+async fn connect_in_turn<N: Network>(family: Family, pings: Pings) -> Dialed<N::Socket> {
     let mut failures = Vec::new();
     for (address, timeout) in family {
-        let error = match N::EXECUTOR.timeout_at(N::EXECUTOR.deadline(timeout), N::tcp(address)).await {
+        let deadline = N::EXECUTOR.deadline(timeout);
+        let error = match N::EXECUTOR.timeout_at(deadline, N::tcp_with_pings(address, pings)).await {
             Some(Ok(socket)) => return Ok(socket),
             Some(Err(error)) => error,
             None => io::Error::new(io::ErrorKind::TimedOut, format!("no response within {timeout:?}")),

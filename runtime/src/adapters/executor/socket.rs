@@ -1,6 +1,7 @@
 //! The sockets of an async runtime. tokio and smol have different IO traits, so each adapter implements these.
 
 use super::task::Executor;
+use crate::config::Pings;
 use crate::transport::route::TlsHandshake;
 use std::io;
 use std::net::SocketAddr;
@@ -36,6 +37,11 @@ pub trait Network {
 
     /// Connects, and applies `configure_tcp`.
     fn tcp(address: SocketAddr) -> impl Future<Output = io::Result<Self::Socket>> + Send;
+
+    /// Like [`tcp`](Self::tcp), for a client with these pings. Only an adapter with HTTP/2 needs them.
+    fn tcp_with_pings(address: SocketAddr, _: Pings) -> impl Future<Output = io::Result<Self::Socket>> + Send {
+        Self::tcp(address)
+    }
 
     /// Connects to a Unix socket.
     #[cfg(unix)]

@@ -12,10 +12,11 @@
 
 use super::dual_stack::{Failure, Families};
 use super::error::Fault;
-use socket2::{SockRef, TcpKeepalive};
 use std::fmt;
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
+
+pub use super::tcp_options::configure_tcp;
 
 /// The most addresses of one host that are tried.
 pub const MAX_ADDRESSES: usize = 8;
@@ -62,26 +63,6 @@ impl Refusals {
     }
 }
 
-/// The idle time before the first TCP keepalive probe, as in client-go.
-const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
-
-/// Sets the options of every TCP socket. A socket that rejects one still works, so errors are ignored.
-pub fn configure_tcp<'a>(socket: impl Into<SockRef<'a>>) {
-    let socket = socket.into();
-    // Requests are written whole, so waiting for more data only delays them.
-    let _ = socket.set_tcp_nodelay(true);
-    // Keeps NAT gateways and load balancers from dropping a quiet watch, and detects a dead peer.
-    // That takes 45 s, as with HTTP/2's pings. The probes are close together, so that a connection survives an outage that
-    // ends within that time. The peer's kernel responds to them, so a slow server and a paused watch are not affected.
-    let keepalive = TcpKeepalive::new().with_time(KEEPALIVE_IDLE);
-    #[cfg(any(target_os = "linux", target_os = "macos", target_os = "freebsd", windows))]
-    let keepalive = keepalive.with_interval(Duration::from_secs(1)).with_retries(15);
-    let _ = socket.set_tcp_keepalive(&keepalive);
-    // No probe is sent while a request is unacknowledged, and Linux would retransmit that for 15 minutes.
-    #[cfg(target_os = "linux")]
-    let _ = socket.set_tcp_user_timeout(Some(Duration::from_secs(45)));
-}
-
 /// Connects to the first address of `host` that accepts, and configures the socket.
 ///
 /// If the host has both IPv6 and IPv4 addresses, a thread tries each kind, and the second starts after 300 ms.
@@ -113,23 +94,4 @@ pub(crate) fn refused(host: &str, failures: &[Failure]) -> Fault {
         refusals.add(failure.address, &failure.error);
     }
     Fault::refused(refusals.of(host))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn dialed_socket_has_keepalive_and_nodelay() {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let tcp = dial_blocking("test", listener.local_addr(), Instant::now() + Duration::from_secs(60)).unwrap();
-        assert!(SockRef::from(&tcp).keepalive().unwrap() && tcp.nodelay().unwrap());
-        #[cfg(target_os = "linux")]
-        {
-            let socket = SockRef::from(&tcp);
-            let probing = socket.tcp_keepalive_interval().unwrap() * socket.tcp_keepalive_retries().unwrap();
-            assert_eq!(socket.tcp_keepalive_time().unwrap() + probing, Duration::from_secs(45));
-            assert_eq!(socket.tcp_user_timeout().unwrap(), Some(Duration::from_secs(45)));
-        }
-    }
 }

@@ -18,6 +18,7 @@ pub mod route;
 pub(crate) mod send_gate;
 pub(crate) mod socket_option;
 pub mod stream_limit;
+pub(crate) mod tcp_options;
 pub mod tls;
 pub mod tunnel;
 pub(crate) mod version_check;

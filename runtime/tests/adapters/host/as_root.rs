@@ -7,9 +7,9 @@ use std::time::Instant;
 const SERVER: &str = "127.0.0.1:8001";
 
 /// The 45 s in which a dead connection is noticed, and the slack of the kernel's timers.
-const DETECTION: Duration = Duration::from_secs(55);
+pub(crate) const DETECTION: Duration = Duration::from_secs(55);
 
-fn in_own_network(test: impl FnOnce()) {
+pub(crate) fn in_own_network(test: impl FnOnce()) {
     let measured = in_own_process(&["unshare", "--net", "--mount"], || {
         shell("ip link set lo up");
         shell("nft 'add table inet test; add chain inet test input { type filter hook input priority 0; }'");
@@ -18,11 +18,11 @@ fn in_own_network(test: impl FnOnce()) {
     eprint!("{measured}");
 }
 
-fn shell(script: &str) {
+pub(crate) fn shell(script: &str) {
     assert!(Command::new("sh").args(["-c", script]).status().unwrap().success(), "{script}");
 }
 
-fn drop_packets(condition: &str) {
+pub(crate) fn drop_packets(condition: &str) {
     shell(&format!("nft add rule inet test input {condition} drop"));
 }
 

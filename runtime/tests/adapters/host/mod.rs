@@ -2,7 +2,7 @@
 //!
 //! Those belong to the whole process, so each test runs itself again in a process of its own.
 
-mod as_root;
+pub(crate) mod as_root;
 mod credentials;
 mod signals;
 

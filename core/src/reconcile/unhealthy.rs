@@ -4,6 +4,7 @@ use super::caches::Cached;
 use super::diagnose::named_cause;
 use super::rules::Rules;
 use crate::object::Key;
+use crate::operator::pods::SLOW_INIT_CONTAINER;
 use crate::operator::readiness::POD_PROBLEM;
 use crate::operator::view::condition;
 use crate::operator::volumes::RECORD_FIELDS;
@@ -57,13 +58,18 @@ impl FalseCondition {
 
 /// A silent reason must not hide a Pod problem. For example, a Job with a wrong image stays `Running` for ever.
 fn counted_reason<'a>(reason: &'a str, message: &str) -> &'a str {
-    if SILENT.contains(&reason) && named_cause(reason, message).is_some() {
+    if SILENT.contains(&reason) && named_cause(reason, message).is_some_and(|cause| !is_working_job(cause)) {
         POD_PROBLEM
     } else if reason.len() > MAX_REASON_BYTES {
         OTHER
     } else {
         reason
     }
+}
+
+/// A Job may do its work in init containers, which then run for as long as that takes.
+fn is_working_job(cause: &str) -> bool {
+    cause.starts_with("Job ") && cause.ends_with(SLOW_INIT_CONTAINER)
 }
 
 /// The false conditions of one controller's parents. A healthy parent takes no memory.
@@ -123,6 +129,13 @@ mod tests {
     use super::*;
     use alloc::collections::BTreeSet;
     use alloc::{format, vec};
+
+    #[test]
+    fn slow_init_container_is_a_pod_problem_except_in_a_job() {
+        let message = |kind| format!("it waits; PodProblem: {kind} a: init container b of Pod c {SLOW_INIT_CONTAINER}");
+        assert_eq!(counted_reason("Running", &message("StatefulSet")), "PodProblem");
+        assert_eq!(counted_reason("Running", &message("Job")), "Running");
+    }
 
     #[test]
     fn limit_keeps_the_oldest_and_the_reserved_reasons_and_every_parent() {

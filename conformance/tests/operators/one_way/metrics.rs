@@ -118,9 +118,10 @@ fn pod_problem_replaces_only_the_reasons_that_never_alert() {
 
 /// The Pods are first listed after ten seconds.
 #[test]
-fn job_whose_pod_cannot_start_counts_as_a_pod_problem() {
+fn job_counts_as_a_pod_problem_until_its_init_container_runs() {
     fn pod_spec() -> Value {
-        json!({"restartPolicy": "Never", "containers": [{"name": "main", "image": "typo"}]})
+        let dump = json!({"name": "dump", "image": "typo"});
+        json!({"restartPolicy": "Never", "initContainers": [dump], "containers": [{"name": "main", "image": "upload"}]})
     }
     let site = Site::simulated();
     let replica = Replica::start(&site, |dbs| {
@@ -138,13 +139,20 @@ fn job_whose_pod_cannot_start_counts_as_a_pod_problem() {
     let uid = site.get("jobs", "a")["metadata"]["uid"].take();
     let owner = json!({"apiVersion": "batch/v1", "kind": "Job", "name": "a", "uid": uid});
     let metadata = json!({"name": "a-0", "namespace": "shop", "labels": {"db": "a"}, "ownerReferences": [owner]});
-    let status = json!({"containerStatuses": [{"name": "main", "state": {"waiting": {"reason": "ErrImagePull"}}}]});
+    let waiting = json!({"name": "dump", "state": {"waiting": {"reason": "ErrImagePull"}}});
+    let status = json!({"initContainerStatuses": [waiting]});
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec(), "status": status});
     site.cluster.apply(&pod.to_string()).unwrap();
     until("the cause", || site.ready("a").contains("cannot pull the image typo"));
     until("the gauge", || replica.unhealthy("", "Ready", "PodProblem") == Some(1.0));
     assert_eq!(replica.unhealthy("", "Ready", "Running"), None);
     assert!(site.ready("a").starts_with("False Running: "));
+
+    let running = json!({"name": "dump", "state": {"running": {"startedAt": "2020-01-01T00:00:00Z"}}});
+    site.cluster.patch("pods", &site.key("a-0"), &json!({"status": {"initContainerStatuses": [running]}})).unwrap();
+    until("the next cause", || site.ready("a").contains("init container dump of Pod a-0 has not finished"));
+    until("the silent reason", || replica.unhealthy("", "Ready", "Running") == Some(1.0));
+    assert_eq!(replica.unhealthy("", "Ready", "PodProblem"), None);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use crate::front::{Setup, front};
 use crate::harness::block_on;
 use crate::shared::host::as_root::{DETECTION, drop_packets, in_own_network, shell};
 use crate::shared::support::*;
-use informer_tokio::config::{HttpVersion, Pings};
+use informer_tokio::connection::{HttpVersion, Pings};
 use informer_tokio::{Client, Config, Factory, Key};
 use std::time::Duration;
 

@@ -137,8 +137,8 @@ use std::time::Duration;
 ///
 /// | Limit | Value |
 /// |---|---|
-/// | TCP keepalive | After 30 s of silence, 15 probes a second apart |
-/// | Sent data that the peer does not take | 45 s, on Linux |
+/// | TCP keepalive | After 30 s of silence, 15 probes a second apart. Slower pings extend this (`with_pings`). |
+/// | Sent data that the peer does not take | 45 s, on Linux. Slower pings extend this too. |
 /// | HTTP/2 ping | After 30 s of silence, with 15 s to respond (`with_pings`). An unused connection is closed instead. |
 /// | HTTP/2 streams per connection | 100, or the server's limit if lower; more requests open another connection |
 /// | Unread data per HTTP/2 stream | 1 MiB, or 4 (`with_large_http2_window`) |
@@ -533,7 +533,8 @@ impl Config {
     /// Sets how quickly a dead HTTP/2 connection is detected.
     ///
     /// Pings that take longer than 45 s in all also lift TCP's limits of 45 s, for every connection of a client on tokio.
-    /// TCP then sends a probe every 30 s, and on Linux closes a silent connection after about 5 minutes.
+    /// TCP then sends a probe every 30 s, and has the system's limits. A watch is still reopened after
+    /// [`Tuning::watch_silence`](informer_core::reflector::Tuning::watch_silence).
     #[must_use]
     pub fn with_pings(mut self, pings: Pings) -> Self {
         self.pings = pings;

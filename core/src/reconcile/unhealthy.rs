@@ -4,7 +4,7 @@ use super::caches::Cached;
 use super::diagnose::named_cause;
 use super::rules::Rules;
 use crate::object::Key;
-use crate::operator::pods::SLOW_INIT_CONTAINER;
+use crate::operator::pods::is_start_failure;
 use crate::operator::readiness::POD_PROBLEM;
 use crate::operator::view::condition;
 use crate::operator::volumes::RECORD_FIELDS;
@@ -58,7 +58,7 @@ impl FalseCondition {
 
 /// A silent reason must not hide a Pod problem. For example, a Job with a wrong image stays `Running` for ever.
 fn counted_reason<'a>(reason: &'a str, message: &str) -> &'a str {
-    if SILENT.contains(&reason) && named_cause(reason, message).is_some_and(|cause| !is_working_job(cause)) {
+    if SILENT.contains(&reason) && named_cause(reason, message).is_some_and(needs_attention) {
         POD_PROBLEM
     } else if reason.len() > MAX_REASON_BYTES {
         OTHER
@@ -67,9 +67,10 @@ fn counted_reason<'a>(reason: &'a str, message: &str) -> &'a str {
     }
 }
 
-/// A Job may do its work in init containers, which then run for as long as that takes.
-fn is_working_job(cause: &str) -> bool {
-    cause.starts_with("Job ") && cause.ends_with(SLOW_INIT_CONTAINER)
+/// A healthy Job may work in its init containers, and keeps the failed Pods of earlier attempts. If its Pods keep
+/// failing, it becomes `JobFailed` by itself. So a Job needs attention here only if its Pods do not start.
+fn needs_attention(cause: &str) -> bool {
+    !cause.starts_with("Job ") || is_start_failure(cause)
 }
 
 /// The false conditions of one controller's parents. A healthy parent takes no memory.
@@ -131,10 +132,16 @@ mod tests {
     use alloc::{format, vec};
 
     #[test]
-    fn slow_init_container_is_a_pod_problem_except_in_a_job() {
-        let message = |kind| format!("it waits; PodProblem: {kind} a: init container b of Pod c {SLOW_INIT_CONTAINER}");
-        assert_eq!(counted_reason("Running", &message("StatefulSet")), "PodProblem");
-        assert_eq!(counted_reason("Running", &message("Job")), "Running");
+    fn job_is_a_pod_problem_only_if_its_pod_does_not_start() {
+        for (cause, expected) in [
+            ("Job a: container b of Pod c cannot pull the image typo", "PodProblem"),
+            ("Job a: Pod c has failed (Evicted)", "Running"),
+            ("Job a: container b of Pod c exited with code 1", "Running"),
+            ("StatefulSet a: container b of Pod c exited with code 1", "PodProblem"),
+        ] {
+            let message = format!("it waits; PodProblem: {cause}");
+            assert_eq!(counted_reason("Running", &message), expected, "{cause}");
+        }
     }
 
     #[test]

@@ -61,6 +61,21 @@ impl Cause {
     }
 }
 
+/// True if the [message](Cause::message) of a cause says that a Pod or a container does not start. The other causes are
+/// about one that runs or has run. Only a gauge may use this, because the stored message is all that it has.
+pub(crate) fn is_start_failure(message: &str) -> bool {
+    const PHRASES: [&str; 7] = [
+        " cannot be created",
+        " cannot be scheduled",
+        " has not been scheduled",
+        " has not started its containers",
+        " cannot pull the image ",
+        " cannot use the image ",
+        " cannot start (",
+    ];
+    PHRASES.iter().any(|phrase| message.contains(phrase))
+}
+
 fn shortened(detail: &str) -> String {
     detail.lines().next().unwrap_or_default().chars().take(MAX_DETAIL_CHARS).collect()
 }

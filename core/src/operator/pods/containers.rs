@@ -14,9 +14,6 @@ const RECOVERED: u64 = 300;
 
 const SIGTERM_EXIT: i64 = 143;
 
-/// The end of the cause for an init container that is still running. Nothing shows that it has failed.
-pub(crate) const SLOW_INIT_CONTAINER: &str = "has not finished for minutes";
-
 /// The causes in all containers of `pod`, in the order in which they start.
 pub(super) fn container_causes(pod: PodView<'_>, now: u64) -> Vec<Cause> {
     let mut causes = Vec::new();
@@ -93,7 +90,7 @@ impl Container<'_> {
     /// A startup probe has its own limit, after which the container is stopped.
     fn hang(&self) -> Option<Cause> {
         if self.runs_once() {
-            return (self.running_for() >= STALLED).then(|| self.cause(SLOW_INIT_CONTAINER.into()));
+            return (self.running_for() >= STALLED).then(|| self.cause("has not finished for minutes".into()));
         }
         let probe = self.spec.readiness_probe();
         let probed_for = self.running_for().saturating_sub(probe.initial_delay_seconds().unwrap_or(0));

@@ -17,7 +17,7 @@ mod symptoms;
 mod tests;
 mod workload;
 
-pub(crate) use containers::SLOW_INIT_CONTAINER;
+pub(crate) use cause::is_start_failure;
 pub use event_turns::{EventTicket, EventTurns};
 pub(crate) use inquiry::Inquiry;
 pub use pace::{Pace, Permit, SharedPace};

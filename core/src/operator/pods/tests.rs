@@ -97,6 +97,43 @@ fn container_causes_are_the_same_in_each_state_and_have_none_of_its_text() {
 }
 
 #[test]
+fn start_failures_are_the_causes_before_a_container_runs() {
+    let container = |status| pod(&json!({"readinessProbe": {}}), &status);
+    let changed = |patch| with(container(running()), &patch);
+    let init = json!({
+        "spec": {"initContainers": [{"name": "dump"}], "containers": []},
+        "status": {"initContainerStatuses": [with(running(), &json!({"name": "dump"}))]},
+    });
+    for (expected, pod) in [
+        (true, unschedulable("0/1 nodes are available")),
+        (true, changed(json!({"spec": {"nodeName": null, "schedulerName": "other", "containers": []}}))),
+        (true, container(waiting("ContainerCreating", ""))),
+        (true, container(waiting("ErrImagePull", ""))),
+        (true, container(waiting("InvalidImageName", ""))),
+        (true, container(waiting("CreateContainerConfigError", "secret not found"))),
+        (true, container(waiting("PostStartHookError", ""))),
+        (false, changed(init)),
+        (false, container(running())),
+        (false, container(json!({"state": ended("Error", 1)}))),
+        (false, container(json!({"state": ended("OOMKilled", 137)}))),
+        (false, container(json!({"state": ended("StartError", 128)}))),
+        (false, changed(json!({"metadata": {"deletionTimestamp": rfc3339(0)}}))),
+        (
+            false,
+            changed(json!({
+                "metadata": {"creationTimestamp": rfc3339(190)},
+                "status": {"phase": "Failed", "reason": "Evicted"},
+            })),
+        ),
+    ] {
+        let message = look("", 200, &set(), core::slice::from_ref(&pod), &[]);
+        assert_ne!(message, "", "{pod}");
+        assert_eq!(is_start_failure(&message), expected, "{message}");
+    }
+    assert!(is_start_failure(&look("", 10, &set(), &[], &[event(1, "FailedCreate", "exceeded quota")])));
+}
+
+#[test]
 fn ordinary_start_has_no_cause() {
     let probed = json!({"readinessProbe": {"initialDelaySeconds": 30}});
     let foreign = json!({"metadata": {"ownerReferences": [{"uid": "other"}]}});

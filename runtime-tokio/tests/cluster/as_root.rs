@@ -23,6 +23,9 @@ fn slower_pings_keep_a_watch_through_a_long_outage() {
         block_on(factory.synced(LONG)).unwrap();
         let connections = traffic.accepted();
 
+        // Lets the last delayed ACK through. Otherwise the server's retransmission backoff would prolong the outage.
+        std::thread::sleep(Duration::from_secs(1));
+        drop_packets(&format!("tcp sport {}", address.port()));
         drop_packets(&format!("tcp dport {}", address.port()));
         std::thread::sleep(DETECTION);
         shell("nft flush chain inet test input");

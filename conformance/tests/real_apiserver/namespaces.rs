@@ -106,8 +106,11 @@ fn two_hundred_namespaces_with_one_forbidden() {
     let operators = [on_threads, on_tasks, on_smol];
     for operator in &operators {
         operator.expect([199, 0, 0, 199], &[7]);
-        let status = operator.namespaces.status(&tenant(7)).unwrap().to_string();
-        assert!(status.contains("403 Forbidden") && status.contains("tenant-7"), "{status}");
+        // The status names the last failure, which is a 429 while the 600 informers overload the server.
+        eventually(operator.runtime, || {
+            let status = operator.namespaces.status(&tenant(7)).unwrap().to_string();
+            if status.contains("403 Forbidden") && status.contains("tenant-7") { Ok(()) } else { Err(status) }
+        });
     }
     assert!(!threads.health().is_healthy() && !tasks.health().is_healthy());
 

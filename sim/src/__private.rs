@@ -2,6 +2,8 @@
 
 pub use crate::fault::{Effect, Rules, Subject, injected_status};
 #[cfg(feature = "serve")]
+pub use crate::serve::port::bind_again;
+#[cfg(feature = "serve")]
 pub use crate::serve::request::{InvalidRequest, Received, RequestReader};
 #[cfg(feature = "serve")]
 pub use crate::serve::until_shutdown::UntilShutdown;

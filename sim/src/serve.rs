@@ -26,6 +26,7 @@
 mod connection;
 #[cfg(unix)]
 mod descriptors;
+pub(crate) mod port;
 pub(crate) mod request;
 pub(crate) mod until_shutdown;
 
@@ -292,7 +293,7 @@ impl Served {
     ///
     /// # Errors
     ///
-    /// If the port cannot be bound again.
+    /// If the port cannot be bound again. While it is in use, this tries for two seconds.
     pub fn up(&mut self) -> io::Result<()> {
         {
             let state = self.shared.lock();
@@ -301,7 +302,7 @@ impl Served {
             }
         }
         self.close_listener();
-        let listener = TcpListener::bind(self.addr)?;
+        let listener = port::bind_again(self.addr)?;
         self.shared.lock().listening = true;
         let listening = self.listen(listener);
         if listening.is_err() {

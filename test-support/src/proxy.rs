@@ -161,7 +161,9 @@ fn accept(shared: &Arc<Shared>, address: SocketAddr, mut listener: Option<TcpLis
         if refuses {
             listener = None;
         } else if listener.is_none() {
-            listener = Some(TcpListener::bind(address).expect("its port is still free"));
+            // A program that another test is starting can hold the closed listener for a moment.
+            let bind = || TcpListener::bind(address).map_err(|error| error.to_string());
+            listener = Some(eventually("the proxy's port is free", bind));
         }
         shared.listens.store(listener.is_some(), Ordering::Relaxed);
         let Some(listener) = &listener else {

@@ -271,6 +271,22 @@ fn down_refuses_connections_until_up() {
 }
 
 #[test]
+fn up_fails_while_the_port_stays_in_use_and_waits_for_a_brief_use() {
+    let mut served = served(Config::default());
+    served.down();
+    let holder = informer_sim::__private::bind_again(served.addr()).unwrap();
+    assert_eq!(served.up().unwrap_err().kind(), std::io::ErrorKind::AddrInUse);
+
+    let release = std::thread::spawn(move || {
+        std::thread::sleep(Duration::from_millis(50));
+        drop(holder);
+    });
+    served.up().unwrap();
+    release.join().unwrap();
+    assert_eq!(Client::new(&served).request("GET", CM, "").0, 200);
+}
+
+#[test]
 fn stopping_does_not_wait_for_a_client_that_does_not_read() {
     let mut server = Server::new(Config::default());
     server.register_common();

@@ -8,7 +8,7 @@ use super::http::{is_last, respond};
 use super::lock;
 use super::servers::stable_listener;
 use informer_core::wire::query_pairs;
-use informer_sim::__private::{Effect, RequestReader, Rules, Subject, injected_status};
+use informer_sim::__private::{Effect, RequestReader, Rules, Subject, bind_again, injected_status};
 use informer_sim::HttpRequest;
 use std::io;
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -56,7 +56,7 @@ impl Proxy {
 
     /// Listens again after [`close`](Self::close).
     pub(super) fn open(&self) -> io::Result<()> {
-        self.accept(TcpListener::bind(self.address)?)
+        self.accept(bind_again(self.address)?)
     }
 
     /// Refuses new connections, and closes each open one at its next request.

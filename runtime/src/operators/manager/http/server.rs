@@ -246,6 +246,11 @@ mod tests {
         assert_eq!(send(&server, "GET /a HTTP/1.0\r\n\r\n"), "200/a\n");
         assert_eq!(idle[0].read(&mut [0]).unwrap(), 0);
         drop(server);
-        TcpListener::bind(address).unwrap();
+        // A program that another test is starting can hold the closed listener for a moment.
+        let deadline = std::time::Instant::now() + Duration::from_secs(30);
+        while let Err(error) = TcpListener::bind(address) {
+            assert!(std::time::Instant::now() < deadline, "{error}");
+            thread::sleep(Duration::from_millis(5));
+        }
     }
 }

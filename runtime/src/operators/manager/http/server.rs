@@ -239,6 +239,27 @@ mod tests {
     }
 
     #[test]
+    fn drop_waits_for_the_thread_that_owns_the_listener() {
+        /// The accept thread drops this with the route, just before it closes the listener.
+        struct SlowDrop(Arc<AtomicBool>);
+        impl Drop for SlowDrop {
+            fn drop(&mut self) {
+                thread::sleep(Duration::from_millis(100));
+                self.0.store(true, Ordering::Release);
+            }
+        }
+
+        let dropped = Arc::new(AtomicBool::new(false));
+        let guard = SlowDrop(Arc::clone(&dropped));
+        let route = move |path: &str| {
+            let _captured = &guard;
+            Content::text(StatusCode::OK, path)
+        };
+        drop(Server::start((Ipv4Addr::LOCALHOST, 0).into(), route).unwrap());
+        assert!(dropped.load(Ordering::Acquire));
+    }
+
+    #[test]
     fn idle_connections_do_not_block_requests_and_drop_frees_the_port() {
         let server = echo_server();
         let address = server.address();

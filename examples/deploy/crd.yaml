@@ -35,7 +35,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: "Defined by the operator app-operator 0.1.8"
+        description: "Defined by the operator app-operator 0.1.9"
         properties:
           metadata:
             type: object

@@ -96,6 +96,8 @@ impl<'a> Begin<'a> {
             unsaved.report.rebase(&self.cached.to_json()?["status"]);
             if unsaved.report.has_unsaved_fields() {
                 *machine.run.reported() = unsaved.report.clone();
+                unsaved.predates_edit |= unsaved.generation != machine.parent.generation;
+                machine.run.set_report_predates_edit(unsaved.predates_edit);
                 return Ok(State::SavingReport(WriteReport::new(self.cached, unsaved.report.clone(), None), unsaved));
             }
         }
@@ -218,13 +220,19 @@ impl Procedure for Begin<'_> {
         loop {
             self.state = match &mut self.state {
                 State::SavingReport(write, unsaved) => match ready!(write.advance(machine)) {
-                    Err(failure) if !(unsaved.was_refused && failure.is(ErrorClass::Rejected)) => Err(failure)?,
-                    // After an edit, the reconciler may report other values.
-                    Err(_) if unsaved.generation != parent.generation && !parent.is_terminating => {
-                        *machine.run.reported() = StatusReport::default();
-                        self.read_past_old_schema(machine)?
+                    Ok(_) => {
+                        machine.run.set_report_predates_edit(false);
+                        machine.send(Request::ReadParent, State::Rereading)
                     }
-                    Ok(_) | Err(_) => machine.send(Request::ReadParent, State::Rereading),
+                    Err(failure) => match after_failed_save(machine, unsaved, &failure) {
+                        AfterFailedSave::Fail => Err(failure)?,
+                        AfterFailedSave::KeepInMemory => machine.send(Request::ReadParent, State::Rereading),
+                        AfterFailedSave::Discard => {
+                            *machine.run.reported() = StatusReport::default();
+                            machine.run.set_report_predates_edit(false);
+                            self.read_past_old_schema(machine)?
+                        }
+                    },
                 },
                 State::Rereading => {
                     let stored = ready!(machine.stored_parent())?;
@@ -265,6 +273,36 @@ impl Procedure for Begin<'_> {
             };
         }
     }
+}
+
+/// What becomes of the status fields of an earlier run, if they still cannot be written.
+enum AfterFailedSave {
+    /// The run fails before the user's function, which could otherwise do more work that nothing records.
+    Fail,
+    /// The user's function is called, and sees the fields in its parent.
+    KeepInMemory,
+    /// The reconciler is called without the fields.
+    Discard,
+}
+
+fn after_failed_save(machine: &Machine<'_>, unsaved: &UnsavedReport, failure: &Failure) -> AfterFailedSave {
+    let parent = machine.parent;
+    if parent.is_terminating && machine.rules.policy.finalizers().next().is_some() {
+        // The cleanup needs the fields, but the parent's deletion must not wait for its status.
+        return AfterFailedSave::KeepInMemory;
+    }
+    if !failure.is(ErrorClass::Rejected) {
+        return AfterFailedSave::Fail;
+    }
+
+    if unsaved.was_refused {
+        // The values are invalid. After an edit, the reconciler may report others.
+        let is_edited = unsaved.generation != parent.generation && !parent.is_terminating;
+        return if is_edited { AfterFailedSave::Discard } else { AfterFailedSave::KeepInMemory };
+    }
+    // The cause is unknown: a missing permission, or invalid values where the CRD requires a field, so that `Ready` alone
+    // is rejected too. Only the reconciler can replace such values.
+    if unsaved.predates_edit { AfterFailedSave::KeepInMemory } else { AfterFailedSave::Fail }
 }
 
 /// True for a canary that has yet to complete the controller's revision.

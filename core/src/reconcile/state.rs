@@ -32,6 +32,8 @@ pub struct Reconcile {
     report: StatusReport,
     /// The server has refused the reported fields.
     is_report_refused: bool,
+    /// The report has unsaved fields from a run before an edit of the parent's spec.
+    report_predates_edit: bool,
     /// The first call about children or inputs that has failed.
     failed_call: Option<FailedCall>,
     /// A tracked read has failed.
@@ -277,6 +279,10 @@ impl Reconcile {
         self.is_report_refused = true;
     }
 
+    pub(super) fn set_report_predates_edit(&mut self, predates_edit: bool) {
+        self.report_predates_edit = predates_edit;
+    }
+
     /// Takes the report if it has fields that a later run has to write.
     pub(super) fn take_unsaved(&mut self, parent: &Parent) -> Option<UnsavedReport> {
         let report = mem::take(&mut self.report);
@@ -285,6 +291,7 @@ impl Reconcile {
             generation: parent.generation,
             report,
             was_refused: self.is_report_refused,
+            predates_edit: self.report_predates_edit,
         })
     }
 

@@ -45,6 +45,8 @@ pub(super) struct UnsavedReport {
     pub(super) report: StatusReport,
     /// The server has refused these fields, and accepted a status without them.
     pub(super) was_refused: bool,
+    /// The parent's spec has changed since the first run that could not write its fields.
+    pub(super) predates_edit: bool,
 }
 
 /// Whose `Ready` a parent has, if its kind may be another operator's.

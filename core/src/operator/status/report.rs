@@ -127,8 +127,9 @@ impl StatusReport {
     pub fn rebase(&mut self, status: &Value) {
         let mut patch = difference(&self.stored, &self.wanted);
         let dropped = self.dropped.unset_in(status);
+        let current = stored_fields(status);
         // The server may have stored the rest of a member from which it has dropped a field.
-        patch.retain(|name, _| status[name] == self.stored[name] || dropped.members().any(|member| member == name));
+        patch.retain(|name, _| current[name] == self.stored[name] || dropped.members().any(|member| member == name));
         *self = StatusReport { dropped, ..StatusReport::default() };
         self.start(status);
         self.patch(patch.into());
@@ -152,11 +153,7 @@ impl StatusReport {
         if self.stored.is_object() {
             return;
         }
-        self.stored = status.as_object().cloned().unwrap_or_default().into();
-        for name in RESERVED {
-            remove(&mut self.stored, name);
-        }
-        normalize(&mut self.stored);
+        self.stored = stored_fields(status);
         self.wanted = self.stored.clone();
     }
 
@@ -164,6 +161,16 @@ impl StatusReport {
         merge(&mut self.wanted, &patch);
         normalize(&mut self.wanted);
     }
+}
+
+/// The reconciler's fields in `status`, as the server has them. A cached type may write `null` for a missing field, or `2.0`.
+fn stored_fields(status: &Value) -> Value {
+    let mut fields = status.as_object().cloned().unwrap_or_default().into();
+    for name in RESERVED {
+        remove(&mut fields, name);
+    }
+    normalize(&mut fields);
+    fields
 }
 
 /// A patch replaces a whole list. Its unchanged items keep what a newer release has stored, and the reconciler has not `seen`.

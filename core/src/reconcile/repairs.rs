@@ -133,8 +133,12 @@ impl Procedure for ReplaceStuckPod {
                     machine.send(Request::DeletePod(key.clone(), deletion), PodState::Deleting { key, reason })
                 }
                 PodState::Deleting { key, reason } => {
-                    ready!(machine.response())?;
-                    machine.child_changed(ChildEffect::Deleted, "Pod", key, reason.clone());
+                    match ready!(machine.response()) {
+                        Ok(_) => machine.child_changed(ChildEffect::Deleted, "Pod", key, reason.clone()),
+                        // Another client was faster.
+                        Err(failure) if failure.is(ErrorClass::NotFound) => {}
+                        Err(failure) => return Poll::Ready(Err(failure)),
+                    }
                     break;
                 }
             };

@@ -21,6 +21,7 @@ mod restores;
 mod runtimes;
 mod shapes;
 mod statuses;
+mod stuck_pods;
 mod unsaved;
 
 use informer_testkit::{Cluster, Fault, PodState, RunningOperator};

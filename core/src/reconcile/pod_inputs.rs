@@ -50,7 +50,8 @@ impl KeepPodInputs {
             }
             let object = child.object()?;
             let workload = Workload { kind: &resource.kind, object: &object };
-            this.versions ^= hash(&metadata(&object).resource_version().into());
+            // A sum, because a workload that was applied twice would cancel itself out of an XOR.
+            this.versions = this.versions.wrapping_add(hash(&metadata(&object).resource_version().into()));
             if !machine.run.is_plan() || workload.may_use_earlier_template() {
                 this.unlisted.extend(workload.selector().map(|labels| (Arc::clone(&child), labels)));
             }

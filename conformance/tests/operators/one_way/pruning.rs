@@ -91,6 +91,32 @@ fn input_of_a_running_pod_is_kept_without_polling_unless_pods_may_not_be_listed(
 }
 
 #[test]
+fn input_goes_after_its_pod_if_the_workload_is_applied_twice() {
+    let site = Site::simulated();
+    let running = site.run(&site.operator().controller(|dbs| {
+        declare(dbs).reconcile(|db, cx| async move {
+            reconcile(db.clone(), cx.clone()).await?;
+            reconcile(db, cx).await
+        })
+    }));
+    site.create("db", json!({}));
+    site.await_ready("db", "True Ready");
+    let metadata = json!({"name": "db-0", "namespace": site.namespace, "labels": {"db": "db"}});
+    let spec = &stateful_set("db", "db", "db")["spec"]["template"]["spec"];
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec});
+    site.cluster.apply(&pod.to_string()).unwrap();
+    site.edit("db", json!({"config": "renamed"}));
+    site.await_ready("db", "True Ready");
+    site.cluster.wait_idle(running.factory()).unwrap();
+    assert!(!site.get("configmaps", "db").is_null());
+
+    site.cluster.delete("pods", &site.key("db-0")).unwrap();
+    site.cluster.patch("statefulsets", &site.key("db"), &json!({"status": {"currentReplicas": 1}})).unwrap();
+    site.cluster.wait_idle(running.factory()).unwrap();
+    assert!(site.get("configmaps", "db").is_null());
+}
+
+#[test]
 fn leftover_is_reported_only_once_its_replacement_is_ready() {
     let site = Site::simulated();
     let _running = site.run(&site.operator().controller(|dbs| {

@@ -2,6 +2,7 @@
 //!
 //! Otherwise a deletion would scale a StatefulSet to one replica, and its retention policy could delete the other claims.
 
+use super::coverage::is_built_in;
 use super::desired::Desired;
 use super::note::{Carried, Note};
 use crate::operator::json::items;
@@ -12,9 +13,9 @@ use serde_json::{Value, json};
 impl Desired {
     /// The values of `live` that a new object would not get, if there are any.
     pub(super) fn carried(&self, live: &Value) -> Option<Carried> {
-        let is_default = |stored: &Value| {
-            *stored == json!({"spec": {"replicas": 1}}) && self.initial()["spec"]["replicas"].is_null()
-        };
+        // A CRD can have any default.
+        let starts_with_one_replica = is_built_in(self.initial()) && self.initial()["spec"]["replicas"].is_null();
+        let is_default = |stored: &Value| starts_with_one_replica && *stored == json!({"spec": {"replicas": 1}});
         let fields = self.released.iter().filter(|field| field.is_carried);
         let stored = fields.filter_map(|field| {
             field.extract(live).filter(|stored| Some(stored) != field.extract(self.initial()).as_ref())

@@ -1,6 +1,7 @@
 //! [`DroppedFields`]: the stated status fields that the server has not stored, because the installed CRD lacks them.
 
 use crate::object::{Condition, Resource};
+use crate::operator::children::is_built_in_group;
 use crate::operator::json::{items, members};
 use crate::operator::needs::abridged;
 use alloc::format;
@@ -26,7 +27,7 @@ impl DroppedFields {
     /// Finds the values of `stated` that `stored` lacks.
     pub(super) fn find(stated: &Value, stored: &Value, resource: &Resource) -> Self {
         // The Go types of built-in resources omit their zero values.
-        let omits_zeros = !resource.group.contains('.') || resource.group.ends_with(".k8s.io");
+        let omits_zeros = is_built_in_group(&resource.group);
         let mut paths = Vec::new();
         collect(stated, stored, omits_zeros, &mut Vec::new(), &mut paths);
         paths.sort();
@@ -145,6 +146,13 @@ mod tests {
         assert!(
             DroppedFields::find(&json!({"replicas": 0, "selector": {"a": ""}}), &json!({}), &deployments).is_empty()
         );
+    }
+
+    #[test]
+    fn zero_value_of_a_crd_in_a_k8s_io_group_is_dropped() {
+        let gateways = Resource::namespaced("gateway.networking.k8s.io", "v1", "gateways", "Gateway");
+        let message = DroppedFields::find(&json!({"attachedRoutes": 0}), &json!({}), &gateways).to_string();
+        assert!(message.contains("dropped status.attachedRoutes, which"), "{message}");
     }
 
     #[test]

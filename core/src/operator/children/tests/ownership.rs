@@ -136,6 +136,17 @@ fn released_fields_leave_our_entry_and_are_stated_only_at_creation() {
 }
 
 #[test]
+fn one_replica_is_carried_over_unless_that_is_the_default_of_a_built_in_kind() {
+    for (group, expected) in [("apps", Value::Null), ("example.com", json!(1))] {
+        let resource = Resource::dynamic(group, "v1", "things", "Thing", true);
+        let child = child(json!({"apiVersion": format!("{group}/v1"), "spec": {"image": "a"}}));
+        let (desired, _) = Desired::new(child, &parent(), [&resource].into_iter()).unwrap();
+        let live = merged(applied(&desired, json!({})), &json!({"spec": {"image": "a", "replicas": 1}}));
+        assert_eq!(desired.new_object(desired.carried(&live).as_ref())["spec"]["replicas"], expected, "{group}");
+    }
+}
+
+#[test]
 fn new_list_item_gets_the_initial_value_of_its_released_field() {
     let list = json!([{"name": "old", "image": "a"}, {"name": "new", "image": "a"}]);
     let desired = desired(child(json!({"spec": {"list": list}})).release("/spec/list/*/image"));

@@ -60,7 +60,7 @@ impl AnyWebhooks for Webhooks {
     }
 
     fn serve(&self, options: ServeOptions) -> Result<(), BoxError> {
-        block_on(serve(self.with_definitions(&options.definitions), options))
+        block_on(serve(self, options))
     }
 }
 
@@ -76,7 +76,7 @@ fn block_on<T: Send>(work: impl Future<Output = Result<T, BoxError>> + Send) -> 
     on_new_thread(run)?
 }
 
-async fn serve(webhooks: Webhooks, options: ServeOptions) -> Result<(), BoxError> {
+async fn serve(webhooks: &Webhooks, options: ServeOptions) -> Result<(), BoxError> {
     let service = Key::new(options.config.as_ref().map_or("", |config| &config.namespace), &options.name);
     let client = options.config.and_then(|config| Ok(Client::connect(config)?));
     let client = if webhooks.needs.is_empty() { client.map_err(|error| error.to_string()) } else { Ok(client?) };
@@ -92,9 +92,13 @@ async fn serve(webhooks: Webhooks, options: ServeOptions) -> Result<(), BoxError
     }
     let (sender, obstacle) = tokio::sync::watch::channel(None);
     match client.clone().ok().filter(|_| webhooks.guards_versions) {
-        Some(client) => _ = tokio::spawn(StartupCheck { webhooks: webhooks.clone(), client, service }.run(sender)),
+        Some(client) => {
+            let definitions = options.definitions.clone();
+            tokio::spawn(StartupCheck { webhooks: webhooks.clone(), definitions, client, service }.run(sender));
+        }
         None => drop(sender),
     }
+    let webhooks = webhooks.with_definitions(&options.definitions);
     Ok(Server::new(webhooks, client, obstacle, certificate).run(listener, terminated).await?)
 }
 

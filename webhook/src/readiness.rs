@@ -27,7 +27,10 @@ pub(crate) type Obstacle = watch::Receiver<Option<String>>;
 
 /// Compares a server's converters with the installed CRDs that name its Service.
 pub(crate) struct StartupCheck {
+    /// Has only the user's converters. Those that `with_definitions` adds change nothing, and would lose a renamed field.
     pub(crate) webhooks: Webhooks,
+    /// The CRDs that are compiled into this server.
+    pub(crate) definitions: Vec<Value>,
     pub(crate) client: Client,
     pub(crate) service: Key,
 }
@@ -35,7 +38,7 @@ pub(crate) struct StartupCheck {
 impl StartupCheck {
     /// Returns when the server is ready.
     pub(crate) async fn run(self, report: watch::Sender<Option<String>>) {
-        let definitions = Vec::from_iter(self.webhooks.definitions.iter().map(Definition));
+        let definitions = Vec::from_iter(self.definitions.iter().map(Definition));
         let mut obstacles = vec![None; definitions.len()];
         loop {
             // The reads overlap, so that one that hangs does not use up the time of the others.

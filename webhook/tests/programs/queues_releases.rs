@@ -1,10 +1,11 @@
-//! Five releases of the example `queues`, with a finalizer. The required flag `--release` chooses one:
+//! Six releases of the example `queues`, with a finalizer. The required flag `--release` chooses one:
 //!
 //! 1. has only `v1beta1`, and a validator;
 //! 2. adds `v1`, as the example does;
 //! 3. stores `v1`;
 //! 4. has only `v1`;
-//! 5. does not guard the versions.
+//! 5. does not guard the versions;
+//! 6. has both versions and a validator, but no converter.
 
 #[path = "../../examples/queues.rs"]
 #[allow(dead_code, reason = "its main")]
@@ -53,6 +54,8 @@ fn later(release: u8) -> Operator {
         for version in &mut crd.spec.versions {
             version.storage = version.name == "v1";
         }
+    } else if release == 6 {
+        webhooks = Webhooks::new().guard_versions().validate(|_: &queues::Queue, _: &Review<queues::Queue>| Ok(()));
     } else if release >= 4 {
         crd = queues::Queue::crd();
         webhooks = Webhooks::new().mutate_pods("example.com/inject", queues::add_sidecar);

@@ -90,6 +90,18 @@ fn slow_starting_server_is_unready_only_while_its_crd_needs_a_converter_that_it_
 
 #[test]
 #[ignore = "needs a real API server"]
+fn server_with_a_validator_but_no_converter_is_unready_once_its_crd_has_a_conversion() {
+    const WITHOUT_CONVERTER: &str = "queues_releases --release 6";
+    let cluster = Cluster::real().unwrap();
+    apply_manifests(&cluster, WITHOUT_CONVERTER);
+    let kubeconfig = kubeconfig_of(&cluster, SERVER);
+    assert!(is_ready(&start(WITHOUT_CONVERTER, &kubeconfig)));
+    apply_manifests(&cluster, "queues");
+    assert!(!is_ready(&start(WITHOUT_CONVERTER, &kubeconfig)));
+}
+
+#[test]
+#[ignore = "needs a real API server"]
 fn slow_stalled_server_stays_unready_through_failed_reads_until_its_crd_is_gone() {
     let cluster = Cluster::real().unwrap();
     apply_manifests(&cluster, "queues");

@@ -66,7 +66,8 @@ impl End {
         End { kind: EndKind::Paused, requeue: None }
     }
 
-    /// Runs the reconciler again after `delay`, or earlier if something changes.
+    /// Runs the reconciler again after `delay`, or earlier if something changes. The result of such an earlier run does not
+    /// cancel the timer.
     ///
     /// See the example on [`End`].
     pub fn requeue_after(self, delay: Duration) -> Self {

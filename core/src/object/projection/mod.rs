@@ -18,10 +18,12 @@ use inspect::Inspector;
 /// That check does not cover custom kinds, the values of strings, untagged enums, or structs with `flatten`. It passes
 /// errors to your deserializers on purpose, so they must not panic on an error.
 ///
-/// A `null` that a field rejects counts as absent, or as empty for a list or map of a built-in kind. The fields `apiVersion`
-/// and `kind` are always set. In a struct with `flatten`, or a tagged or untagged enum, the other nulls then count as absent
-/// too, except inside a member that is read as a `serde_json::Value`, or flattens one. About 15 such members are found in one
-/// struct, and 50 in one object. Each such struct or enum costs another pass over the object, which can have 2,000 of them.
+/// A `null` that a field rejects counts as absent. With the feature `protobuf`, it counts as empty for a list or map of
+/// a built-in kind; without that feature, such a field needs `#[serde(default)]`. The fields `apiVersion` and `kind`
+/// are always set. In a struct with `flatten`, or a tagged or untagged enum, the other nulls then count as absent too,
+/// except inside a member that is read as a `serde_json::Value`, or flattens one. About 15 such members are found in
+/// one struct, and 50 in one object. Each such struct or enum costs another pass over the object, which can have 2,000
+/// of them.
 ///
 /// | Form | The struct's field `metadata` |
 /// |---|---|

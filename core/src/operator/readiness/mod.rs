@@ -76,7 +76,7 @@ const NOT_OBSERVED_MESSAGE: &str = "its controller has not seen the latest spec"
 /// | Kind | Ready when | Failed when |
 /// |---|---|---|
 /// | Deployment | All wanted Pods are updated and available, and no others exist or, if the server counts them, are terminating | Its progress deadline has passed |
-/// | StatefulSet | All wanted Pods are available, those from the `partition` on are updated, and no others exist. With `OnDelete`, someone has to delete the old Pods. | |
+/// | StatefulSet | All wanted Pods are available, no others exist, and at least as many are updated as there are from the `partition` on. Like kubectl, this only counts them, so a set is ready while a partitioned canary is being undone. With `OnDelete`, someone has to delete the old Pods. | |
 /// | DaemonSet | All scheduled Pods are updated and available | |
 /// | ReplicaSet, ReplicationController | All wanted Pods are available, and no others exist | |
 /// | Job | It is `Complete` | It has `Failed` |

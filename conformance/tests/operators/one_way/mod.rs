@@ -13,6 +13,7 @@ mod losses;
 mod metrics;
 mod mistakes;
 mod others;
+mod own_kind;
 mod pace;
 mod pruning;
 mod refusals;

@@ -10,9 +10,10 @@
 //! ```
 //!
 //! An update is kept because it can arrive before the response to its write. It is compared by both of its versions, because it
-//! can stand for several writes.
+//! can stand for several writes. It arrives once from each source of the parents' kind.
 
 mod pace;
+mod peers;
 
 pub use pace::StatusChange;
 
@@ -26,6 +27,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem;
 use pace::StatusPace;
+use peers::PeerLoop;
 use serde::Deserialize;
 use xxhash_rust::xxh64::xxh64;
 
@@ -77,6 +79,15 @@ impl ParentWrite {
     }
 }
 
+/// A part of the status, named for people, that keeps a parent from coming to rest.
+#[derive(Debug, PartialEq, Eq)]
+pub enum StatusLoop {
+    /// Its change runs the parent itself. Those runs are delayed.
+    Own(String),
+    /// Its change runs another parent, whose change runs this one. Those runs are not delayed.
+    WithPeers(String),
+}
+
 /// The keys that are running, or whose last run has changed the status, or has failed after a write to the parent.
 #[derive(Default)]
 pub struct Echoes(BTreeMap<Key, History>);
@@ -93,6 +104,7 @@ struct History {
     changing_failures: usize,
     has_given_up: bool,
     pace: StatusPace,
+    peers: PeerLoop,
 }
 
 impl Echoes {
@@ -133,6 +145,16 @@ impl Echoes {
         }
     }
 
+    /// An update of the parent `peer` enqueues the other parents `keys`.
+    pub fn peer_updated(&mut self, peer: &Key, keys: &[Key]) {
+        let Some(rounds) = self.0.get(peer).map(|history| history.peers.rounds()) else { return };
+        for key in keys {
+            if let Some(history) = self.0.get_mut(key) {
+                history.peers.peer_updated(rounds);
+            }
+        }
+    }
+
     /// Handles the updates that arrived during `run`, and may delay its retry. Call it before [`Controller::finished`].
     ///
     /// Returns a status field, once, if it keeps the parent from coming to rest.
@@ -142,13 +164,14 @@ impl Echoes {
         controller: &mut Controller,
         run: &mut Run,
         verdict: &Verdict,
-    ) -> Option<String> {
+    ) -> Option<StatusLoop> {
         let (key, mut history) = self.0.remove_entry(run.key())?;
         let has_failed = !verdict.is_success();
         if has_failed && history.pace.delay.is_some() {
             history.earlier_writes.clear();
         }
-        let restless_field = history.pace.run_ended(run.started(), verdict);
+        let peer_loop = history.peers.run_ended(history.pace.change.as_ref()).map(StatusLoop::WithPeers);
+        let own_loop = history.pace.run_ended(run.started(), verdict).map(StatusLoop::Own);
         if !has_failed && history.pace.delay.is_none() {
             history.writes.clear();
             history.earlier_writes.clear();
@@ -166,7 +189,7 @@ impl Echoes {
         if !history.writes.is_empty() || !history.earlier_writes.is_empty() {
             self.0.insert(key, history);
         }
-        restless_field
+        own_loop.or(peer_loop)
     }
 
     /// Forgets the writes of `key`. Call it when its parent is deleted or was listed again, because a restored server reuses
@@ -187,7 +210,8 @@ impl History {
         }
         if let Some(delay) = self.pace.delay {
             if authorship == Authorship::Proven {
-                self.pace.due = Some(now + delay);
+                // The queue keeps the earliest timer, too.
+                self.pace.due.get_or_insert(now + delay);
                 if !delay.is_zero() {
                     return super::dispatch::enqueue_after(controller, now, key, delay);
                 }

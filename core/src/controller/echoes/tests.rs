@@ -59,11 +59,12 @@ impl World {
         self.echoes.updated(self.now, &mut self.controller, key(), update);
     }
 
-    fn end(&mut self, verdict: Verdict) {
+    fn end(&mut self, verdict: Verdict) -> Option<StatusLoop> {
         let mut run = self.run.take().unwrap();
         Backoff::default().apply(&mut run, &verdict, |_, _| None);
-        self.echoes.run_ended(self.now, &mut self.controller, &mut run, &verdict);
+        let status_loop = self.echoes.run_ended(self.now, &mut self.controller, &mut run, &verdict);
         self.controller.finished(self.now, run, verdict);
+        status_loop
     }
 }
 
@@ -76,7 +77,7 @@ fn echo_runs_the_key_only_after_a_success_whenever_it_arrives() {
                 match step {
                     "update" => world.update(1, 2),
                     "write" => world.write(1, 2),
-                    _ => world.end(verdict.clone()),
+                    _ => drop(world.end(verdict.clone())),
                 }
             }
             assert_eq!(world.starts(), runs, "{verdict:?}: {order}");
@@ -191,4 +192,57 @@ fn debounce_of_a_kept_update_begins_at_its_arrival() {
     world.end(Verdict::Done);
     world.retry();
     assert_eq!((world.now, world.run.unwrap().source()), (Time::from_millis(5_000), 2));
+}
+
+fn change() -> StatusChange {
+    StatusChange { field: "status.checked".into(), may_be_clock: true }
+}
+
+#[test]
+fn status_loop_is_reported_although_a_second_source_repeats_each_echo() {
+    let mut world = World::new();
+    let mut loops = Vec::new();
+    for version in 1..30 {
+        world.write(version, version + 1);
+        world.echoes.status_changed(&key(), change());
+        loops.extend(world.end(Verdict::Done));
+        world.update(version, version + 1);
+        world.now = world.now + Duration::from_millis(1);
+        world.update(version, version + 1);
+        if !world.starts() {
+            world.retry();
+        }
+    }
+    assert_eq!(loops, [StatusLoop::Own("status.checked".into())]);
+}
+
+/// Runs the parents in turn, `rounds` times. Each run changes the status, and the parent `reader` reads the parent
+/// `input` if `reads(reader, input)`. Returns the number of warnings.
+fn peer_warnings(parents: usize, rounds: usize, reads: fn(usize, usize) -> bool) -> usize {
+    let key = |index: usize| Key::new("ns", &index.to_string());
+    let mut controller = Controller::new(ControllerConfig::new(1));
+    controller.open();
+    let mut echoes = Echoes::default();
+    let mut warnings = 0;
+    for parent in (0..parents).cycle().take(parents * rounds) {
+        controller.enqueue(Time::ZERO, key(parent));
+        let mut run = controller.next(Time::ZERO).unwrap();
+        echoes.run_started(run.key());
+        echoes.written(run.key(), ParentWrite::new(b"{}", Version::new("1")));
+        echoes.status_changed(run.key(), change());
+        warnings += usize::from(echoes.run_ended(Time::ZERO, &mut controller, &mut run, &Verdict::Done).is_some());
+        controller.finished(Time::ZERO, run, Verdict::Done);
+        let readers = (0..parents).filter(|reader| *reader != parent && reads(*reader, parent));
+        echoes.peer_updated(&key(parent), &readers.map(key).collect::<Vec<_>>());
+    }
+    warnings
+}
+
+#[test]
+fn peers_are_reported_once_and_only_if_they_keep_running_each_other() {
+    assert_eq!(peer_warnings(2, 300, |_, _| true), 2, "a pair");
+    assert_eq!(peer_warnings(3, 300, |reader, input| reader == (input + 1) % 3), 3, "a ring");
+    assert_eq!(peer_warnings(3, 300, |reader, input| reader == input + 1), 0, "followers of a busy parent");
+    assert_eq!(peer_warnings(2, 100, |_, _| true), 0, "a pair that advances by phases");
+    assert_eq!(peer_warnings(120, 3, |_, _| true), 0, "a fleet that starts");
 }

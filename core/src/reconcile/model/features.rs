@@ -101,7 +101,7 @@ fn status_with_the_current_time_slows_down_to_its_interval() {
         world.writes = 0;
         world.run_for(HOUR);
         assert!(world.writes.abs_diff(runs_per_hour) <= 1, "{}", world.writes);
-        assert_eq!(world.leader.restless_fields, ["status.checked"]);
+        assert_eq!(world.leader.restless_fields, [crate::controller::echoes::StatusLoop::Own("status.checked".into())]);
     }
 }
 
@@ -110,7 +110,7 @@ fn phases_advance_without_a_delay() {
     let mut world = World::starting(0, setup(Spec { phases: 100, ..Spec::default() }));
     world.run_for(1);
     assert_eq!(world.parent(0)["status"]["phase"], 100);
-    assert_eq!(world.leader.restless_fields, [""; 0]);
+    assert_eq!(world.leader.restless_fields, []);
 }
 
 #[test]

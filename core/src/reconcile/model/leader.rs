@@ -8,7 +8,7 @@ use super::server::{Change, Kind, Server};
 use super::world::Setup;
 use crate::controller::backoff::Backoff;
 use crate::controller::dispatch::{self, FOLLOW_UP_SOURCE, enqueue_after, follow_up_after};
-use crate::controller::echoes::{Echoes, ParentUpdate};
+use crate::controller::echoes::{Echoes, ParentUpdate, StatusLoop};
 use crate::controller::{Controller, ControllerConfig, Verdict};
 use crate::object::{Key, Version};
 use crate::operator::json::{items, text};
@@ -39,7 +39,7 @@ pub(super) struct Leader {
     /// The parents whose last reconcile has failed.
     pub(super) retries: BTreeSet<usize>,
     /// The status fields that were reported as never coming to rest.
-    pub(super) restless_fields: Vec<String>,
+    pub(super) restless_fields: Vec<StatusLoop>,
 }
 
 pub(super) struct Task {

@@ -147,7 +147,7 @@ fn faults_do_no_harm_and_parents_recover_and_rest() {
         let writes = world.writes;
         world.run_for(900);
         assert_eq!(world.writes, writes, "a failover writes nothing");
-        assert_eq!(world.leader.restless_fields, [""; 0]);
+        assert_eq!(world.leader.restless_fields, []);
         world.assert_parents_go();
     });
 }

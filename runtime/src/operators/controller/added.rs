@@ -75,8 +75,7 @@ impl ControllerCore {
         if status.ending().is_some() && !self.is_stopping() {
             return Err(refused("the informer has stopped"));
         }
-        let (registration, handler) =
-            attach(Sink { core: Arc::clone(self), trigger: ADDED, added: Some(id), is_owned: false, waiting: None });
+        let (registration, handler) = attach(Sink { added: Some(id), ..Sink::new(self, ADDED, &*informer.0) });
         registration.add_listener(Arc::clone(&self.signal));
         let source = SourceHandler::new(informer, registration);
         let added = AddedSource { source, waiting_since: Some(self.clock.now()), _lease: lease };

@@ -165,8 +165,13 @@ impl ReadSource {
         });
         let store = Arc::clone(&informer.0.store);
         informer.handler(options, move |event: &Notification<K>| {
-            if event.cause() != Cause::Resync {
-                sink.enqueue(self.affected(&store, event.old(), event.object()), Priority::Normal);
+            if event.cause() == Cause::Resync {
+                return;
+            }
+            let keys = self.affected(&store, event.old(), event.object());
+            match sink.parent_update(event) {
+                Some(update) => sink.enqueue_for_update(event.key().to_key(), &update, keys),
+                None => sink.enqueue(keys, Priority::Normal),
             }
         })
     }

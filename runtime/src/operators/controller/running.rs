@@ -29,7 +29,7 @@ use crate::workqueue::RateLimiter;
 use crate::workqueue::stats::Durations;
 use informer_core::__private::controller::{
     Admission, Backoff, Concurrency, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate, Room,
-    StatusChange, cancel_delay, enqueue_after, follow_up_after, forget_key, next_timer, pending_follow_ups,
+    StatusChange, StatusLoop, cancel_delay, enqueue_after, follow_up_after, forget_key, next_timer, pending_follow_ups,
 };
 use informer_core::Key;
 use informer_core::controller::{Controller, Counts, Finished, Run, Verdict};
@@ -566,7 +566,7 @@ impl ControllerCore {
         let ControllerState { echoes, machine, concurrency, .. } = &mut *state;
         let has_made_room = concurrency.as_mut().is_some_and(|limit| limit.run_ended(now, machine, &run, &verdict));
         let timer = next_timer(machine);
-        let restless_field = if is_reconcile { echoes.run_ended(now, machine, &mut run, &verdict) } else { None };
+        let status_loop = if is_reconcile { echoes.run_ended(now, machine, &mut run, &verdict) } else { None };
         let has_new_timer = timer != next_timer(machine);
         let mut finished = machine.finished(now, run, verdict);
         state.failing.record(&finished, trigger);
@@ -590,12 +590,8 @@ impl ControllerCore {
                 self.fill_rollout_slots(fleet);
             }
         }
-        if let Some(field) = restless_field {
-            self.observe(&Observed::Ignored(&format!(
-                "controller {}: each reconcile of {} changes {field}, which runs it again, so those runs are delayed; keep the \
-                 current time out of the status, and use requeue_after for many steps",
-                self.name, finished.key
-            )));
+        if let Some(status_loop) = status_loop {
+            self.warn_of_loop(&finished.key, &status_loop);
         }
         finished.controller = Arc::clone(&self.name);
         // The loss of the Lease fails every running reconcile, and has one warning of its own.
@@ -605,6 +601,21 @@ impl ControllerCore {
             self.observe(&Observed::Reconcile(&finished));
         }
         finished
+    }
+
+    fn warn_of_loop(&self, key: &Key, status_loop: &StatusLoop) {
+        let problem = match status_loop {
+            StatusLoop::Own(field) => format!(
+                "{field}, which runs it again, so those runs are delayed; keep the current time out of the status, and \
+                 use requeue_after for many steps"
+            ),
+            StatusLoop::WithPeers(field) => format!(
+                "{field}, so it and the parents that it reads or watches run each other without a pause; keep the \
+                 current time and request ids out of the status and of errors"
+            ),
+        };
+        let message = format!("controller {}: each reconcile of {key} changes {problem}", self.name);
+        self.observe(&Observed::Ignored(&message));
     }
 
     /// The events of its children run an operator's parent at any rate. A plain controller counts every failure, as in client-go.

@@ -251,7 +251,7 @@ pub(super) fn record_failure(scope: Option<&ReconcileScope>, error: &Error) {
 }
 
 /// True if both resources serve the same objects, in whatever API version.
-fn is_same_collection(a: &Resource, b: &Resource) -> bool {
+pub(super) fn is_same_collection(a: &Resource, b: &Resource) -> bool {
     a.group == b.group && a.plural == b.plural
 }
 

@@ -2,6 +2,7 @@
 
 use super::inferred_owner::InferredOwner;
 use super::running::{ControllerCore, Selection};
+use super::scope::is_same_collection;
 use super::trigger::PRIMARY;
 use crate::guard::{self, Quiet};
 use crate::handler::{HandlerLoop, HandlerOptions, Registration, Step};
@@ -35,6 +36,8 @@ pub(super) struct Sink {
     pub(super) trigger: u16,
     /// The source's number, if it was added while the controller was running.
     pub(super) added: Option<u64>,
+    /// The source's objects are of the primary resource, in the same cluster.
+    pub(super) has_parents: bool,
     /// The source maps objects to their owners.
     pub(super) is_owned: bool,
     /// For a kind of children: the keys that wait for an object which they do not own.
@@ -42,6 +45,13 @@ pub(super) struct Sink {
 }
 
 impl Sink {
+    /// The sink of a source whose informer has `cache`.
+    pub(super) fn new(core: &Arc<ControllerCore>, trigger: u16, cache: &dyn AnyCache) -> Self {
+        let has_parents = cache.shared().server == core.server
+            && core.primary().is_some_and(|it| is_same_collection(&it.scope().resource, &cache.scope().resource));
+        Sink { core: Arc::clone(core), trigger, added: None, has_parents, is_owned: false, waiting: None }
+    }
+
     pub(super) fn enqueue(&self, keys: impl IntoIterator<Item = Key>, priority: Priority) {
         if self.is_owned {
             self.core.enqueue_owners(keys, priority, self.trigger);
@@ -50,16 +60,27 @@ impl Sink {
         }
     }
 
+    /// Enqueues the `keys` that an update of `parent` affects. For the parent itself, that may be an echo.
+    pub(super) fn enqueue_for_update(&self, parent: Key, update: &ParentUpdate, mut keys: Vec<Key>) {
+        if keys.contains(&parent) {
+            keys.retain(|key| *key != parent);
+            self.core.enqueue_update(parent.clone(), update);
+        }
+        self.core.state.lock().echoes.peer_updated(&parent, &keys);
+        self.enqueue(keys, Priority::Normal);
+    }
+
     /// Describes an event that may be the echo of a write to a primary object. After a deletion or a relist, none is expected.
-    fn parent_update<T: Object>(&self, event: &Notification<T>) -> Option<ParentUpdate> {
+    pub(super) fn parent_update<T: Object>(&self, event: &Notification<T>) -> Option<ParentUpdate> {
         match event {
-            _ if self.trigger != PRIMARY => None,
+            _ if !self.has_parents => None,
             Notification::Updated { old, new, cause: Cause::Watch } if old.uid() == new.uid() => Some(ParentUpdate {
                 old: Version::new(old.version().as_str()),
                 new: Version::new(new.version().as_str()),
                 changes_generation: old.metadata().generation() != new.metadata().generation(),
                 source: self.trigger,
             }),
+            _ if self.trigger != PRIMARY => None,
             Notification::Added { .. } | Notification::Updated { cause: Cause::Resync, .. } => None,
             Notification::Updated { .. } | Notification::Deleted { .. } | _ => {
                 self.core.state.lock().echoes.forget(&event.key().to_key());
@@ -273,12 +294,15 @@ fn attach<T: Object>(
         sink.child_changed(&resource, event);
         let update = sink.parent_update(event);
         if predicates.iter().all(|predicate| predicate.passes(event)) {
-            if let Some(update) = &update {
+            if let Some(update) = update.as_ref().filter(|_| sink.trigger == PRIMARY) {
                 return sink.core.enqueue_update(event.key().to_key(), update);
             }
             let mut keys = Keys::default();
             mapper.map(event, &mut keys);
             keys.faults().iter().for_each(|fault| sink.core.observe(&Observed::OwnerScope(fault)));
+            if let Some(update) = &update {
+                return sink.enqueue_for_update(event.key().to_key(), update, keys.into_iter().collect());
+            }
             let is_backlog = matches!(event.cause(), Cause::List | Cause::Resync | Cause::NamespaceAdded);
             // Keys in a removed namespace are held until it is back. Any other key would find a live object missing.
             let is_removal = event.cause() == Cause::NamespaceRemoved;

@@ -385,7 +385,7 @@ fn attach_sources(core: &Arc<ControllerCore>, planned: Vec<PlannedSource>) -> Ve
     let mut auxiliary = Vec::new();
     let mut loops = Vec::new();
     for (planned, trigger) in planned.into_iter().zip(PRIMARY..) {
-        let sink = Sink { core: Arc::clone(core), trigger, added: None, is_owned: false, waiting: None };
+        let sink = Sink::new(core, trigger, &*planned.cache);
         let (source, handler) = (planned.attach)(sink);
         if planned.cache.status().is_auxiliary {
             auxiliary.push(source.registration.clone());

@@ -1,0 +1,35 @@
+//! [`PeerLoop`]: notices parents whose status changes keep running each other. A *peer* is another parent of the same
+//! controller.
+//!
+//! A parent completes a round when it changes its status after an update of a peer that has at least as many rounds.
+//! Two parents that read each other therefore count up together. One that only follows a busy peer stops one round
+//! ahead of it.
+
+use super::pace::{REPORTED_RUN, StatusChange};
+use alloc::string::String;
+use core::mem;
+
+#[derive(Default)]
+pub(super) struct PeerLoop {
+    /// Since the last run that has left the status unchanged.
+    rounds: u32,
+    has_round_begun: bool,
+}
+
+impl PeerLoop {
+    pub(super) fn rounds(&self) -> u32 {
+        self.rounds
+    }
+
+    pub(super) fn peer_updated(&mut self, peer_rounds: u32) {
+        self.has_round_begun |= peer_rounds >= self.rounds;
+    }
+
+    /// Returns the changing field when it is time to report it.
+    pub(super) fn run_ended(&mut self, change: Option<&StatusChange>) -> Option<String> {
+        let last = mem::take(self);
+        let change = change?;
+        self.rounds = last.rounds.saturating_add(last.has_round_begun.into());
+        (last.has_round_begun && self.rounds == REPORTED_RUN).then(|| change.field.clone())
+    }
+}

@@ -1,5 +1,27 @@
 //! Neither events nor a reconciler's own writes decide how often it runs. The core's model checks the times.
 
+use super::*;
+
+#[test]
+fn older_form_with_children_backs_off_for_a_key_without_an_object() {
+    let site = Site::simulated();
+    site.cluster.apply(&crd().to_string()).unwrap();
+    let _entered = site.runtime.enter();
+    let factory: Factory = site.cluster.factory().unwrap();
+    let retries = Arc::new(Mutex::new(Vec::new()));
+    let seen = Arc::clone(&retries);
+    let limiter = informer_tokio::RateLimiter::from_fn(move |_: &Key, failures| {
+        seen.lock().unwrap().push(failures);
+        Duration::from_millis(1)
+    });
+    let dbs = Controller::new(factory.informer::<Db>()).field_manager("test").manages_kind::<ConfigMap>();
+    let running = dbs.rate_limiter(limiter).start(|_, _| async { Err("down".into()) });
+    factory.start();
+    running.enqueue(Key::new("shop", "gone"));
+    until("five failures", || running.counts().failures >= 5);
+    assert_eq!(retries.lock().unwrap()[..5], [0, 1, 2, 3, 4]);
+}
+
 mod live {
     use super::super::*;
     use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};

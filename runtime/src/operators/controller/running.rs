@@ -619,11 +619,12 @@ impl ControllerCore {
     }
 
     /// The events of its children run an operator's parent at any rate. A plain controller counts every failure, as in client-go.
+    /// So does a key without an object, because its memory is dropped after each run.
     fn retry_delay(&self, now: Time, key: &Key, failures: u32) -> Option<Duration> {
         let backoff = |failures| guard::call(|| self.limiter.backoff(key, failures)).ok();
         match self.scope.operator.upgrade().filter(|state| state.rules.concludes || self.has_children) {
-            Some(state) => state.memory(key).lock().retry_delay(now, failures, backoff),
-            None => backoff(failures),
+            Some(state) if state.is_cached(key) => state.memory(key).lock().retry_delay(now, failures, backoff),
+            Some(_) | None => backoff(failures),
         }
     }
 

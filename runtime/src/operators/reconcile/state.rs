@@ -214,6 +214,11 @@ impl OperatorState {
         self.forget_if_deleted(parent);
     }
 
+    /// True if the primary cache has an object with this key, even one that does not decode.
+    pub(crate) fn is_cached(&self, key: &Key) -> bool {
+        self.primary.upgrade().is_some_and(|primary| primary.has_object(key, None))
+    }
+
     pub(crate) fn forget_if_deleted(&self, key: &Key) {
         let primary = self.primary.upgrade();
         let is_deleted = || primary.as_ref().is_none_or(|primary| !primary.has_object(key, None));

@@ -9,6 +9,7 @@
 //!   holders with different layouts, the later one therefore sees the earlier one.
 
 mod assign;
+pub(crate) mod members;
 pub(crate) mod outage;
 #[cfg(test)]
 mod tests;

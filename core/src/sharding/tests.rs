@@ -114,3 +114,14 @@ fn outage_does_not_count_against_members() {
     view.listed(at(73), at(73), leases(2));
     assert_eq!(load(&view), 4);
 }
+
+#[test]
+fn replica_is_alone_once_a_list_shows_no_other_live_member_of_any_layout() {
+    let mut view = Assignment::new("op", ShardBy::Key, 4, "a");
+    assert!(!members::is_alone(&view));
+    for (time, expected) in [(1, false), (15, false), (16, true)] {
+        let leases = [lease("4-member-a", "a", time), lease("8-member-b", "b", 1), lease("4-member-c", "", 1)];
+        view.listed(at(time), at(time), leases);
+        assert_eq!(members::is_alone(&view), expected, "at {time}");
+    }
+}

@@ -5,6 +5,7 @@ mod declared;
 mod dropped;
 mod live;
 mod printed;
+mod shards;
 mod startup;
 
 use informer_runtime::__private::{AnyOperator, ManifestOptions};

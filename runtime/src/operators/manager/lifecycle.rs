@@ -252,10 +252,11 @@ impl ManagerCore {
 
     fn step_shards(&mut self) {
         let factory = self.handle.factory();
+        let has_failed_check = self.handle.0.check_error().is_some();
         for group in &mut self.groups {
             match self.phase {
                 ManagerPhase::Running if self.handle.stop_reason().is_none() => {
-                    group.run(factory, self.shutdown_timeout)
+                    group.run(factory, self.shutdown_timeout, has_failed_check)
                 }
                 ManagerPhase::New | ManagerPhase::Starting | ManagerPhase::Syncing(_) | ManagerPhase::Running => {}
                 ManagerPhase::Stopping(_) | ManagerPhase::Stopped => {
@@ -294,7 +295,8 @@ impl ManagerCore {
     fn supervise_shards(&mut self, now: Instant) -> bool {
         let time = self.time();
         let limits = self.sync_limits();
-        match self.groups.iter_mut().find_map(|group| group.supervise(time, limits)) {
+        let has_failed_check = self.handle.0.check_error().is_some();
+        match self.groups.iter_mut().find_map(|group| group.supervise(time, limits, has_failed_check)) {
             None => return false,
             Some(ShardFailure::Informer(one)) if one.dead => {
                 self.begin_drain(now, Err(ManagerError::InformerDied(one.subject)))

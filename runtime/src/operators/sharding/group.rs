@@ -14,6 +14,7 @@ use crate::guard;
 use crate::leader::Elector;
 use crate::sync::Arc;
 use crate::transport::send_gate::WriteFence;
+use informer_core::__private::leader::is_alone;
 use informer_core::__private::needs::Needs;
 use informer_core::leader::Input;
 use informer_core::selector::{Shard, ShardBy};
@@ -47,10 +48,13 @@ pub(crate) struct ShardStatus {
 pub(crate) struct ShardGroup {
     host: Box<dyn ShardHost>,
     poller: Arc<LeasePoller>,
+    is_polling: bool,
     identity: String,
     shards: Vec<Shard>,
     slots: BTreeMap<u16, Slot>,
     member: Option<Arc<Elector>>,
+    /// The replica stays out of the group, because its check of needs has failed and others can run the shards.
+    is_yielding: bool,
     /// The member Lease has been acquired.
     has_joined: bool,
     /// Stays true through later outages.
@@ -91,10 +95,12 @@ impl ShardGroup {
         Ok(ShardGroup {
             host,
             poller: Arc::new(LeasePoller::new(group, timing, assignment, factory)?),
+            is_polling: false,
             identity,
             shards: Shard::all(by, shards).collect(),
             slots: BTreeMap::new(),
             member: None,
+            is_yielding: false,
             has_joined: false,
             can_take_part: false,
             ability: Ability::Unknown,
@@ -107,18 +113,26 @@ impl ShardGroup {
     }
 
     /// Starts and stops shards to match the assignment. Call it whenever the manager's `factory` signals a change.
-    pub(crate) fn run(&mut self, factory: &FactoryCore, drain_timeout: Duration) {
+    ///
+    /// While `has_failed_check`, the replica joins only an empty group. One that is a member already stays.
+    pub(crate) fn run(&mut self, factory: &FactoryCore, drain_timeout: Duration, has_failed_check: bool) {
         let now = || factory.clock().now();
+        if !mem::replace(&mut self.is_polling, true) {
+            self.host.spawn_poller(Arc::clone(&self.poller));
+        }
         if self.withdrawal().is_some_and(Withdrawal::poll_end) {
             self.ability = Ability::Unknown;
+            self.member.take_if(|member| member.check().is_err());
         }
-        if !self.is_withdrawn() {
+        self.is_yielding = has_failed_check && self.member.is_none() && !is_alone(&self.poller.assignment.lock());
+        let takes_part = !self.is_withdrawn() && !self.is_yielding;
+        if takes_part {
             self.join(factory);
         }
         let assignment = self.poller.assignment.lock();
         let is_new_list = mem::replace(&mut self.listed_at, assignment.listed_at()) != assignment.listed_at();
         let mut assigned = self.shards.clone();
-        assigned.retain(|shard| assignment.is_assigned(*shard) && !self.is_withdrawn());
+        assigned.retain(|shard| assignment.is_assigned(*shard) && takes_part);
         let is_listed = self.member.as_ref().is_some_and(|member| assignment.holder(member.key().name()).is_some());
         drop(assignment);
         if matches!(self.ability, Ability::Unknown) && is_listed && assigned.is_empty() {
@@ -204,9 +218,6 @@ impl ShardGroup {
 
     /// Creates the member Lease, and a new one if it was lost.
     fn join(&mut self, factory: &FactoryCore) {
-        if self.member.is_none() {
-            self.host.spawn_poller(Arc::clone(&self.poller));
-        }
         match self.member.as_ref().map(|member| member.check()) {
             Some(Ok(Some(_))) if !self.has_joined => {
                 self.has_joined = true;
@@ -286,8 +297,12 @@ impl ShardGroup {
     }
 
     /// Supervises every shard, and returns the first failure.
-    pub(crate) fn supervise(&mut self, now: Time, limits: SyncLimits) -> Option<ShardFailure> {
+    pub(crate) fn supervise(&mut self, now: Time, limits: SyncLimits, has_failed_check: bool) -> Option<ShardFailure> {
         self.test_ability(now, limits);
+        // The cause is known and logged, and a restart would not cure it. A withdrawn replica keeps no shard waiting.
+        if has_failed_check && let Ability::Withdrawn(withdrawal) = &mut self.ability {
+            withdrawal.since = now;
+        }
         if let Some(failed) = self.withdrawal().and_then(|withdrawal| withdrawal.failed_informer(now, limits)) {
             return Some(ShardFailure::Informer(failed));
         }
@@ -301,6 +316,7 @@ impl ShardGroup {
             let slot = self.slots.get(&shard.index());
             let state = match slot {
                 None if self.is_withdrawn() => "left to other replicas, because a source does not sync",
+                None if self.is_yielding => "left to other replicas, because a permission or a CRD is missing",
                 None | Some(_) => slot.and_then(Slot::describe).unwrap_or("not assigned"),
             };
             let is_running = slot.is_some_and(Slot::is_running);

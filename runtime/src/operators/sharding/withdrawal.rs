@@ -13,7 +13,7 @@ use informer_core::time::Time;
 /// The factory of the shard that could not run. It holds no Lease and reconciles nothing, but its informers keep trying.
 pub(super) struct Withdrawal {
     pub(super) factory: Arc<dyn ManagedFactory>,
-    /// When the shard was started.
+    /// The start of the sync timeout: when the shard was started, or the check of needs was last failing.
     pub(super) since: Time,
 }
 

@@ -327,6 +327,17 @@ impl Elector {
         self.state.lock().error.as_ref().map(|error| error.message.clone())
     }
 
+    /// Ends the election, unless this candidate leads. One lock covers both, so no work can have started in between.
+    pub(crate) fn end_campaign(&self) {
+        let mut state = self.state.lock();
+        if state.election.leading_until().is_none() {
+            state.rejoins = false;
+            state.election.handle(self.clock.now(), Input::Release);
+        }
+        drop(state);
+        self.wake.notify();
+    }
+
     /// Passes an input to the election, and reports a resulting change of leadership.
     pub(crate) fn handle(&self, input: Input<'_>) {
         let is_tick = input == Input::Tick;

@@ -56,6 +56,10 @@ impl ManagerCore {
         });
         self.handle.0.failed.store(result.is_err(), Ordering::Release);
         self.result = result;
+        // A standby that won the Lease now would hold it without reconciling.
+        if let Some(elector) = self.handle.elector() {
+            elector.end_campaign();
+        }
         let tasks = &self.handle.0.tasks;
         tasks.drop_unstarted();
         let timeout = self.shutdown_timeout;

@@ -30,7 +30,7 @@ pub mod controller {
     pub use crate::controller::concurrency::{Concurrency, MANY_RUNS, QueueWait, Room, RunId};
     pub use crate::controller::dependencies::{Dependencies, Query, index_values};
     pub use crate::controller::dispatch::{FOLLOW_UP_SOURCE, follow_up_after, next_timer, pending_follow_ups};
-    pub use crate::controller::dispatch::{cancel_delay, enqueue_after, forget_key, skip_delays_until};
+    pub use crate::controller::dispatch::{cancel_delay, enqueue_after, forget_key, retain_queued, skip_delays_until};
     pub use crate::controller::echoes::{Echoes, ParentUpdate, ParentWrite, StatusChange, StatusLoop};
     pub use crate::controller::ending::failure_cause;
     pub use crate::controller::outcome::{describe_failure, message_mut};

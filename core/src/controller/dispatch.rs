@@ -578,6 +578,13 @@ pub fn forget_key(controller: &mut Controller, key: &Key) {
     controller.check_step();
 }
 
+/// Drops the keys that wait for a worker, and for which `keep` is false.
+pub fn retain_queued(controller: &mut Controller, keep: impl FnMut(&Key) -> bool) {
+    controller.queue.retain_ready(keep);
+    controller.debounced.retain(|key, _| controller.queue.state(key).is_some());
+    controller.check_step();
+}
+
 /// Ends the delays that would end by `until`. For the test kit.
 pub fn skip_delays_until(controller: &mut Controller, now: Time, until: Time) {
     let now = controller.clock.advance(now);

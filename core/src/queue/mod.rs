@@ -261,6 +261,23 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         self.check_step();
     }
 
+    /// Takes the ready keys for which `keep` is false out of the queue.
+    pub(crate) fn retain_ready(&mut self, mut keep: impl FnMut(&K) -> bool) {
+        let mut removed = alloc::vec::Vec::new();
+        self.ready.retain(|slot| {
+            let stays = keep(&self.entries[slot as usize].key);
+            if !stays {
+                removed.push(slot);
+            }
+            stays
+        });
+        for slot in removed {
+            self.entries[slot as usize].stage = Stage::Idle;
+            self.drop_if_vacant(slot);
+        }
+        self.check_step();
+    }
+
     fn find(&self, key: &K) -> Option<u32> {
         let hash = self.hasher.hash_one(key);
         self.table.find(hash, |slot| self.entries[*slot as usize].key == *key).copied()

@@ -142,6 +142,18 @@ impl Ready {
         }
     }
 
+    /// Removes the slots for which `keep` is false. The others keep their positions.
+    pub(super) fn retain(&mut self, mut keep: impl FnMut(u32) -> bool) {
+        self.normal.retain(|slot| keep(*slot));
+        for slot in &mut self.low {
+            if *slot != GAP && !keep(*slot) {
+                *slot = GAP;
+            }
+        }
+        self.trim();
+        self.len = self.iter().count();
+    }
+
     pub(super) fn iter(&self) -> impl Iterator<Item = &u32> {
         self.normal.iter().chain(self.low.iter().filter(|slot| **slot != GAP))
     }
@@ -171,6 +183,18 @@ mod tests {
             take(&mut queue).unwrap()
         };
         assert_eq!((0..17).map(step).collect::<Vec<_>>(), [0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0]);
+    }
+
+    #[test]
+    fn retain_ready_frees_keys_and_keeps_the_order_of_the_others() {
+        let mut queue = WorkQueue::new(QueueConfig::new(1));
+        for key in 0..10 {
+            queue.add_with_priority(Time::ZERO, key, if key < 6 { Priority::Low } else { Priority::Normal });
+        }
+        queue.retain_ready(|key| key % 2 == 1);
+        assert_eq!((queue.len(), queue.tracked()), (5, 5));
+        queue.add(Time::ZERO, 3);
+        assert_eq!(core::iter::from_fn(|| take(&mut queue)).collect::<Vec<_>>(), [7, 9, 3, 1, 5]);
     }
 
     proptest! {

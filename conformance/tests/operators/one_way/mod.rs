@@ -21,6 +21,7 @@ mod requests;
 mod restores;
 mod runtimes;
 mod shapes;
+mod standbys;
 mod statuses;
 mod stuck_pods;
 mod unsaved;

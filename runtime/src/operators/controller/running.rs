@@ -30,6 +30,7 @@ use crate::workqueue::stats::Durations;
 use informer_core::__private::controller::{
     Admission, Backoff, Concurrency, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate, Room,
     StatusChange, StatusLoop, cancel_delay, enqueue_after, follow_up_after, forget_key, next_timer, pending_follow_ups,
+    retain_queued,
 };
 use informer_core::Key;
 use informer_core::controller::{Controller, Counts, Finished, Run, Verdict};
@@ -43,6 +44,9 @@ use std::time::Instant;
 
 /// A running reconcile is logged after this long, and again each time its age has doubled.
 pub(super) const SLOW_RECONCILE: Duration = Duration::from_secs(30);
+
+/// A standby sweeps its queue at this length, or at twice the length after the last sweep if that is more.
+const MIN_SWEEP_LENGTH: usize = 64;
 
 /// Returns the keys that the controller would reconcile if it started now.
 pub(super) type Selection = Box<dyn Fn() -> Vec<Key> + Send + Sync>;
@@ -123,6 +127,8 @@ pub(super) struct ControllerState {
     pub(super) extra_workers: usize,
     /// A worker was sent to wait, and the signal has not been notified for it.
     parked: bool,
+    /// The length of the queue at which a standby sweeps it next.
+    sweep_length: usize,
 }
 
 /// A reconcile in progress.
@@ -181,6 +187,7 @@ impl ControllerState {
             started: false,
             extra_workers: 0,
             parked: false,
+            sweep_length: MIN_SWEEP_LENGTH,
         }
     }
 
@@ -242,11 +249,23 @@ impl ControllerState {
     /// Removes the timer and the failures of a `Reconciler`'s parent that is gone, for which it would not be called.
     /// Any other controller may have work left for such a key.
     pub(super) fn forget_if_gone(&mut self, key: &Key) {
-        let is_reconciler = self.operator.as_ref().is_some_and(|operator| operator.rules.concludes);
-        if is_reconciler && self.caches.all.first().is_some_and(|primary| !primary.has_object(key, None)) {
+        if self.is_reconciler() && self.caches.all.first().is_some_and(|primary| !primary.has_object(key, None)) {
             forget_key(&mut self.machine, key);
             self.failing.forget(key);
         }
+    }
+
+    /// Drops the queued keys of a `Reconciler`'s parents that are gone. On a standby, no worker takes them.
+    fn sweep_queue(&mut self) {
+        let is_due = self.is_reconciler() && self.machine.queue().len() >= self.sweep_length;
+        if is_due && let Some(primary) = self.caches.all.first() {
+            retain_queued(&mut self.machine, |key| primary.has_object(key, None));
+            self.sweep_length = MIN_SWEEP_LENGTH.max(2 * self.machine.queue().len());
+        }
+    }
+
+    fn is_reconciler(&self) -> bool {
+        self.operator.as_ref().is_some_and(|operator| operator.rules.concludes)
     }
 
     /// How many timers of keys are set.
@@ -420,6 +439,9 @@ impl ControllerCore {
             }
             state.relists.tick(now);
             let conditions = self.conditions(state, leading);
+            if conditions.hold_reason() == Some(HoldReason::NotLeader) {
+                state.sweep_queue();
+            }
             let room = state.concurrency.as_mut().map_or(Room::ANY, |concurrency| concurrency.room(now));
             if let Some(lowest) = room.lowest
                 && let Some(run) = state.next(now, conditions, lowest, &mut reports)

@@ -12,8 +12,8 @@ enum Source {
     Watches,
 }
 
-/// Runs a reconciler that depends on the parent named in `spec.input`, and returns the number of its runs. Only `source`
-/// delivers a change of a status.
+/// Runs a reconciler that depends on the parent named in `spec.input`, and returns the number of its runs. Only
+/// `source` delivers a change of a status.
 fn run(
     site: &Site,
     source: Source,

@@ -1,10 +1,11 @@
 //! Keeps the unwanted children that hold data, or that Pods may still use.
 
-use super::caches::{ChildRef, ChildState};
+use super::caches::{ChildCache, ChildRef, ChildState};
 use super::failure::Failure;
 use super::io::Notice;
 use super::machine::Machine;
 use crate::operator::children::{Leftover, Retention, Stored, is_workload, requires};
+use crate::operator::view::PodView;
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::format;
 use alloc::string::String;
@@ -58,6 +59,8 @@ pub(super) fn retain(
     });
     let users: Vec<ChildRef> = users.map(|user| user.id.clone()).collect();
     let workloads = workloads(machine);
+    let has_inputs = candidates.iter().any(|it| Retention::of(caches.resource(&it.id)) == Retention::WhileInUse);
+    let kept = if has_inputs { kept_workloads(machine)? } else { Vec::new() };
     for candidate in core::mem::take(candidates) {
         let resource = caches.resource(&candidate.id);
         let has_users = users.iter().any(|user| may_use(machine, user, &candidate.id));
@@ -66,7 +69,9 @@ pub(super) fn retain(
             _ if !candidate.is_deletion() => None,
             _ if holds_data(&candidate) => Some("it may hold data; delete it if it is no longer needed".into()),
             Retention::WhileInUse if has_users || !are_ready(machine, &workloads)? => continue,
-            Retention::WhileInUse => requirement(machine, &workloads, &candidate.id),
+            Retention::WhileInUse => {
+                requirement(machine, &workloads, &candidate.id).or_else(|| requirement(machine, &kept, &candidate.id))
+            }
             Retention::HoldsData | Retention::None => None,
         };
         let Some(why) = why else {
@@ -105,6 +110,25 @@ pub(super) fn workloads(machine: &Machine<'_>) -> Vec<Arc<ChildState>> {
     all.filter(|child| is_workload(machine.caches.resource(&child.id))).collect()
 }
 
+/// The workloads with `keep` that are not applied, except the Pods that have ended. Pruning does not wait for their
+/// readiness, because nothing updates them.
+fn kept_workloads(machine: &Machine<'_>) -> Result<Vec<Arc<ChildState>>, Failure> {
+    let Machine { caches, parent, .. } = *machine;
+    let select = |kind: &dyn ChildCache| match is_workload(kind.resource()) {
+        true => kind.children(&parent.reference.uid, &parent.manager),
+        false => Ok(Vec::new()),
+    };
+    let mut kept = Vec::new();
+    for child in machine.run.not_applied(caches, select)? {
+        let object = child.object()?;
+        let has_ended = caches.resource(&child.id).kind == "Pod" && PodView(&object).has_ended();
+        if parent.keeps(&object) && !has_ended {
+            kept.push(Arc::new(child));
+        }
+    }
+    Ok(kept)
+}
+
 fn are_ready(machine: &Machine<'_>, workloads: &[Arc<ChildState>]) -> Result<bool, Failure> {
     workloads.iter().try_fold(true, |all, child| Ok(all && machine.caches.readiness(child)?.is_ready()))
 }
@@ -112,8 +136,9 @@ fn are_ready(machine: &Machine<'_>, workloads: &[Arc<ChildState>]) -> Result<boo
 /// Names a workload whose Pods cannot start without this ConfigMap, Secret or ServiceAccount.
 fn requirement(machine: &Machine<'_>, workloads: &[Arc<ChildState>], id: &ChildRef) -> Option<String> {
     let resource = |id| machine.caches.resource(id);
-    // A Job that is ready has ended.
-    let mut running = workloads.iter().filter(|child| resource(&child.id).kind != "Job");
+    // A Job that is ready has ended, and one that is only kept is assumed to have.
+    let mut running =
+        workloads.iter().filter(|child| resource(&child.id).kind != "Job" && may_use(machine, &child.id, id));
     let user =
         running.find(|child| child.object().is_ok_and(|object| requires(&object, resource(id), id.key.name())))?;
     Some(format!("{} {} requires it", resource(&user.id).kind, user.id.key.name()))

@@ -130,6 +130,10 @@ impl Child {
     }
 
     /// Keeps the child when it is no longer wanted. Kubernetes still deletes it together with its parent.
+    ///
+    /// Give this option to the ConfigMaps, Secrets and ServiceAccount of a kept workload too. Otherwise a controller
+    /// from `Controller::reconcile` reports those that the workload requires as `LeftoverChild`. Those of a Job are
+    /// pruned.
     pub fn keep(mut self) -> Self {
         self.options.keep = true;
         self
@@ -137,6 +141,9 @@ impl Child {
 
     /// Gives the child no owner reference, so it is neither pruned nor deleted with its parent. A later parent that applies a
     /// child of the same name gets it back. Use it for a volume, or for the password of the data on one.
+    ///
+    /// **Give this option to the ConfigMaps, Secrets and ServiceAccount of such a workload too.** Pruning cannot find a
+    /// workload without an owner, so it deletes what that still uses once you stop applying both.
     ///
     /// A later parent gets it only once the server no longer has the earlier one, which the library checks. If the child does not
     /// name that parent, the library lists the parents' resource instead, once for all such children of the namespace.
@@ -204,7 +211,8 @@ impl Child {
     /// 1. **The field is known to be immutable.** The library knows those of the built-in kinds, except CRDs and Nodes. For a
     ///    custom kind, a CEL rule must require the field to equal its `oldSelf`, as `self == oldSelf` or `self.a == oldSelf.a` do.
     ///    The rules are read from `/openapi/v3`, which needs no permission. Name any other field with `.immutable(pointer)`. A
-    ///    field that may only grow, such as a bound claim's size, is not immutable.
+    ///    field that may only grow, such as a bound claim's size, is not immutable. One that may be set once is
+    ///    immutable only once it is set.
     /// 2. **Your own value of it has changed** since it was last applied, as the annotation `informer-child-fields` records. So
     ///    another client's edit, a mutating webhook, a restore and an adoption never cause a recreation. Nor does stating a
     ///    default, or `1024Mi` for `1Gi`.

@@ -142,11 +142,11 @@ impl Desired {
         }
         // The marker is metadata, so its hash must not allow guesses at a Secret's values.
         let values = if self.is_secret() { take_secret_values(&mut self.body) } else { Value::Null };
-        let Options { create_only, keep, outlive_parent, .. } = self.options;
+        let Options { create_only, outlive_parent, .. } = self.options;
         let marker = Marker {
             parent_uid: &parent.reference.uid,
             hash: if create_only { 0 } else { hash(&self.body) },
-            keep: keep || outlive_parent,
+            keep: self.is_kept(),
             manager: &parent.manager,
         };
         let marker = Value::from(marker.to_string());
@@ -202,6 +202,11 @@ impl Desired {
     /// Whether the child gets an owner reference. It does not if it outlives its parent.
     pub fn has_owner(&self) -> bool {
         !self.options.outlive_parent
+    }
+
+    /// True if the child is never pruned.
+    pub(super) fn is_kept(&self) -> bool {
+        self.options.keep || self.options.outlive_parent
     }
 
     /// True if the stored child may rightly differ from a new one: it is create-only, runs once or has released fields.

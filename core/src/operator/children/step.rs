@@ -3,7 +3,7 @@
 use super::child::Options;
 use super::coverage::{Coverage, coverage, is_built_in};
 use super::desired::{Desired, owners_with, owners_without};
-use super::marker::{ANNOTATION, Marker};
+use super::marker::{ANNOTATION, Marker, content_hash};
 use super::note::Carried;
 use super::ownership::Ownership;
 use super::parent::Parent;
@@ -11,7 +11,7 @@ use super::relation::Relation;
 use crate::operator::json::{field, managed_fields, members, pointer_segment, text, union};
 use crate::operator::view::metadata;
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde_json::{Value, json};
 
@@ -71,6 +71,8 @@ pub(super) struct Known {
     pub(super) verified: Option<Verified>,
     /// This process has applied the object with the same uid for this parent.
     pub(super) was_applied: bool,
+    /// The object is a Job that runs once and has succeeded, so its contents stay.
+    pub(super) has_run: bool,
     /// [`ChildStep::ConfirmParent`] is done.
     pub(super) is_parent_confirmed: bool,
     /// The uid that [`ChildStep::CheckFormerParent`] has shown to be gone.
@@ -150,6 +152,7 @@ impl Desired {
         if Relation::of(live, parent, false) != Relation::Marked
             || !self.has_right_owner(parent, live)
             || metadata(live).is_terminating()
+            || known.has_run
         {
             return ChildStep::Read;
         }
@@ -207,7 +210,7 @@ impl Desired {
             return Need::Nothing;
         }
         // An apply does not remove an owner reference that another client wrote.
-        if self.options.create_only || (!self.has_owner() && !has_right_owner) {
+        if self.options.create_only || known.has_run || (!self.has_owner() && !has_right_owner) {
             return Need::Metadata { labels };
         }
         Need::Contents
@@ -290,8 +293,11 @@ impl Desired {
 
     fn patch_metadata(&self, parent: &Parent, live: &Value, labels: Value) -> ChildStep {
         let owners = if self.has_owner() { owners_with } else { owners_without };
+        // The patch leaves the contents alone, so the desired hash would hide a change that is still to be applied.
+        let hash = if self.options.create_only { 0 } else { content_hash(live).unwrap_or(0) };
+        let marker = Marker::of(&self.body).map(|marker| Marker { hash, ..marker }.to_string());
         let mut metadata =
-            json!({"annotations": {ANNOTATION: self.marker()}, "ownerReferences": owners(parent, metadata(live))});
+            json!({"annotations": {ANNOTATION: marker}, "ownerReferences": owners(parent, metadata(live))});
         if !labels.is_null() {
             metadata["labels"] = labels;
         }

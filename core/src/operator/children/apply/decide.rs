@@ -59,6 +59,7 @@ impl Apply<'_> {
         }
         // An administrator may have put a lost password back by hand.
         self.known.was_applied = last.is_some() || self.has_existed();
+        self.known.has_run = self.has_finished_job();
         self.known.carried = if self.stored.object().is_null() { self.carried().cloned() } else { None };
 
         match self.desired.next_step(self.setting.parent, &self.stored, &self.known) {

@@ -9,7 +9,7 @@
 use super::JobHistory;
 use super::{Apply, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, ChildObject, PatchFormat, Purpose, State};
 use crate::object::Version;
-use crate::operator::children::marker::ANNOTATION;
+use crate::operator::children::marker::{Marker, content_hash};
 use crate::operator::children::memory::Success;
 use crate::operator::children::note::{Note, Notes};
 use crate::operator::children::relation::Relation;
@@ -41,11 +41,18 @@ impl Apply<'_> {
         if !has_succeeded && !is_gone {
             return None;
         }
+        if let Some(note) = self.corrected_note() {
+            return Some(self.note_success(note));
+        }
+        let may_patch = !is_gone && self.setting.mode != ApplyMode::ReadOnly;
         Some(match self.job {
             _ if has_succeeded && is_applied && self.setting.mode == ApplyMode::ReadOnly => self.return_stored(),
             JobHistory::Unknown => self.send(State::ReadingNotes, ApplyRequest::GetParent),
             JobHistory::HasNotRun if has_succeeded && is_applied => self.note_success(self.success_note()),
             JobHistory::HasNotRun => return None,
+            // Only its metadata is patched.
+            JobHistory::HasRun if may_patch && self.has_other_lifetime(live) => return None,
+            JobHistory::HasRun if self.unpatched.is_some() => self.rehearse_change(None),
             // A change that keeps the Pod template does not run it again.
             JobHistory::HasRun if has_succeeded => match self.ttl_patch() {
                 Some(body) => self.send(
@@ -73,18 +80,36 @@ impl Apply<'_> {
         }
     }
 
+    /// True if the stored object is the Job whose success is noted.
+    pub(super) fn has_finished_job(&self) -> bool {
+        self.job == JobHistory::HasRun && self.has_succeeded(self.stored.object())
+    }
+
     fn has_succeeded(&self, job: &Value) -> bool {
         Relation::of(job, self.setting.parent, false) == Relation::Marked
             && conditions(job).iter().any(|condition| condition.has_type("Complete") && condition.is_true())
     }
 
     fn is_applied(&self, job: &Value) -> bool {
-        metadata(job).annotation(ANNOTATION) == self.desired.marker()
+        content_hash(job) == Some(self.desired.hash())
+    }
+
+    /// True if `keep` or `outlive_parent` was added or removed since `job` was written.
+    fn has_other_lifetime(&self, job: &Value) -> bool {
+        let is_kept = Marker::of(job).is_some_and(|marker| marker.keep);
+        let has_owner = metadata(job).is_owned_by(&self.setting.parent.reference.uid);
+        is_kept != self.desired.is_kept() || (is_kept && has_owner != self.desired.has_owner())
+    }
+
+    /// The note to write if the stored one differs in whether it outlasts pruning.
+    fn corrected_note(&self) -> Option<Note> {
+        let Note::Succeeded { template, keep } = self.remembered_success()?.note else { return None };
+        let may_write = self.job == JobHistory::HasRun && self.setting.mode == ApplyMode::Write;
+        (may_write && keep != self.desired.is_kept()).then_some(Note::Succeeded { template, keep: !keep })
     }
 
     fn success_note(&self) -> Note {
-        let options = &self.desired.options;
-        Note::Succeeded { template: self.templates.without_copies, keep: options.keep || options.outlive_parent }
+        Note::Succeeded { template: self.templates.without_copies, keep: self.desired.is_kept() }
     }
 
     /// `parent` is from the server, or null.

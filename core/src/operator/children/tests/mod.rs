@@ -3,6 +3,7 @@
 mod adoption;
 mod copies;
 mod fights;
+mod lifetimes;
 mod ownership;
 mod recreation;
 mod released;

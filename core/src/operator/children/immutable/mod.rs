@@ -15,6 +15,7 @@ pub use schema::immutable_fields_in_schema;
 
 use super::refusal::{Cause, member_names};
 use alloc::string::String;
+use alloc::vec::Vec;
 use serde_json::Value;
 use table::Row;
 
@@ -35,6 +36,8 @@ enum Basis {
         place: String,
         /// What it reports; `None` if the rule computes its message.
         message: Option<String>,
+        /// For a field that can be set once, the values that mean that it is not set yet.
+        unset: Vec<Value>,
     },
     /// [`Child::immutable`](super::Child::immutable) names the field.
     Named,
@@ -68,7 +71,8 @@ impl ImmutableField {
     pub(super) fn applies_to(&self, live: &Value) -> bool {
         match &self.basis {
             Basis::Table(row) => row.condition.holds_for(live),
-            Basis::Rule { .. } | Basis::Named => true,
+            Basis::Rule { unset, .. } => !unset.contains(&self.value(live)),
+            Basis::Named => true,
         }
     }
 
@@ -79,7 +83,7 @@ impl ImmutableField {
             Basis::Table(row) => {
                 self.pointer.is(&members) || row.other_causes.iter().any(|field| member_names(field) == members)
             }
-            Basis::Rule { place, message } => {
+            Basis::Rule { place, message, .. } => {
                 member_names(place) == members && message.as_ref().is_none_or(|message| cause.ends_with(message))
             }
             Basis::Named => self.pointer.strip_from(&members).is_some(),

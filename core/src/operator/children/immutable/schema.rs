@@ -26,10 +26,12 @@ pub fn immutable_fields_in_schema(document: &[u8], resource: &Resource) -> Optio
 fn collect<'a>(schema: &'a Value, path: &mut Vec<&'a str>, fields: &mut Vec<ImmutableField>) {
     for rule in items(&schema["x-kubernetes-validations"]) {
         let expression: String = text(&rule["rule"]).split_whitespace().collect();
-        for below in constant_paths(&expression.replace(".?", ".")) {
+        let expression = expression.replace(".?", ".");
+        for below in constant_paths(&expression) {
             let segments: Vec<_> = path.iter().copied().chain(below.split('.').skip(1)).map(unescape).collect();
             if segments.first().is_some_and(|first| first != "status") {
-                fields.push(ImmutableField { pointer: Pointer(segments), basis: basis(rule, path) });
+                let basis = basis(rule, path, unset_values(&expression, &below));
+                fields.push(ImmutableField { pointer: Pointer(segments), basis });
             }
         }
     }
@@ -42,14 +44,14 @@ fn collect<'a>(schema: &'a Value, path: &mut Vec<&'a str>, fields: &mut Vec<Immu
     }
 }
 
-fn basis(rule: &Value, path: &[&str]) -> Basis {
+fn basis(rule: &Value, path: &[&str], unset: Vec<Value>) -> Basis {
     let place = path.join(".").replace(".*", "[*]") + text(&rule["fieldPath"]);
     let message = match text(&rule["message"]).trim() {
         _ if !text(&rule["messageExpression"]).is_empty() => None,
         "" => Some(format!("failed rule: {}", text(&rule["rule"]).trim())),
         message => Some(message.into()),
     };
-    Basis::Rule { place, message }
+    Basis::Rule { place, message, unset }
 }
 
 /// The paths below `self`, as in `.a.b`, that `expression` does not allow to change. It has no white space.
@@ -90,6 +92,35 @@ fn means_unset(expression: &str, path: &str) -> bool {
         test == format!("!has(self{path})") || test == format!("self{path}==''")
     };
     split(without_parentheses(expression), "&&").into_iter().all(is_test)
+}
+
+/// The values from which `expression` allows the field at `path` to change.
+fn unset_values(expression: &str, path: &str) -> Vec<Value> {
+    let mut values = Vec::new();
+    if allows_first_value(expression, path) {
+        values.push(Value::Null);
+    }
+    if expression.replace('"', "'").contains(&format!("oldSelf{path}==''")) {
+        values.push("".into());
+    }
+    values
+}
+
+/// True if `expression` can hold when only the new object has the field at `path`.
+fn allows_first_value(expression: &str, path: &str) -> bool {
+    let expression = without_parentheses(expression);
+    let alternatives = split(expression, "||");
+    if alternatives.len() > 1 {
+        return alternatives.iter().any(|part| allows_first_value(part, path));
+    }
+    let requirements = split(expression, "&&");
+    if requirements.len() > 1 {
+        return requirements.iter().all(|part| allows_first_value(part, path));
+    }
+    let new = format!("has(self{path})");
+    let old = format!("has(oldSelf{path})");
+    let failing = [format!("!{new}"), format!("{new}=={old}"), format!("{old}=={new}")];
+    compared_path(expression) != Some(path) && !failing.iter().any(|test| test == expression)
 }
 
 /// Splits at the operators that are outside of brackets and strings.

@@ -83,6 +83,7 @@ impl Plan {
     /// | Deployment, StatefulSet, DaemonSet | `spec.template` changes, or a waiting rollout is resumed. The line says if the Pods wait for `OnDelete`, a pause or a partition. |
     /// | Pod | An image changes, or it is recreated. |
     /// | A workload with `.recreate()` | It is recreated. With `.recreate_orphaning()`, the template must change too. |
+    /// | A Job or CronJob with `.recreate()` | It is recreated while it is active. |
     ///
     /// A workload with no replicas before or after the change does not restart. Neither does one that is only created.
     ///

@@ -55,6 +55,9 @@ impl Restart {
         after: &Value,
         dependents: Dependents,
     ) -> Option<Self> {
+        if is_active_job(object, before) {
+            return (dependents == Dependents::Delete).then_some(Restart::Now);
+        }
         match (Workload::of(object)?, dependents) {
             (Workload::Pod, _) | (_, Dependents::Delete) => keeps_running(before, after).then_some(Restart::Now),
             (Workload::Rolling | Workload::ReplicaSet, Dependents::Orphan) => Restart::of_change(object, before, after),
@@ -96,15 +99,21 @@ impl Restart {
 
 /// True if deleting `stored` with these `DeleteOptions` stops Pods. If it is null, the object is assumed to have some.
 pub(super) fn deletion_stops_pods(object: &ObjectName, stored: &Value, options: &Value) -> bool {
-    let workload = WorkloadView(stored);
-    let has_pods = match (Workload::of(object), object.group.as_str(), object.kind.as_str()) {
-        (Some(Workload::Pod), ..) => return !PodView(stored).has_ended(),
-        (Some(Workload::Rolling | Workload::ReplicaSet), ..) => !workload.is_scaled_to_zero(),
-        (None, "batch", "Job") => stored.is_null() || workload.active_pods() > 0,
-        (None, "batch", "CronJob") => stored.is_null() || workload.active_jobs().next().is_some(),
-        (None, ..) => false,
+    let has_pods = match Workload::of(object) {
+        Some(Workload::Pod) => return !PodView(stored).has_ended(),
+        Some(Workload::Rolling | Workload::ReplicaSet) => !WorkloadView(stored).is_scaled_to_zero(),
+        None => is_active_job(object, stored),
     };
     has_pods && dependents(object, stored, options) == Dependents::Delete
+}
+
+/// True for a Job or CronJob that is running, or whose state is unknown because `stored` is null.
+fn is_active_job(object: &ObjectName, stored: &Value) -> bool {
+    match (object.group.as_str(), object.kind.as_str()) {
+        ("batch", "Job") => stored.is_null() || WorkloadView(stored).active_pods() > 0,
+        ("batch", "CronJob") => stored.is_null() || WorkloadView(stored).active_jobs().next().is_some(),
+        _ => false,
+    }
 }
 
 /// The server goes by the options, then by the object's finalizers, and then by the default of its kind.

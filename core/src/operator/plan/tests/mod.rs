@@ -136,6 +136,21 @@ fn recreation_restarts_pods_unless_they_are_orphaned_and_unchanged() {
 }
 
 #[test]
+fn recreation_of_a_job_restarts_pods_only_while_it_is_active() {
+    for (kind, status, dependents, expected) in [
+        ("Job", json!({"active": 1}), Dependents::Delete, 1),
+        ("Job", json!({"active": 1}), Dependents::Orphan, 0),
+        ("Job", json!({"succeeded": 1}), Dependents::Delete, 0),
+        ("CronJob", json!({"active": [{}]}), Dependents::Delete, 1),
+        ("CronJob", json!({}), Dependents::Delete, 0),
+    ] {
+        let before = json!({"status": status});
+        let plan = plan_of(&[(name(kind, "db"), Effect::Recreate { before: &before, after: &json!({}), dependents })]);
+        assert_eq!(plan.restarts().len(), expected, "{plan}");
+    }
+}
+
+#[test]
 fn text_and_json_list_each_action() {
     let before = workload("1", json!({}));
     let after = workload("2", json!({}));

@@ -1,7 +1,7 @@
 //! [`Children`]: the children that one reconcile wants. Pruning closes the set.
 
 use super::caches::{Caches, ChildContent, ChildRef, ChildState};
-use crate::object::Resource;
+use crate::object::{Key, Resource};
 use crate::operator::Readiness;
 use crate::operator::children::Desired;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -175,6 +175,10 @@ impl Children {
         &self.applied
     }
 
+    pub(super) fn applied_ids<'a>(&'a self, caches: &'a dyn Caches) -> BTreeSet<ObjectId<'a>> {
+        self.applied.iter().map(|child| ObjectId::new(caches.resource(&child.id), &child.id.key)).collect()
+    }
+
     /// The rescue of each [lost](Self::add_lost) child, by the name of its note.
     pub(super) fn lost(&self) -> &BTreeMap<String, String> {
         &self.lost
@@ -225,6 +229,20 @@ impl Children {
 
 fn check_same(earlier: u64, contents: u64) -> Result<(), &'static str> {
     if earlier == contents { Ok(()) } else { Err("this reconcile has already applied it with other contents") }
+}
+
+/// Identifies an object, whichever informer holds it. A [`ChildRef`] differs for each informer.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ObjectId<'a> {
+    group: &'a str,
+    kind: &'a str,
+    key: &'a Key,
+}
+
+impl<'a> ObjectId<'a> {
+    pub(super) fn new(resource: &'a Resource, key: &'a Key) -> Self {
+        ObjectId { group: &resource.group, kind: &resource.kind, key }
+    }
 }
 
 /// Several informers, perhaps of different API versions, can hold the same object.

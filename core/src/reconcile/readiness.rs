@@ -21,6 +21,7 @@
 //! has not applied them, and an unfinished reconcile is reported even if a child has failed.
 
 use super::caches::{Caches, ChildCache, ChildContent, ChildRef, ChildState, KeyAndObject};
+use super::children::ObjectId;
 use super::failure::Failure;
 use super::machine::Machine;
 use super::state::Reconcile;
@@ -28,7 +29,6 @@ use crate::object::Key;
 use crate::operator::Readiness;
 use crate::operator::children::is_workload;
 use crate::operator::readiness::{CombinedReadiness, NOT_APPLIED};
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 impl Machine<'_> {
@@ -135,15 +135,11 @@ impl Reconcile {
         caches: &dyn Caches,
         select: impl Fn(&dyn ChildCache) -> Result<Vec<KeyAndObject>, Failure>,
     ) -> Result<Vec<ChildState>, Failure> {
-        // Several informers can hold the same object, so this compares the kind's name and not its index.
-        let applied = self.children().applied().iter().map(|child| (&caches.resource(&child.id).kind, &child.id.key));
-        let applied: BTreeSet<_> = applied.collect();
-
+        let applied = self.children().applied_ids(caches);
         let mut children = Vec::new();
         for (kind, cache) in caches.kinds() {
             for (key, object) in select(cache)? {
-                let is_applied = applied.contains(&(&cache.resource().kind, &key));
-                if !is_applied {
+                if !applied.contains(&ObjectId::new(cache.resource(), &key)) {
                     children.push(caches.child_state(ChildRef { kind, key }, ChildContent::Cached(object)));
                 }
             }

@@ -8,6 +8,7 @@
 //! ```
 
 use super::caches::{ChildContent, ChildRef, FleetCache};
+use super::children::ObjectId;
 use super::failure::{ErrorClass, Failure};
 use super::inputs::changed_inputs;
 use super::io::{Notice, Request, decode_masked};
@@ -19,7 +20,6 @@ use crate::operator::rollout::{Candidate, Decision, RolloutEnding, RolloutEvent,
 use crate::operator::rollout::{Census, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, Restarts, StoredChild, child_id};
 use crate::operator::view::metadata;
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use core::mem;
@@ -338,7 +338,7 @@ fn describe(machine: &Machine<'_>, candidate: &mut Candidate) -> Result<(), Fail
         stored.is_applied = true;
         candidate.children.push(stored);
     }
-    let applied: BTreeSet<String> = candidate.children.iter().map(|child| child.id.clone()).collect();
+    let applied = machine.run.children().applied_ids(caches);
     for is_orphan in [false, true] {
         // A restored parent may have no status, but it is not new.
         if is_orphan && !candidate.is_empty() {
@@ -351,8 +351,8 @@ fn describe(machine: &Machine<'_>, candidate: &mut Candidate) -> Result<(), Fail
                 true => cache.orphans(&parent.key, &parent.manager)?,
             };
             for (key, object) in objects {
-                let id = child_id(&parent.key, cache.resource(), &key);
-                if !applied.contains(&id) {
+                if !applied.contains(&ObjectId::new(cache.resource(), &key)) {
+                    let id = child_id(&parent.key, cache.resource(), &key);
                     let fields = object.masked(ROLLOUT_CHILD_FIELDS)?;
                     let mut stored = StoredChild::new(id, cache.resource(), &fields);
                     stored.owned_fields = count_owned_fields(&fields, &parent.manager);

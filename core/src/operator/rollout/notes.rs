@@ -22,7 +22,7 @@ const BLAMES: [(&str, Blame); 4] = [
     ("back", Blame::Withdrawn),
 ];
 
-/// Names a child in the notes of a parent with this key.
+/// Names a child in the notes of a parent with this key. The id lacks the group, so two children can share it.
 pub(crate) fn child_id(parent: &Key, resource: &Resource, child: &Key) -> String {
     // A parent may be restored into another namespace.
     format!("{}/{}", resource.kind, if parent.namespace().is_empty() { child.as_str() } else { child.name() })

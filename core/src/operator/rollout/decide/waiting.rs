@@ -150,11 +150,22 @@ impl Case<'_> {
         let (workloads, others): (Vec<_>, Vec<_>) = self.parent.children.iter().partition(|child| child.is_workload);
         for child in workloads.into_iter().chain(others).filter(|child| !child.is_orphan) {
             match child.hash {
-                Some(_) if child.is_applied => notes.add(&child.id, Noted::Unchanged),
-                Some(hash) if !notes.children.contains_key(&child.id) => notes.add(&child.id, Noted::Stored(hash)),
+                Some(_) if child.is_applied && !self.has_unapplied(&child.id, event) => {
+                    notes.add(&child.id, Noted::Unchanged);
+                }
+                // Of two namesakes, the reconciler can create the applied one again, which needs its hash.
+                Some(hash) if child.is_applied || !notes.children.contains_key(&child.id) => {
+                    notes.add(&child.id, Noted::Stored(hash));
+                }
                 Some(_) | None => {}
             }
         }
+    }
+
+    /// True if a stored child with this id is not applied, or `event` writes one. Namesakes in two groups share an id.
+    fn has_unapplied(&self, id: &str, event: &RolloutEvent) -> bool {
+        matches!(event, RolloutEvent::Write(write) if write.id == id)
+            || self.parent.children.iter().any(|child| child.id == id && !child.is_applied)
     }
 }
 

@@ -26,6 +26,26 @@ fn may_roll_out_decides_by_state_and_annotation() {
 }
 
 #[test]
+fn child_is_not_noted_as_unchanged_while_its_namesake_is_unapplied() {
+    let applied = StoredChild { is_applied: true, ..child(&SERVICE, 1) };
+    let namesake = StoredChild { hash: Some(7), ..child(&SERVICE, 1) };
+    let create = write(&SERVICE, 2, Alteration::Create);
+    for (services, refused, expected) in [
+        (vec![applied.clone()], change(), Noted::Unchanged),
+        (vec![applied.clone(), applied.clone()], change(), Noted::Unchanged),
+        (vec![applied.clone(), namesake.clone()], change(), Noted::Stored(STORED)),
+        (vec![namesake, applied.clone()], change(), Noted::Stored(STORED)),
+        (vec![applied], create, Noted::Stored(STORED)),
+    ] {
+        let mut case = automatic();
+        case.annotate("hold");
+        case.children.splice(1.., services);
+        assert!(!case.decide(refused).is_allowed);
+        assert_eq!(case.state().notes.children["Service/db"], expected, "{:?}", case.children);
+    }
+}
+
+#[test]
 fn earlier_holder_passes_the_limit_only_after_the_repair_timeout_or_in_the_older_form() {
     for (is_automatic, phase, unready_for, expected) in [
         (true, Progressing, 600, "v1 -> v3"),

@@ -12,6 +12,8 @@ pub(crate) mod log;
 mod losses;
 mod metrics;
 mod mistakes;
+mod namesakes;
+mod options;
 mod others;
 mod own_kind;
 mod pace;

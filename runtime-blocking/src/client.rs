@@ -1,6 +1,6 @@
 //! [`Client`]: sends API calls on the calling thread. `Api` and most methods come from `informer_runtime::api::adapter`.
 
-use crate::transport::{Handle, Limits, Transport, Watcher, Wire};
+use crate::transport::{Handle, Limits, ResponseLimit, Transport, Watcher, Wire};
 use informer_runtime::api::adapter::{Attempt, ClientSettings, Response};
 use informer_runtime::sync::Arc;
 use informer_runtime::transport::error::Fault;
@@ -53,14 +53,11 @@ impl Client {
 
     fn send(&self, attempt: Attempt) -> Result<Response, Fault> {
         let outgoing = attempt.outgoing(self.config())?;
-        let limits = Limits {
-            connect: attempt.deadline,
-            response: Some(attempt.deadline),
-            cancellation: attempt.cancellation.0,
-        };
+        let limit = ResponseLimit { deadline: attempt.deadline, timeout: self.settings.timeout };
+        let limits = Limits { connect: attempt.deadline, response: Some(limit), cancellation: attempt.cancellation.0 };
         let mut incoming = self.transport.exchange(&outgoing, limits, &NoWatcher)?;
         let mut response = Response::new(incoming.head.clone());
-        while let Some(chunk) = incoming.wire.chunk()? {
+        while let Some(chunk) = incoming.wire.chunk().map_err(|fault| limit.explain(fault))? {
             response.push(&chunk)?;
         }
         self.transport.keep(incoming, &outgoing);

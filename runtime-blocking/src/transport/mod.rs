@@ -21,7 +21,7 @@ use informer_runtime::transport::idle_pool::Idle;
 use informer_runtime::transport::request::Outgoing;
 use informer_runtime::transport::reuse::may_keep;
 use informer_runtime::transport::route::{Handshake, Route};
-use socket::Socket;
+use socket::{Socket, is_deadline_passed};
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
@@ -44,9 +44,27 @@ pub(crate) struct Limits {
     /// The deadline for establishing the connection.
     pub(crate) connect: Instant,
     /// The deadline for the whole response. `None` if the caller enforces it.
-    pub(crate) response: Option<Instant>,
+    pub(crate) response: Option<ResponseLimit>,
     /// Ends the exchange before its deadlines.
     pub(crate) cancellation: Option<Cancellation>,
+}
+
+/// The deadline for the response to an API call.
+#[derive(Clone, Copy)]
+pub(crate) struct ResponseLimit {
+    pub(crate) deadline: Instant,
+    /// The timeout of the whole call, for the error message.
+    pub(crate) timeout: Duration,
+}
+
+impl ResponseLimit {
+    /// Names the timeout in `fault`, if the deadline has caused it.
+    pub(crate) fn explain(self, mut fault: Fault) -> Fault {
+        if is_deadline_passed(&fault) {
+            fault.text = format!("no response within {:?}", self.timeout);
+        }
+        fault
+    }
 }
 
 /// A response whose head has arrived.
@@ -104,12 +122,19 @@ impl Transport {
                 }
                 opened = false;
             }
-            wire.set_deadline(limits.response)?;
+            wire.set_deadline(limits.response.map(|limit| limit.deadline))?;
             wire.set_cancellation(limits.cancellation.clone());
             match wire.send(&with_encoding(&self.route, outgoing)) {
                 Ok(head) => {
                     self.route.responded(outgoing, head.status);
                     return Ok(Incoming { wire, head });
+                }
+                // No time is left for another connection, and its failure would hide the cause.
+                Err(fault) if is_deadline_passed(&fault) => {
+                    return Err(match limits.response {
+                        Some(limit) => limit.explain(fault),
+                        None => fault,
+                    });
                 }
                 Err(_) if attempts.retry(wire.unanswered(opened), None) => {}
                 Err(fault) => return Err(fault),

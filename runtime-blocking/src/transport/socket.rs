@@ -1,6 +1,8 @@
 //! [`Socket`]: a TCP or Unix socket whose reads and writes end at a deadline.
 
 use informer_runtime::__private::{CANCEL_POLL, Cancellation, unless_reset};
+use informer_runtime::transport::error::Fault;
+use std::fmt;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 #[cfg(unix)]
@@ -147,8 +149,26 @@ impl Socket {
     }
 }
 
+/// Marks the error of a socket whose deadline has passed. The system also reports a dead connection as `TimedOut`.
+#[derive(Debug)]
+struct DeadlinePassed;
+
+impl fmt::Display for DeadlinePassed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("timed out")
+    }
+}
+
+impl std::error::Error for DeadlinePassed {}
+
 fn timed_out() -> io::Error {
-    io::Error::new(ErrorKind::TimedOut, "timed out")
+    io::Error::new(ErrorKind::TimedOut, DeadlinePassed)
+}
+
+/// True if `fault` comes from a read or write that has reached the deadline of its [`Socket`].
+pub(super) fn is_deadline_passed(fault: &Fault) -> bool {
+    let error = fault.source.as_ref().and_then(|source| source.downcast_ref::<io::Error>());
+    error.and_then(io::Error::get_ref).is_some_and(|cause| cause.is::<DeadlinePassed>())
 }
 
 /// True for the error of an expired read or write timeout. On Unix, `TimedOut` means that the connection is dead.

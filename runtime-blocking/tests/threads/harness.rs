@@ -97,11 +97,6 @@ pub(crate) fn has_no_event(events: &mut Events<ConfigMap>) -> bool {
     events.next_within(Duration::from_millis(1)).is_none()
 }
 
-#[track_caller]
-pub(crate) fn assert_timeout_message(message: &str, request: &str, _timeout: &str) {
-    assert!(message.starts_with(request) && message.contains("timed out"), "{message}");
-}
-
 pub(crate) fn custom_source(script: SourceScript) -> Scripted {
     Scripted { script, open: Mutex::default() }
 }

@@ -123,11 +123,6 @@ pub(crate) fn has_no_event(events: &mut EventStream<ConfigMap>) -> bool {
     pin!(events.next()).poll(&mut Context::from_waker(Waker::noop())).is_pending()
 }
 
-#[track_caller]
-pub(crate) fn assert_timeout_message(message: &str, request: &str, timeout: &str) {
-    assert_eq!(message, format!("{request}: no response within {timeout}"));
-}
-
 pub(crate) fn custom_source(script: SourceScript) -> SourceScript {
     script
 }

@@ -152,6 +152,29 @@ fn request_without_a_response_times_out() {
         let error = block_on(client.get::<ConfigMap>(&Key::new("web", "a"))).unwrap_err();
         assert!(started.elapsed() < LONG);
         assert!(matches!(error, Error::Transport { .. }), "{error}");
-        assert_timeout_message(&error.to_string(), "GET /api/v1/namespaces/web/configmaps/a", "200ms");
+        assert_eq!(error.to_string(), "GET /api/v1/namespaces/web/configmaps/a: no response within 200ms");
+    });
+}
+
+#[test]
+fn read_that_times_out_on_a_reused_connection_reports_no_response() {
+    on_single_thread(|| {
+        let script =
+            Script::start(|request| match request.split(' ').nth(1).and_then(|path| path.rsplit('/').next()) {
+                Some("silent") => Reply::Silence,
+                Some("unfinished") => Reply::talk(|stream| {
+                    _ = std::io::Write::write_all(stream, b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n{");
+                    until_closed(stream);
+                }),
+                _ => Reply::Respond(200, json!({"metadata": {"name": "a"}}).to_string()),
+            });
+        let client = client_of(&script.url());
+        let impatient = client.clone().timeout(Duration::from_millis(200));
+        for name in ["silent", "unfinished"] {
+            block_on(client.get::<ConfigMap>(&Key::new("web", "a"))).unwrap();
+            let error = block_on(impatient.get::<ConfigMap>(&Key::new("web", name))).unwrap_err();
+            let request = format!("GET /api/v1/namespaces/web/configmaps/{name}");
+            assert_eq!(error.to_string(), format!("{request}: no response within 200ms"));
+        }
     });
 }

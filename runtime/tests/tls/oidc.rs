@@ -193,3 +193,49 @@ fn discovery_follows_redirects_but_not_to_http_or_for_ever() {
         assert!(said.contains(want), "{location}: {said}");
     }
 }
+
+#[test]
+fn requests_to_the_issuer_have_the_user_agent() {
+    for custom in [None, Some("site-operator/1.0")] {
+        let issuer = issuer();
+        let (_path, mut config) = load(&kubeconfig(&issuer, EXPIRED, "MARKED+1"));
+        if let Some(custom) = custom {
+            config = config.with_user_agent(custom);
+        }
+        assert_valid(&config);
+        let expected = custom.unwrap_or(concat!("informer/", env!("CARGO_PKG_VERSION")));
+        let requests = issuer.requests();
+        assert_eq!(requests.iter().map(|request| request.header("user-agent")).collect::<Vec<_>>(), [[expected]; 3]);
+    }
+}
+
+/// Runs itself again in a process whose `HTTP_PROXY` fails every request.
+#[test]
+#[cfg(target_os = "linux")]
+fn without_proxy_applies_to_the_issuer() {
+    const IS_CHILD: &str = "INFORMER_TEST_OIDC_PROXY";
+    if std::env::var_os(IS_CHILD).is_none() {
+        let proxy = MockServer::start(false, |_| (502, json!({})));
+        let mut child = std::process::Command::new(std::env::current_exe().unwrap());
+        child.args([thread::current().name().unwrap(), "--exact"]).env(IS_CHILD, "");
+        let output =
+            child.env("HTTP_PROXY", &proxy.url).env_remove("NO_PROXY").env_remove("no_proxy").output().unwrap();
+        let report = String::from_utf8_lossy(&output.stdout);
+        assert!(report.contains(" 1 passed"), "{report}");
+        return;
+    }
+
+    let mut issuer = MockServer::start(false, |request| match request.body.as_str() {
+        "" => (200, json!({"token_endpoint": format!("http://{}/token", request.header("host")[0])})),
+        _ => respond(request),
+    });
+    // On Linux this address reaches the mock on 127.0.0.1. A loopback address would bypass the proxy.
+    issuer.url = format!("http://0.0.0.0:{}", issuer.address.port());
+    let text = kubeconfig(&issuer, EXPIRED, "MARKED+1");
+
+    let (_path, proxied) = load(&text);
+    let error = proxied.authorization(false).unwrap_err().to_string();
+    assert!(error.contains("status 502"), "{error}");
+    let (_path, direct) = load(&text);
+    assert_valid(&direct.without_proxy());
+}

@@ -41,7 +41,7 @@ pub use tls::{TlsFiles, TlsSettings};
 pub(crate) use warnings::{WarningListener, Warnings};
 
 use auth::{ExitGuard, Plugin, PluginKind, Terminal};
-use proxy::ProxySetting;
+pub(crate) use proxy::ProxySetting;
 use search::{Environment, load};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -425,7 +425,7 @@ impl Config {
         Ok(self)
     }
 
-    /// Connects directly, ignoring `proxy-url`, `HTTPS_PROXY` and `HTTP_PROXY`.
+    /// Connects directly, ignoring `proxy-url`, `HTTPS_PROXY` and `HTTP_PROXY`. This applies to an OIDC issuer too.
     #[must_use]
     pub fn without_proxy(mut self) -> Self {
         self.proxy = ProxySetting::Direct;

@@ -3,15 +3,15 @@
 use super::connect::dial_blocking;
 use super::error::Fault;
 use super::http1::{Exchange, Part};
-use super::request::{Outgoing, sensitive};
+use super::request::{Outgoing, sensitive, user_agent};
 use super::route::{Handshake, Route};
 use super::socket_option::unless_reset;
 use crate::config::auth::{Credential, Oidc, OidcState, OidcTokens, credential_error, now};
 use crate::config::kubeconfig::{lock::lock_for_refresh, oidc_tokens};
-use crate::config::{BasicAuth, Config, ConfigError, HttpVersion, MAX_CREDENTIAL_FILE, RESERVED, Secret};
+use crate::config::{BasicAuth, Config, ConfigError, HttpVersion, MAX_CREDENTIAL_FILE, ProxySetting, RESERVED, Secret};
 use crate::observe::{Observed, tracing};
 use fluent_uri::{Uri, UriRef};
-use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use informer_core::credentials::REFRESH_MARGIN;
 use percent_encoding::utf8_percent_encode;
 use serde::Deserialize;
@@ -142,11 +142,16 @@ fn call(
     body: String,
 ) -> Result<(u16, Response), ConfigError> {
     let invalid = || credential_error("idp-issuer-url or the issuer's token endpoint is not a valid URL");
+    let head = head.header(USER_AGENT, user_agent(config).map_err(credential_error)?);
     let head = head.header(ACCEPT, "application/json").body(()).map_err(|_| invalid())?;
     let (scheme, authority) = head.uri().scheme().zip(head.uri().authority()).ok_or_else(invalid)?;
     let mut issuer = Config::from_url(&format!("{scheme}://{authority}"))?;
     issuer.tls.ca.clone_from(&oidc.ca);
     issuer.tls.provider.clone_from(&config.tls.provider);
+    // A proxy that is set for the cluster may not lead to the issuer, so only the choice of no proxy carries over.
+    if matches!(config.proxy, ProxySetting::Direct) {
+        issuer = issuer.without_proxy();
+    }
     exchange(&Route::new(issuer, HttpVersion::Http1)?, &Outgoing::plain(head, body.into_bytes()))
         .map_err(|fault| credential_error(format!("the request to the issuer failed: {fault}")))
 }

@@ -106,10 +106,8 @@ impl Outgoing {
         }
         let server = &config.server;
         let url = format!("{}://{}{}", server.scheme().as_str(), server.authority(), server.target(target));
-        let user_agent = config.user_agent.as_deref().unwrap_or(concat!("informer/", env!("CARGO_PKG_VERSION")));
-        let user_agent = HeaderValue::from_str(user_agent).map_err(|_| {
-            Error::not_sent(format!("{} {target}", verb.method()), "the user agent contains a control character", None)
-        })?;
+        let user_agent =
+            user_agent(config).map_err(|why| Error::not_sent(format!("{} {target}", verb.method()), why, None))?;
         let [accept, accept_encoding] = accepts;
         let mut head = http::Request::builder()
             .method(verb.method())
@@ -184,6 +182,12 @@ impl Outgoing {
     pub fn host(&self) -> &str {
         self.head.uri().authority().map_or("", |authority| authority.as_str())
     }
+}
+
+/// The `User-Agent` header, or the reason why it is invalid.
+pub(super) fn user_agent(config: &Config) -> Result<HeaderValue, &'static str> {
+    let name = config.user_agent.as_deref().unwrap_or(concat!("informer/", env!("CARGO_PKG_VERSION")));
+    HeaderValue::from_str(name).map_err(|_| "the user agent contains a control character")
 }
 
 /// A `Bearer` or `Basic` header value that `Debug` hides.

@@ -29,7 +29,7 @@ use http::Version;
 use informer_runtime::__private::open_streams;
 use informer_runtime::config::{Config, Pings};
 use informer_runtime::factory::{Life, Lives};
-use informer_runtime::sync::{Arc, Mutex};
+use informer_runtime::sync::{Arc, Mutex, deadline};
 use informer_runtime::transport::request as outgoing;
 use informer_runtime::transport::stream_limit::{self as streams, Streams};
 use informer_runtime::transport::tls;
@@ -151,9 +151,12 @@ async fn keep_alive(
     streams: Streams,
 ) -> &'static str {
     let last = || *last_read.lock();
+    // Unlike `+`, this does not overflow with `Duration::MAX`.
+    let later = |start: Instant, delay| Instant::from_std(deadline(start.into_std(), delay));
+    let ping_due = || later(last(), pings.after);
     loop {
-        sleep_until(last() + pings.after).await;
-        if last().elapsed() < pings.after {
+        sleep_until(ping_due()).await;
+        if Instant::now() < ping_due() {
             continue;
         }
         let unused = "the connection was idle";
@@ -163,11 +166,12 @@ async fn keep_alive(
         let pinged_at = Instant::now();
         let mut pong = pin!(ping_pong.ping(Ping::opaque()));
         // The pong may be queued behind a long body, so any received byte counts as a sign of life.
+        let pong_due = || later(last().max(pinged_at), pings.within);
         loop {
-            match timeout_at(last().max(pinged_at) + pings.within, pong.as_mut()).await {
+            match timeout_at(pong_due(), pong.as_mut()).await {
                 Ok(Ok(_)) => break,
                 Ok(Err(_)) => return CLOSED,
-                Err(_) if last().max(pinged_at).elapsed() < pings.within => {}
+                Err(_) if Instant::now() < pong_due() => {}
                 Err(_) => return "the server did not respond to a keepalive ping",
             }
         }

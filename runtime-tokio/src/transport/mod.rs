@@ -38,9 +38,11 @@ use informer_runtime::transport::request::{Outgoing, Unanswered};
 use informer_runtime::transport::reuse::Attempts;
 use informer_runtime::transport::route::Route;
 use informer_runtime::{Config, Error};
-use pools::PoolsByRuntime;
+use pools::{DIAL_HEAD_START, Http2Pool, PoolsByRuntime, notice_closed_connections};
 use socket::{Stream, TokioNetwork, TokioSocket};
-use std::future::Future;
+use std::future::{Future, poll_fn};
+use std::pin::pin;
+use std::task::Poll;
 use std::time::{Duration, Instant};
 
 /// A response whose head has arrived.
@@ -148,6 +150,28 @@ impl Connector {
                 opening = None;
             }
         }
+        let mut dialing = pin!(self.open(pool, outgoing, within));
+        let mut shared = pin!(pool.wait_for_stream(attempts));
+        let mut head_start = EXECUTOR.sleep(DIAL_HEAD_START);
+        poll_fn(|cx| {
+            if let Poll::Ready(opened) = dialing.as_mut().poll(cx) {
+                return Poll::Ready(opened.map(|checkout| (checkout, true)));
+            }
+            // Another request's dial has finished first, so this one is abandoned.
+            if let Poll::Ready(slot) = shared.as_mut().poll(cx) {
+                return Poll::Ready(Ok((Checkout::Http2(slot), false)));
+            }
+            // This dial may have stalled, so let the next request start one too.
+            if opening.is_some() && head_start.as_mut().poll(cx).is_ready() {
+                opening = None;
+            }
+            Poll::Pending
+        })
+        .await
+    }
+
+    /// Opens a connection. If it speaks HTTP/2, it is added to `pool`.
+    async fn open(&self, pool: &Http2Pool, outgoing: &Outgoing, within: Duration) -> Result<Checkout, Fault> {
         let (stream, version) = dial::<TokioNetwork>(&self.route, outgoing, within).await?;
         let checkout = if version == HttpVersion::Http2 {
             let connection = http2::open(stream, self.config().pings, http2::stream_window(self.config())).await?;
@@ -158,8 +182,7 @@ impl Connector {
             Checkout::Http1(Http1Connection::new(stream))
         };
         *self.last_version.lock() = Some(version);
-        drop(opening);
-        Ok((checkout, true))
+        Ok(checkout)
     }
 
     /// True if a connection that is being opened may serve many requests.
@@ -183,6 +206,7 @@ impl Connections for Connector {
         within: Duration,
         mut connected: impl FnMut() -> C + Send,
     ) -> Result<(Head, Body), Fault> {
+        notice_closed_connections().await;
         let mut attempts = self.route.begin(outgoing);
         if attempts.retires_connections() {
             self.retire_once(&mut attempts);
@@ -374,7 +398,7 @@ mod tests {
         connector.retire();
         for _ in 0..2 {
             // Poll once, without letting other tasks run.
-            let mut closed = std::pin::pin!(connector.closed());
+            let mut closed = pin!(connector.closed());
             let mut cx = std::task::Context::from_waker(std::task::Waker::noop());
             assert!(closed.as_mut().poll(&mut cx).is_pending(), "the socket is open");
         }

@@ -10,7 +10,27 @@ use informer_runtime::__private::is_pool_live;
 use informer_runtime::executor::{Http1Connection, Pool};
 use informer_runtime::sync::{Arc, Mutex};
 use informer_runtime::transport::reuse::Attempts;
-use tokio::runtime::{Handle, Id};
+use std::time::Duration;
+use tokio::runtime::{Handle, Id, RuntimeFlavor};
+use tokio::sync::Notify;
+use tokio::task::{self, yield_now};
+
+/// How long requests wait for another request's dial before one more dial starts. It is longer than most handshakes,
+/// and a small part of the time that a leader has to renew its Lease.
+pub(super) const DIAL_HEAD_START: Duration = Duration::from_secs(1);
+
+/// Lets a current-thread runtime read its connections, if the caller is the future of a `block_on`.
+///
+/// Nothing reads them between two calls of `block_on`, and that future is polled first. It would otherwise choose a
+/// connection that the peer has closed meanwhile, and a write that fails there cannot be sent again.
+pub(super) async fn notice_closed_connections() {
+    let is_current_thread = |runtime: Handle| runtime.runtime_flavor() == RuntimeFlavor::CurrentThread;
+    if task::try_id().is_none() && Handle::try_current().is_ok_and(is_current_thread) {
+        // The first yield polls the sockets, and the second runs the HTTP/2 tasks that this has woken.
+        yield_now().await;
+        yield_now().await;
+    }
+}
 
 /// The pools of each runtime that uses a client.
 #[derive(Default)]
@@ -114,13 +134,27 @@ impl Pools {
 #[derive(Default)]
 pub(super) struct Http2Pool {
     open: Mutex<Vec<http2::Connection>>,
-    /// Held while a connection is being opened, so that concurrent requests wait and share it.
+    /// Held while a connection is being opened, so that concurrent requests wait and share it, but for at most
+    /// [`DIAL_HEAD_START`].
     pub(super) opening: tokio::sync::Mutex<()>,
+    added: Notify,
 }
 
 impl Http2Pool {
     pub(super) fn add(&self, connection: http2::Connection) {
         self.open.lock().push(connection);
+        self.added.notify_waiters();
+    }
+
+    /// Reserves a stream, and tries again whenever a connection is added.
+    pub(super) async fn wait_for_stream(&self, attempts: &Attempts<'_>) -> http2::StreamSlot {
+        loop {
+            let added = self.added.notified();
+            if let Some(slot) = self.reserve(attempts) {
+                return slot;
+            }
+            added.await;
+        }
     }
 
     fn reserve(&self, attempts: &Attempts<'_>) -> Option<http2::StreamSlot> {

@@ -4,7 +4,7 @@ use crate::front::*;
 use crate::support::tls::authority;
 use crate::support::*;
 use h2::Reason;
-use informer_runtime::config::HttpVersion;
+use informer_runtime::config::{HttpVersion, Pings};
 use informer_runtime::factory::FactoryOptions;
 use informer_sim::Served;
 use informer_tokio::core::informer::Notice;
@@ -13,10 +13,11 @@ use informer_tokio::{Client, Config, Factory, Key, Observed};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 
-fn h2(addr: SocketAddr) -> Client {
+pub(crate) fn h2(addr: SocketAddr) -> Client {
     let config = Config::from_url(&format!("http://{addr}")).unwrap();
     Client::connect(config.with_http_version(HttpVersion::Http2)).unwrap()
 }
@@ -401,7 +402,7 @@ fn client_outlives_the_runtime_of_its_connections() {
 #[tokio::test(flavor = "multi_thread")]
 async fn watches_share_a_connection_again_after_each_suspend() {
     use std::sync::atomic::{AtomicU32, Ordering};
-    use std::time::{Duration, UNIX_EPOCH};
+    use std::time::UNIX_EPOCH;
 
     const WATCHES: usize = 20;
     let served = serve();
@@ -460,4 +461,55 @@ async fn request_for_the_version_that_loses_its_stream_or_connection_causes_no_f
         factory.synced(LONG).await.unwrap();
         assert_eq!((traffic.connections_of("/version").len(), failures.len()), (1, 0), "{failures:?}");
     }
+}
+
+#[tokio::test]
+async fn pings_with_the_longest_durations_fail_no_call() {
+    let short = Duration::from_millis(10);
+    let addr = scripted(move |_, Peer(socket)| async move {
+        let mut connection = h2::server::handshake(socket).await.unwrap();
+        let (_request, mut respond) = connection.accept().await.unwrap().unwrap();
+        // The connection is silent for long enough that a ping can be due.
+        tokio::time::sleep(10 * short).await;
+        let mut body = respond.send_response(http::Response::new(()), false).unwrap();
+        body.send_data(r#"{"metadata":{"name":"a"}}"#.into(), true).unwrap();
+        while let Some(Ok(_)) = connection.accept().await {}
+    })
+    .await;
+    for pings in [Pings { after: Duration::MAX, ..Pings::default() }, Pings { after: short, within: Duration::MAX }] {
+        let client = Client::connect(h2(addr).config().clone().with_pings(pings)).unwrap();
+        let created = client.api::<ConfigMap>().create("web", &ConfigMap::new("a", "1")).await;
+        assert!(created.is_ok(), "{pings:?}: {created:?}");
+    }
+}
+
+/// h2 limits the unread small frames of a connection, and closes it beyond that limit.
+#[tokio::test]
+async fn burst_of_small_events_does_not_close_the_connection() {
+    const EVENTS: usize = 2_000;
+    let addr = scripted(|_, Peer(socket)| async move {
+        let mut connection = h2::server::handshake(socket).await.unwrap();
+        let mut open_bodies = Vec::new();
+        while let Some(Ok((request, mut respond))) = connection.accept().await {
+            let mut body = respond.send_response(http::Response::new(()), false).unwrap();
+            if !request.uri().query().unwrap().contains("watch=true") {
+                body.send_data(r#"{"metadata":{"resourceVersion":"1"},"items":[]}"#.into(), true).unwrap();
+                continue;
+            }
+            for version in 2..2 + EVENTS {
+                let version = version.to_string();
+                let metadata = serde_json::json!({"namespace": "web", "name": version, "resourceVersion": version});
+                let event = serde_json::json!({"type": "ADDED", "object": {"metadata": metadata}});
+                body.send_data(format!("{event}\n").into(), false).unwrap();
+            }
+            open_bodies.push(body);
+        }
+    })
+    .await;
+    let (factory, failures) = observed(h2(addr));
+    let maps = factory.informer_with(paged::<ConfigMap>());
+    factory.start();
+    eventually("the watch delivers or fails", || maps.lister().len() == EVENTS || failures.len() > 0).await;
+    assert_eq!(failures.lines(), Vec::<String>::new());
+    factory.stop(STOP).await.unwrap();
 }

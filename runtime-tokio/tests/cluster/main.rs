@@ -13,6 +13,7 @@ mod as_root;
 mod captured;
 mod client;
 mod controller;
+mod dials;
 mod faults;
 mod fed;
 mod front;

@@ -4,6 +4,8 @@ use crate::front::{Setup, front};
 use crate::shared::support::*;
 use informer_runtime::config::HttpVersion;
 use informer_tokio::{Client, Config, Factory, Key};
+use std::net::{Shutdown, TcpStream};
+use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
@@ -60,6 +62,26 @@ fn runtimes_that_take_turns_keep_one_connection_each() {
             runtime.block_on(write(client));
         }
         assert_eq!((relay.accepted(), relay.open()), (3, 3));
+    });
+}
+
+#[test]
+fn write_succeeds_after_a_balancer_closed_the_connection_of_a_runtime_that_was_not_driven() {
+    with_each_version(|client, relay| {
+        let server = relay.address();
+        let (accepted, connections) = mpsc::channel();
+        let balancer = Acceptor::start(move |socket| {
+            test_support::splice(&socket, &TcpStream::connect(server).unwrap());
+            accepted.send(socket).unwrap();
+        });
+        let config = Config::from_url(&balancer.url()).unwrap().with_http_version(client.config().http_version);
+        let client = Client::connect(config).unwrap();
+        let kept = runtime();
+        for _ in 0..3 {
+            kept.block_on(write(&client));
+            connections.recv().unwrap().shutdown(Shutdown::Both).unwrap();
+            eventually("the connection is closed", || relay.open() == 0);
+        }
     });
 }
 

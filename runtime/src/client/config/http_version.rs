@@ -59,6 +59,7 @@ impl HttpVersion {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Pings {
     /// The idle time before a ping; 30 s by default, as in client-go. A connection without streams is closed instead.
+    /// `Duration::MAX` turns both off.
     pub after: Duration,
     /// The timeout of a ping; 15 s by default. A dead connection is then detected within 45 s.
     pub within: Duration,

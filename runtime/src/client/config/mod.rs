@@ -135,12 +135,16 @@ use std::time::Duration;
 /// The transport sends a request up to three times: if the server cannot have processed it, or if it is a read and a reused
 /// connection closed before any response. API calls have more retries. An HTTP/1.1 response with an ambiguous length is an error.
 ///
+/// TCP's 45 s count from the last packet, not from the start of an outage. On a quiet connection, an outage of 20 s can
+/// therefore cost a reconnect.
+///
 /// | Limit | Value |
 /// |---|---|
 /// | TCP keepalive | After 30 s of silence, 15 probes a second apart. Slower pings extend this (`with_pings`). |
 /// | Sent data that the peer does not take | 45 s, on Linux. Slower pings extend this too. |
 /// | HTTP/2 ping | After 30 s of silence, with 15 s to respond (`with_pings`). An unused connection is closed instead. |
 /// | HTTP/2 streams per connection | 100, or the server's limit if lower; more requests open another connection |
+/// | Wait for an HTTP/2 connection that another request is opening | 1 s; then one more is dialed, and the first to open is used |
 /// | Unread data per HTTP/2 stream | 1 MiB, or 4 (`with_large_http2_window`) |
 /// | Idle HTTP/1.1 connections | 8, reused for up to 30 s |
 /// | Addresses tried per host | 8, in turn. Those of the other IP version start after 300 ms, beside the first. |

@@ -16,8 +16,8 @@ pub fn configure_tcp<'a>(socket: impl Into<SockRef<'a>>) {
     // Requests are written whole, so waiting for more data only delays them.
     let _ = socket.set_tcp_nodelay(true);
     // Keeps NAT gateways and load balancers from dropping a quiet watch, and detects a dead peer. The probes are close
-    // together, so that a connection survives an outage that ends within `DEAD_PEER_TIMEOUT`. The peer's kernel
-    // responds to them, so a slow server and a paused watch are not affected.
+    // together, so that a connection survives an outage that ends within `DEAD_PEER_TIMEOUT` of the last packet. The
+    // peer's kernel responds to them, so a slow server and a paused watch are not affected.
     let keepalive = TcpKeepalive::new().with_time(KEEPALIVE_IDLE);
     #[cfg(any(target_os = "linux", target_os = "macos", target_os = "freebsd", windows))]
     let keepalive = keepalive.with_interval(Duration::from_secs(1)).with_retries(15);

@@ -19,6 +19,7 @@ mod client;
 mod compression;
 mod connect;
 pub(crate) mod controller;
+mod deletions;
 pub(crate) mod faults;
 pub(crate) mod fed;
 #[cfg(target_os = "linux")]

@@ -5,15 +5,15 @@ use super::backlog::{blocked_handler, synced_informer};
 use super::*;
 use informer_sim::Served;
 
-const BRIEFLY: Duration = Duration::from_millis(50);
+pub(super) const BRIEFLY: Duration = Duration::from_millis(50);
 
-fn delete_from_cache(served: &Served, maps: &Informer<ConfigMap>, key: &str) {
+pub(super) fn delete_from_cache(served: &Served, maps: &Informer<ConfigMap>, key: &str) {
     delete(served, key);
     eventually("the cache has the deletion", || maps.lister().get(&key.parse::<Key>().unwrap()).is_none());
 }
 
 /// What a handler of a preloaded informer receives.
-fn next_run(served: &Served, saved: Saved<ConfigMap>) -> Vec<String> {
+pub(super) fn next_run(served: &Served, saved: Saved<ConfigMap>) -> Vec<String> {
     let factory = factory(served);
     let log = Log::default();
     let registration = factory.informer_with(InformerSpec::new().preloaded(saved)).handle(log.handler());

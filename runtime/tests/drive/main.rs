@@ -22,6 +22,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Instant;
 
 mod controller;
+mod copies;
 mod drops;
 mod feed;
 mod forms;

@@ -10,13 +10,13 @@ fn flagged() -> HandlerOptions {
 
 impl TestDriver {
     /// Sends a watch event with this object.
-    fn event(&mut self, kind: &str, object: &str) {
+    pub(super) fn event(&mut self, kind: &str, object: &str) {
         let id = self.last.expect("a watch is open");
         self.process(IoEvent::Body(id, format!("{{\"type\":\"{kind}\",\"object\":{object}}}\n").as_bytes()));
     }
 
     /// Expires the watch, and responds to the relist with `items`.
-    fn relist(&mut self, version: &str, items: &[String]) {
+    pub(super) fn relist(&mut self, version: &str, items: &[String]) {
         self.event("ERROR", r#"{"kind":"Status","reason":"Expired","code":410}"#);
         self.now = self.now + Duration::from_secs(2);
         self.process(IoEvent::Tick);

@@ -21,6 +21,24 @@ pub mod queue {
     }
 }
 
+/// The deletions for which an acknowledged stream needs more than its notifications.
+pub mod acked {
+    use crate::controller::acked::{self, Acknowledged};
+    use crate::event::Notification;
+    use crate::object::Key;
+    use crate::time::Time;
+
+    /// Records a notification of a preloaded informer, whose initial objects count as delivered.
+    pub fn tell_preloaded<T>(stream: &mut Acknowledged<T>, now: Time, notification: &Notification<T>) {
+        acked::tell_preloaded(stream, now, notification);
+    }
+
+    /// Enqueues the delivered keys whose add and delete the ring has cancelled.
+    pub fn enqueue_hidden_deletions<T>(stream: &mut Acknowledged<T>, now: Time, is_cached: &dyn Fn(&Key) -> bool) {
+        acked::enqueue_hidden_deletions(stream, now, is_cached);
+    }
+}
+
 /// Admission of keys, backoff, echoes and tracked reads.
 pub mod controller {
     pub use crate::controller::admission::{

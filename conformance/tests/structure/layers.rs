@@ -123,7 +123,7 @@ fn informers_import_nothing_of_the_cores_operator_layers() {
     let mut faults = Vec::new();
     for file in source::files("runtime/src/informers").into_iter().filter(|file| !is_test(file)) {
         for import in operator_imports(&read(&file)) {
-            if file != Path::new(USES_CONTROLLER) || import != "controller" {
+            if file != Path::new(USES_CONTROLLER) || !["controller", "__private::acked"].contains(&import.as_str()) {
                 faults.push(format!("{} imports {import}", file.display()));
             }
         }

@@ -19,6 +19,9 @@
 //!   server's final state, and is redelivered until it is settled.
 //! - A deletion and recreation may arrive as one item whose uid differs from that of the last delivered object.
 //! - A resync repeats only existing objects. A deletion that is not settled is retried by its own backoff.
+//! - An item can deliver a recreated object before its add is recorded. If a coalescing ring then cancels that add
+//!   with a delete, no notification names the key. The adapters' `items` finds such keys, and your own driver needs a
+//!   ring that does not coalesce.
 //!
 //! The stream is [synced](Acknowledged::poll_synced) once each initial key has been acknowledged with any verdict, so a
 //! key that always fails does not block the sync.
@@ -59,6 +62,7 @@ use crate::object::{Key, Obj};
 use crate::queue::CHECKED;
 use crate::queue::QueueConfig;
 use crate::time::{Deadline, Time};
+use alloc::collections::BTreeMap;
 use core::fmt;
 use foldhash::fast::FixedState;
 use hashbrown::HashSet;
@@ -117,11 +121,22 @@ pub struct Acknowledged<T> {
     controller: Controller,
     /// The last delivered object of each key, kept until its deletion is settled.
     delivered: Shown<T>,
+    /// The pending or delivered keys whose last notification was a deletion.
+    deleted: BTreeMap<Key, SinceDeletion>,
     /// Initial keys that have not been acknowledged yet.
     initial: HashSet<Key, FixedState>,
     sync: SyncProgress,
     /// The number of dequeued keys that had nothing to deliver.
     skipped: u64,
+}
+
+/// What the stream has delivered for a key since the notification of its deletion.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SinceDeletion {
+    /// No object, or one whose deletion is already queued.
+    NoObject,
+    /// A new object from the cache, whose add is still in the ring.
+    ObjectAheadOfRing,
 }
 
 /// How far the stream is with its initial state.
@@ -145,6 +160,7 @@ impl<T> Acknowledged<T> {
         Acknowledged {
             controller,
             delivered: Shown::new(seed),
+            deleted: BTreeMap::new(),
             initial: HashSet::with_hasher(FixedState::with_seed(seed)),
             sync: SyncProgress::Receiving,
             skipped: 0,
@@ -153,10 +169,15 @@ impl<T> Acknowledged<T> {
 
     /// Records a notification. Pass every notification of the handler, in order.
     pub fn tell(&mut self, now: Time, notification: &Notification<T>) {
+        let key = notification.key().to_key();
+        if matches!(notification, Notification::Deleted { .. }) {
+            self.deleted.insert(key.clone(), SinceDeletion::NoObject);
+        } else {
+            self.deleted.remove(&key);
+        }
         if self.was_delivered(notification) {
             return;
         }
-        let key = notification.key().to_key();
         if matches!(notification, Notification::Added { initial: true, .. }) {
             self.initial.insert(key.clone());
         }
@@ -207,6 +228,9 @@ impl<T> Acknowledged<T> {
                 self.skip(now, run);
                 continue;
             }
+            if let Some(since) = self.deleted.get_mut(run.key()) {
+                *since = if object.is_some() { SinceDeletion::ObjectAheadOfRing } else { SinceDeletion::NoObject };
+            }
             let initial = self.initial.contains(run.key());
             self.check_step();
             return Some(Given { run, object, last, initial });
@@ -217,7 +241,16 @@ impl<T> Acknowledged<T> {
     fn skip(&mut self, now: Time, run: Run) {
         self.skipped += 1;
         self.initial.remove(run.key());
+        let key = run.key().clone();
         self.controller.finished(now, run, Verdict::Done);
+        self.forget_if_idle(&key);
+    }
+
+    /// Forgets that a key without a delivered object was deleted, unless the key will be dequeued again.
+    fn forget_if_idle(&mut self, key: &Key) {
+        if self.controller.state(key).is_none() {
+            self.deleted.remove(key);
+        }
     }
 
     /// Acknowledges an item. The verdict has the same effect as that of a reconcile.
@@ -227,11 +260,13 @@ impl<T> Acknowledged<T> {
     /// If the item belongs to another stream.
     pub fn answer(&mut self, now: Time, item: Given<T>, verdict: Verdict) -> Finished {
         let is_deletion = item.object.is_none();
-        if is_deletion && settles(&verdict) {
-            self.delivered.remove(item.key());
-        }
+        let settled_deletion = (is_deletion && settles(&verdict)).then(|| item.key().clone());
         self.initial.remove(item.key());
         let finished = self.controller.finished(now, item.run, verdict);
+        if let Some(key) = settled_deletion {
+            self.delivered.remove(&key);
+            self.forget_if_idle(&key);
+        }
         self.check_step();
         finished
     }
@@ -282,6 +317,10 @@ impl<T> Acknowledged<T> {
     pub fn check(&self) {
         self.controller.check();
         self.check_initial();
+        for key in self.deleted.keys() {
+            let is_in_use = self.controller.state(key).is_some() || self.delivered.get(key).is_some();
+            assert!(is_in_use || self.controller.queue().is_shutting_down(), "the deleted key {key} has leaked");
+        }
     }
 
     #[cfg(not(debug_assertions))]
@@ -309,6 +348,26 @@ impl<T> Acknowledged<T> {
 impl<T> fmt::Debug for Acknowledged<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} keys wait, {:?}", self.waiting(), self.counts())
+    }
+}
+
+/// Like [`Acknowledged::tell`], for the stream of a preloaded informer. Its initial objects count as delivered, because
+/// the run that saved them has delivered them.
+pub(crate) fn tell_preloaded<T>(stream: &mut Acknowledged<T>, now: Time, notification: &Notification<T>) {
+    stream.tell(now, notification);
+    if let Notification::Added { object, initial: true, .. } = notification {
+        stream.delivered.put(object.clone());
+    }
+}
+
+/// Enqueues the keys of objects that were delivered ahead of the ring, and have left the cache. Call it after the ring
+/// has cancelled an add with a delete, because no notification will name these keys.
+pub(crate) fn enqueue_hidden_deletions<T>(stream: &mut Acknowledged<T>, now: Time, is_cached: &dyn Fn(&Key) -> bool) {
+    for (key, since) in &mut stream.deleted {
+        if *since == SinceDeletion::ObjectAheadOfRing && !is_cached(key) {
+            *since = SinceDeletion::NoObject;
+            _ = stream.controller.enqueue(now, key.clone());
+        }
     }
 }
 

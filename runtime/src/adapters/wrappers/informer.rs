@@ -267,7 +267,8 @@ macro_rules! informer_methods {
                 /// Keep the previous state after any of these.
                 ///
                 /// - [`Error::NotSaved`], with the handlers that are behind, after `timeout`.
-                /// - [`Error::InvalidSpec`] where [`saved`](InformerHandle::saved) returns `None`.
+                /// - [`Error::InvalidSpec`] where [`saved`](InformerHandle::saved) returns `None`, or if a handler was
+                ///   added after a `drain_and_save` that timed out, and no save has succeeded since.
                 /// - Those of [`synced`](Self::synced), and [`Error::Stopped`] after a stop.
                 #[doc(alias = "checkpoint")]
                 pub $($async)? fn save(&self, timeout: Duration) -> Result<Saved<T>, Error> {
@@ -280,6 +281,9 @@ macro_rules! informer_methods {
                 ///
                 /// Call it before `stop`. The next run then reports whatever these handlers have not received. The cache
                 /// and the controllers keep running.
+                ///
+                /// The handlers receive no later change even if the call times out. So a later call, of this method or
+                /// of `save`, waits for them again and returns the same state, until you add another handler.
                 ///
                 /// [Saving the cache](crate::manual::embedding#saving-the-cache) has an example.
                 ///

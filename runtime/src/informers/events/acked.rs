@@ -32,11 +32,13 @@ use crate::events::Filtering;
 use crate::guard::lock_order::{self, Held, Level};
 use crate::guard::{self, Quiet};
 use crate::guard::{drop_catching_panic, drop_each};
-use crate::handler::{Channel, DeferredDrop, Deliveries, HandlerOptions, Lent, Next, OnSynced, Registration};
+use crate::handler::{Channel, DeferredDrop, Deliveries, HandlerOptions, Lent, Next, OnSynced, Registration, Seal};
 use crate::informer::namespaces::NamespaceSet;
 use crate::informer::{ForAdapters, InformerHandle};
 use crate::observe::{HandlerCall, Observed, Observer, notify_observer};
+use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Mutex, MutexGuard, Signal, deadline};
+use informer_core::__private::acked::{enqueue_hidden_deletions, tell_preloaded};
 use informer_core::controller::acked::{Acknowledged, Given};
 use informer_core::controller::{Counts, Verdict};
 use informer_core::listener::Notification;
@@ -184,6 +186,7 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             let mut owned = DeferredDrop::default();
             let mut filter = shared.lock_filter();
             let mut deliveries = shared.deliveries.lock();
+            let hidden_before = deliveries.hidden;
             let next = deliveries.next_keeping(&mut delivered);
             let filtered = match (&next, &mut filter) {
                 (Next::Delivery(Lent::Notification(notification)), Some(filter)) => {
@@ -194,14 +197,14 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
             };
             let mut machine = shared.machine.lock();
             let now = shared.clock.now();
-            let was_idle = machine.waiting() == 0;
+            let mut was_idle = machine.waiting() == 0;
             let was_empty = matches!(next, Next::Empty(_));
             match next {
-                Next::Delivery(Lent::Notification(_)) => {
-                    if let Some(filtered) = filtered {
-                        machine.tell(now, filtered);
-                    }
-                }
+                Next::Delivery(Lent::Notification(_)) => match filtered {
+                    Some(filtered) if shared.is_preloaded() => tell_preloaded(&mut machine, now, filtered),
+                    Some(filtered) => machine.tell(now, filtered),
+                    None => {}
+                },
                 Next::Delivery(Lent::Synced) => machine.told_initial(),
                 Next::Empty(_) => {}
                 Next::Closed => {
@@ -210,11 +213,21 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
                 }
             }
             let marks = deliveries.taken;
+            let has_hidden_more = deliveries.hidden != hidden_before;
             drop(deliveries);
             // Count the item before taking it, so that `wait_finished` also waits for it.
             if !shared.channel.begin_item() {
                 machine.stop();
                 return NextItem::Closed;
+            }
+            let seal_guard = shared.channel.shared.seal.lock();
+            let seal = seal_guard.upgrade();
+            let is_cached = |key: &Key| shared.is_cached(seal.as_deref(), key);
+            if has_hidden_more {
+                // These deletions may precede a barrier in `marks`.
+                let waiting_before = machine.waiting();
+                enqueue_hidden_deletions(&mut machine, now, &is_cached);
+                was_idle &= machine.waiting() == waiting_before;
             }
             let watched = Cell::new(true);
             let taken = machine.take(now, |key| {
@@ -222,18 +235,19 @@ impl<T: Send + Sync + 'static> ItemSource<T> {
                 let is_watched = || shared.namespaces.as_ref().is_none_or(|set| set.is_ready(key.namespace()));
                 let was_watched = is_watched();
                 let object = match &filter {
-                    None => shared.lister.get(key),
-                    Some(filter) => filter.get(key).filter(|_| shared.lister.has(key)).cloned(),
+                    None => shared.read_cache(seal.as_deref(), key),
+                    Some(filter) => filter.get(key).filter(|_| is_cached(key)).cloned(),
                 };
                 watched.set(object.is_some() || (was_watched && is_watched()));
                 object
             });
+            drop(seal_guard);
             let synced = machine.poll_synced();
             let until = machine.next_deadline();
             let is_at_end = was_sealed && was_empty && machine.waiting() == 0;
             drop(machine);
             drop(filter);
-            drop((delivered, owned));
+            drop((delivered, owned, seal));
             if synced {
                 shared.report_synced();
             }
@@ -286,7 +300,29 @@ impl<T> fmt::Debug for ItemSource<T> {
     }
 }
 
+/// Reading the cache. After a `seal`, the saved state takes its place, because the next run reports only the deletions
+/// of objects in that state.
+impl<T: Send + Sync + 'static> Shared<T> {
+    fn read_cache(&self, seal: Option<&Seal>, key: &Key) -> Option<Obj<T>> {
+        match seal {
+            Some(seal) => seal.store().get(key.as_str()).cloned(),
+            None => self.lister.get(key),
+        }
+    }
+
+    fn is_cached(&self, seal: Option<&Seal>, key: &Key) -> bool {
+        match seal {
+            Some(seal) => seal.store::<T>().get(key.as_str()).is_some(),
+            None => self.lister.has(key),
+        }
+    }
+}
+
 impl<T> Shared<T> {
+    fn is_preloaded(&self) -> bool {
+        self.channel.shared.is_preloaded.load(Ordering::Acquire)
+    }
+
     /// Locks the filter, if there is one. Panics where waiting for that lock could deadlock.
     fn lock_filter(&self) -> Option<MutexGuard<'_, Filtering<T>>> {
         let filter = self.filter.as_ref()?;
@@ -371,7 +407,7 @@ impl<T> Item<T> {
     }
 
     /// The cached object when the item was taken, or the last state that passed the [filter](ItemSource::filtered).
-    /// `None` if it is gone or no longer matches.
+    /// `None` if it is gone or no longer matches. After `drain_and_save`, the saved state takes the place of the cache.
     pub fn object(&self) -> Option<&Obj<T>> {
         self.given().object()
     }
@@ -384,8 +420,13 @@ impl<T> Item<T> {
 
     /// The object that this stream last delivered for the key, which need not be its final state. Always set if the
     /// object is gone, because deletions of undelivered objects are skipped.
+    ///
+    /// In a key's first item from a [preloaded](crate::informer::InformerSpec::preloaded) informer, it is the saved
+    /// object if that was deleted or replaced, and otherwise `None`.
     pub fn last(&self) -> Option<&Obj<T>> {
-        self.given().last()
+        let last = self.given().last()?;
+        let is_new_to_this_run = self.is_initial() && self.object().is_some_and(|object| object.uid() == last.uid());
+        (!is_new_to_this_run).then_some(last)
     }
 
     /// True for the first item of a key that belonged to the initial state; it may be gone by now.

@@ -3,14 +3,23 @@
 //! ```text
 //! wait for the sync ─► the driver copies the store, and adds a barrier to each ring ─► wait for the barriers
 //! ```
+//!
+//! `drain_and_save` also leaves a [`Seal`], which decides what a later save returns:
+//!
+//! | Since the seal | A later save |
+//! |---|---|
+//! | No handler was added | waits for the same barriers, and returns the state at the seal |
+//! | A handler was added, and a save has returned that state | takes a new state |
+//! | A handler was added, and no save has | fails, because neither state fits all handlers |
 
 use super::FactoryCore;
 use super::waits::{SyncWait, Wait};
 use crate::error::Error;
 use crate::guard::{self, Quiet};
-use crate::handler::{Among, AnyChannel, Barrier, BarrierState};
+use crate::handler::{Among, AnyChannel, Barrier, BarrierState, Seal};
 use crate::informer::{Command, InformerHandle};
 use crate::sync::{Arc, Mutex};
+use informer_core::store::Store;
 use informer_core::store::checkpoint::Saved;
 
 /// What the handlers do after the changes that are in the saved state.
@@ -27,14 +36,23 @@ pub struct SaveWait<T> {
     informer: InformerHandle<T>,
     after: AfterSave,
     /// `None` until the driver was sent the request.
-    reply: Option<Arc<Mutex<Option<Taken<T>>>>>,
+    reply: Option<Arc<Mutex<Option<Reply<T>>>>>,
     result: Option<Saved<T>>,
 }
 
 /// The driver's reply.
+enum Reply<T> {
+    Taken(Taken<T>),
+    /// The name of a handler that was added after the seal of a state that the program has not received.
+    AddedAfterSeal(String),
+}
+
+/// A state, and what to wait for before returning it.
 struct Taken<T> {
     saved: Quiet<Option<Saved<T>>>,
     barriers: Vec<Barrier>,
+    /// Set if the handlers are sealed at this state.
+    seal: Option<Arc<Seal>>,
 }
 
 impl<T: Send + Sync + 'static> SaveWait<T> {
@@ -71,18 +89,42 @@ fn take<T: Send + Sync + 'static>(
     informer: &InformerHandle<T>,
     handlers: &[Arc<dyn AnyChannel>],
     after: AfterSave,
+) -> Reply<T> {
+    let handlers: Vec<_> = handlers.iter().map(Arc::as_ref).filter(|handler| !handler.shared().is_source).collect();
+    let earlier = informer.0.seal.lock().clone();
+    if let Some(seal) = &earlier {
+        match handlers.iter().find(|handler| !seal.covers(**handler)) {
+            None => return Reply::Taken(take_sealed(informer, seal)),
+            Some(added) if !seal.was_returned() => return Reply::AddedAfterSeal(added.name().to_string()),
+            Some(_) => {}
+        }
+    }
+    let taken = take_current(informer, &handlers, after);
+    informer.0.seal.lock().clone_from(&taken.seal);
+    Reply::Taken(taken)
+}
+
+fn take_sealed<T: Send + Sync + 'static>(informer: &InformerHandle<T>, seal: &Arc<Seal>) -> Taken<T> {
+    let store = seal.store::<T>();
+    let saved = informer.saved_of(&store.snapshot(), store.version().to_version());
+    Taken { saved: Quiet::new(Some(saved)), barriers: seal.barriers().to_vec(), seal: Some(Arc::clone(seal)) }
+}
+
+fn take_current<T: Send + Sync + 'static>(
+    informer: &InformerHandle<T>,
+    handlers: &[&dyn AnyChannel],
+    after: AfterSave,
 ) -> Taken<T> {
     let saved = informer.saved_with_warning(Among::Drained);
     let mut barriers = Vec::new();
     if saved.is_some() {
-        for handler in handlers.iter().filter(|handler| !handler.shared().is_source) {
+        for handler in handlers {
             barriers.push(Barrier::append_to(handler.typed::<T>()));
-            if after == AfterSave::Drain {
-                handler.seal();
-            }
         }
     }
-    Taken { saved: Quiet::new(saved), barriers }
+    let seals = after == AfterSave::Drain && !barriers.is_empty();
+    let seal = seals.then(|| Seal::apply(informer.read(Store::clone), handlers, barriers.clone()));
+    Taken { saved: Quiet::new(saved), barriers, seal }
 }
 
 impl<T: Send + Sync + 'static> Wait for SaveWait<T> {
@@ -98,12 +140,22 @@ impl<T: Send + Sync + 'static> Wait for SaveWait<T> {
         let is_stopped = self.informer.is_stopped();
         let mut handlers = Vec::new();
         match &mut *reply.lock() {
-            Some(taken) => {
+            Some(Reply::Taken(taken)) => {
                 handlers = busy_handlers(&taken.barriers)?;
                 if handlers.is_empty() {
                     self.result = taken.saved.take();
+                    if let Some(seal) = &taken.seal {
+                        seal.mark_returned();
+                    }
                     return Ok(true);
                 }
+            }
+            Some(Reply::AddedAfterSeal(handler)) => {
+                return Err(Error::InvalidSpec(format!(
+                    "cannot save {}: handler {handler} was added after a drain_and_save that did not complete; \
+                     remove that handler and save again",
+                    self.informer.0.status.subject
+                )));
             }
             None if is_stopped => return Err(Error::Stopped),
             None => {}

@@ -6,8 +6,9 @@ use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
 
 /// A mark in one handler's ring.
+#[derive(Clone)]
 pub(crate) struct Barrier {
-    handler: Arc<HandlerShared>,
+    pub(super) handler: Arc<HandlerShared>,
     /// Which of the handler's barriers this is, counted from 1.
     number: u64,
 }

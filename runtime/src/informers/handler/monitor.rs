@@ -22,6 +22,8 @@ pub(crate) struct HandlerMonitor {
     drained: Option<Arc<HandlerShared>>,
     /// How many commits have deleted an object.
     deletions: u64,
+    /// The name of the first handler whose sealed ring has discarded a deletion.
+    missed_by: Option<String>,
     has_reported_deletion: bool,
     next_check: Time,
     /// The panics of the handlers that were removed.
@@ -52,7 +54,7 @@ pub(crate) struct SlowHandler {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Among {
     All,
-    /// Those that have completed a drain, and so cannot be waited for.
+    /// Those that a drain has sealed. Waiting does not help if they have missed a deletion.
     Drained,
 }
 
@@ -89,6 +91,10 @@ impl HandlerMonitor {
 
     /// Counts a commit that has deleted an object, and returns the count.
     pub(crate) fn count_deletion(&mut self) -> u64 {
+        if self.missed_by.is_none() {
+            let sealed = self.users_handlers().find(|it| it.sealed.load(Ordering::Acquire));
+            self.missed_by = sealed.map(|it| it.name.clone());
+        }
         self.deletions += 1;
         self.deletions
     }
@@ -98,11 +104,19 @@ impl HandlerMonitor {
         if self.has_reported_deletion {
             return None;
         }
-        let handlers = self.handlers.iter().map(|it| &it.handler).chain(&self.drained);
-        let mut handlers = handlers.filter(|it| among == Among::All || it.reached_end.load(Ordering::Acquire));
-        let behind = handlers.find(|it| !it.is_source && it.progress.processed().deletions < self.deletions)?;
+        let name = match among {
+            Among::All => {
+                self.users_handlers().find(|it| it.progress.processed().deletions < self.deletions)?.name.clone()
+            }
+            Among::Drained => self.missed_by.clone()?,
+        };
         self.has_reported_deletion = true;
-        Some(behind.name.clone())
+        Some(name)
+    }
+
+    /// The current handlers and the first drained one, without the sources of controllers.
+    fn users_handlers(&self) -> impl Iterator<Item = &Arc<HandlerShared>> {
+        self.handlers.iter().map(|it| &it.handler).chain(&self.drained).filter(|it| !it.is_source)
     }
 
     pub(crate) fn slow_handlers(&mut self, now: Time) -> Vec<SlowHandler> {

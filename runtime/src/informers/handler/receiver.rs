@@ -36,6 +36,8 @@ pub struct Deliveries<T> {
     pub(crate) has_own_queue: bool,
     /// How far the ring is known to have been emptied.
     pub(crate) taken: Marks,
+    /// How many objects the ring had hidden by coalescing, when it was last locked.
+    pub(crate) hidden: u64,
     /// What the ring's next `Synced` means.
     next_marker: Marker,
     /// Grows with each delivery, so that the monitor can tell one long call from many short ones.
@@ -88,6 +90,7 @@ impl<T> Deliveries<T> {
             claim_end: 0,
             has_own_queue: false,
             taken: Marks::default(),
+            hidden: 0,
             next_marker: Marker::EndOfInitialState,
             delivery_number: 0,
         }
@@ -174,6 +177,7 @@ impl<T> Deliveries<T> {
         let has_room_again = was_full && !buffer.ring.is_full();
         let completes_drain = turn.is_none() && !self.has_own_queue && channel.is_sealed();
 
+        self.hidden = buffer.ring.stats().hidden;
         let taken_before = self.taken;
         let found = match turn {
             Some(Turn::Walk(cursor)) => {

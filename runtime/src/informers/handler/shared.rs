@@ -12,10 +12,11 @@
 
 use super::options::HandlerOptions;
 use super::progress::{HandlerProgress, Marks};
+use super::seal::Seal;
 use crate::observe::HandlerCall;
 use crate::observe::panics::PanicSite;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use crate::sync::{Arc, Mutex, Signal};
+use crate::sync::{Arc, Mutex, Signal, Weak};
 use informer_core::informer::HandlerId;
 
 /// A handler's identity and status flags, which do not depend on the object type.
@@ -25,10 +26,15 @@ pub(crate) struct HandlerShared {
     /// The handler enqueues keys for a controller.
     pub(crate) is_source: bool,
     pub(super) progress: HandlerProgress,
+    /// The adds of the initial state are the saved objects of an earlier run.
+    pub(crate) is_preloaded: AtomicBool,
     /// The handler has processed the initial state.
     pub(super) synced: AtomicBool,
     /// The ring accepts no further change or resync, because the handler is being drained.
     pub(super) sealed: AtomicBool,
+    /// Set if `drain_and_save` has sealed the ring. The driver sets it before its next commit, so a consumer that holds
+    /// this lock and finds none reads a cache that is not newer than the saved state.
+    pub(crate) seal: Mutex<Weak<Seal>>,
     /// The ring is sealed, and the handler has processed the initial state and everything in it.
     pub(super) reached_end: AtomicBool,
     /// Nothing more is delivered, but a call may still be running.
@@ -52,8 +58,10 @@ impl HandlerShared {
             name: options.name.clone(),
             is_source: options.is_source,
             progress: HandlerProgress::default(),
+            is_preloaded: AtomicBool::new(false),
             synced: AtomicBool::new(false),
             sealed: AtomicBool::new(false),
+            seal: Mutex::new(Weak::new()),
             reached_end: AtomicBool::new(false),
             closed: AtomicBool::new(false),
             removed: AtomicBool::new(false),

@@ -13,8 +13,8 @@ use crate::sync::atomic::{AtomicU64, Ordering};
 use informer_core::__private::informer::has_label_index;
 use informer_core::reflector::{Failure, Phase};
 use informer_core::store::checkpoint::Saved;
-use informer_core::store::{IndexDef, IndexError, IndexValue, IndexValues, Store};
-use informer_core::{Obj, Object, Resource};
+use informer_core::store::{IndexDef, IndexError, IndexValue, IndexValues, Snapshot, Store};
+use informer_core::{Obj, Object, Resource, Version};
 use std::fmt;
 use std::time::Instant;
 
@@ -231,8 +231,13 @@ impl<T: Send + Sync + 'static> InformerHandle<T> {
             return None;
         }
         self.0.shared.report_unhandled_deletion(&self.0.status, among);
+        Some(self.saved_of(&snapshot, version))
+    }
+
+    /// Labels a state of this informer's cache with its origin and schema.
+    pub(crate) fn saved_of(&self, snapshot: &Snapshot<T>, version: Version) -> Saved<T> {
         let saved = Saved::new("", snapshot.iter().cloned(), version);
-        Some(saved.with_origin(self.0.scope.origin()).with_schema(&self.0.schema))
+        saved.with_origin(self.0.scope.origin()).with_schema(&self.0.schema)
     }
 
     /// Lists and decodes every object again, and delivers each as an update. Use it after a conversion webhook has

@@ -5,8 +5,10 @@ use super::server::{Server, is_undecodable};
 use crate::{TestDriver, factory, spec};
 use informer_core::DynamicObject;
 use informer_core::object::DecodeError;
+use informer_core::reflector::Tuning;
 use informer_core::rng::Rng;
 use informer_core::store::checkpoint::Saved;
+use informer_core::time::Duration;
 use informer_runtime::__private::{AfterSave, SaveWait, Wait};
 use informer_runtime::Error;
 use informer_runtime::factory::FactoryCore;
@@ -31,7 +33,11 @@ impl Run {
     /// Starts an informer with these consumers, and responds to its first list.
     fn start(server: &Server, consumers: &mut [Consumer], saved: Option<Saved<DynamicObject>>) -> Self {
         let decode = |pod| if is_undecodable(&pod) { Err(DecodeError::new("on purpose")) } else { Ok(pod) };
-        let mut spec = spec().transform(decode);
+        // Otherwise the backoff outgrows the time that passes in `relist`.
+        let mut tuning = Tuning::default();
+        tuning.backoff = Duration::from_millis(10);
+        tuning.backoff_cap = Duration::from_millis(10);
+        let mut spec = spec().transform(decode).tuning(tuning);
         if let Some(saved) = saved {
             spec = spec.preloaded(saved);
         }

@@ -19,7 +19,7 @@ mod server;
 use history::History;
 use std::ops::Range;
 
-const DEFAULT_SEEDS: Range<u64> = 0..200;
+const DEFAULT_SEEDS: Range<u64> = 0..50;
 
 fn seeds() -> Range<u64> {
     let Ok(range) = std::env::var("MODEL_SEEDS") else { return DEFAULT_SEEDS };

@@ -480,6 +480,29 @@ fn invalid_objects_are_reported_and_the_rest_of_the_call_is_applied() {
     assert_eq!(delivered(&mut handler), ["updated hall/a@11 (was 1)"]);
 }
 
+/// The waiter looks once more before the adapter acts, and finds the handler still full. `wait_room` waits for the same
+/// signal.
+#[cfg(feature = "async")]
+#[test]
+fn room_resolves_when_the_informer_stops() {
+    use std::task::{Context, Waker};
+
+    let (factory, informer, feeder) = fed();
+    let options = HandlerOptions::default().with_overflow(Overflow::Pause { limit: 1 });
+    let _handler = informer.channel(options);
+    let mut adapter = factory.take_unstarted().remove(0);
+    drive(&mut *adapter, Time::ZERO, IoEvent::Start);
+    feeder.list([], at("1")).unwrap();
+    feeder.apply_all((0..9).map(|n| applied("a", n + 2))).unwrap();
+
+    let mut room = Box::pin(feeder.room());
+    let mut cx = Context::from_waker(Waker::noop());
+    informer.request_stop();
+    assert!(room.as_mut().poll(&mut cx).is_pending());
+    drive(&mut *adapter, Time::ZERO, IoEvent::Tick);
+    assert!(room.as_mut().poll(&mut cx).is_ready());
+}
+
 /// The task is not blocked, and is woken when the other feeder is done.
 #[cfg(feature = "async")]
 #[test]

@@ -109,6 +109,27 @@ fn leased_informer_stops_with_its_last_lease() {
 }
 
 #[test]
+fn plain_informer_stays_shared_after_a_filtered_one_has_left() {
+    let factory = factory();
+    let filtered = factory.lease(spec().filter(|_| true)).unwrap();
+    let plain = factory.informer(spec()).unwrap();
+    let mut drivers = Vec::new();
+    for drive in factory.take_unstarted() {
+        let mut driver = TestDriver { drive, last: None, paused: None, now: Time::ZERO };
+        driver.list(&["a"]);
+        drivers.push(driver);
+    }
+    drop(filtered);
+
+    assert_eq!(factory.informer(spec()).unwrap().lister().len(), 1);
+    assert!(factory.informer(spec().strict()).is_err(), "other options still conflict");
+    assert!(factory.take_unstarted().is_empty());
+
+    let next_filtered = factory.informer(spec().filter(|_| true)).unwrap();
+    assert!(plain.has_synced() && !next_filtered.has_synced());
+}
+
+#[test]
 fn last_lease_does_not_stop_an_informer_that_was_also_requested_without_one() {
     let factory = factory();
     let (handle, lease) = factory.lease(spec()).unwrap();

@@ -3,6 +3,7 @@
 use super::{Conflict, Entry, Fingerprint, Registry, Scope};
 use alloc::collections::btree_map;
 use alloc::string::ToString;
+use alloc::vec::Vec;
 use core::any::TypeId;
 
 /// The methods of [`Registry`], with the object type as a value.
@@ -17,6 +18,8 @@ pub trait ByTypeId<V> {
     ) -> Result<&mut V, Conflict>;
     /// As [`Registry::get_mut`].
     fn get_by_id(&mut self, id: TypeId, scope: &Scope) -> Option<&mut V>;
+    /// The informers whose scopes differ from `scope` at most in their instance, each with that number, in its order.
+    fn instances_by_id(&self, id: TypeId, scope: &Scope) -> Vec<(usize, &V)>;
     /// As [`Registry::remove`].
     fn remove_by_id(&mut self, id: TypeId, scope: &Scope) -> Option<V>;
 }
@@ -43,6 +46,16 @@ impl<V> ByTypeId<V> for Registry<V> {
 
     fn get_by_id(&mut self, id: TypeId, scope: &Scope) -> Option<&mut V> {
         self.0.get_mut(&(scope.clone(), id)).map(|entry| &mut entry.handle)
+    }
+
+    fn instances_by_id(&self, id: TypeId, scope: &Scope) -> Vec<(usize, &V)> {
+        let key = |instance| (Scope { instance, ..scope.clone() }, id);
+        self.0
+            .range(key(0)..=key(usize::MAX))
+            // The shard and the type sort after the instance, so the range includes other ones.
+            .filter(|((other, other_id), _)| other.shard == scope.shard && *other_id == id)
+            .map(|((other, _), entry)| (other.instance, &entry.handle))
+            .collect()
     }
 
     fn remove_by_id(&mut self, id: TypeId, scope: &Scope) -> Option<V> {

@@ -6,7 +6,7 @@ use informer_blocking::{
     Client, Compact, Controller, DecodeError, DynamicObject, Factory, FactoryOptions, InformerDefaults, InformerSpec,
     Key, ListStrategy, Lister, LossyObjectMeta, MetadataOnly, Object, Outcome, Resource,
 };
-use informer_core::object::Schema;
+use informer_core::object::{Schema, controller_reference};
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -243,10 +243,15 @@ fn custom_resources_work_compact_and_metadata_only() {
         for strategy in [ListStrategy::Paged, cluster.newest_strategy()] {
             let factory = factory(&cluster, defaults.clone().strategy(strategy));
             let metadata = factory.informer_of::<MetadataOnly<DynamicObject>>(parts.clone()).lister();
+            let without_kind = "parts.v1.forms.example.com".parse().unwrap();
+            let without_kind = factory.informer_of::<MetadataOnly<DynamicObject>>(without_kind).lister();
             let compact = factory.informer_of::<Compact<DynamicObject>>(parts.clone()).lister();
             let namespaces = factory.informer_of::<MetadataOnly<DynamicObject>>("namespaces".parse().unwrap()).lister();
             sync(&factory);
             assert!(namespaces.named("default").is_some());
+            assert_eq!(controller_reference(&metadata.named("first").unwrap()).unwrap().kind, "Part");
+            let error = controller_reference(&without_kind.list()[0]).unwrap_err();
+            assert!(error.to_string().starts_with("the owner has no kind"), "{error}");
             expected.push(create(&format!("part-{}", expected.len())));
             for part in &expected {
                 let name = part["metadata"]["name"].as_str().unwrap();

@@ -16,7 +16,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// of the object. Use a patch.
 ///
 /// The server does not send the object's own kind. `MetadataOnly<DynamicObject>` takes it from the [`Resource`], for
-/// owner references and events, and serializes it in the field `metadataOf`.
+/// owner references and events, and serializes it in the field `metadataOf`. A resource that was parsed from a
+/// name such as `widgets.v1.example.com` has no kind, so take the resource from discovery.
 ///
 /// ```
 /// # mod informer_tokio { pub use informer_core::object::{DynamicObject, Meta, MetadataOnly, Object}; }
@@ -134,6 +135,8 @@ impl<'de, K> Deserialize<'de> for MetadataOnly<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let Serialized::<String, _> { api_version, kind, metadata_of, metadata } =
             Serialized::deserialize(deserializer)?;
+        // State that release 0.1.8 has saved can name the kind of the response, which is never the object's.
+        let metadata_of = metadata_of.filter(|of| of.rsplit('/').next() != Some(PARTIAL_KIND));
         // A whole object states its own kind.
         let stated = api_version.zip(kind).filter(|(_, kind)| !kind.is_empty() && kind != PARTIAL_KIND);
         let metadata_of = metadata_of.or(stated.map(|(api_version, kind)| format!("{api_version}/{kind}")));

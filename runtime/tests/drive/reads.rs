@@ -359,3 +359,42 @@ fn reading_an_unknown_index_warns_once_for_each_name() {
     }
     assert_eq!(warnings.lock().len(), 64);
 }
+
+#[test]
+fn filter_panic_quarantines_the_object_with_its_metadata() {
+    let factory = factory();
+    let informer = factory.informer(spec().filter(|_| panic!("no"))).unwrap();
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
+    let owners = r#""ownerReferences":[{"apiVersion":"apps/v1","kind":"ReplicaSet","name":"web","uid":"o"}],"labels""#;
+    driver.respond_to_list("5", &[object("a", "5", "x").replace(r#""labels""#, owners)]);
+
+    let quarantined = informer.lister().undecodable().remove(0);
+    let metadata = quarantined.metadata();
+    assert_eq!([&metadata.namespace, &metadata.name, &metadata.uid], ["web", "a", "u-a"]);
+    assert_eq!(&metadata.labels["l"], "x");
+    assert_eq!(metadata.owner_references[0].name, "web");
+    assert_eq!(quarantined.error(), "the filter panicked: no");
+
+    driver.watch("DELETED", "a", 6, "x");
+    assert!(informer.lister().undecodable().is_empty());
+}
+
+#[test]
+fn metadata_only_object_never_has_the_kind_of_its_list() {
+    use informer_core::object::MetadataOnly;
+
+    let factory = factory();
+    let parts: Resource = "parts.v1.example.com".parse().unwrap();
+    let spec = InformerSpec::<MetadataOnly<DynamicObject>>::of(parts).strategy(ListStrategy::Paged);
+    let informer = factory.informer(spec).unwrap();
+    let mut driver = TestDriver::take(&factory);
+    driver.process(IoEvent::Start);
+    let item = object("a", "5", "").replace("Pod", "PartialObjectMetadata").replace("v1", "meta.k8s.io/v1");
+    driver.respond_to_list_of("PartialObjectMetadata", "5", &[item]);
+    assert_eq!(informer.lister().get(&Key::new("web", "a")).unwrap().api_version_and_kind().1, "");
+
+    // Release 0.1.8 could save this.
+    let saved = r#"{"metadataOf": "example.com/v1/PartialObjectMetadata", "metadata": {"name": "a"}}"#;
+    assert_eq!(serde_json::from_str::<MetadataOnly<DynamicObject>>(saved).unwrap().api_version_and_kind().1, "");
+}

@@ -136,12 +136,11 @@ impl DecodeJob {
         let mut is_kept = false;
         match guard.run(&mut || is_kept = filter.keeps(&self.batch, index)) {
             Ok(()) if is_kept => None,
+            Ok(()) => Some(Unbuilt::Gone { key, version }),
             // A panic does not show that the object is gone, so the object is quarantined.
-            Err(panic) if raw.kind != ItemKind::Deleted => {
-                let bad = BadItem::new(Some(key), version, format_args!("the filter panicked: {panic}"));
-                Some(Unbuilt::Bad(bad.into()))
+            Err(panic) => {
+                Some(self.undecodable(index, &DecodeError::new(format_args!("the filter panicked: {panic}"))))
             }
-            Ok(()) | Err(_) => Some(Unbuilt::Gone { key, version }),
         }
     }
 

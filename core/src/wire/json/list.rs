@@ -30,6 +30,7 @@ use super::scan::{Shape, is_space, unescape};
 use super::sniff::BodyStart;
 use super::value_buffer::ValueBuffer;
 use crate::object::Version;
+use crate::object::protobuf::PARTIAL_KIND;
 use crate::wire::batch::{ItemKind, RawBatch};
 use crate::wire::error::WireError;
 use crate::wire::limits::Limits;
@@ -125,7 +126,9 @@ impl ListDecoder {
         }
         let result = self.read(bytes, out);
         if out.default_kind.is_none() && !out.is_empty() {
-            out.default_kind = self.end.kind.strip_suffix("List").map(Into::into);
+            // A list that was reduced to metadata does not name the kind of its objects.
+            let kind = self.end.kind.strip_suffix("List").filter(|kind| *kind != PARTIAL_KIND);
+            out.default_kind = kind.map(Into::into);
         }
         self.offset += bytes.len() as u64;
         result.inspect_err(|error| self.failed = Some(error.clone()))

@@ -1,6 +1,8 @@
 //! Multi-namespace informers, driven manually.
 
 mod controller;
+#[cfg(feature = "metrics")]
+mod metrics;
 mod related;
 mod restore;
 

@@ -61,6 +61,9 @@ pub struct InformerHealth {
     pub quarantined: usize,
     /// Completed lists, including the first.
     pub lists: u64,
+    /// Completed lists, without the first of each namespace.
+    #[cfg_attr(not(feature = "metrics"), allow(dead_code))]
+    pub(crate) relists: u64,
 }
 
 impl InformerHealth {
@@ -110,6 +113,7 @@ impl Status {
             objects,
             quarantined,
             lists: self.lists.load(Ordering::Relaxed),
+            relists: self.relists.load(Ordering::Relaxed),
         }
     }
 }

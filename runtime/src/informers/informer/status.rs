@@ -47,6 +47,8 @@ pub(crate) struct Status {
     pub(crate) health: SharedHealth,
     /// Completed lists.
     pub(crate) lists: AtomicU64,
+    /// The lists that have replaced an earlier one of this run.
+    pub(super) relists: AtomicU64,
     /// How often an optional resource has disappeared or appeared. It is odd while the resource is not installed.
     pub(crate) install_changes: AtomicU64,
     pub(super) sizes: OnceLock<Sizes>,
@@ -144,6 +146,7 @@ impl Status {
             failure: Mutex::new(None),
             health: SharedHealth::default(),
             lists: AtomicU64::new(0),
+            relists: AtomicU64::new(0),
             install_changes: AtomicU64::new(0),
             sizes: OnceLock::new(),
             blocking_handlers: Mutex::default(),
@@ -155,6 +158,14 @@ impl Status {
             span: Arc::default(),
             probes: Probes::default(),
             freshness: Freshness::default(),
+        }
+    }
+
+    /// Counts a committed list. One that adds or removes a namespace is not a relist.
+    pub(super) fn count_list(&self, changes_namespaces: bool) {
+        let is_first = self.lists.fetch_add(1, Ordering::Relaxed) == 0;
+        if !is_first && !changes_namespaces {
+            self.relists.fetch_add(1, Ordering::Relaxed);
         }
     }
 

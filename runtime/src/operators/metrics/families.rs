@@ -181,9 +181,7 @@ fn informers(out: &mut DescriptorEncoder, factories: &[FactoryReading]) -> fmt::
         i.reading.health.quarantined as f64
     })?;
     table.sum("informer_unsynced", "Informers without a complete list.", |i| f64::from(!i.reading.health.synced))?;
-    table.counter("informer_relists", "Completed lists after the first.", |i| {
-        i.reading.health.lists.saturating_sub(1)
-    })?;
+    table.counter("informer_relists", "Completed lists after the first.", |i| i.reading.health.relists)?;
     table.max("informer_staleness_seconds", "Time since the watch failed; 0 while it works.", |i| {
         i.age(i.reading.health.degraded_since)
     })?;

@@ -21,7 +21,7 @@ use crate::informer::{InformerSpec, Inner};
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
 use informer_core::__private::decode::{Filter, decode_as_parents, filter_mut, is_saved_in_part};
-use informer_core::__private::informer::{AnyMachine, ControlInput, left_out};
+use informer_core::__private::informer::{AnyMachine, ControlInput, changes_namespaces, left_out};
 use informer_core::__private::projection::{decode_unchanged_again, projection_of};
 use informer_core::decode::{Codec, DecodeJob};
 use informer_core::informer::manual::{Change, Fed};
@@ -268,7 +268,7 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
         let mut committed = inner.store.commit(commit);
         inner.status.notify_store_changed();
         if is_list {
-            inner.status.lists.fetch_add(1, Ordering::Relaxed);
+            inner.status.count_list(changes_namespaces(&committed));
         }
 
         if may_be_reinstalled {

@@ -276,7 +276,7 @@ fn informer_row(informer: &InformerHealth, now: Instant) -> [String; 7] {
         state,
         informer.objects.to_string(),
         informer.quarantined.to_string(),
-        informer.lists.saturating_sub(1).to_string(),
+        informer.relists.to_string(),
         informer.last_contact.map_or("never".into(), |at| format!("{} ago", age(at))),
         error.unwrap_or_default(),
     ]

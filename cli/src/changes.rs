@@ -45,12 +45,14 @@ impl View<'_> {
     /// The lines for an event. `None` for an object of the first list, which has not changed, and for an update whose
     /// changes are all in the hidden status.
     pub(crate) fn event(&self, notification: &Notification<DynamicObject>) -> Option<String> {
+        // A resource without versions is polled, so every change comes from a list.
+        let has_version = !notification.object().version().is_empty();
         let (verb, object) = match notification {
             Notification::Added { initial: true, .. } => return None,
             Notification::Added { object, .. } if self.has_selector => ("added, or entered the selection", object),
             Notification::Added { object, .. } => ("added", object),
             Notification::Updated { new, .. } if notification.cause() == Cause::Resync => ("resynced", new),
-            Notification::Updated { old, new, .. } if old.version() == new.version() => return None,
+            Notification::Updated { old, new, .. } if has_version && old.version() == new.version() => return None,
             Notification::Updated { new, .. } => ("updated", new),
             Notification::Deleted { object, .. } if self.has_selector => ("deleted, or left the selection", object),
             Notification::Deleted { object, .. } => ("deleted", object),
@@ -62,7 +64,7 @@ impl View<'_> {
         if let Notification::Added { .. } = notification {
             title.extend(self.creators(&after));
         }
-        if notification.cause() == Cause::Relist {
+        if has_version && notification.cause() == Cause::Relist {
             title.push(Span::new(DIM, "(while disconnected)"));
         }
         let mut page = Page::new(self.has_colour);

@@ -284,22 +284,23 @@ impl Output {
         })
     }
 
-    pub(crate) fn store(&self, lister: &Lister<DynamicObject>) {
+    pub(crate) fn store(&self, lister: &Lister<DynamicObject>, has_synced: bool) {
         let version = lister.version();
         let snapshot = lister.snapshot();
         if self.sink.form == Form::Changes {
-            self.sink.line(&match version.is_empty() {
-                true => self.view().status(&format!("no list of {} was complete", self.target)),
-                false => self.view().summary("cached", snapshot.len()),
+            self.sink.line(&match has_synced {
+                true => self.view().summary("cached", snapshot.len()),
+                false => self.view().status(&format!("no list of {} was complete", self.target)),
             });
             return;
         }
         if self.sink.form == Form::Table {
             let at = self.sink.at_ms();
             let count = snapshot.len();
-            let text = match version.is_empty() {
-                true => format!("{at:>9}  store    empty: no list was complete"),
-                false => format!("{at:>9}  store    {count} objects at version {}", Escaped(&version)),
+            let text = match has_synced {
+                true if version.is_empty() => format!("{at:>9}  store    {count} objects"),
+                true => format!("{at:>9}  store    {count} objects at version {}", Escaped(&version)),
+                false => format!("{at:>9}  store    empty: no list was complete"),
             };
             self.status_row(&text);
             return;

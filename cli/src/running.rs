@@ -114,6 +114,14 @@ impl Running {
         }
     }
 
+    pub(crate) fn has_synced(&self) -> bool {
+        match self {
+            Running::Tokio(_, _, informer) => informer.has_synced(),
+            Running::Smol(_, informer) => informer.has_synced(),
+            Running::Blocking(_, informer) => informer.has_synced(),
+        }
+    }
+
     pub(crate) fn start(&self) {
         match self {
             Running::Tokio(runtime, factory, _) => {

@@ -305,14 +305,17 @@ fn follow(shared: Shared<'_>, targets: Vec<Target>, woken: &Receiver<Wake>) -> R
         }
     });
     shared.runtime.shut_down();
-    if let Some(error) = failed {
-        print_message(format_args!("informer: standard output: {error}"));
-        return Ok(exit::LOST);
-    }
-    if print_stores(&watches).recv_timeout(LAST_LINE_TIMEOUT).is_err() {
+    if failed.is_none() && print_stores(&watches).recv_timeout(LAST_LINE_TIMEOUT).is_err() {
         print_message(format_args!(
             "informer: standard output: nobody read it for {LAST_LINE_TIMEOUT:?}; the last lines are lost"
         ));
+        return Ok(exit::LOST);
+    }
+    // A write can also fail during the stop, or in the summary.
+    let failed_later =
+        || woken.try_iter().find_map(|wake| if let Wake::Failed(error) = wake { Some(error) } else { None });
+    if let Some(error) = failed.or_else(failed_later) {
+        print_message(format_args!("informer: standard output: {error}"));
         return Ok(exit::LOST);
     }
     Ok(exit::DONE)
@@ -321,22 +324,32 @@ fn follow(shared: Shared<'_>, targets: Vec<Target>, woken: &Receiver<Wake>) -> R
 /// Returns a function that prints the caches on a separate thread, so that a stalled reader cannot block the stop. The
 /// function's result receives a message when they are printed.
 fn store_printer() -> impl Fn(&[Watch]) -> Receiver<()> {
+    struct Store {
+        output: Arc<Output>,
+        lister: Lister<DynamicObject>,
+        has_synced: bool,
+    }
     struct Job {
-        stores: Vec<(Arc<Output>, Lister<DynamicObject>)>,
+        stores: Vec<Store>,
         printed: Sender<()>,
     }
     let (printer, jobs) = mpsc::channel();
     thread::spawn(move || {
         for Job { stores, printed } in jobs {
-            for (output, lister) in stores {
-                output.store(&lister);
+            for Store { output, lister, has_synced } in stores {
+                output.store(&lister, has_synced);
             }
             let _ = printed.send(());
         }
     });
     move |watches| {
         let (printed, is_printed) = mpsc::channel();
-        let stores = watches.iter().map(|watch| (Arc::clone(&watch.output), watch.running.lister())).collect();
+        let store = |Watch { running, output }: &Watch| Store {
+            output: Arc::clone(output),
+            lister: running.lister(),
+            has_synced: running.has_synced(),
+        };
+        let stores = watches.iter().map(store).collect();
         // The send cannot fail, because the thread runs until this channel closes.
         let _ = printer.send(Job { stores, printed });
         is_printed

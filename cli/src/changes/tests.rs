@@ -106,3 +106,19 @@ fn lines_fit_80_columns_and_have_no_control_characters() {
     assert_eq!(lines.iter().map(|line| line.width()).max(), Some(80));
     assert!(!lines.concat().contains(informer_core::Escaped::applies_to));
 }
+
+#[test]
+fn update_of_a_polled_object_without_a_version_is_printed() {
+    use informer_core::{Key, Obj, Object, Uid, Version};
+
+    let target = Target { resource: "nodes.v1beta1.metrics.k8s.io".parse().unwrap(), name: None };
+    let node = |cpu: u32| {
+        let json = json!({"kind": "NodeMetrics", "metadata": {"name": "a"}, "usage": {"cpu": cpu}}).to_string();
+        let object = DynamicObject::decode(json.as_bytes(), &target.resource).unwrap();
+        Obj::new(Key::new("", "a"), Uid::new(""), Version::new(""), object)
+    };
+    let view =
+        View { target: &target, has_selector: false, shows_secrets: false, hides_status: false, has_colour: false };
+    let text = view.event(&Notification::Updated { old: node(1), new: node(2), cause: Cause::Relist }).unwrap();
+    assert!(text.ends_with(" NodeMetrics a updated\n  ~ usage.cpu: 1 -> 2 (no owner)"), "{text}");
+}

@@ -134,3 +134,41 @@ fn list_compressed_accepts_gzip_for_a_streaming_list() {
         assert!(head.contains(&format!("accept-encoding: {encoding}")), "{head:?}");
     }
 }
+
+#[cfg(unix)]
+#[test]
+fn summary_counts_the_objects_of_a_resource_without_versions() {
+    let (listener, address) = listen();
+    thread::spawn(move || {
+        for mut stream in listener.incoming().map_while(Result::ok) {
+            BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+            let list = json!({"kind": "NodeMetricsList", "metadata": {}, "items": [{"metadata": {"name": "a"}}]});
+            let _ = write!(stream, "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{list}");
+        }
+    });
+    let url = format!("http://{address}");
+    for (form, synced, summary) in [("changes", "watching", ": 1 object"), ("table", "synced", "store    1 objects")] {
+        let mut watch =
+            Running::start(&["watch", "nodes.v1beta1.metrics.k8s.io", "--server", &url, "--list=paged", "-o", form]);
+        line_with(&mut watch, synced);
+        watch.signal("TERM");
+        let last = watch.line();
+        assert!(last.ends_with(summary), "{last}");
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn full_disk_during_the_summary_is_an_error() {
+    // The server never responds, so the summary is the only line.
+    let (listener, address) = listen();
+    let full = std::fs::OpenOptions::new().write(true).open("/dev/full").unwrap();
+    let mut command = informer(&["watch", "pods", "--server", &format!("http://{address}"), "-o", "changes"]);
+    let watch = command.stdout(full).stderr(Stdio::piped()).spawn().unwrap();
+    let _connection = listener.accept().unwrap();
+    assert!(std::process::Command::new("kill").arg(watch.id().to_string()).status().unwrap().success());
+    let output = watch.wait_with_output().unwrap();
+    let message = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(1), "{message}");
+    assert!(message.contains("standard output: No space left on device"), "{message}");
+}

@@ -1,8 +1,10 @@
 //! An operator with flags of its own, which the tests run as a process and in a Pod.
 //!
 //! With `SHOW_FLAGS` set, it prints its flags and exits. With `COLLIDING` set, it has flags with the library's names.
+//! With `WATCHING` set, it has an informer and a task.
 
 use informer_blocking::prelude::*;
+use k8s_openapi::api::core::v1::ConfigMap;
 use std::fmt::Debug;
 use std::process::ExitCode;
 
@@ -38,6 +40,8 @@ struct Colliding {
     version: Option<String>,
     #[arg(long)]
     plan: Option<String>,
+    #[arg(long)]
+    namespace: Option<String>,
 }
 
 fn operator<F: Debug>(flags: F) -> Operator {
@@ -45,7 +49,19 @@ fn operator<F: Debug>(flags: F) -> Operator {
         println!("{flags:?}");
         std::process::exit(0);
     }
-    Operator::new("flagged", "1").own_namespace().config(|config| match std::env::var("LEASE_NAMESPACE") {
+    let mut operator = Operator::new("flagged", "1").own_namespace();
+    if std::env::var_os("WATCHING").is_some() {
+        operator = operator.setup(|manager| {
+            manager.factory().informer::<ConfigMap>();
+            manager.add_task("greeter", RunWhen::BeforeSync, |cx| {
+                tracing::info!("hello");
+                cx.stopped();
+                Ok(())
+            });
+            Ok(())
+        });
+    }
+    operator.config(|config| match std::env::var("LEASE_NAMESPACE") {
         Ok(namespace) => config.with_namespace(&namespace),
         Err(_) => config,
     })

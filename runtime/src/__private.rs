@@ -40,7 +40,7 @@ pub use serde_json::Value as Json;
 #[cfg(feature = "main")]
 pub use {
     crate::program::{AnyWebhooks, Installation, ServeOptions, WEBHOOK_PORT},
-    crate::program::{Invocation, ManifestOptions, NoFlags, Step, crds, crds_with, manifests},
+    crate::program::{FlagNames, Invocation, ManifestOptions, NoFlags, Step, crds, crds_with, manifests},
     clap::Args,
 };
 

@@ -36,7 +36,8 @@ impl<'a> Printer<'a> {
         if let Some(bundle) = &installation.ca_bundle
             && (certificates(bundle).is_none() || String::from_utf8_lossy(bundle).contains("PRIVATE KEY"))
         {
-            return Err("the file of --webhook-ca must have PEM certificates, and no private key".into());
+            let flag = installation.flag_names.spelling("webhook-ca");
+            return Err(format!("the file of {flag} must have PEM certificates, and no private key").into());
         }
         let name = &installation.name;
         if name.len() > 63 || !name.starts_with(|first: char| first.is_ascii_lowercase()) {
@@ -60,7 +61,8 @@ impl<'a> Printer<'a> {
                 self.request_injection(definition)?;
                 if self.installation.ca_bundle.is_none() {
                     let kind = Definition(definition).kind();
-                    writeln!(std::io::stderr(), "note: without --webhook-ca, reading a {kind} needs cert-manager")?;
+                    let flag = self.installation.flag_names.spelling("webhook-ca");
+                    writeln!(std::io::stderr(), "note: without {flag}, reading a {kind} needs cert-manager")?;
                 }
             }
         }
@@ -257,11 +259,11 @@ impl<'a> Printer<'a> {
     }
 
     fn namespace(&self) -> Result<&'a str, BoxError> {
-        Ok(self
-            .installation
-            .namespace
-            .as_deref()
-            .ok_or("the API server must know where the webhooks run; pass --namespace, and --webhook-ca unless you use cert-manager")?)
+        self.installation.namespace.as_deref().ok_or_else(|| {
+            let [namespace, ca] = ["namespace", "webhook-ca"].map(|name| self.installation.flag_names.spelling(name));
+            let fix = format!("pass {namespace}, and {ca} unless you use cert-manager");
+            format!("the API server must know where the webhooks run; {fix}").into()
+        })
     }
 
     fn cluster_name(&self) -> Result<String, BoxError> {

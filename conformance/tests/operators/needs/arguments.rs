@@ -1,8 +1,9 @@
 //! The printed container starts with the settings of the command line that has printed it.
 
 use super::*;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use test_support::Process;
 
 static EXAMPLES: LazyLock<PathBuf> = LazyLock::new(|| {
     test_support::build_programs(&["--example", "flagged_operator", "--example", "operator"]).join("examples")
@@ -104,19 +105,73 @@ fn container_gets_the_log_filter() {
 
 #[test]
 #[ignore = "needs the example programs"]
-fn config_hook_changes_the_client_of_main() {
-    let cluster = informer_testkit::Cluster::simulated().unwrap();
-    cluster.apply("{apiVersion: v1, kind: Namespace, metadata: {name: chosen}}").unwrap();
-    let kubeconfig = serde_json::json!({
+fn messages_spell_a_flag_as_the_operator_accepts_it() {
+    for (flags, advice) in [
+        ("--namespace ops --flow-schema", "pass --operator-namespace"),
+        ("--namespace ops --prometheus", "pass --operator-namespace"),
+        ("--namespace ops --watch-namespace shop", "pass --operator-namespace"),
+        ("--operator-image op:1 --operator-listen off", "do not set --operator-listen to off"),
+        ("--operator-image op:1 --operator-listen 127.0.0.1:90", "set --operator-listen to a port"),
+        ("--operator-listen nowhere", "for --operator-listen"),
+    ] {
+        let error = run("flagged_operator", "COLLIDING=1", &format!("--zones=a manifests {flags}")).unwrap_err();
+        assert!(error.contains(advice), "{flags}: {error}");
+    }
+}
+
+/// Runs `flagged_operator` against `cluster`, with its kubeconfig and log in `folder`.
+fn spawn(cluster: &Cluster, folder: &Path, variables: &[(&str, &str)]) -> Process {
+    let kubeconfig = json!({
         "clusters": [{"name": "a", "cluster": {"server": cluster.config().server.to_string()}}],
         "contexts": [{"name": "a", "context": {"cluster": "a"}}],
         "current-context": "a",
     });
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("kubeconfig");
+    let file = folder.join("kubeconfig");
     std::fs::write(&file, kubeconfig.to_string()).unwrap();
     let mut command = Command::new(EXAMPLES.join("flagged_operator"));
-    command.env_clear().env("KUBECONFIG", file).env("TOKEN", "t").env("LEASE_NAMESPACE", "chosen");
-    let operator = test_support::Process::spawn("flagged".into(), command, folder.path().join("log"));
-    test_support::eventually("the Lease", || cluster.get("leases", "chosen/flagged").unwrap().ok_or(operator.log()));
+    command.env_clear().env("KUBECONFIG", file).env("TOKEN", "t").envs(variables.iter().copied());
+    Process::spawn("flagged".into(), command, folder.join("log"))
+}
+
+#[test]
+#[ignore = "needs the example programs"]
+fn config_hook_changes_the_client_of_main() {
+    let cluster = Cluster::simulated().unwrap();
+    cluster.apply("{apiVersion: v1, kind: Namespace, metadata: {name: chosen}}").unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let operator = spawn(&cluster, folder.path(), &[("LEASE_NAMESPACE", "chosen")]);
+    eventually("the Lease", || cluster.get("leases", "chosen/flagged").unwrap().ok_or(operator.log()));
+}
+
+#[test]
+#[ignore = "needs the example programs"]
+fn json_log_has_no_duplicate_keys() {
+    let cluster = Cluster::simulated().unwrap();
+    cluster.inject(Fault::fail(403).resource("configmaps").always());
+    let folder = tempfile::tempdir().unwrap();
+    let operator = spawn(&cluster, folder.path(), &[("WATCHING", "1"), ("LOG_FORMAT", "json"), ("RUST_LOG", "trace")]);
+    let log = eventually("a failure, and the task's line", || {
+        let log = operator.log();
+        let is_complete = log.contains(r#""code":403"#) && log.contains("hello") && log.ends_with('\n');
+        if is_complete { Ok(log) } else { Err(log) }
+    });
+
+    // JSON is YAML, whose parser rejects a duplicate key.
+    let ambiguous: Vec<_> = log.lines().filter(|line| serde_saphyr::from_str::<Value>(line).is_err()).collect();
+    assert!(ambiguous.is_empty(), "{}", ambiguous.join("\n"));
+    let entries: Vec<Value> = log.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let failure = entries.iter().find(|entry| entry["code"] == 403).unwrap();
+    assert_eq!(failure["message"], "fault injected by the test");
+}
+
+#[test]
+#[ignore = "needs the example programs"]
+fn log_filter_ignores_empty_directives_and_spaces() {
+    // Without a kubeconfig, `run` fails right after its first line at the level `info`.
+    for (filter, shows_info) in [("info,", true), (",", true), ("a=off,,b=off", true), ("a=off,\twarn", false)] {
+        let log = run("operator", &format!("RUST_LOG={filter}"), "run").unwrap_err();
+        assert_eq!(log.contains("starting"), shows_info, "{filter}: {log}");
+    }
+    let (manifests, _) = run("operator", "RUST_LOG=info,", "manifests --namespace ops --image a").unwrap();
+    assert_eq!(container(&manifests)["env"], json!([{"name": "RUST_LOG", "value": "info"}]));
 }

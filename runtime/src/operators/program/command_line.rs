@@ -1,5 +1,6 @@
 //! The commands and flags of an operator's `main`.
 
+use super::flag_names::FlagNames;
 use super::logging;
 use super::manifests::ManifestOptions;
 use super::own_flags::{OwnFlags, is_global};
@@ -24,6 +25,7 @@ pub(super) struct CommandLine {
     /// The user to impersonate.
     pub(super) user: Option<String>,
     pub(super) flags: OwnFlags,
+    pub(super) names: FlagNames,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -141,7 +143,7 @@ pub(super) fn command_with_webhooks(own: &Command) -> Command {
 /// A flag keeps the prefix of its id only if the user has one of its name. It then leaves the variable to that too.
 fn library_flag(own: &Command, id: &'static str, variable: Option<&'static str>) -> Arg {
     let name = id.trim_start_matches("operator-");
-    let is_taken = own.get_arguments().any(|arg| has_name(arg, name));
+    let is_taken = FlagNames::of(own).is_taken(name);
     if is_taken { Arg::new(id).long(id) } else { Arg::new(id).long(name).env(variable) }
 }
 
@@ -164,16 +166,18 @@ impl CommandLine {
             names.filter(|name| !name.is_empty()).map(String::from).collect()
         });
         let impersonating = ["check", "plan"].into_iter().find_map(|name| matches.subcommand_matches(name));
+        let names = FlagNames::of(&own);
         Ok(CommandLine {
             user: impersonating.and_then(|flags| flags.get_one("operator-as")).cloned(),
             action,
             kubeconfig: matches.get_one("operator-kubeconfig").cloned(),
             context: matches.get_one("operator-context").cloned(),
             namespaces,
-            listen: setting(&matches, action, "listen", parse_listen)?,
+            listen: setting(&matches, &names, action, "listen", parse_listen)?,
             has_status_page: matches.get_flag("operator-status-page"),
-            logs_json: setting(&matches, action, "log-format", is_json)?,
+            logs_json: setting(&matches, &names, action, "log-format", is_json)?,
             flags: OwnFlags { own, matches },
+            names,
         })
     }
 
@@ -184,6 +188,7 @@ impl CommandLine {
         Ok(ManifestOptions {
             namespace: self.of_command("operator-namespace"),
             webhook_ca: self.of_command("operator-webhook-ca").map(read).transpose()?,
+            flag_names: self.names.clone(),
             ..ManifestOptions::default()
         })
     }
@@ -208,7 +213,6 @@ impl CommandLine {
             monitor_labels: flags.get_many("operator-prometheus-label").into_iter().flatten().cloned().collect(),
             scraper_namespace: flags.get_one("operator-network-policy").cloned(),
             has_flow_schema: flags.get_flag("operator-flow-schema"),
-            listen_flag: Some(self.spelling("listen")),
             ..self.definition_options()?
         };
         if options.image.is_none() {
@@ -220,19 +224,13 @@ impl CommandLine {
         let (own, variables) = self.flags.for_container(command(&self.flags.own))?;
         let as_text = |it: OsString| it.into_string().map_err(|it| format!("the argument {it:?} is not valid UTF-8"));
         let mut arguments = own.into_iter().map(as_text).collect::<Result<Vec<_>, _>>()?;
-        let with_value = |name: &str, value: &str| format!("{}={value}", self.spelling(name));
+        let with_value = |name: &str, value: &str| format!("{}={value}", self.names.spelling(name));
         arguments.extend(self.namespaces.as_ref().map(|names| with_value("watch-namespace", &names.join(","))));
-        arguments.extend(self.has_status_page.then(|| self.spelling("status-page")));
+        arguments.extend(self.has_status_page.then(|| self.names.spelling("status-page")));
         arguments.extend(self.logs_json.then(|| with_value("log-format", "json")));
         // The container would not start with an invalid one.
         let log_filter = logging::filter()?.filter(|_| !variables.iter().any(|name| name == "RUST_LOG"));
         Ok(ManifestOptions { arguments, variables, log_filter: log_filter.map(|it| it.to_string()), ..options })
-    }
-
-    /// How the library's flag of this name is written.
-    fn spelling(&self, name: &str) -> String {
-        let is_taken = self.flags.own.get_arguments().any(|arg| has_name(arg, name));
-        if is_taken { format!("--operator-{name}") } else { format!("--{name}") }
     }
 }
 
@@ -243,6 +241,7 @@ fn has_name(arg: &Arg, name: &str) -> bool {
 /// Parses a flag or its variable. The variable may be meant for another program, so an invalid one stops only `run`.
 fn setting<T>(
     matches: &ArgMatches,
+    names: &FlagNames,
     action: Action,
     name: &str,
     parse: fn(&str) -> Result<T, String>,
@@ -251,7 +250,7 @@ fn setting<T>(
     let text = matches.get_one::<String>(&id).map_or("", String::as_str);
     parse(text).or_else(|why| {
         if matches.value_source(&id) != Some(ValueSource::EnvVariable) {
-            return Err(format!("invalid value {text:?} for --{name}: {why}"));
+            return Err(format!("invalid value {text:?} for {}: {why}", names.spelling(name)));
         }
         let problem = format!("invalid environment variable {}: {why}", name.to_uppercase().replace('-', "_"));
         if action == Action::Run {

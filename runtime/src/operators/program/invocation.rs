@@ -160,7 +160,7 @@ impl Invocation {
         let address = match self.line.listen {
             Listen::Default => None,
             Listen::At(address) => Some(address),
-            Listen::Off => return Err("the webhooks need a port; do not set --listen to off".into()),
+            Listen::Off => return Err(self.needs_port("the webhooks")),
         };
         program.webhooks.as_ref().ok_or("this operator has no webhooks")?.serve(ServeOptions {
             name: server_name(program),
@@ -198,7 +198,7 @@ impl Invocation {
         match self.line.listen {
             Listen::Off => {
                 if let Some(clients) = options.port_clients() {
-                    return Err(format!("{clients} need a port; do not set --listen to off").into());
+                    return Err(self.needs_port(clients));
                 }
             }
             Listen::At(address) => program.adjustments.push(Arc::new(move |options| options.listen(address))),
@@ -209,6 +209,11 @@ impl Invocation {
             writeln!(std::io::stderr(), "warning: ${variable} is not printed; the Pods wait for {source}")?;
         }
         Ok(options)
+    }
+
+    /// The error for `--listen off`.
+    fn needs_port(&self, clients: &str) -> BoxError {
+        format!("{clients} need a port; do not set {} to off", self.line.names.spelling("listen")).into()
     }
 
     fn configure_namespaces(&self, program: &mut Program) {
@@ -236,7 +241,8 @@ impl Invocation {
         }
         if self.line.has_status_page && self.line.action == Action::Run {
             if program.options().address().is_none() {
-                return Err("--status-page needs an address; set --listen".into());
+                let [page, listen] = ["status-page", "listen"].map(|name| self.line.names.spelling(name));
+                return Err(format!("{page} needs an address; set {listen}").into());
             }
             program.adjustments.push(Arc::new(|options| options.status_page(true)));
         }

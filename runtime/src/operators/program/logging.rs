@@ -20,6 +20,11 @@ pub(super) fn install(level: Level, as_json: bool) -> Result<(), String> {
 
 /// The filter in `RUST_LOG`, if that is set.
 pub(super) fn filter() -> Result<Option<Targets>, String> {
-    let text = std::env::var("RUST_LOG").ok().filter(|text| !text.trim().is_empty());
-    text.map(|text| text.parse().map_err(|error| format!("invalid RUST_LOG {text:?}: {error}"))).transpose()
+    let text = std::env::var("RUST_LOG").unwrap_or_default();
+    // `Targets` reads an empty directive as the level `error`, and a space as part of a target's name.
+    let directives: Vec<_> = text.split(',').map(str::trim).filter(|directive| !directive.is_empty()).collect();
+    if directives.is_empty() {
+        return Ok(None);
+    }
+    directives.join(",").parse().map(Some).map_err(|error| format!("invalid RUST_LOG {text:?}: {error}"))
 }

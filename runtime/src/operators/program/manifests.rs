@@ -1,6 +1,7 @@
 //! The objects that install an operator: its CRDs, its account and roles, and its Deployment.
 
 use super::alerts::{self, Component, Target};
+use super::flag_names::FlagNames;
 use super::webhooks::{Installation, WEBHOOK_PORT, server_name};
 use super::{AnyOperator, Program, policies, yaml};
 use crate::config::Config;
@@ -51,8 +52,8 @@ pub struct ManifestOptions {
     pub omits_definitions: bool,
     /// The arguments of the container, except for its address.
     pub arguments: Vec<String>,
-    /// The flag for that address, which is `--listen` by default.
-    pub listen_flag: Option<String>,
+    /// How flags are written in those arguments, and in messages.
+    pub flag_names: FlagNames,
     /// The environment variables that the container gets from a Secret.
     pub variables: Vec<String>,
     /// The container's `RUST_LOG`.
@@ -206,7 +207,9 @@ impl<'a> Printer<'a> {
         if let Some(clients) = options.port_clients()
             && (address.port() == 0 || !address.ip().is_unspecified())
         {
-            let fix = "set --listen or $LISTEN to a port such as :8080, which other Pods can reach too";
+            let flag = options.flag_names.spelling("listen");
+            let variable = if options.flag_names.is_taken("listen") { "" } else { " or $LISTEN" };
+            let fix = format!("set {flag}{variable} to a port such as :8080, which other Pods can reach too");
             return Err(format!("{clients} cannot reach {address}; {fix}").into());
         }
         Ok(Printer {
@@ -219,6 +222,14 @@ impl<'a> Printer<'a> {
         })
     }
 
+    fn flag(&self, name: &str) -> String {
+        self.options.flag_names.spelling(name)
+    }
+
+    fn missing_namespace(&self, reason: &str) -> BoxError {
+        format!("{reason}; pass {}", self.flag("namespace")).into()
+    }
+
     fn print(&self, manager: &mut ManagerCore) -> Result<String, BoxError> {
         let roles = roles(&manager.declare_needs()?);
         let mut objects = Vec::new();
@@ -227,9 +238,8 @@ impl<'a> Printer<'a> {
             return Ok(yaml::documents(&objects)?);
         }
         if self.options.namespace.is_none() && roles.keys().any(|namespace| namespace != UNKNOWN_NAMESPACE) {
-            return Err("this operator has permissions outside its own namespace, so its bindings must name that; \
-                        pass --namespace"
-                .into());
+            let reason = "this operator has permissions outside its own namespace, so its bindings must name that";
+            return Err(self.missing_namespace(reason));
         }
         if !self.options.omits_definitions {
             objects.extend_from_slice(&self.definitions);
@@ -249,12 +259,11 @@ impl<'a> Printer<'a> {
 
     fn flow_schema(&self, lease_namespaces: &BTreeSet<&str>) -> Result<Value, BoxError> {
         let Some(namespace) = &self.options.namespace else {
-            return Err("the FlowSchema must name the operator's namespace; pass --namespace".into());
+            return Err(self.missing_namespace("the FlowSchema must name the operator's namespace"));
         };
         if lease_namespaces.is_empty() {
-            return Err(
-                "this operator has neither an election nor shards, so it has no Lease; omit --flow-schema".into()
-            );
+            let reason = "this operator has neither an election nor shards, so it has no Lease";
+            return Err(format!("{reason}; omit {}", self.flag("flow-schema")).into());
         }
         // Unlike that of a role, this name cannot have a colon.
         let metadata = self.metadata(&format!("{}.{namespace}", self.name), "");
@@ -277,14 +286,14 @@ impl<'a> Printer<'a> {
             return Ok(objects);
         }
         let Some(namespace) = &self.options.namespace else {
-            return Err("the scrape job in the alerts includes the operator's namespace; pass --namespace".into());
+            return Err(self.missing_namespace("the scrape job in the alerts includes the operator's namespace"));
         };
         for target in targets {
             let pod_labels = labels_of(&target.name);
             let mut metadata = json!({"name": target.name, "namespace": namespace, "labels": pod_labels});
             for label in &self.options.monitor_labels {
                 let (key, value) = parse_label(label)
-                    .map_err(|why| format!("invalid value {label:?} for --prometheus-label: {why}"))?;
+                    .map_err(|why| format!("invalid value {label:?} for {}: {why}", self.flag("prometheus-label")))?;
                 metadata["labels"][key] = value.into();
             }
             objects.extend([target.pod_monitor(&metadata, &pod_labels), target.prometheus_rule(&metadata)?]);
@@ -306,17 +315,20 @@ impl<'a> Printer<'a> {
     fn add_webhooks(&mut self, program: &Program) -> Result<Vec<Value>, BoxError> {
         let Some(webhooks) = program.webhooks.as_ref() else { return Ok(Vec::new()) };
         if self.options.only_rules {
-            writeln!(std::io::stderr(), "note: --rules leaves out the webhook server's roles; --image prints them")?;
+            let [rules, image] = ["rules", "image"].map(|name| self.flag(name));
+            writeln!(std::io::stderr(), "note: {rules} leaves out the webhook server's roles; {image} prints them")?;
             return Ok(Vec::new());
         }
         if self.options.omits_definitions {
-            writeln!(std::io::stderr(), "note: --no-crds also leaves out the webhooks, which the installed CRDs need")?;
+            let flag = self.flag("no-crds");
+            writeln!(std::io::stderr(), "note: {flag} also leaves out the webhooks, which the installed CRDs need")?;
             return Ok(Vec::new());
         }
         let installation = Installation::new(program, self.options, self.definitions.clone())?;
         self.definitions = webhooks.definitions(&installation)?;
         let Some(image) = &self.options.image else {
-            writeln!(std::io::stderr(), "warning: without --image, the webhook server and its rules are left out")?;
+            let flag = self.flag("image");
+            writeln!(std::io::stderr(), "warning: without {flag}, the webhook server and its rules are left out")?;
             return Ok(Vec::new());
         };
         let mut options = self.options.clone();
@@ -404,7 +416,7 @@ impl<'a> Printer<'a> {
 
     /// Without Leases, two Pods would both reconcile, so there is never more than one.
     fn deployment(&self, image: &str, has_leases: bool) -> Value {
-        let flag = self.options.listen_flag.as_deref().unwrap_or("--listen");
+        let flag = self.flag("listen");
         let listen = format!("{flag}={}", self.address.to_string().trim_start_matches("[::]"));
         // The kubelet would replace `$(NAME)` with a variable.
         let arguments: Vec<_> =

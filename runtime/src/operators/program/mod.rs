@@ -4,6 +4,8 @@
 mod alerts;
 #[cfg(feature = "main")]
 mod command_line;
+#[cfg(feature = "main")]
+mod flag_names;
 mod heartbeat;
 #[cfg(feature = "main")]
 mod invocation;
@@ -20,6 +22,8 @@ mod webhooks;
 #[cfg(feature = "main")]
 mod yaml;
 
+#[cfg(feature = "main")]
+pub use flag_names::FlagNames;
 pub use heartbeat::heartbeat;
 #[cfg(feature = "main")]
 pub use invocation::{Invocation, NoFlags, Step};

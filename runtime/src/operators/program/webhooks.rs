@@ -1,5 +1,6 @@
 //! What an operator's commands need of `informer-webhook`, and what they give it.
 
+use super::flag_names::FlagNames;
 use super::manifests::{ManifestOptions, account};
 use super::{Program, Watched};
 use crate::config::Config;
@@ -43,6 +44,8 @@ pub struct Installation {
     pub account: Vec<Value>,
     /// The server gets a PodDisruptionBudget.
     pub has_budget: bool,
+    /// How flags are written in messages.
+    pub flag_names: FlagNames,
 }
 
 /// The settings of the command `webhooks`.
@@ -79,6 +82,7 @@ impl Installation {
             watched,
             ca_bundle: options.webhook_ca.clone(),
             has_budget: options.has_webhook_budget,
+            flag_names: options.flag_names.clone(),
             definitions,
         })
     }

@@ -135,7 +135,7 @@ impl<'de, K> Deserialize<'de> for MetadataOnly<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let Serialized::<String, _> { api_version, kind, metadata_of, metadata } =
             Serialized::deserialize(deserializer)?;
-        // State that release 0.1.8 has saved can name the kind of the response, which is never the object's.
+        // Older saved state can name the kind of the response, which is never the object's.
         let metadata_of = metadata_of.filter(|of| of.rsplit('/').next() != Some(PARTIAL_KIND));
         // A whole object states its own kind.
         let stated = api_version.zip(kind).filter(|(_, kind)| !kind.is_empty() && kind != PARTIAL_KIND);

@@ -2,9 +2,6 @@
 //!
 //! Each informer has a span that names its collection. Fields hold phases, codes, reasons and delays, never a header, a token
 //! or an object.
-//!
-//! No field has the name of a key that a JSON log adds, because a strict parser rejects a duplicate. Those keys are
-//! `message`, `level`, `target`, `timestamp` and `span` in an event, and `name` in a span.
 
 use crate::error::ConfigError;
 use crate::guard;
@@ -209,8 +206,9 @@ impl Span {
 
     pub(crate) fn request(&self, request: &Request) {
         catching_panic(|| {
-            self.0
-                .in_scope(|| tracing::debug!(target: TARGET, verb = %request.verb, uri = request.target(), "request"));
+            self.0.in_scope(
+                || tracing::debug!(target: TARGET, verb = %request.verb, target = request.target(), "request"),
+            );
         });
     }
 

@@ -1,5 +1,6 @@
 //! The log of an operator's `main`.
 
+use super::json_log::JsonLog;
 use std::io::stderr;
 use tracing::Level;
 use tracing_subscriber::filter::Targets;
@@ -12,8 +13,12 @@ pub(super) fn install(level: Level, as_json: bool) -> Result<(), String> {
     let filter = filter()?.unwrap_or_default();
     // A filter that names only some targets, or a misspelt level, must not hide every failure.
     let filter = if filter.default_level().is_some() { filter } else { filter.with_default(level) };
-    let format = fmt::layer().with_writer(stderr).with_ansi(false);
-    let format = if as_json { format.json().flatten_event(true).with_span_list(false).boxed() } else { format.boxed() };
+    let format = fmt::layer().with_ansi(false);
+    let format = if as_json {
+        format.with_writer(|| JsonLog).json().flatten_event(true).with_span_list(false).boxed()
+    } else {
+        format.with_writer(stderr).boxed()
+    };
     _ = tracing_subscriber::registry().with(format).with(filter).try_init();
     Ok(())
 }

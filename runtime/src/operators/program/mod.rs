@@ -10,6 +10,8 @@ mod heartbeat;
 #[cfg(feature = "main")]
 mod invocation;
 #[cfg(feature = "main")]
+mod json_log;
+#[cfg(feature = "main")]
 mod logging;
 #[cfg(feature = "main")]
 mod manifests;

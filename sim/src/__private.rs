@@ -9,7 +9,7 @@ pub use crate::serve::request::{InvalidRequest, Received, RequestReader};
 pub use crate::serve::until_shutdown::UntilShutdown;
 pub use crate::server::client_log::{ClientLog, ClientRead, ClientWarning};
 pub use crate::server::observe::{Author, Write};
-use crate::{Config, Server};
+use crate::{Config, HttpRequest, Server};
 use informer_core::Resource;
 
 /// A server that looks like a new cluster: it has the built-in resources and the system namespaces, and takes timestamps
@@ -37,6 +37,11 @@ pub fn take_warnings(server: &mut Server) -> Vec<String> {
 /// The reads, conditional writes and warnings of the server's clients.
 pub fn client_log(server: &mut Server) -> &mut ClientLog {
     server.client_log()
+}
+
+/// Calls `observer` with each request of a client as it arrives, before the fault rules.
+pub fn observe_requests(server: &mut Server, observer: impl FnMut(&HttpRequest) + Send + Sync + 'static) {
+    server.observe_requests(Box::new(observer));
 }
 
 /// From now on, new objects need an active Namespace, and deleting one deletes its contents.

@@ -310,6 +310,7 @@ impl Server {
         match input {
             Input::Request { id, request } => {
                 assert!(!self.calls.contains_key(&id), "handle: {id:?} is still open; use a new id for each request");
+                self.report_request(&request);
                 self.receive(id, request);
             }
             Input::Closed { id } => {

@@ -12,6 +12,7 @@ mod mock_proxy;
 mod process;
 mod programs;
 mod proxy;
+pub mod recording;
 mod relay;
 mod replica;
 mod wait;

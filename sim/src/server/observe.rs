@@ -1,8 +1,9 @@
-//! What the explorer of `informer-testkit` needs: a callback for each write, and watches that lag for one client.
+//! Callbacks for each write and each request, and watches that lag for one client. The explorer of `informer-testkit` and
+//! this project's tests use them.
 
 use super::{Server, Work};
 use crate::fault::is_background;
-use crate::message::CallId;
+use crate::message::{CallId, HttpRequest};
 use crate::object::StoredObject;
 use crate::table::Hold;
 use informer_core::Resource;
@@ -36,13 +37,15 @@ pub struct Write {
 }
 
 type Observer = Box<dyn FnMut(&mut Server, Write) + Send + Sync>;
+type RequestObserver = Box<dyn FnMut(&HttpRequest) + Send + Sync>;
 
-/// The write callback, and the author to report to it.
+/// The callbacks, and the author to report with a write.
 #[derive(Default)]
 pub(super) struct Observation {
     author: Author,
     /// The wrapper keeps `Server` unwind safe.
     observer: AssertUnwindSafe<Option<Observer>>,
+    request_observer: AssertUnwindSafe<Option<RequestObserver>>,
 }
 
 impl fmt::Debug for Observation {
@@ -76,6 +79,16 @@ impl Server {
 }
 
 impl Server {
+    pub(crate) fn observe_requests(&mut self, observer: RequestObserver) {
+        self.observation.request_observer.0 = Some(observer);
+    }
+
+    pub(super) fn report_request(&mut self, request: &HttpRequest) {
+        if let Some(observer) = &mut self.observation.request_observer.0 {
+            observer(request);
+        }
+    }
+
     pub(super) fn write_as<R>(&mut self, author: Author, work: impl FnOnce(&mut Server) -> R) -> R {
         let outer = std::mem::replace(&mut self.observation.author, author);
         let result = work(self);

@@ -20,7 +20,7 @@ fn operator(verbs: &'static [&'static str]) -> Operator {
 fn reconcile_once(operator: &Operator) -> (Cluster, RunningOperator<Factory>) {
     let _entered = RUNTIME.enter();
     let sites = Sites::new("declared");
-    let cluster = Cluster::simulated().unwrap();
+    let cluster = recording::simulated_cluster();
     let running = cluster.run(operator).unwrap();
     cluster.apply(&sites.object("shop", "a")).unwrap();
     eventually("a status", || sites.get(&cluster, "shop/a")["status"]["conditions"].is_array());

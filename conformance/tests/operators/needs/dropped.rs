@@ -103,14 +103,14 @@ pub(super) fn assert_dropped_field_repeats_nothing(cluster: &Cluster) {
 
 #[test]
 fn dropped_field_is_named_and_repeats_no_outside_effect() {
-    assert_dropped_field_repeats_nothing(&Cluster::simulated().unwrap());
+    assert_dropped_field_repeats_nothing(&recording::simulated_cluster());
 }
 
 #[test]
 fn dropped_field_of_a_released_form_warns_once_and_set_status_succeeds() {
     let _entered = RUNTIME.enter();
     let sites = Sites::new("dropped");
-    let cluster = Cluster::simulated().unwrap();
+    let cluster = recording::simulated_cluster();
     for manifest in [sites.crd_without("status", "record"), sites.object("shop", "a"), sites.object("shop", "b")] {
         cluster.apply(&manifest).unwrap();
     }

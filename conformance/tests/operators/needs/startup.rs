@@ -23,7 +23,7 @@ fn behind_switch(server: &Config, is_up: Arc<AtomicBool>) -> Config {
 #[test]
 fn check_that_cannot_be_made_is_reported_and_the_replica_goes_on() {
     let sites = Sites::new("startup");
-    let cluster = Cluster::simulated().unwrap();
+    let cluster = recording::simulated_cluster();
     cluster.apply(&sites.edited_crd(|_| {})).unwrap();
     let report = check(&sites.operator(), &cluster.config());
     assert!(
@@ -37,7 +37,7 @@ fn check_that_cannot_be_made_is_reported_and_the_replica_goes_on() {
 #[test]
 fn outage_at_the_start_does_not_skip_the_check() {
     let sites = Sites::new("startup");
-    let cluster = Cluster::simulated().unwrap();
+    let cluster = recording::simulated_cluster();
     cluster.apply(&sites.crd_without("spec", "tier")).unwrap();
     let is_up = Arc::new(AtomicBool::new(false));
     let replica = Checked::start(&sites.operator(), &behind_switch(&cluster.config(), Arc::clone(&is_up)));
@@ -50,7 +50,7 @@ fn outage_at_the_start_does_not_skip_the_check() {
 #[test]
 fn outdated_crd_stops_a_manager_on_threads_and_makes_its_plan_incomplete() {
     let sites = Sites::new("startup");
-    let cluster = Cluster::simulated().unwrap();
+    let cluster = recording::simulated_cluster();
     cluster.apply(&sites.crd_without("spec", "tier")).unwrap();
     let manager = || {
         let options = ManagerOptions::new().handle_signals(false).check_needs(true).expect_crd(sites.crd());
@@ -58,6 +58,7 @@ fn outdated_crd_stops_a_manager_on_threads_and_makes_its_plan_incomplete() {
         informer_blocking::Manager::new(client, options).unwrap()
     };
     let plan = manager().plan().unwrap();
+    recording::record_plan(&plan);
     let cause = "outdated CRD: sites.startup.example.com (startup.example.com/v1) lacks the field spec.tier";
     assert!(!plan.is_complete() && plan.to_string().contains(cause), "{plan}");
 
@@ -75,7 +76,7 @@ fn outdated_crd_stops_a_manager_on_threads_and_makes_its_plan_incomplete() {
 #[test]
 fn controller_that_waits_on_a_403_makes_the_replica_not_ready_unless_that_is_waived() {
     let sites = Sites::new("startup");
-    let cluster = Cluster::simulated().unwrap();
+    let cluster = recording::simulated_cluster();
     cluster.apply(&sites.edited_crd(|_| {})).unwrap();
     cluster.inject(Fault::fail(403).resource("deployments").always());
     let operator = sites.operator().without_leader_election().options(ManagerOptions::independent_controllers);

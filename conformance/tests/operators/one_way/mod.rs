@@ -37,7 +37,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Instant;
-use test_support::eventually as until;
+use test_support::{eventually as until, recording};
 
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Db {
@@ -137,7 +137,7 @@ pub(crate) struct Site {
 
 impl Site {
     pub(crate) fn simulated() -> Site {
-        Site::on(Cluster::simulated().unwrap(), "shop", false)
+        Site::on(recording::simulated_cluster(), "shop", false)
     }
 
     /// On a [`live_cluster`] that the tests share.
@@ -169,9 +169,10 @@ impl Site {
 
     pub(crate) fn plan(&self, operator: &Operator) -> informer_tokio::Plan {
         let operator = operator.clone().options(|options| options.handle_signals(false));
-        self.runtime
-            .block_on(operator.manager(Client::connect(self.cluster.config()).unwrap()).unwrap().plan())
-            .unwrap()
+        let client = Client::connect(self.cluster.config()).unwrap();
+        let plan = self.runtime.block_on(operator.manager(client).unwrap().plan()).unwrap();
+        recording::record_plan(&plan);
+        plan
     }
 
     pub(crate) fn key(&self, name: &str) -> String {

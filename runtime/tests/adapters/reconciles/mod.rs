@@ -63,6 +63,7 @@ fn with_cluster(test: impl FnOnce(Cluster)) {
     let mut server = Server::new(informer_sim::Config::default());
     server.register_common();
     server.register(Widget::resource(), Options { custom: true, status_subresource: true });
+    test_support::recording::record_requests(&mut server);
     let served = Served::start(server, "127.0.0.1:0".parse().unwrap()).unwrap();
     let failures = Log::default();
     let log = failures.clone();

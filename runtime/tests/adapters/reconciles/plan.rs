@@ -42,7 +42,9 @@ impl Cluster {
 }
 
 fn plan(manager: Manager) -> Plan {
-    background!(wait!(manager.plan())).join().unwrap().unwrap()
+    let plan = background!(wait!(manager.plan())).join().unwrap().unwrap();
+    test_support::recording::record_plan(&plan);
+    plan
 }
 
 fn child(name: &str, value: &str) -> Value {

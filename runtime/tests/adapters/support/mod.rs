@@ -30,6 +30,7 @@ pub(crate) fn serve_with(config: SimConfig, addr: &str, fill: &[&str]) -> Served
     for fill in fill {
         fill.parse::<Fill>().unwrap().apply(&mut server, 7).unwrap();
     }
+    test_support::recording::record_requests(&mut server);
     Served::start(server, addr.parse().unwrap()).unwrap()
 }
 

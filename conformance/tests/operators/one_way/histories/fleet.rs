@@ -100,7 +100,7 @@ impl Fleet {
 
     /// Ready parents on the simulator. No other test may use the namespace.
     pub(super) fn simulated(namespace: &str, count: usize) -> Self {
-        let site = Site::on(Cluster::simulated().unwrap(), namespace, false);
+        let site = Site::on(recording::simulated_cluster(), namespace, false);
         install_definition(&site);
         let mut fleet = Fleet::new(site, Form::Reconciler);
         fleet.install(count);

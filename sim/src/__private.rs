@@ -44,6 +44,11 @@ pub fn observe_requests(server: &mut Server, observer: impl FnMut(&HttpRequest) 
     server.observe_requests(Box::new(observer));
 }
 
+/// From now on, a new object's uid depends only on its resource and key, and on how often that key was created before.
+pub fn enable_stable_uids(server: &mut Server) {
+    server.enable_stable_uids();
+}
+
 /// From now on, new objects need an active Namespace, and deleting one deletes its contents.
 pub fn enable_namespace_lifecycle(server: &mut Server) {
     server.enable_namespace_lifecycle();

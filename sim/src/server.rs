@@ -27,6 +27,7 @@ mod read;
 mod rejection;
 mod route;
 mod subresource;
+mod uids;
 mod versions;
 mod write;
 
@@ -124,6 +125,7 @@ pub struct Server {
     namespaces: Option<usize>,
     /// The request being handled is a dry run, so `store` and `remove` change nothing.
     dry_run: bool,
+    stable_uids: Option<uids::StableUids>,
     /// Warnings for the response to the request being handled.
     warnings: Vec<String>,
     /// The warnings for the test kit that have not been taken yet.
@@ -202,6 +204,7 @@ impl Server {
             collector: None,
             namespaces: None,
             dry_run: false,
+            stable_uids: None,
             warnings: Vec::new(),
             call_warnings: Vec::new(),
             config,

@@ -3,7 +3,7 @@
 //! Each test appends lines of JSON to a file of its name. `conformance/compare-requests` normalizes and compares them.
 
 use informer_core::controller::Plan;
-use informer_sim::__private::observe_requests;
+use informer_sim::__private::{enable_stable_uids, observe_requests};
 use informer_sim::{HttpRequest, Server};
 use informer_testkit::Cluster;
 use serde_json::{Value, json};
@@ -22,6 +22,8 @@ pub fn simulated_cluster() -> Cluster {
 /// Records each request that `server` receives from now on.
 pub fn record_requests(server: &mut Server) {
     let Some(file) = open_recording() else { return };
+    // A child's hash covers its parent's uid, which would otherwise depend on the order of all creates and watches.
+    enable_stable_uids(server);
     observe_requests(server, move |request| append(&file, &describe(request)));
 }
 

@@ -165,7 +165,7 @@ impl Server {
         }
         let definition = if target.table == self.crds() { Some(Definition::read(&draft)?) } else { None };
         if draft.uid.is_empty() {
-            draft.uid = new_uid(&mut self.rng);
+            draft.uid = self.next_uid(target.table, key.as_str());
         }
         if draft.created.is_empty() {
             draft.created = self.now_text();

@@ -26,7 +26,7 @@ advisories() {
 optional "advisories" advisories
 
 python_checks() {
-    local scripts=(peers/protobuf/{generate,check-types} sim/tools/builtin-types peers/build-time/measure .ci/{docs-rs,file-names,prepare-publish,tutorial} conformance/{differential/runner,control-planes/planes})
+    local scripts=(peers/protobuf/{generate,check-types} sim/tools/builtin-types peers/build-time/measure .ci/{docs-rs,file-names,prepare-publish,tutorial} conformance/{compare-requests,differential/runner,control-planes/planes})
     local bin=$cache/python/bin
     [ -x "$bin/mypy" ] || { python3 -m venv "$cache/python" && "$bin/pip" install -q --no-compile ruff mypy; } ||
         missing "cannot install ruff and mypy" || return

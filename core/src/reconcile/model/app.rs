@@ -1,5 +1,6 @@
 //! The model's custom resource, its releases, and the objects that belong to one parent.
 
+use super::databases::Database;
 use super::pods::Flaw;
 use super::server::{Id, Kind};
 use crate::object::{Key, Resource};
@@ -10,11 +11,15 @@ use std::prelude::rust_2024::*;
 
 pub(super) const MANAGER: &str = "operator";
 pub(super) const FINALIZER: &str = "example.com/cleanup";
+/// The finalizer of an earlier release.
+pub(super) const RETIRED_FINALIZER: &str = "example.com/retired";
 /// The label that takes a parent out of the controller's membership.
 pub(super) const EXCLUDED: &str = "excluded";
 /// The namespaces in which a parent can ask for a NetworkPolicy, and for a shared label on the Namespace.
 pub(super) const ZONES: [&str; 3] = ["zone-a", "zone-b", "zone-c"];
-const HOME: &str = "home";
+pub(super) const HOME: &str = "home";
+/// The server refuses a Service with this [`Spec::address`].
+pub(super) const INVALID_ADDRESS: u16 = 256;
 
 /// A release of the operator. Equal numbers give equal children.
 #[derive(Clone, Copy, Debug)]
@@ -44,6 +49,10 @@ pub(super) struct Spec {
     /// The reconciler reports the current time.
     pub(super) has_clock: bool,
     pub(super) requeue_seconds: Option<u64>,
+    /// Which of [`Database::ALL`] it asks for.
+    pub(super) databases: [bool; 3],
+    /// The last byte of the Service's `clusterIP`. Only a new Service can have another.
+    pub(super) address: Option<u16>,
 }
 
 /// A Secret that the reconciler can state again.
@@ -59,6 +68,18 @@ impl Spec {
     pub(super) fn of(parent: &Value) -> Self {
         Spec::deserialize(&parent["spec"]).unwrap()
     }
+
+    pub(super) fn wanted_databases(self) -> impl Iterator<Item = Database> {
+        Database::ALL.into_iter().filter(move |database| self.databases[*database as usize])
+    }
+
+    pub(super) fn cluster_ip(self) -> Option<String> {
+        self.address.map(cluster_ip)
+    }
+}
+
+pub(super) fn cluster_ip(address: u16) -> String {
+    format!("10.0.0.{address}")
 }
 
 pub(super) fn is_member(parent: &Value) -> bool {
@@ -114,6 +135,10 @@ impl App {
         self.part(Kind::Secret, "token")
     }
 
+    pub(super) fn database(self, database: Database) -> Id {
+        self.part(Kind::Database, database.name())
+    }
+
     pub(super) fn policy(self, zone: &str) -> Id {
         Id::new(
             Kind::NetworkPolicy,
@@ -136,16 +161,25 @@ impl App {
         let mut ids = Vec::from([Kind::ConfigMap, Kind::StatefulSet, Kind::Service].map(|kind| self.child(kind)));
         ids.extend((spec.token != Token::Revoked).then(|| self.token()));
         ids.extend(wanted_zones(spec).map(|zone| self.policy(zone)));
+        ids.extend(spec.wanted_databases().map(|database| self.database(database)));
         ids
     }
 
     /// The children that any spec can ask for, except for the passwords.
     pub(super) fn all_children(self) -> Vec<Id> {
-        self.wanted(Spec { token: Token::Unused, zones: [true; 3], ..Spec::default() })
+        self.wanted(Spec { token: Token::Unused, zones: [true; 3], databases: [true; 3], ..Spec::default() })
     }
 
     pub(super) fn config_map(self, release: Release) -> Value {
         self.child(Kind::ConfigMap).with(json!({"data": {"config": release.config.to_string()}}))
+    }
+
+    pub(super) fn service(self, spec: Spec) -> Value {
+        let mut service = self.child(Kind::Service).with(json!({"spec": {"selector": {"app": self.name()}}}));
+        if let Some(address) = spec.cluster_ip() {
+            service["spec"]["clusterIP"] = address.into();
+        }
+        service
     }
 
     pub(super) fn stateful_set(self, release: Release, spec: Spec, input: &Value) -> Value {

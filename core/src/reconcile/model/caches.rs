@@ -1,12 +1,12 @@
 //! [`Informers`]: the leader's caches, as the machine reads them. Watch events update them between its steps.
 
-use super::app::{FINALIZER, Release, is_member, parents};
+use super::app::{FINALIZER, MANAGER, RETIRED_FINALIZER, Release, is_member, parents};
 use super::server::{Id, Kind};
 use super::world::Setup;
 use crate::object::{DynamicObject, Key, Meta, Obj, Object, Resource, Version};
 use crate::operator::Readiness;
 use crate::operator::children::{ImmutableField, Parent, is_child_of, is_prunable_child_of, shared_managers};
-use crate::operator::readiness::Judge;
+use crate::operator::readiness::{Clocks, Judge, ReadinessMemory};
 use crate::operator::rollout::is_restored_child_of;
 use crate::operator::rollout::{Census, ParentCache, ROLLOUT_FIELDS, Rollout, RolloutRules, RolloutState, Slots};
 use crate::reconcile::{Cached, Caches, ChildCache, ChildState, Claim, ClaimCache, Failure, FleetCache, KeyAndObject};
@@ -15,6 +15,7 @@ use crate::reconcile::{
 };
 use crate::time::{Duration, Time};
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::sync::Arc;
 use serde_json::Value;
 use std::prelude::rust_2024::*;
 use std::sync::{Mutex, MutexGuard};
@@ -37,12 +38,29 @@ pub(super) struct Informers {
     caches: [Cache; Kind::ALL.len()],
     pace: Mutex<Pace>,
     event_turns: Mutex<EventTurns>,
-    now: Mutex<Time>,
+    host: Arc<Mutex<Host>>,
+}
+
+/// What the caches need of their controller.
+#[derive(Default)]
+struct Host {
+    now: Time,
+    /// The parents to run when a child's readiness is due to change.
+    timers: BTreeSet<(Key, Duration)>,
+}
+
+impl Host {
+    fn clocks(&self) -> Clocks {
+        Clocks { now: self.now, unix: unix_time(self.now) }
+    }
 }
 
 pub(super) struct Cache {
     resource: Resource,
+    parents: Resource,
     contents: Mutex<Contents>,
+    readiness: Mutex<ReadinessMemory>,
+    host: Arc<Mutex<Host>>,
 }
 
 #[derive(Default)]
@@ -61,23 +79,37 @@ impl Informers {
             owns_condition: true,
             finalizer: setup.has_finalizer.then(|| FINALIZER.into()),
             skips_timer_reconciles: setup.skips_timer_reconciles,
+            prunable: Vec::from_iter(setup.may_prune_databases.then(|| Kind::Database.resource())),
+            prunes_other_namespaces: setup.prunes_other_namespaces,
+            retired_finalizers: Vec::from_iter(setup.has_retired_finalizer.then(|| RETIRED_FINALIZER.into())),
+            cleanup_deadline: setup.cleanup_deadline,
             ..Policy::default()
         };
         let mut rollout = Rollout::new(release.revision);
         if let Some(count) = setup.max_parents {
             rollout = rollout.max_parents(count);
         }
+        if setup.replaces_stuck_pods {
+            rollout = rollout.replace_stuck_pods();
+        }
         let rules = Rules::new(parents(setup.is_cluster_scoped), setup.is_automatic.then_some(policy), true);
-        let resource = |kind: Kind| if kind == Kind::Parent { rules.parents.clone() } else { kind.resource() };
+        let host = Arc::default();
+        let cache = |kind: Kind| Cache {
+            resource: if kind == Kind::Parent { rules.parents.clone() } else { kind.resource() },
+            parents: rules.parents.clone(),
+            contents: Mutex::default(),
+            readiness: Mutex::default(),
+            host: Arc::clone(&host),
+        };
         Informers {
             setup,
-            caches: Kind::ALL.map(|kind| Cache { resource: resource(kind), contents: Mutex::default() }),
+            caches: Kind::ALL.map(cache),
             rules,
             rollout: RolloutRules::new(rollout, setup.is_automatic),
             slots: Mutex::default(),
             pace: Mutex::default(),
             event_turns: Mutex::default(),
-            now: Mutex::new(Time::ZERO),
+            host,
         }
     }
 
@@ -86,11 +118,15 @@ impl Informers {
     }
 
     pub(super) fn now(&self) -> Time {
-        *self.now.lock().unwrap()
+        self.host.lock().unwrap().now
     }
 
     pub(super) fn set_time(&self, now: Time) {
-        *self.now.lock().unwrap() = now;
+        self.host.lock().unwrap().now = now;
+    }
+
+    pub(super) fn take_timers(&self) -> BTreeSet<(Key, Duration)> {
+        core::mem::take(&mut self.host.lock().unwrap().timers)
     }
 
     pub(super) fn slots(&self) -> MutexGuard<'_, Slots> {
@@ -110,7 +146,7 @@ impl Informers {
             contents.index.get_mut(value).unwrap().remove(&id.key);
         }
         if !json.is_null() {
-            let object = dynamic(json.to_string().as_bytes(), &cache.resource).unwrap();
+            let object = dynamic(&serde_json::to_vec(json).unwrap(), &cache.resource).unwrap();
             let values = self.index_values(id.kind, json, &object);
             for value in &values {
                 contents.index.entry(value.clone()).or_default().insert(id.key.clone());
@@ -148,6 +184,22 @@ impl Cache {
         self.contents.lock().unwrap()
     }
 
+    fn judge(&self) -> Judge<'_> {
+        Judge::new(&self.resource, None, Some(MANAGER))
+    }
+
+    /// Judges a child by its status, and sets a timer if that verdict is due to change.
+    fn examine(&self, child: &ChildState) -> Result<Readiness, Failure> {
+        let judge = self.judge();
+        let object = child.masked(judge.fields())?.unwrap();
+        let mut host = self.host.lock().unwrap();
+        let judgement = self.readiness.lock().unwrap().conclude(&child.id.key, judge.examine(&object), host.clocks());
+        if let Some(delay) = judgement.recheck_after {
+            host.timers.extend(Judge::parent_of(&child.id.key, &object, &self.parents).map(|parent| (parent, delay)));
+        }
+        Ok(judgement.readiness)
+    }
+
     fn indexed(&self, value: &str, is_selected: impl Fn(&Obj<DynamicObject>) -> bool) -> Vec<KeyAndObject> {
         let objects = self.keys(value).into_iter().filter_map(|key| self.object(&key)).filter(is_selected);
         objects.map(|object| (object.key().to_key(), Box::new(object) as _)).collect()
@@ -162,7 +214,7 @@ impl Caches for Informers {
         &self.caches[index]
     }
     fn kind_count(&self) -> usize {
-        Kind::Claim as usize
+        Kind::Database as usize + usize::from(self.setup.has_databases)
     }
     fn fleet(&self) -> Option<&dyn FleetCache> {
         self.setup.has_rollout.then_some(self as _)
@@ -265,16 +317,15 @@ impl ChildCache for Cache {
         self.contents().watchers.entry(child.clone()).or_default().insert(parent.clone());
     }
     fn readiness(&self, child: &ChildState) -> Result<Readiness, Failure> {
-        let judge = Judge::new(&self.resource, None, None);
         Ok(match &child.readiness {
             Some(known) => known.clone(),
             None if child.is_contested => Readiness::in_progress("Contested", "another client keeps changing it"),
-            None if judge.is_ready_without_status() => Readiness::ready(),
-            None => judge.examine(&child.masked(judge.fields())?.unwrap()).without_controller(),
+            None if self.judge().is_ready_without_status() => Readiness::ready(),
+            None => self.examine(child)?,
         })
     }
     fn final_readiness(&self, child: &ChildState) -> Option<Readiness> {
-        self.readiness(child).ok()
+        self.judge().is_final().then(|| self.readiness(child).ok())?
     }
     fn can_share(&self, _: &Key) -> bool {
         true
@@ -300,7 +351,13 @@ impl ChildCache for Cache {
     fn is_undecodable(&self, _: &Key) -> bool {
         false
     }
-    fn changed(&self, _: &ChildState) {}
+    fn changed(&self, child: &ChildState) {
+        let judge = self.judge();
+        if judge.can_settle() {
+            let written = judge.write_time(&child.masked(judge.fields()).unwrap().unwrap());
+            self.readiness.lock().unwrap().wrote(&child.id.key, written, self.host.lock().unwrap().clocks());
+        }
+    }
     fn is_schema_due(&self, _: Time) -> bool {
         false
     }

@@ -1,6 +1,8 @@
 //! [`Incident`]: what people and machines do to a fleet.
 
-use super::app::{EXCLUDED, Spec, Token, ZONES, is_member};
+use super::app::{EXCLUDED, INVALID_ADDRESS, RETIRED_FINALIZER, Spec, Token, ZONES, is_member};
+use super::cleanups::Obstacle;
+use super::databases::Database;
 use super::pods::Flaw;
 use super::reconciler::Mishap;
 use super::server::Kind;
@@ -53,6 +55,11 @@ pub(super) enum Incident {
     DeleteClaim,
     ToggleMembership,
     Delete,
+    ToggleDatabase(Database),
+    /// The parent asks for this [`Spec::address`].
+    MoveService(u16),
+    /// This keeps its cleanups from completing, or nothing does any more.
+    BlockCleanup(Option<Obstacle>),
 }
 
 use Incident::*;
@@ -117,13 +124,36 @@ pub(super) const FEATURES: [Incident; 24] = [
     ToggleMembership,
 ];
 
+/// Those that also need Databases, and a Service with an address.
+const DELETIONS: [Incident; 14] = [
+    ToggleDatabase(Database::Stateless),
+    ToggleDatabase(Database::Stateless),
+    ToggleDatabase(Database::WithClaim),
+    ToggleDatabase(Database::WithClaim),
+    ToggleDatabase(Database::WithStatefulSet),
+    ToggleDatabase(Database::WithStatefulSet),
+    MoveService(1),
+    MoveService(2),
+    MoveService(3),
+    MoveService(INVALID_ADDRESS),
+    BlockCleanup(Some(Obstacle::Error)),
+    BlockCleanup(Some(Obstacle::Wait)),
+    BlockCleanup(Some(Obstacle::Pause)),
+    ToggleMembership,
+];
+
 impl World {
     /// Lets up to `most` random incidents happen, while requests fail. It may end in the middle of a reconcile.
     pub(super) fn suffer(&mut self, most: u64) {
         self.has_faults = true;
         for _ in 0..self.below(most + 1) {
-            let has_features = self.setup.spec.passwords > 0 && self.one_in(2);
-            let incident = self.pick(if has_features { &FEATURES } else { &BASIC });
+            let incident = if self.setup.has_databases && self.one_in(3) {
+                self.pick(&DELETIONS)
+            } else if self.setup.spec.passwords > 0 && self.one_in(2) {
+                self.pick(&FEATURES)
+            } else {
+                self.pick(&BASIC)
+            };
             let is_about_one = !matches!(incident, ToggleFreeze | Failover | Release | ToggleOutage(_));
             if is_about_one && self.one_in(6) {
                 self.happen_to_all(incident);
@@ -163,6 +193,8 @@ impl World {
                 (tenant.spec.is_scaled_to_zero, ToggleScaleToZero),
                 (tenant.flaw().is_some(), WrongEdit(Flaw::NeverReady)),
                 (self.input(index).is_null(), RotateSecret),
+                (tenant.spec.address == Some(INVALID_ADDRESS), MoveService(1)),
+                (tenant.cleanup_obstacle.is_some(), BlockCleanup(None)),
             ];
             for (_, incident) in undoing.into_iter().filter(|(is_needed, _)| *is_needed) {
                 self.happen(incident, index);
@@ -174,11 +206,16 @@ impl World {
         }
     }
 
-    /// Runs the commands that `Ready` names for a password that really is lost.
+    /// Does what `Ready` advises about a password that really is lost, or a leftover Database that really has volumes.
     pub(super) fn follow_advice(&mut self) {
         for index in 0..self.setup.parents {
             let app = self.setup.app(index);
             let ready = ready(self.parent(index)).clone();
+            self.delete_leftover_database(index, &ready);
+            // An adoption never causes a recreation.
+            if self.tenants[index].is_restored && text(&ready["message"]).contains("or delete the object") {
+                self.server.delete(&app.child(Kind::Service));
+            }
             let note = text(&ready["message"]).split(' ').find_map(|word| word.split_once("=renew"));
             if let (Password::Lost, Some((note, _))) = (self.tenants[index].password, note) {
                 self.tenants[index].password = Password::Renewed;
@@ -220,6 +257,15 @@ impl World {
             ToggleZone(zone) => {
                 spec.zones[zone] = !spec.zones[zone];
                 self.edit(index, spec);
+            }
+            ToggleDatabase(database) => {
+                spec.databases[database as usize] = !spec.databases[database as usize];
+                self.edit(index, spec);
+            }
+            MoveService(address) => self.edit(index, Spec { address: Some(address), ..spec }),
+            BlockCleanup(obstacle) => {
+                self.tenants[index].cleanup_obstacle = obstacle;
+                self.enqueue(index);
             }
             RotateSecret => self.rotate_input(index),
             DeleteSecret => self.server.delete(&app.input()),
@@ -286,6 +332,9 @@ impl World {
         let app = self.setup.app(index);
         self.tenants[index].spec = spec;
         contents["spec"] = json!(spec);
+        if self.setup.has_retired_finalizer {
+            contents["metadata"]["finalizers"] = json!([RETIRED_FINALIZER]);
+        }
         let parent = self.server.store(&app.parent(), app.parent().with(contents));
         if self.setup.has_finalizer {
             let uid = &parent["metadata"]["uid"];

@@ -1,7 +1,6 @@
 //! [`Leader`]: one process of the operator, with the real queue, lagging caches and concurrent workers.
 
-use super::app::Release;
-use super::app::index;
+use super::app::{EXCLUDED, Release, index};
 use super::caches::{Informers, unix_time};
 use super::driver::Run;
 use super::server::{Change, Kind, Server};
@@ -10,7 +9,7 @@ use crate::controller::backoff::Backoff;
 use crate::controller::dispatch::{self, FOLLOW_UP_SOURCE, enqueue_after, follow_up_after};
 use crate::controller::echoes::{Echoes, ParentUpdate, StatusLoop};
 use crate::controller::{Controller, ControllerConfig, Verdict};
-use crate::object::{Key, Version};
+use crate::object::{DynamicObject, Key, Meta, Obj, Object, Version};
 use crate::operator::json::{items, text};
 use crate::queue::Limiter;
 use crate::reconcile::{ChildRef, Notice, ParentMemory};
@@ -40,6 +39,8 @@ pub(super) struct Leader {
     pub(super) retries: BTreeSet<usize>,
     /// The status fields that were reported as never coming to rest.
     pub(super) restless_fields: Vec<StatusLoop>,
+    /// When this process has first run each parent that is being deleted, or is excluded.
+    leaving: BTreeMap<Key, Time>,
 }
 
 pub(super) struct Task {
@@ -77,6 +78,7 @@ impl Leader {
             tasks: Vec::new(),
             retries: BTreeSet::new(),
             restless_fields: Vec::new(),
+            leaving: BTreeMap::new(),
         }
     }
 
@@ -86,6 +88,15 @@ impl Leader {
 
     pub(super) fn memory(&mut self, key: &Key) -> Rc<RefCell<ParentMemory>> {
         Rc::clone(self.memories.entry(key.clone()).or_default())
+    }
+
+    /// Call it when a run begins. Returns since when this process has been able to clean up after `parent`.
+    pub(super) fn leaving_since(&mut self, key: &Key, parent: &Obj<DynamicObject>) -> Option<Time> {
+        if parent.metadata().is_terminating() || parent.metadata().label(EXCLUDED).is_some() {
+            return Some(*self.leaving.entry(key.clone()).or_insert(self.informers.now()));
+        }
+        self.leaving.remove(key);
+        None
     }
 
     /// True if the caches have the earlier writes of this parent.
@@ -151,6 +162,9 @@ impl Leader {
             } else if let Notice::StatusChanged(change) = notice {
                 self.echoes.status_changed(key, change);
             }
+        }
+        for (parent, delay) in self.informers.take_timers() {
+            enqueue_after(&mut self.controller, self.informers.now(), parent, delay);
         }
         match result {
             Poll::Pending => self.tasks.push(task),

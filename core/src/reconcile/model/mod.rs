@@ -3,15 +3,18 @@
 //!
 //! | Part | Modules |
 //! |---|---|
-//! | The cluster | `server`, `pods`, `requests` and `world`; `incidents` has what happens to it |
+//! | The cluster | `server`, `pods`, `stuck_pods`, `databases`, `requests` and `world`; `incidents` has what happens to it |
 //! | The operator | `app` and `reconciler` are the user's code; `caches`, `driver` and `leader` take the runtime's place |
-//! | The oracles | `safety`, `harm` and `progress` |
-//! | The histories | `random` has all features together; `features`, `rollouts` and `tenants` are particular ones |
+//! | The oracles | `safety`, `harm`, `progress` and `cleanups` |
+//! | The histories | `random` has all features together; `deletions`, `features`, `rollouts` and `tenants` are particular ones |
 //!
 //! `MODEL_SEEDS=100..5000` runs other random histories. A failure prints its history.
 
 mod app;
 mod caches;
+mod cleanups;
+mod databases;
+mod deletions;
 mod driver;
 mod features;
 mod harm;
@@ -25,5 +28,6 @@ mod requests;
 mod rollouts;
 mod safety;
 mod server;
+mod stuck_pods;
 mod tenants;
 mod world;

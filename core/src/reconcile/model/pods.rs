@@ -88,15 +88,17 @@ impl Pods {
 }
 
 impl World {
-    /// Replaces the Pods at once if their StatefulSet has another template or size.
+    /// Replaces the Pods if their StatefulSet has another template or size. An [ordered Pod](super::stuck_pods) may stay.
     pub(super) fn stateful_set_changed(&mut self, index: usize, Change { old, new, .. }: &Change) {
-        if old["spec"] != new["spec"] {
+        let is_ordered =
+            self.tenants[index].ordered_pod.is_some() && old["spec"]["replicas"] == new["spec"]["replicas"];
+        if old["spec"] != new["spec"] && !is_ordered {
             self.replace_pods(index, new);
         }
         self.run_pods(index);
     }
 
-    fn replace_pods(&mut self, index: usize, set: &Value) {
+    pub(super) fn replace_pods(&mut self, index: usize, set: &Value) {
         let replicas = set["spec"]["replicas"].as_u64().unwrap_or(0);
         let ready_at = self.seconds() + START_SECONDS;
         let release = template(set).and_then(|template| self.release_flaws[&template]);
@@ -111,6 +113,7 @@ impl World {
         if needs_claim || self.has_deleted_claim(index) {
             self.bind_claim(index);
         }
+        self.create_ordered_pod(index, set);
     }
 
     pub(super) fn claim(&self, index: usize) -> &Value {
@@ -126,6 +129,7 @@ impl World {
 
     /// Writes the status of the StatefulSet.
     pub(super) fn run_pods(&mut self, index: usize) {
+        self.run_ordered_pod(index);
         let id = self.setup.app(index).child(Kind::StatefulSet);
         let set = self.server.get(&id);
         let tenant = &self.tenants[index];
@@ -134,13 +138,17 @@ impl World {
         let latest = &set["spec"]["template"];
         let held = tenant.held_template.as_ref();
         let available = u8::from(is_ready) + u8::from(held.is_some());
+        let is_updated = tenant.pods.is_some() && tenant.ordered_pod.as_ref().is_none_or(|pod| pod.template == *latest);
+        // It names the last template that all Pods had while they were ready.
+        let unfinished =
+            set["status"]["currentRevision"].as_str().filter(|_| tenant.ordered_pod.is_some() && !is_ready);
         let status = json!({
             "observedGeneration": set["metadata"]["generation"],
             "replicas": set["spec"]["replicas"],
-            "updatedReplicas": u8::from(tenant.pods.is_some()) + u8::from(held == Some(latest)),
+            "updatedReplicas": u8::from(is_updated) + u8::from(held == Some(latest)),
             "readyReplicas": available,
             "availableReplicas": available,
-            "currentRevision": revision(held.unwrap_or(latest)),
+            "currentRevision": unfinished.map_or_else(|| revision(held.unwrap_or(latest)), String::from),
             "updateRevision": revision(latest),
         });
         if !set.is_null() && set["status"] != status {
@@ -153,7 +161,8 @@ impl World {
         let set = self.stateful_set(index);
         let tenant = &self.tenants[index];
         let held = tenant.held_template.as_ref().map(|template| (template, Pods { flaw: None, ready_at: 0 }));
-        let all = held.into_iter().chain(tenant.pods.map(|pods| (&set["spec"]["template"], pods)));
+        let last = tenant.ordered_pod.as_ref().map_or(&set["spec"]["template"], |pod| &pod.template);
+        let all = held.into_iter().chain(tenant.pods.map(|pods| (last, pods)));
         let pod = |(ordinal, (template, pods)): (usize, (&Value, Pods))| {
             let name = format!("{}-{ordinal}", text(&set["metadata"]["name"]));
             let is_ready = pods.readiness(self.seconds()).0;
@@ -171,7 +180,11 @@ impl World {
                 "status": {"phase": "Running", "conditions": [ready], "containerStatuses": [container]},
             })
         };
-        all.enumerate().map(pod).collect()
+        let mut list = Vec::from_iter(all.enumerate().map(pod));
+        if let Some((pod, json)) = tenant.ordered_pod.as_ref().zip(list.last_mut()) {
+            pod.describe(json);
+        }
+        list
     }
 
     /// True if a Pod of the parent cannot start again without this Secret.
@@ -183,6 +196,6 @@ impl World {
     }
 }
 
-fn revision(template: &Value) -> String {
+pub(super) fn revision(template: &Value) -> String {
     format!("{:x}", hash(template))
 }

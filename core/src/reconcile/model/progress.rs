@@ -159,6 +159,7 @@ impl World {
             && self.works(index)
             && self.stateful_set(index)["spec"] == app.stateful_set(self.release, spec, self.input(index))["spec"]
             && self.server.get(&app.child(Kind::ConfigMap))["data"] == app.config_map(self.release)["data"]
+            && self.server.get(&app.child(Kind::Service))["spec"] == app.service(spec)["spec"]
             && self.labelled_zones(index).eq(wanted_zones(spec))
             && !self.has_unwanted_child(index)
     }

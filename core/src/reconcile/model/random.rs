@@ -4,8 +4,9 @@ use super::app::{GOOD, Release, Spec, Token};
 use super::incidents::Incident;
 use super::pods::Flaw;
 use super::reconciler::Habit;
-use super::world::{Setup, World};
+use super::world::{Deletions, Setup, World};
 use crate::rng::Rng;
+use crate::time::Duration;
 use core::ops::Range;
 use std::prelude::rust_2024::*;
 
@@ -56,8 +57,25 @@ fn with_features(setup: Setup, seed: u64) -> Setup {
     }
 }
 
+/// Adds Databases, a Service that is recreated, and the options that let the library delete more.
+fn with_deletions(setup: Setup, seed: u64) -> Setup {
+    let mut rng = Rng::new(!seed);
+    let databases = [(); 3].map(|()| rng.below(3) != 0);
+    let goes_on = matches!(setup.habit, Habit::Continues | Habit::IgnoresErrors | Habit::Joins);
+    Setup {
+        spec: Spec { databases, address: Some(1), ..setup.spec },
+        has_databases: true,
+        may_prune_databases: rng.below(5) == 0,
+        lists_volumes: rng.below(6) != 0,
+        prunes_other_namespaces: goes_on && rng.below(2) == 0,
+        cleanup_deadline: [None, Some(30), Some(300), Some(300)][rng.below(4) as usize].map(Duration::from_secs),
+        has_retired_finalizer: rng.below(3) == 0,
+        ..setup
+    }
+}
+
 /// Deploys a broken release, and then a rollback or a correction, with incidents all the time.
-fn upgrade(mut world: World) {
+fn upgrade(world: &mut World) {
     let is_automatic = world.setup.is_automatic;
     let crash_loop = Flaw::CrashLoop(world.pick(&[3, 20, 55, 300]));
     let flaws = [Flaw::NeverReady, Flaw::NeverReady, Flaw::CrashesLate, crash_loop, Flaw::ForgetsWorkload];
@@ -110,24 +128,71 @@ fn upgrade(mut world: World) {
 
 #[test]
 fn harm_is_bounded_and_rollouts_finish_without_may_roll_out() {
-    run_histories(8, |seed| upgrade(World::new(seed, fleet(seed))));
+    run_histories(8, |seed| upgrade(&mut World::new(seed, fleet(seed))));
 }
 
 #[test]
 fn harm_is_bounded_and_rollouts_finish_with_may_roll_out() {
-    run_histories(8, |seed| upgrade(World::new(seed, Setup { is_automatic: false, ..fleet(seed) })));
+    run_histories(8, |seed| upgrade(&mut World::new(seed, Setup { is_automatic: false, ..fleet(seed) })));
 }
 
 #[test]
 fn harm_is_bounded_and_rollouts_finish_with_all_features() {
-    run_histories(8, |seed| upgrade(World::new(seed, with_features(Setup { parents: 4, ..fleet(seed) }, seed))));
+    run_histories(8, |seed| upgrade(&mut World::new(seed, with_features(Setup { parents: 4, ..fleet(seed) }, seed))));
+}
+
+/// An upgrade in a cluster whose StatefulSets wait for their Pods.
+fn stuck_pods(seed: u64) -> Deletions {
+    let setup = Setup { parents: 3, waits_for_pods: true, replaces_stuck_pods: true, lists_pods: true, ..fleet(seed) };
+    let setup = match seed % 4 {
+        0 | 1 => with_features(setup, seed),
+        2 => Setup { diagnoses: true, ..setup },
+        _ => Setup { is_automatic: false, ..setup },
+    };
+    let mut world = World::new(seed, setup);
+    upgrade(&mut world);
+    world.deletions
+}
+
+/// Children come and go, also during a good release. Then the parents are deleted.
+fn deletions(seed: u64) -> Deletions {
+    let setup = Setup { parents: 2, has_rollout: seed % 3 == 2, ..Setup::default() };
+    let mut world = World::new(seed, with_deletions(with_features(setup, seed), seed));
+    for release in [GOOD, Release { revision: "v3", template: 3, config: 2, flaw: None }] {
+        world.deploy(release);
+        world.suffer(16);
+        world.end_incidents();
+        world.assert_finishes();
+    }
+    world.assert_nothing_is_written_at_rest();
+    world.assert_blocked_cleanups_end_at_their_deadline();
+    world.deletions
+}
+
+#[test]
+fn only_stuck_pods_are_deleted_and_rollouts_finish() {
+    run_histories(8, |seed| _ = stuck_pods(seed));
+}
+
+#[test]
+fn children_and_finalizers_go_only_with_proof() {
+    run_histories(8, |seed| _ = deletions(seed));
+}
+
+#[test]
+#[ignore = "heavy"]
+fn heavy_random_histories_reach_each_path_that_deletes() {
+    assert!((0..20).any(|seed| stuck_pods(seed).stuck_pods > 0));
+    assert!((0..20).any(|seed| deletions(seed).databases > 0));
+    assert!((0..20).any(|seed| deletions(seed).services > 0));
+    assert!((0..20).any(|seed| deletions(seed).abandoned_cleanups > 0));
 }
 
 #[test]
 #[ignore = "heavy"]
 fn heavy_harm_is_bounded_and_rollouts_finish_while_the_default_limit_widens() {
     for seed in [9, 29] {
-        upgrade(World::new(seed, Setup { parents: 20, max_parents: None, ..fleet(seed) }));
+        upgrade(&mut World::new(seed, Setup { parents: 20, max_parents: None, ..fleet(seed) }));
     }
 }
 

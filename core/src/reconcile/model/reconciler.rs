@@ -1,10 +1,11 @@
 //! [`Reconciler`]: the user's code, careful or careless.
 //!
 //! It applies its passwords, its token and a ConfigMap, reads the tenant's Secret, and applies a StatefulSet and a Service. Then
-//! it applies a NetworkPolicy and a shared label for each zone.
+//! it applies its Databases, and a NetworkPolicy and a shared label for each zone.
 
 use super::app::{App, MANAGER, Release, Spec, Token, namespace, wanted_zones};
 use super::caches::unix_time;
+use super::cleanups::Obstacle;
 use super::driver::Session;
 use super::pods::Flaw;
 use super::server::Kind;
@@ -60,6 +61,7 @@ pub(super) struct Reconciler {
     /// It skips the workloads.
     pub(super) is_frozen: bool,
     pub(super) mishap: Option<Mishap>,
+    pub(super) cleanup_obstacle: Option<Obstacle>,
     pub(super) password: u64,
 }
 
@@ -93,6 +95,14 @@ impl Reconciler {
 
     /// It ignores the error of its call.
     pub(super) async fn cleanup(&self, cx: &Session<'_>) -> Result<End, Verdict> {
+        cx.run.witness.borrow_mut().is_paused = self.cleanup_obstacle == Some(Obstacle::Pause);
+        match self.cleanup_obstacle {
+            Some(Obstacle::Error) => return Err(Verdict::Retry("the bucket cannot be deleted".into())),
+            Some(Obstacle::Panic) => return Err(Verdict::Panicked("a bug".into())),
+            Some(Obstacle::Wait) => return Ok(End::waiting("Emptying", "the bucket is not empty")),
+            Some(Obstacle::Pause) => return Ok(End::paused()),
+            None => {}
+        }
         if cx.drive(Prune::all_children).await.is_ok() {
             cx.run.witness.borrow_mut().completed = cx.parent.generation;
         }
@@ -146,7 +156,8 @@ impl Reconciler {
             self.apply(cx, Child::new(app.stateful_set(self.release, spec, &input))).await?;
         }
 
-        let service = Child::new(app.child(Kind::Service).with(json!({"spec": {"selector": {"app": app.name()}}})));
+        let service = Child::new(app.service(spec));
+        let service = if spec.address.is_some() { service.recreate() } else { service };
         if self.mishap == Some(Mishap::SkipsService) {
             self.skip(cx, Kind::Service)?;
         } else if self.mishap == Some(Mishap::DropsCall) {
@@ -157,6 +168,10 @@ impl Reconciler {
             self.apply(cx, service).await?;
         }
 
+        for database in spec.wanted_databases() {
+            let contents = json!({"spec": {"config": self.release.config, "edits": spec.edits}});
+            self.apply(cx, Child::new(app.database(database).with(contents))).await?;
+        }
         for zone in wanted_zones(spec) {
             match (self.apply_zone(cx, zone).await, self.setup.habit) {
                 (Err(_), Habit::Breaks) => break,
@@ -165,6 +180,7 @@ impl Reconciler {
             }
         }
         let mut witness = cx.run.witness.borrow_mut();
+        witness.may_prune_after_failure = self.setup.prunes_other_namespaces;
         witness.completed = cx.parent.generation.filter(|_| !witness.has_failed_call);
         Ok(())
     }

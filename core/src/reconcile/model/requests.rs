@@ -1,6 +1,6 @@
 //! Carries the machine's requests to the server, and loses, delays or refuses some.
 
-use super::app::{MANAGER, ZONES, index};
+use super::app::{INVALID_ADDRESS, MANAGER, ZONES, cluster_ip, index};
 use super::driver::{Exchange, Run};
 use super::leader::version;
 use super::server::{Id, Kind, Reply, failure};
@@ -8,7 +8,7 @@ use super::world::World;
 use crate::controller::echoes::ParentWrite;
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, PatchFormat, Purpose};
-use crate::operator::json::items;
+use crate::operator::json::{items, merge};
 use crate::operator::rollout::CREATION_NOTE;
 use crate::reconcile::{Cached, Request};
 use crate::time::Duration;
@@ -28,14 +28,14 @@ impl World {
         let written = if matches!(request, Request::ReadParent) { run.parent_response.take() } else { None };
         let reply = written.map_or_else(|| self.send(run, request), Ok);
         run.traffic.borrow_mut().is_last_request_transient = matches!(reply, Err(409 | 500));
-        response.set(Some(reply.map(|object| object.to_string().into_bytes()).map_err(failure)));
+        response.set(Some(reply.map(|object| serde_json::to_vec(&*object).unwrap()).map_err(failure)));
     }
 
     fn send(&mut self, run: &Rc<Run>, request: Request) -> Reply {
         self.requests += usize::from(!matches!(request, Request::Warn { .. }));
         self.advance_to(self.now + Duration::from_millis(self.setup.latency_millis));
         let can_fail = self.has_faults && !matches!(request, Request::Warn { .. });
-        let is_write = target(run, &request).is_some();
+        let is_write = is_write(run, &request);
         match if can_fail { self.below(48) } else { u64::MAX } {
             0 => Err(500),
             1 if is_write => Err(403),
@@ -63,7 +63,7 @@ impl World {
     }
 
     pub(super) fn execute(&mut self, run: &Run, request: &Request) -> Reply {
-        self.writes += usize::from(target(run, request).is_some());
+        self.writes += usize::from(is_write(run, request));
         let reply = self.respond(run, request);
         self.acknowledged = self.server.version;
         for change in self.server.changes.clone() {
@@ -79,14 +79,19 @@ impl World {
             Request::GetParent | Request::ReadParent => self.server.read(&parent),
             Request::PatchParent(patch) | Request::PatchStatus(_, patch) => self.server.patch(&parent, None, patch),
             Request::AddFinalizer { parent: seen, name, note } => {
-                let mut metadata = json!({"resourceVersion": seen.version().as_str(), "finalizers": [name]});
+                let mut finalizers = Cached::finalizers(seen);
+                finalizers.push(name);
+                let mut metadata = json!({"resourceVersion": seen.version().as_str(), "finalizers": finalizers});
                 if let Some(note) = note {
                     metadata["annotations"][CREATION_NOTE] = note.as_str().into();
                 }
                 self.server.patch(&parent, None, &json!({"metadata": metadata}))
             }
-            Request::RemoveFinalizers { parent: seen, .. } => {
-                let metadata = json!({"uid": seen.identity().0.to_string(), "finalizers": null});
+            Request::RemoveFinalizers { parent: seen, names } => {
+                let mut others = items(&self.server.get(&parent)["metadata"]["finalizers"]).to_vec();
+                others.retain(|other| !names.iter().any(|name| other == name));
+                let finalizers = Some(others).filter(|others| !others.is_empty());
+                let metadata = json!({"uid": seen.identity().0.to_string(), "finalizers": finalizers});
                 self.server.patch(&parent, None, &json!({"metadata": metadata}))
             }
             Request::Child { kind, key, request } => self.respond_about_child(&parent, &child(*kind, key), request),
@@ -95,6 +100,8 @@ impl World {
                 let objects = match &*resource.plural {
                     "pods" if !self.setup.lists_pods => return Err(403),
                     "pods" => self.list_pods(index(&Key::new("", labels.trim_start_matches("app=")))),
+                    "persistentvolumeclaims" if fields.is_empty() => self.list_volumes(Kind::Claim, namespace)?,
+                    "statefulsets" => self.list_volumes(Kind::StatefulSet, namespace)?,
                     "persistentvolumeclaims" => {
                         let claim = Id::new(Kind::Claim, namespace, fields.trim_start_matches("metadata.name="));
                         Vec::from_iter(self.server.read(&claim).ok().map(Rc::unwrap_or_clone))
@@ -103,8 +110,13 @@ impl World {
                 };
                 Ok(Rc::new(json!({"items": objects})))
             }
-            Request::ReadSchemas(_) | Request::Warn { .. } => Ok(Rc::default()),
-            Request::ProbeParent(_) | Request::DeletePod(..) => unreachable!("the operator has no use for it"),
+            Request::DeletePod(key, deletion) => self.delete_pod(run, key, deletion),
+            Request::Warn { reason, .. } => {
+                run.witness.borrow_mut().has_warned_of_abandoning |= reason == "CleanupAbandoned";
+                Ok(Rc::default())
+            }
+            Request::ReadSchemas(_) => Ok(Rc::default()),
+            Request::ProbeParent(_) => unreachable!("the operator has no use for it"),
         }
     }
 
@@ -117,6 +129,14 @@ impl World {
             ApplyRequest::FindFormerParent(_) | ApplyRequest::GetSchema { .. } => Ok(Rc::default()),
             ApplyRequest::PatchParent(patch) => self.server.patch(parent, None, patch),
             ApplyRequest::Patch { .. } if is_refused => Err(403),
+            ApplyRequest::Patch { body, .. } if !is_valid(self.server.get(id), body) => Err(422),
+            ApplyRequest::DryRunCreate(body) if !is_valid(&Value::Null, body) => Err(422),
+            ApplyRequest::DryRunCreate(body) => Ok(Rc::new(body.clone())),
+            ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Probe, body } => {
+                let mut object = Rc::unwrap_or_clone(self.server.read(id)?);
+                merge(&mut object, body);
+                Ok(Rc::new(object))
+            }
             ApplyRequest::Patch { format: PatchFormat::Apply, purpose: Purpose::Write, body } => {
                 self.server.apply(id, MANAGER, body)
             }
@@ -132,8 +152,7 @@ impl World {
                 self.server.delete(id);
                 Ok(Rc::default())
             }
-            // Dry runs follow only a refusal.
-            ApplyRequest::Patch { .. } | ApplyRequest::DryRunCreate(_) | ApplyRequest::DryRunDelete(_) => Err(403),
+            ApplyRequest::Patch { .. } | ApplyRequest::DryRunDelete(_) => Err(403),
         }
     }
 
@@ -158,9 +177,20 @@ fn child(kind: usize, key: &Key) -> Id {
     Id { kind: Kind::ALL[kind], key: key.clone() }
 }
 
-/// The object that `request` writes.
+/// False if `body` has an invalid `clusterIP`, or changes that of `stored`.
+fn is_valid(stored: &Value, body: &Value) -> bool {
+    let address = &body["spec"]["clusterIP"];
+    address.is_null()
+        || (*address != cluster_ip(INVALID_ADDRESS) && (stored.is_null() || stored["spec"]["clusterIP"] == *address))
+}
+
+fn is_write(run: &Run, request: &Request) -> bool {
+    matches!(request, Request::DeletePod(..)) || target(run, request).is_some()
+}
+
+/// The watched object that `request` writes.
 fn target(run: &Run, request: &Request) -> Option<Id> {
-    #[allow(clippy::wildcard_enum_match_arm)] // the others are reads and dry runs
+    #[allow(clippy::wildcard_enum_match_arm)] // the others are reads, dry runs, and about Pods
     match request {
         Request::PatchParent(_)
         | Request::PatchStatus(..)

@@ -1,10 +1,11 @@
 //! What no write of the operator may do, whatever its reconciler does: claim readiness, or destroy something, without proof.
 
-use super::app::{Spec, ZONES, index, is_member, wanted_zones};
+use super::app::{FINALIZER, INVALID_ADDRESS, Spec, ZONES, index, is_member, wanted_zones};
 use super::driver::Run;
 use super::server::{Change, Kind};
 use super::world::{Password, World, ready};
-use crate::operator::json::text;
+use crate::operator::json::{items, text};
+use crate::time::Time;
 use serde_json::Value;
 use std::prelude::rust_2024::*;
 
@@ -14,18 +15,30 @@ pub(super) struct Witness {
     pub(super) completed: Option<i64>,
     pub(super) has_failed_call: bool,
     pub(super) has_failed_shared_apply: bool,
+    /// The reconciler has come to its end, and has promised to go on after each failed apply.
+    pub(super) may_prune_after_failure: bool,
+    /// The cleanup has returned paused.
+    pub(super) is_paused: bool,
+    /// The operator has warned that it gives up the cleanup.
+    pub(super) has_warned_of_abandoning: bool,
+    /// Since when this process has been able to clean up after the parent.
+    pub(super) leaving_since: Option<Time>,
     /// Each spec that the server has had during the reconcile; `None` while the parent was leaving.
     specs: Vec<Option<Spec>>,
     /// The claim was already being deleted when the reconcile began.
-    had_deleted_claim: bool,
+    pub(super) had_deleted_claim: bool,
 }
 
 impl Witness {
-    pub(super) fn new(world: &World, index: usize) -> Self {
+    pub(super) fn new(world: &World, index: usize, leaving_since: Option<Time>) -> Self {
         let mut witness = Witness {
             completed: None,
             has_failed_call: false,
             has_failed_shared_apply: false,
+            may_prune_after_failure: false,
+            is_paused: false,
+            has_warned_of_abandoning: false,
+            leaving_since,
             specs: Vec::new(),
             had_deleted_claim: world.has_deleted_claim(index),
         };
@@ -40,7 +53,14 @@ impl Witness {
     /// True if the parent was leaving, or if a complete reconcile has met a spec that does not want something.
     fn proves_unwanted(&self, is_wanted: impl Fn(Spec) -> bool) -> bool {
         let is_unwanted = self.specs.iter().flatten().any(|spec| !is_wanted(*spec));
-        self.specs.iter().any(Option::is_none) || (is_unwanted && self.completed.is_some())
+        let has_stated_all = self.completed.is_some() || self.may_prune_after_failure;
+        self.specs.iter().any(Option::is_none) || (is_unwanted && has_stated_all)
+    }
+
+    /// True if the parent has asked for a valid Service that only a new object can be.
+    fn proves_replaced(&self, service: &Value) -> bool {
+        let mut valid = self.specs.iter().flatten().filter(|spec| spec.address != Some(INVALID_ADDRESS));
+        valid.any(|spec| spec.cluster_ip().is_some_and(|address| service["spec"]["clusterIP"] != address))
     }
 }
 
@@ -54,13 +74,16 @@ impl World {
     }
 
     /// Checks a change that a request of `run` has made.
-    pub(super) fn check_safety(&self, run: &Run, change: &Change) {
+    pub(super) fn check_safety(&mut self, run: &Run, change: &Change) {
         let index = index(&run.cached.key().to_key());
         let witness = run.witness.borrow();
         let Change { id, old, new, .. } = change;
         let name = id.key.name();
         if id.kind == Kind::Parent {
-            return check_parent(run, &witness, change);
+            if loses_finalizer(change) && witness.completed.is_none() {
+                self.check_abandoned_cleanup(run, &witness);
+            }
+            return check_ready(run, &witness, change);
         }
         if id.kind == Kind::Namespace {
             return self.check_shared_labels(index, &witness, change);
@@ -71,10 +94,14 @@ impl World {
                 app.all_children().contains(id) && id.kind != Kind::StatefulSet,
                 "safety: {name} has data, or is no child"
             );
+            let is_replaced = id.kind == Kind::Service && witness.proves_replaced(old);
             assert!(
-                witness.proves_unwanted(|spec| app.wanted(spec).contains(id)),
+                is_replaced || witness.proves_unwanted(|spec| app.wanted(spec).contains(id)),
                 "safety: {id:?} was deleted without proof"
             );
+            assert!(!self.protects_volumes_of(id), "safety: {name} was deleted with its volumes");
+            self.deletions.services += usize::from(is_replaced);
+            self.deletions.databases += usize::from(id.kind == Kind::Database);
             assert!(!self.is_mounted(index, name), "safety: a Pod needs {name}");
         }
         if *id == self.setup.app(index).password(0) && old["data"] != new["data"] {
@@ -100,7 +127,14 @@ impl World {
     }
 }
 
-fn check_parent(run: &Run, witness: &Witness, Change { id, old, new, .. }: &Change) {
+/// True if the parent loses the finalizer of the cleanup, or is left without one.
+fn loses_finalizer(Change { old, new, .. }: &Change) -> bool {
+    let before = items(&old["metadata"]["finalizers"]);
+    let after = items(&new["metadata"]["finalizers"]);
+    after.len() < before.len() && !after.iter().any(|name| name == FINALIZER)
+}
+
+fn check_ready(run: &Run, witness: &Witness, Change { id, old, new, .. }: &Change) {
     let name = id.key.name();
     let before = ready(old);
     let after = ready(new);
@@ -113,8 +147,5 @@ fn check_parent(run: &Run, witness: &Witness, Change { id, old, new, .. }: &Chan
             witness.completed,
             "safety: {name} is {reason} without a complete reconcile"
         );
-    }
-    if old["metadata"]["finalizers"].is_array() && new["metadata"]["finalizers"].is_null() {
-        assert!(witness.completed.is_some(), "safety: {name} has had no cleanup");
     }
 }

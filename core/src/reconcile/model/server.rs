@@ -22,18 +22,20 @@ pub(super) enum Kind {
     Secret,
     NetworkPolicy,
     Namespace,
+    Database,
     Claim,
     Parent,
 }
 
 impl Kind {
-    pub(super) const ALL: [Kind; 8] = [
+    pub(super) const ALL: [Kind; 9] = [
         Kind::ConfigMap,
         Kind::StatefulSet,
         Kind::Service,
         Kind::Secret,
         Kind::NetworkPolicy,
         Kind::Namespace,
+        Kind::Database,
         Kind::Claim,
         Kind::Parent,
     ];
@@ -48,6 +50,7 @@ impl Kind {
             Kind::Namespace => {
                 Resource { namespaced: false, ..Resource::namespaced("", "v1", "namespaces", "Namespace") }
             }
+            Kind::Database => Resource::namespaced("example.org", "v1", "databases", "Database"),
             Kind::Claim => CLAIMS,
             Kind::Parent => Resource::namespaced("example.com", "v1", "apps", "App"),
         }
@@ -127,7 +130,7 @@ impl Server {
             metadata["uid"] = format!("uid-{}", self.version).into();
             metadata["creationTimestamp"] = rfc3339(self.unix_seconds).into();
         }
-        if changes_spec && matches!(id.kind, Kind::StatefulSet | Kind::Parent) {
+        if changes_spec && matches!(id.kind, Kind::StatefulSet | Kind::Database | Kind::Parent) {
             metadata["generation"] = (old["metadata"]["generation"].as_i64().unwrap_or(0) + 1).into();
         }
         metadata["resourceVersion"] = self.version.to_string().into();
@@ -162,12 +165,18 @@ impl Server {
         let old = self.objects.get(id).cloned().unwrap_or_default();
         check_preconditions(&old, body)?;
         let mut new = if old.is_null() { id.header() } else { Value::clone(&old) };
-        let entry = json!({"manager": manager, "operation": "Apply", "apiVersion": body["apiVersion"]});
+        let mut entry = json!({"manager": manager, "operation": "Apply", "apiVersion": body["apiVersion"]});
         let fields = field_set(body);
-        if let Some(earlier) = items(&old["metadata"]["managedFields"]).iter().find(|it| is_same_manager(it, &entry)) {
+        let earlier = items(&old["metadata"]["managedFields"]).iter().find(|it| is_same_manager(it, &entry));
+        if let Some(earlier) = earlier {
             remove_unstated(&mut new, &earlier["fieldsV1"], &fields);
         }
         merge(&mut new, body);
+        // Only the readiness of a custom resource depends on the time of its last change.
+        if id.kind == Kind::Database {
+            let unchanged = earlier.filter(|_| new == *old);
+            entry["time"] = unchanged.map_or_else(|| rfc3339(self.unix_seconds).into(), |it| it["time"].clone());
+        }
         record_fields(&old, &mut new, entry, fields);
         Ok(self.store(id, new))
     }
@@ -247,6 +256,7 @@ struct Refused {
     status: Status,
     refusal: Refusal,
     class: ErrorClass,
+    advice: Option<String>,
 }
 
 pub(super) fn failure(code: u16) -> Failure {
@@ -254,14 +264,23 @@ pub(super) fn failure(code: u16) -> Failure {
         403 => (Refusal::Rejected(code), ErrorClass::Rejected),
         404 => (Refusal::NotFound, ErrorClass::NotFound),
         409 => (Refusal::Conflict, ErrorClass::Conflict),
+        422 => (invalid_address(), ErrorClass::Rejected),
         _ => (Refusal::Failed, ErrorClass::OutcomeUnknown),
     };
-    Failure::Driver(Box::new(Refused { status: Status::from_response(code, b""), refusal, class }))
+    Failure::Driver(Box::new(Refused { status: Status::from_response(code, b""), refusal, class, advice: None }))
+}
+
+/// The `clusterIP` of a Service is all that this server validates.
+fn invalid_address() -> Refusal {
+    let cause = json!({"reason": "FieldValueInvalid", "field": "spec.clusterIPs[0]", "message": "Invalid value"});
+    let status = Status { code: 422, message: "Service \"app\" is invalid".into(), ..Status::default() };
+    Refusal::of(&status, "app", json!({"details": {"causes": [cause]}}).to_string().as_bytes())
 }
 
 impl fmt::Display for Refused {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.status.fmt(f)
+        self.status.fmt(f)?;
+        self.advice.as_ref().map_or(Ok(()), |advice| write!(f, "; {advice}"))
     }
 }
 
@@ -274,7 +293,9 @@ impl DriverError for Refused {
         Some((&self.status, &self.refusal))
     }
 
-    fn advise(&mut self, _: String) {}
+    fn advise(&mut self, advice: String) {
+        self.advice = Some(advice);
+    }
 
     fn into_any(self: Box<Self>) -> Box<dyn Any> {
         self

@@ -2,6 +2,7 @@
 
 use super::app::{App, GOOD, Release, Spec, ZONES, index, is_member, namespace, template};
 use super::caches::unix_time;
+use super::cleanups::Obstacle;
 use super::driver::Run;
 use super::harm::Harm;
 use super::leader::{Leader, Task};
@@ -10,6 +11,7 @@ use super::reconciler::{Habit, Mishap, Reconciler};
 use super::requests::LateRequest;
 use super::safety::Witness;
 use super::server::{Change, Kind, Server};
+use super::stuck_pods::OrderedPod;
 use crate::controller::Verdict;
 use crate::controller::dispatch::FOLLOW_UP_SOURCE;
 use crate::operator::json::items;
@@ -45,6 +47,18 @@ pub(super) struct Setup {
     /// Without this, a predicate hides the changes of a parent's status. The rollout must not depend on those.
     pub(super) sees_status: bool,
     pub(super) latency_millis: u64,
+    /// A StatefulSet does not replace a Pod that is not ready, as in a real cluster. Otherwise it replaces every Pod at once.
+    pub(super) waits_for_pods: bool,
+    pub(super) replaces_stuck_pods: bool,
+    /// The controller declares the kind `Database`.
+    pub(super) has_databases: bool,
+    pub(super) may_prune_databases: bool,
+    /// The operator may list all claims and StatefulSets of a namespace.
+    pub(super) lists_volumes: bool,
+    pub(super) prunes_other_namespaces: bool,
+    pub(super) cleanup_deadline: Option<Duration>,
+    /// Each parent is created with the finalizer of an earlier release.
+    pub(super) has_retired_finalizer: bool,
 }
 
 impl Default for Setup {
@@ -63,6 +77,14 @@ impl Default for Setup {
             diagnoses: false,
             sees_status: false,
             latency_millis: 0,
+            waits_for_pods: false,
+            replaces_stuck_pods: false,
+            has_databases: false,
+            may_prune_databases: false,
+            lists_volumes: true,
+            prunes_other_namespaces: false,
+            cleanup_deadline: None,
+            has_retired_finalizer: false,
         }
     }
 }
@@ -80,6 +102,8 @@ pub(super) struct Tenant {
     /// The flaw that the Pods have with any release, by [`Spec::edits`].
     pub(super) flaws: BTreeMap<u64, Flaw>,
     pub(super) pods: Option<Pods>,
+    /// Only with [`Setup::waits_for_pods`].
+    pub(super) ordered_pod: Option<OrderedPod>,
     /// That of the Pod which a partition holds back.
     pub(super) held_template: Option<Value>,
     /// What goes wrong in its next reconciles, and in how many.
@@ -87,6 +111,7 @@ pub(super) struct Tenant {
     /// Its status does not show which spec its children have.
     pub(super) is_restored: bool,
     pub(super) password: Password,
+    pub(super) cleanup_obstacle: Option<Obstacle>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -103,6 +128,15 @@ impl Tenant {
     pub(super) fn flaw(&self) -> Option<Flaw> {
         self.flaws.get(&self.spec.edits).copied()
     }
+}
+
+/// How often the operator has taken each of the rarer paths that delete.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) struct Deletions {
+    pub(super) stuck_pods: usize,
+    pub(super) databases: usize,
+    pub(super) services: usize,
+    pub(super) abandoned_cleanups: usize,
 }
 
 pub(super) struct World {
@@ -132,6 +166,7 @@ pub(super) struct World {
     /// The server's version after the operator's last request.
     pub(super) acknowledged: u64,
     pub(super) harm: Harm,
+    pub(super) deletions: Deletions,
     log: Vec<String>,
 }
 
@@ -167,6 +202,7 @@ impl World {
             writes: 0,
             acknowledged: 0,
             harm: Harm::new(setup.parents),
+            deletions: Deletions::default(),
             log: vec![format!("seed {seed}, {setup:?}")],
         };
         world.server.unix_seconds = world.seconds();
@@ -216,6 +252,9 @@ impl World {
         self.watch_change(index, change);
         if change.id.kind == Kind::StatefulSet {
             self.stateful_set_changed(index, change);
+        }
+        if change.id.kind == Kind::Database {
+            self.database_changed(change);
         }
         let metadata = &change.new["metadata"];
         if change.id.kind == Kind::Parent
@@ -313,6 +352,7 @@ impl World {
         };
         let index = index(key);
         self.advance_to(self.now + Duration::from_millis(self.setup.latency_millis));
+        let leaving_since = self.leader.leaving_since(key, &cached);
         let run = Rc::new(Run {
             informers: Rc::clone(&self.leader.informers),
             memory: self.leader.memory(key),
@@ -321,7 +361,7 @@ impl World {
             traffic: RefCell::default(),
             parent_response: Default::default(),
             outbox: RefCell::default(),
-            witness: RefCell::new(Witness::new(self, index)),
+            witness: RefCell::new(Witness::new(self, index, leaving_since)),
         });
         if ticket.source() == FOLLOW_UP_SOURCE {
             let future = Box::pin(Rc::clone(&run).follow_up());
@@ -342,6 +382,7 @@ impl World {
             release: self.release,
             is_frozen: self.is_frozen,
             mishap: mishaps.map(|(mishap, _)| mishap),
+            cleanup_obstacle: self.tenants[index].cleanup_obstacle,
             password: self.rng.next(),
         }
     }

@@ -47,6 +47,8 @@ struct Host {
     now: Time,
     /// The parents to run when a child's readiness is due to change.
     timers: BTreeSet<(Key, Duration)>,
+    /// The objects that the running reconcile has asked to watch.
+    watches: BTreeSet<Id>,
 }
 
 impl Host {
@@ -56,6 +58,7 @@ impl Host {
 }
 
 pub(super) struct Cache {
+    kind: Kind,
     resource: Resource,
     parents: Resource,
     contents: Mutex<Contents>,
@@ -95,6 +98,7 @@ impl Informers {
         let rules = Rules::new(parents(setup.is_cluster_scoped), setup.is_automatic.then_some(policy), true);
         let host = Arc::default();
         let cache = |kind: Kind| Cache {
+            kind,
             resource: if kind == Kind::Parent { rules.parents.clone() } else { kind.resource() },
             parents: rules.parents.clone(),
             contents: Mutex::default(),
@@ -123,6 +127,10 @@ impl Informers {
 
     pub(super) fn set_time(&self, now: Time) {
         self.host.lock().unwrap().now = now;
+    }
+
+    pub(super) fn take_watches(&self) -> BTreeSet<Id> {
+        core::mem::take(&mut self.host.lock().unwrap().watches)
     }
 
     pub(super) fn take_timers(&self) -> BTreeSet<(Key, Duration)> {
@@ -314,6 +322,7 @@ impl ChildCache for Cache {
         Ok(self.keys(manager))
     }
     fn watch(&self, parent: &Key, child: &Key) {
+        self.host.lock().unwrap().watches.insert(Id { kind: self.kind, key: child.clone() });
         self.contents().watchers.entry(child.clone()).or_default().insert(parent.clone());
     }
     fn readiness(&self, child: &ChildState) -> Result<Readiness, Failure> {

@@ -4,7 +4,10 @@
 use super::app::{MANAGER, is_member};
 use super::caches::{Informers, unix_time};
 use super::reconciler::Reconciler;
+use super::recorder::Recorder;
 use super::safety::Witness;
+use super::server::Id;
+use super::transcript;
 use crate::controller::{End, Verdict};
 use crate::object::{DynamicObject, Obj};
 use crate::operator::children::{Child, Parent, is_shared};
@@ -16,6 +19,7 @@ use crate::reconcile::{
 use crate::reconcile::{
     ManualEnd, MayRollOut, ParentMemory, Procedure, Reconcile, Request, Response, ShareFields, Step, Traffic,
 };
+use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use core::cell::{Cell, RefCell};
 use core::future::poll_fn;
@@ -35,6 +39,9 @@ pub(super) struct Run {
     /// The requests in flight.
     pub(super) outbox: RefCell<Vec<Exchange>>,
     pub(super) witness: RefCell<Witness>,
+    pub(super) recorder: Rc<Recorder>,
+    /// The watches that the recording has of this reconcile.
+    pub(super) watches: RefCell<BTreeSet<Id>>,
 }
 
 pub(super) struct Exchange {
@@ -50,6 +57,19 @@ pub(super) struct Session<'a> {
 }
 
 impl Run {
+    pub(super) fn record(&self, entry: impl FnOnce() -> String) {
+        self.recorder.record(self.informers.now(), self.cached.key().name(), entry);
+    }
+
+    /// Records the new ones, in a fixed order. How often, and in which order, the machine reads a cache has no effect.
+    pub(super) fn record_watches(&self) {
+        for id in self.informers.take_watches() {
+            if self.recorder.is_on() && self.watches.borrow_mut().insert(id.clone()) {
+                self.record(|| transcript::watch(id.kind, &id.key));
+            }
+        }
+    }
+
     pub(super) async fn follow_up(self: Rc<Self>) -> Verdict {
         let session = Session::new(&self, &self.cached);
         let result = session.drive(|machine| Ok(FollowUp::start(machine, &self.cached))).await;
@@ -132,7 +152,9 @@ impl<'a> Session<'a> {
                     let response = self.send(request).await;
                     step = self.step(|machine| machine.resume(procedure, response));
                 }
-                Step::Done(result) => return result,
+                Step::Done(result) => {
+                    return result.inspect_err(|failure| self.run.record(|| transcript::failure(failure)));
+                }
             }
         }
     }

@@ -83,7 +83,7 @@ impl World {
             let conditions = new["status"]["conditions"].as_array().unwrap();
             let notes =
                 conditions.iter().find(|it| it["type"] == "RolledOutNotes").map_or("", |it| text(&it["message"]));
-            self.note(format_args!("  {index} is {:?} {}: {notes}", state.phase, state.message()));
+            self.note(format_args!("  {index} is {} {}: {notes}", state.phase.name(), state.message()));
             let was_admitted =
                 old.is_null() || earlier.is_some_and(|it| it.phase.is_changing() && it.target == state.target);
             if state.phase.is_changing() && !was_admitted && !self.has_release(index) {

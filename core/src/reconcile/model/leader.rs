@@ -4,6 +4,7 @@ use super::app::{EXCLUDED, Release, index};
 use super::caches::{Informers, unix_time};
 use super::driver::Run;
 use super::server::{Change, Kind, Server};
+use super::transcript;
 use super::world::Setup;
 use crate::controller::backoff::Backoff;
 use crate::controller::dispatch::{self, FOLLOW_UP_SOURCE, enqueue_after, follow_up_after};
@@ -152,9 +153,12 @@ impl Leader {
 
     /// Runs a task until it awaits a response, or ends.
     pub(super) fn poll(&mut self, mut task: Task) {
+        let in_flight = task.run.outbox.borrow().len();
         let result = task.future.as_mut().poll(&mut Context::from_waker(Waker::noop()));
         let key = task.ticket.key();
+        task.run.record_watches();
         for notice in task.run.reconcile.borrow_mut().take_notices() {
+            task.run.record(|| transcript::notice(&notice));
             if let Notice::RunAfter(delay) = notice {
                 enqueue_after(&mut self.controller, self.informers.now(), key.clone(), delay);
             } else if let Notice::FollowUpAfter(delay) = notice {
@@ -164,7 +168,11 @@ impl Leader {
             }
         }
         for (parent, delay) in self.informers.take_timers() {
+            task.run.record(|| transcript::readiness_timer(&parent, delay));
             enqueue_after(&mut self.controller, self.informers.now(), parent, delay);
+        }
+        for exchange in &task.run.outbox.borrow()[in_flight..] {
+            task.run.record(|| transcript::request(&task.run, &exchange.request));
         }
         match result {
             Poll::Pending => self.tasks.push(task),
@@ -174,6 +182,7 @@ impl Leader {
 
     fn finish(&mut self, Task { mut ticket, run, .. }: Task, verdict: Verdict) {
         let now = self.informers.now();
+        run.record(|| transcript::verdict(&verdict));
         if ticket.source() == FOLLOW_UP_SOURCE {
             self.controller.finished(now, ticket, verdict);
             return;

@@ -6,9 +6,11 @@
 //! | The cluster | `server`, `pods`, `stuck_pods`, `databases`, `requests` and `world`; `incidents` has what happens to it |
 //! | The operator | `app` and `reconciler` are the user's code; `caches`, `driver` and `leader` take the runtime's place |
 //! | The oracles | `safety`, `harm`, `progress` and `cleanups` |
+//! | The recording | `recorder` and `transcript` |
 //! | The histories | `random` has all features together; `deletions`, `features`, `rollouts` and `tenants` are particular ones |
 //!
-//! `MODEL_SEEDS=100..5000` runs other random histories. A failure prints its history.
+//! `MODEL_SEEDS=100..5000` runs other random histories. A failure prints its history. `MODEL_RECORD` turns on the
+//! [`recorder`].
 
 mod app;
 mod caches;
@@ -24,10 +26,12 @@ mod pods;
 mod progress;
 mod random;
 mod reconciler;
+mod recorder;
 mod requests;
 mod rollouts;
 mod safety;
 mod server;
 mod stuck_pods;
 mod tenants;
+mod transcript;
 mod world;

@@ -4,14 +4,20 @@ use super::app::{GOOD, Release, Spec, Token};
 use super::incidents::Incident;
 use super::pods::Flaw;
 use super::reconciler::Habit;
+use super::recorder::is_recording;
 use super::world::{Deletions, Setup, World};
 use crate::rng::Rng;
 use crate::time::Duration;
 use core::ops::Range;
 use std::prelude::rust_2024::*;
 
+/// How many histories of each kind a recording has.
+const RECORDED_SEEDS: u64 = 1_000;
+
 fn seeds(count: u32) -> Range<u64> {
-    let Ok(range) = std::env::var("MODEL_SEEDS") else { return 0..crate::tests::case_count(count).into() };
+    let Ok(range) = std::env::var("MODEL_SEEDS") else {
+        return 0..if is_recording() { RECORDED_SEEDS } else { crate::tests::case_count(count).into() };
+    };
     let (start, end) = range.split_once("..").expect("MODEL_SEEDS is START..END");
     start.parse().unwrap()..end.parse().unwrap()
 }

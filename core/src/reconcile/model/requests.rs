@@ -14,6 +14,7 @@ use crate::reconcile::{Cached, Request};
 use crate::time::Duration;
 use alloc::rc::Rc;
 use serde_json::{Value, json};
+use std::format;
 use std::prelude::rust_2024::*;
 
 /// A request that has timed out, or whose sender has crashed. It may still be applied.
@@ -27,6 +28,7 @@ impl World {
     pub(super) fn exchange(&mut self, run: &Rc<Run>, Exchange { request, response }: Exchange) {
         let written = if matches!(request, Request::ReadParent) { run.parent_response.take() } else { None };
         let reply = written.map_or_else(|| self.send(run, request), Ok);
+        run.record(|| format!("RESPONSE {}", reply.as_ref().err().unwrap_or(&200)));
         run.traffic.borrow_mut().is_last_request_transient = matches!(reply, Err(409 | 500));
         response.set(Some(reply.map(|object| serde_json::to_vec(&*object).unwrap()).map_err(failure)));
     }

@@ -8,6 +8,7 @@ use super::harm::Harm;
 use super::leader::{Leader, Task};
 use super::pods::{Flaw, Pods, START_SECONDS};
 use super::reconciler::{Habit, Mishap, Reconciler};
+use super::recorder::Recorder;
 use super::requests::LateRequest;
 use super::safety::Witness;
 use super::server::{Change, Kind, Server};
@@ -168,6 +169,7 @@ pub(super) struct World {
     pub(super) harm: Harm,
     pub(super) deletions: Deletions,
     log: Vec<String>,
+    recorder: Rc<Recorder>,
 }
 
 impl World {
@@ -204,7 +206,9 @@ impl World {
             harm: Harm::new(setup.parents),
             deletions: Deletions::default(),
             log: vec![format!("seed {seed}, {setup:?}")],
+            recorder: Rc::new(Recorder::from_env(seed)),
         };
+        world.recorder.comment(&world.log[0]);
         world.server.unix_seconds = world.seconds();
         for id in ZONES.map(namespace) {
             world.server.store(&id, id.header());
@@ -362,11 +366,15 @@ impl World {
             parent_response: Default::default(),
             outbox: RefCell::default(),
             witness: RefCell::new(Witness::new(self, index, leaving_since)),
+            recorder: Rc::clone(&self.recorder),
+            watches: RefCell::default(),
         });
         if ticket.source() == FOLLOW_UP_SOURCE {
+            run.record(|| "BEGIN follow-up".into());
             let future = Box::pin(Rc::clone(&run).follow_up());
             return self.leader.poll(Task { ticket, run, future });
         }
+        run.record(|| "BEGIN reconcile".into());
         self.leader.echoes.run_started(key);
         let future = Box::pin(Rc::clone(&run).reconcile(self.reconciler(index)));
         self.leader.poll(Task { ticket, run, future });
@@ -459,12 +467,15 @@ impl World {
     }
 
     pub(super) fn note(&mut self, what: core::fmt::Arguments<'_>) {
-        self.log.push(format!("{} {what}", self.now.since(Time::ZERO).as_secs()));
+        let line = format!("{} {what}", self.now.since(Time::ZERO).as_secs());
+        self.recorder.comment(&line);
+        self.log.push(line);
     }
 }
 
 impl Drop for World {
     fn drop(&mut self) {
+        self.recorder.finish();
         if std::thread::panicking() {
             let last = &self.log[self.log.len().saturating_sub(400).max(1)..];
             std::eprintln!("{}\n{}", last.join("\n"), self.log[0]);

@@ -96,7 +96,8 @@ impl<'a> Begin<'a> {
             unsaved.report.rebase(&self.cached.to_json()?["status"]);
             if unsaved.report.has_unsaved_fields() {
                 *machine.run.reported() = unsaved.report.clone();
-                unsaved.predates_edit |= unsaved.generation != machine.parent.generation;
+                let is_newly_deleted = machine.parent.is_terminating && !unsaved.was_terminating;
+                unsaved.predates_edit |= is_newly_deleted || unsaved.generation != machine.parent.generation;
                 machine.run.set_report_predates_edit(unsaved.predates_edit);
                 return Ok(State::SavingReport(WriteReport::new(self.cached, unsaved.report.clone(), None), unsaved));
             }
@@ -287,8 +288,10 @@ enum AfterFailedSave {
 
 fn after_failed_save(machine: &Machine<'_>, unsaved: &UnsavedReport, failure: &Failure) -> AfterFailedSave {
     let parent = machine.parent;
-    if parent.is_terminating && machine.rules.policy.finalizers().next().is_some() {
-        // The cleanup needs the fields, but the parent's deletion must not wait for its status.
+    let has_cleanup = parent.is_terminating && machine.rules.policy.finalizers().next().is_some();
+    if has_cleanup && unsaved.predates_edit {
+        // The deletion must not wait for the reconciler's fields. Those of the cleanup itself are written first, because
+        // it may rely on them, as on the name of a last backup.
         return AfterFailedSave::KeepInMemory;
     }
     if !failure.is(ErrorClass::Rejected) {
@@ -300,9 +303,9 @@ fn after_failed_save(machine: &Machine<'_>, unsaved: &UnsavedReport, failure: &F
         let is_edited = unsaved.generation != parent.generation && !parent.is_terminating;
         return if is_edited { AfterFailedSave::Discard } else { AfterFailedSave::KeepInMemory };
     }
-    // The cause is unknown: a missing permission, or invalid values where the CRD requires a field, so that `Ready` alone
-    // is rejected too. Only the reconciler can replace such values.
-    if unsaved.predates_edit { AfterFailedSave::KeepInMemory } else { AfterFailedSave::Fail }
+    // If the CRD requires a field, `Ready` alone is rejected too, and only the reconciler can replace invalid values. No
+    // edit cures a missing permission.
+    if unsaved.predates_edit && !failure.is_forbidden() { AfterFailedSave::KeepInMemory } else { AfterFailedSave::Fail }
 }
 
 /// True for a canary that has yet to complete the controller's revision.

@@ -32,7 +32,7 @@ pub struct Reconcile {
     report: StatusReport,
     /// The server has refused the reported fields.
     is_report_refused: bool,
-    /// The report has unsaved fields from a run before an edit of the parent's spec.
+    /// The report has unsaved fields from a run before an edit of the parent's spec, or before its deletion.
     report_predates_edit: bool,
     /// The first call about children or inputs that has failed.
     failed_call: Option<FailedCall>,
@@ -291,6 +291,7 @@ impl Reconcile {
             generation: parent.generation,
             report,
             was_refused: self.is_report_refused,
+            was_terminating: parent.is_terminating,
             predates_edit: self.report_predates_edit,
         })
     }

@@ -45,7 +45,9 @@ pub(super) struct UnsavedReport {
     pub(super) report: StatusReport,
     /// The server has refused these fields, and accepted a status without them.
     pub(super) was_refused: bool,
-    /// The parent's spec has changed since the first run that could not write its fields.
+    /// The parent was being deleted in that run.
+    pub(super) was_terminating: bool,
+    /// The parent's spec was edited, or its deletion has begun, since the first run that could not write its fields.
     pub(super) predates_edit: bool,
 }
 

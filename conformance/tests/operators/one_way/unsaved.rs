@@ -141,6 +141,56 @@ fn corrected_spec_replaces_a_rejected_field_if_the_status_has_a_required_one() {
     assert_corrected_spec_replaces_a_rejected_field(&Site::simulated());
 }
 
+/// Stores a name before it creates the bucket of that name, as a careful reconciler or cleanup does.
+async fn record_then_create(db: Obj<Db>, cx: Context<Db>, created: Arc<AtomicBool>) -> Result<End, ReconcileError> {
+    if db.status.as_ref().is_none_or(|status| status.bucket.is_none()) {
+        cx.set_status(&db, Fields { bucket: Some("b".into()), members: 1 }, []).await?;
+    }
+    created.store(true, Ordering::Relaxed);
+    Ok(End::complete())
+}
+
+/// Forbids status writes until the operator has tried several more, and returns true if it has created a bucket.
+fn creates_while_forbidden(site: &Site, created: &AtomicBool, change: impl FnOnce()) -> bool {
+    site.cluster.inject(Fault::fail(403).method("PATCH").resource("dbs/status").times(1_000));
+    change();
+    let pending = site.cluster.pending_faults();
+    until("more attempts", || created.load(Ordering::Relaxed) || site.cluster.pending_faults() < pending - 12);
+    created.load(Ordering::Relaxed)
+}
+
+#[test]
+fn edit_does_not_show_a_reconciler_the_field_that_it_may_not_write() {
+    let site = Site::simulated();
+    let created = Arc::new(AtomicBool::new(false));
+    let cloud = Arc::clone(&created);
+    let _running = site.run(&site.operator().controller(move |dbs: Controller<Db>| {
+        let cloud = Arc::clone(&cloud);
+        dbs.reconcile(move |db, cx| record_then_create(db, cx, Arc::clone(&cloud)))
+    }));
+    assert!(!creates_while_forbidden(&site, &created, || {
+        site.create("db", json!({}));
+        until("the warning", || !site.events("db").is_empty());
+        site.edit("db", json!({"size": 2}));
+    }));
+}
+
+#[test]
+fn cleanup_waits_until_its_own_field_is_stored() {
+    let site = Site::simulated();
+    let created = Arc::new(AtomicBool::new(false));
+    let cloud = Arc::clone(&created);
+    let running = site.run(&site.operator().controller(move |dbs: Controller<Db>| {
+        let cloud = Arc::clone(&cloud);
+        dbs.reconcile(|_, _| async { Ok(End::complete()) })
+            .finalizer(FINALIZER, move |db, cx| record_then_create(db, cx, Arc::clone(&cloud)))
+    }));
+    site.create("db", json!({}));
+    site.await_ready("db", "True Ready");
+    site.cluster.wait_idle(running.factory()).unwrap();
+    assert!(!creates_while_forbidden(&site, &created, || site.cluster.delete("dbs", &site.key("db")).unwrap()));
+}
+
 mod live {
     use super::*;
 

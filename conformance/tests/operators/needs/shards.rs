@@ -48,6 +48,7 @@ struct Group {
     sites: Sites,
     cluster: Cluster,
     sync_timeout: Duration,
+    has_independent_controllers: bool,
 }
 
 impl Group {
@@ -55,7 +56,7 @@ impl Group {
         let sites = Sites::new("shards");
         let cluster = Cluster::simulated().unwrap();
         cluster.apply(&sites.edited_crd(|_| {})).unwrap();
-        Group { sites, cluster, sync_timeout: test_support::TIMEOUT }
+        Group { sites, cluster, sync_timeout: test_support::TIMEOUT, has_independent_controllers: false }
     }
 
     /// Starts a replica, and waits for the result of its check. No Lease expires during a test.
@@ -69,7 +70,10 @@ impl Group {
         let sharding = Sharding::new("sites", SHARDS as u16).identity(identity).timing(hour, hour / 2, RETRY_PERIOD);
         let declare = |sites: Controller<_>| sites.manages_kind::<Deployment>().reconcile(deploy);
         let timeout = self.sync_timeout;
-        let operator = self.sites.base().without_leader_election().options(move |it| it.sync_timeout(timeout));
+        let mut operator = self.sites.base().without_leader_election().options(move |it| it.sync_timeout(timeout));
+        if self.has_independent_controllers {
+            operator = operator.options(|it| it.independent_controllers());
+        }
         let operator = operator.sharded(sharding, self.sites.spec(), declare);
         let replica = Checked::start(&operator, &Config::from_url(&format!("http://{front}")).unwrap());
         match missing_verb {
@@ -122,6 +126,15 @@ fn fleet_whose_checks_all_fail_still_runs_every_shard() {
     group.await_shards("second", SHARDS);
     group.cluster.apply(&group.sites.object("default", "shop")).unwrap();
     eventually("a shard to work", || group.cluster.get("deployments", "default/shop").unwrap().is_some());
+}
+
+#[test]
+fn replicas_with_independent_controllers_share_the_shards_despite_their_checks() {
+    let group = Group { has_independent_controllers: true, ..Group::new() };
+    let _first = group.start("first", Some("delete"));
+    group.await_shards("first", SHARDS);
+    let _second = group.start("second", Some("delete"));
+    group.await_shards("second", SHARDS / 2);
 }
 
 #[test]

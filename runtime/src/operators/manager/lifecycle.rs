@@ -252,7 +252,8 @@ impl ManagerCore {
 
     fn step_shards(&mut self) {
         let factory = self.handle.factory();
-        let has_failed_check = self.handle.0.check_error().is_some();
+        // With independent controllers, the unmet need may be another controller's, which must not affect the shards.
+        let has_failed_check = !self.starts_independently && self.handle.0.check_error().is_some();
         for group in &mut self.groups {
             match self.phase {
                 ManagerPhase::Running if self.handle.stop_reason().is_none() => {

@@ -118,3 +118,33 @@ fn parents_that_keep_running_each_other_are_reported() {
         await_warning(&[name, "the condition Ready", "run each other"], &runs, 600);
     }
 }
+
+#[test]
+fn parents_that_only_follow_the_edits_of_each_other_are_not_reported() {
+    log::capture_warnings();
+    let site = Site::simulated();
+    let _running = site.run(&site.operator().controller(|dbs: Controller<Db>| {
+        let all = dbs.related(InformerSpec::<Db>::new());
+        let lister = all.lister();
+        let is_edit = |event: &Notification<Db>| event.old().is_none_or(|old| old.spec != event.object().spec);
+        let dbs = dbs.when(informer_tokio::generation_changed()).watches_when_fn(&all, is_edit, |db| [input_of(db)]);
+        dbs.reconcile(move |db, cx| {
+            let size = |db: &Obj<Db>| db.spec["size"].as_u64().unwrap() as u32;
+            let sum = size(&db) + lister.get(&input_of(&db)).map_or(0, |other| size(&other));
+            async move {
+                cx.report(&db, |status: &mut Fields| status.members = sum)?;
+                Ok(End::complete())
+            }
+        })
+    }));
+    let names = ["calm-pair", "other-calm-pair"];
+    site.create(names[0], json!({"input": names[1], "size": 0}));
+    site.create(names[1], json!({"input": names[0], "size": 0}));
+
+    // A loop is reported after about 100 rounds of two updates.
+    for size in 1..=230 {
+        site.edit(names[size % 2], json!({"size": size}));
+        until("both sums", || names.iter().all(|name| site.get("dbs", name)["status"]["members"] == 2 * size - 1));
+    }
+    assert_eq!(log::lines_with(&["calm-pair", "run each other"]), [""; 0]);
+}

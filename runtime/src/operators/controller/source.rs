@@ -66,7 +66,10 @@ impl Sink {
             keys.retain(|key| *key != parent);
             self.core.enqueue_update(parent.clone(), update);
         }
-        self.core.state.lock().echoes.peer_updated(&parent, &keys);
+        // Parents whose specs are edited in turn do not run each other.
+        if !update.changes_generation {
+            self.core.state.lock().echoes.peer_updated(&parent, &keys);
+        }
         self.enqueue(keys, Priority::Normal);
     }
 

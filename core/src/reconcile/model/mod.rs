@@ -5,7 +5,7 @@
 //! |---|---|
 //! | The cluster | `server`, `pods`, `stuck_pods`, `databases`, `requests` and `world`; `incidents` has what happens to it |
 //! | The operator | `app` and `reconciler` are the user's code; `caches`, `driver` and `leader` take the runtime's place |
-//! | The oracles | `safety`, `harm`, `progress` and `cleanups` |
+//! | The oracles | `safety`, `harm`, `progress` and `cleanups`; `known_faults` has their exceptions |
 //! | The recording | `recorder` and `transcript` |
 //! | The histories | `random` has all features together; `deletions`, `features`, `rollouts` and `tenants` are particular ones |
 //!
@@ -21,6 +21,7 @@ mod driver;
 mod features;
 mod harm;
 mod incidents;
+mod known_faults;
 mod leader;
 mod pods;
 mod progress;

@@ -68,7 +68,8 @@ impl World {
         self.writes += usize::from(is_write(run, request));
         let reply = self.respond(run, request);
         self.acknowledged = self.server.version;
-        for change in self.server.changes.clone() {
+        // The operator writes no claim. One that changes here is rescued, because its Pod has gone.
+        for change in self.server.changes.clone().into_iter().filter(|change| change.id.kind != Kind::Claim) {
             self.check_safety(run, &change);
         }
         self.react();

@@ -60,6 +60,7 @@ pub(super) struct Setup {
     pub(super) cleanup_deadline: Option<Duration>,
     /// Each parent is created with the finalizer of an earlier release.
     pub(super) has_retired_finalizer: bool,
+    pub(super) allows_known_faults: bool,
 }
 
 impl Default for Setup {
@@ -86,6 +87,7 @@ impl Default for Setup {
             prunes_other_namespaces: false,
             cleanup_deadline: None,
             has_retired_finalizer: false,
+            allows_known_faults: false,
         }
     }
 }

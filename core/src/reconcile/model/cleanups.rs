@@ -38,8 +38,8 @@ impl World {
         self.deletions.abandoned_cleanups += 1;
     }
 
-    /// Deletes all parents while their cleanups meet obstacles, requests fail and leaders crash. Each parent goes when its
-    /// cleanup completes or is past its deadline, and leaves no shared label.
+    /// Deletes all parents while their cleanups meet obstacles, requests fail and leaders crash. Each parent goes when
+    /// its cleanup completes or is past its deadline, and leaves no shared label.
     pub(super) fn assert_blocked_cleanups_end_at_their_deadline(&mut self) {
         use Obstacle::{Error, Panic, Pause, Wait};
 

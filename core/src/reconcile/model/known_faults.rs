@@ -6,8 +6,8 @@ use crate::operator::rollout::RolloutPhase;
 use std::format;
 
 impl World {
-    /// A waiting parent says `Ready` without its StatefulSet. Either a Database was restored without that, and passes for the
-    /// workload, or the StatefulSet was deleted while it had no owner, which runs no parent.
+    /// A waiting parent says `Ready` without its StatefulSet. Either a Database was restored without that, and passes
+    /// for the workload, or the StatefulSet was deleted while it had no owner, which runs no parent.
     pub(super) fn may_be_ready_without_workload(&self, index: usize) -> bool {
         let waits = self.state(index).is_some_and(|it| matches!(it.phase, RolloutPhase::Waiting | RolloutPhase::Held));
         self.has_unadopted_workload(index) && waits
@@ -18,7 +18,8 @@ impl World {
         self.has_unadopted_workload(index) && !is_member(self.parent(index))
     }
 
-    /// After a rollback, each reconcile that skips the StatefulSet can take a slot and give it back, in two writes of the status.
+    /// After a rollback, each reconcile that skips the StatefulSet can take a slot and give it back, in two writes of
+    /// the status.
     pub(super) fn may_write_at_rest(&self) -> bool {
         let has_gone_back = |index| self.has_note(index, &format!(" before:{} ", self.release.revision));
         self.setup.allows_known_faults && self.is_frozen && (0..self.setup.parents).any(has_gone_back)

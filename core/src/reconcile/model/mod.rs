@@ -3,11 +3,11 @@
 //!
 //! | Part | Modules |
 //! |---|---|
-//! | The cluster | `server`, `pods`, `stuck_pods`, `databases`, `requests` and `world`; `incidents` has what happens to it |
+//! | The cluster | `server`, `pods`, `stuck_pods`, `databases`, `requests`, `world` and `incidents` |
 //! | The operator | `app` and `reconciler` are the user's code; `caches`, `driver` and `leader` take the runtime's place |
 //! | The oracles | `safety`, `harm`, `progress` and `cleanups`; `known_faults` has their exceptions |
 //! | The recording | `recorder` and `transcript` |
-//! | The histories | `random` has all features together; `deletions`, `features`, `rollouts` and `tenants` are particular ones |
+//! | The histories | `random`, and the particular ones in `deletions`, `features`, `rollouts` and `tenants` |
 //!
 //! `MODEL_SEEDS=100..5000` runs other random histories. A failure prints its history. `MODEL_RECORD` turns on the
 //! [`recorder`].

@@ -88,7 +88,8 @@ impl Pods {
 }
 
 impl World {
-    /// Replaces the Pods if their StatefulSet has another template or size. An [ordered Pod](super::stuck_pods) may stay.
+    /// Replaces the Pods if their StatefulSet has another template or size. An [ordered Pod](super::stuck_pods) may
+    /// stay.
     pub(super) fn stateful_set_changed(&mut self, index: usize, Change { old, new, .. }: &Change) {
         let is_ordered =
             self.tenants[index].ordered_pod.is_some() && old["spec"]["replicas"] == new["spec"]["replicas"];

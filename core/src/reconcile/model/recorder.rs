@@ -1,12 +1,13 @@
-//! [`Recorder`]: writes down all that the operator does in a history, so that two versions of the library can be compared.
+//! [`Recorder`]: writes down all that the operator does in a history, so that two versions of the library can be
+//! compared.
 //!
 //! | Variable | Effect |
 //! |---|---|
 //! | `MODEL_RECORD=FOLDER` | Each test writes `FOLDER/TEST.digests`, with a line for each of its histories. |
 //! | `MODEL_TEXT=1` | It also writes the text of each history, to `FOLDER/TEST/SEED.txt`. |
 //!
-//! A line of the text has the virtual time, the parent, and an entry of the [`transcript`](super::transcript). Lines that
-//! begin with `#` are the world's log, and are not in the digest.
+//! A line of the text has the virtual time, the parent, and an entry of the [`transcript`](super::transcript). Lines
+//! that begin with `#` are the world's log, and are not in the digest.
 
 use crate::time::Time;
 use alloc::collections::BTreeMap;

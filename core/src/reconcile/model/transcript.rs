@@ -1,7 +1,7 @@
 //! The words in which a recording has the machine's outputs.
 //!
-//! They are those of the API server and of the user, and never the name or the `Debug` of a library type. So a rename changes
-//! only the patterns here, and two requests that the runtime sends alike read alike.
+//! They are those of the API server and of the user, and never the name or the `Debug` of a library type. So a rename
+//! changes only the patterns here, and two requests that the runtime sends alike read alike.
 
 use super::driver::Run;
 use super::server::Kind;

@@ -48,7 +48,8 @@ pub(super) struct Setup {
     /// Without this, a predicate hides the changes of a parent's status. The rollout must not depend on those.
     pub(super) sees_status: bool,
     pub(super) latency_millis: u64,
-    /// A StatefulSet does not replace a Pod that is not ready, as in a real cluster. Otherwise it replaces every Pod at once.
+    /// A StatefulSet does not replace a Pod that is not ready, as in a real cluster. Otherwise it replaces every Pod at
+    /// once.
     pub(super) waits_for_pods: bool,
     pub(super) replaces_stuck_pods: bool,
     /// The controller declares the kind `Database`.

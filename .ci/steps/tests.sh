@@ -22,7 +22,7 @@ niceness=19 start "model, 1,000 histories of the reflector" env MODEL_SEEDS=0..1
 niceness=19 start "models, all cases" env INFORMER_ALL_CASES=1 cargo test -q --lib -- reflector:: reconcile::model::
 step "model, a fleet of 20" cargo test -q --lib -- --ignored heavy_harm_is_bounded
 long models step "heavy tests" cargo test -q "${all_tests[@]}" --no-fail-fast -- --ignored heavy_
-long models step "model, 400 random histories" env MODEL_SEEDS=0..100 cargo test -q --lib reconcile::model::random::
+long models step "model, 600 random histories" env MODEL_SEEDS=0..100 cargo test -q --lib reconcile::model::random::
 step "real_apiserver, tests without a server" cargo test -q --test real_apiserver
 for example in operator operator_threads; do
     step "example $example, with a late crash" result_of "example $example, with a late crash"

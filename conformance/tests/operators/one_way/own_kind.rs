@@ -5,6 +5,10 @@ use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
+fn input_of(db: &Obj<Db>) -> Key {
+    Key::new(db.key().namespace(), db.spec["input"].as_str().unwrap())
+}
+
 /// How a controller learns of the changes of all parents.
 #[derive(Clone, Copy, Debug)]
 enum Source {
@@ -21,13 +25,12 @@ fn run(
 ) -> (RunningOperator<Factory>, Arc<AtomicU32>) {
     let runs = Arc::new(AtomicU32::new(0));
     let counter = Arc::clone(&runs);
-    let input_of = |db: &Obj<Db>| Key::new(db.key().namespace(), db.spec["input"].as_str().unwrap());
     let running = site.run(&site.operator().controller(move |dbs: Controller<Db>| {
         let all = dbs.related(InformerSpec::<Db>::new());
         let lister = all.lister();
         let dbs = match source {
             Source::Reads => dbs.reads(&all),
-            Source::Watches => dbs.watches_fn(&all, move |db| [input_of(db)]),
+            Source::Watches => dbs.watches_fn(&all, |db| [input_of(db)]),
         };
         let counter = Arc::clone(&counter);
         dbs.when(informer_tokio::generation_changed()).reconcile(move |db, cx| {

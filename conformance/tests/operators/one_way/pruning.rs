@@ -95,7 +95,7 @@ fn input_goes_after_its_pod_if_the_workload_is_applied_twice() {
     let site = Site::simulated();
     let running = site.run(&site.operator().controller(|dbs| {
         declare(dbs).reconcile(|db, cx| async move {
-            reconcile(db.clone(), cx.clone()).await?;
+            _ = reconcile(db.clone(), cx.clone()).await?;
             reconcile(db, cx).await
         })
     }));

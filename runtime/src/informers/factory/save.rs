@@ -42,7 +42,7 @@ pub struct SaveWait<T> {
 
 /// The driver's reply.
 enum Reply<T> {
-    Taken(Taken<T>),
+    Taken(Box<Taken<T>>),
     /// The name of a handler that was added after the seal of a state that the program has not received.
     AddedAfterSeal(String),
 }
@@ -94,14 +94,14 @@ fn take<T: Send + Sync + 'static>(
     let earlier = informer.0.seal.lock().clone();
     if let Some(seal) = &earlier {
         match handlers.iter().find(|handler| !seal.covers(**handler)) {
-            None => return Reply::Taken(take_sealed(informer, seal)),
+            None => return Reply::Taken(Box::new(take_sealed(informer, seal))),
             Some(added) if !seal.was_returned() => return Reply::AddedAfterSeal(added.name().to_string()),
             Some(_) => {}
         }
     }
     let taken = take_current(informer, &handlers, after);
     informer.0.seal.lock().clone_from(&taken.seal);
-    Reply::Taken(taken)
+    Reply::Taken(Box::new(taken))
 }
 
 fn take_sealed<T: Send + Sync + 'static>(informer: &InformerHandle<T>, seal: &Arc<Seal>) -> Taken<T> {

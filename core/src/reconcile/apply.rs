@@ -99,7 +99,8 @@ impl<'a> ApplyChild<'a> {
             watch(machine, &id);
         }
         let resource = kind.resource();
-        let created = machine.rules.protects_data.then(|| machine.memory.created().past(parent, resource, &id.key));
+        let created =
+            machine.rules.form.is_reconciler().then(|| machine.memory.created().past(parent, resource, &id.key));
         let parent_resource = &caches.rules().parents;
         let setting = Setting { parent, parent_resource, resource, mode, lists: kind.lists(), created };
         let record = machine.memory.child(&id);
@@ -282,7 +283,7 @@ impl<'a> ApplyChild<'a> {
         let is_planned = was_changed && machine.run.is_plan();
         let child = machine.caches.child_state(self.id.clone(), content);
         let child = ChildState { was_changed, is_contested, is_planned, ..child };
-        let readiness = if machine.rules.concludes { self.kind.final_readiness(&child) } else { None };
+        let readiness = if machine.rules.form.is_reconciler() { self.kind.final_readiness(&child) } else { None };
         let child = Arc::new(ChildState { readiness, ..child });
         if was_changed && !is_planned {
             self.kind.changed(&child);
@@ -296,7 +297,8 @@ impl<'a> ApplyChild<'a> {
     /// unless that may have a generated value, which the reconciler would take for stored.
     fn skip_namespace(&self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
         let desired = self.apply.desired();
-        let may_skip = machine.rules.concludes && machine.parent.key.namespace().is_empty() && desired.hash() != 0;
+        let may_skip =
+            machine.rules.form.is_reconciler() && machine.parent.key.namespace().is_empty() && desired.hash() != 0;
         if !may_skip || failure.refusal() != Refusal::NamespaceTerminating {
             return Err(failure);
         }
@@ -428,14 +430,14 @@ fn admit(machine: &mut Machine<'_>, id: &ChildRef, desired: &Desired) -> Result<
     open_call(machine, id)?;
     let is_first = !machine.run.children().is_stated(id);
     machine.run.children_mut().state(id, desired).map_err(|why| Failure::Refused(cannot(machine, id, why)))?;
-    if is_first && machine.rules.protects_data {
+    if is_first && machine.rules.form.is_reconciler() {
         check_churn(machine, id, desired.fingerprint, machine.run.input_hash() ^ machine.parent.edition())?;
     }
     check_installed(machine, id)
 }
 
 pub(super) fn open_call(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
-    if machine.rules.concludes && (machine.run.has_returned() || machine.run.has_ended()) {
+    if machine.rules.form.is_reconciler() && (machine.run.has_returned() || machine.run.has_ended()) {
         return Err(refuse_late_call(machine, id));
     }
     machine.run.children_mut().open_call(id);

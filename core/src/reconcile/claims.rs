@@ -86,7 +86,7 @@ pub(super) struct FindVolumes {
 impl FindVolumes {
     pub(super) fn new(machine: &Machine<'_>, candidates: &VecDeque<PruneCandidate>) -> Self {
         let mut this = FindVolumes::default();
-        if !machine.rules.protects_data || machine.parent.is_terminating {
+        if !machine.rules.form.is_reconciler() || machine.parent.is_terminating {
             return this;
         }
         let mut namespaces = BTreeSet::new();

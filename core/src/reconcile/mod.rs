@@ -11,7 +11,7 @@
 //! [`Procedure`] in the diagram lasts for one call. A [`Machine`] joins them for one step, which ends with a [`Request`] or a
 //! result. Steps never overlap, but those of concurrent calls can alternate in any order.
 //!
-//! The older forms of a controller have no `Begin` or `Conclude`. [`Rules`] names the other differences.
+//! The older form of a controller has no `Begin` or `Conclude`. [`Form`] lists the other differences.
 
 mod after_cleanup;
 mod apply;
@@ -75,7 +75,7 @@ pub use misfit_warning::WarnOfMisfit;
 pub use prune::Prune;
 pub use report::{SetStatus, WriteReport};
 pub use rollout::{AskRollout, MayRollOut};
-pub use rules::{Policy, Rules};
+pub use rules::{Form, Policy, Rules};
 pub use share::ShareFields;
 pub use state::{ManualEnd, Reconcile};
 pub use unhealthy::{FalseCondition, UnhealthyGroup, UnhealthyParents};

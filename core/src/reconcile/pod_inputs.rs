@@ -38,7 +38,7 @@ impl KeepPodInputs {
     /// Takes out the candidates that a Pod has needed while the workloads were as they are now.
     pub(super) fn start(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneCandidate>) -> Result<Self, Failure> {
         let mut this = KeepPodInputs::default();
-        let is_guarded = machine.rules.protects_data && !machine.parent.is_terminating;
+        let is_guarded = machine.rules.form.is_reconciler() && !machine.parent.is_terminating;
         if !is_guarded || !candidates.iter().any(|candidate| is_input(machine, candidate)) {
             return Ok(this);
         }

@@ -147,7 +147,7 @@ impl<'a> SetStatus<'a> {
         mut update: StatusUpdate,
         conditions: Vec<Condition>,
     ) -> Result<Self, Failure> {
-        if !machine.rules.concludes {
+        if !machine.rules.form.is_reconciler() {
             // Without `Ready`, the generation would say that a held edit was acted on.
             let is_held = machine.run.turn().obstacle().is_some_and(|why| why.reason() == HELD);
             update.writes_generation = machine.rules.writes_generation && !is_held;

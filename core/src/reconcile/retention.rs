@@ -41,7 +41,7 @@ pub(super) fn retain(
     volume_owners: &BTreeSet<String>,
 ) -> Result<(), Failure> {
     let Machine { caches, rules, .. } = *machine;
-    if candidates.is_empty() || !rules.protects_data || machine.parent.is_terminating {
+    if candidates.is_empty() || !rules.form.is_reconciler() || machine.parent.is_terminating {
         return Ok(());
     }
     let holds_data = |candidate: &PruneCandidate| {

@@ -143,7 +143,7 @@ impl AskRollout {
         let is_current =
             |live: &Value| metadata(live).generation() == machine.parent.generation && !metadata(live).is_terminating();
         let Some(mut live) = live.filter(is_current) else {
-            if machine.rules.gates_every_change && !matches!(self.event, RolloutEvent::End(_)) {
+            if machine.rules.form.is_reconciler() && !matches!(self.event, RolloutEvent::End(_)) {
                 return Err(Failure::TryAgain(cannot(machine, "it has changed on the server")));
             }
             // The edit or deletion runs the reconciler again.
@@ -268,7 +268,7 @@ pub(super) fn creation_note(machine: &mut Machine<'_>) -> Option<String> {
 fn is_gated(machine: &Machine<'_>) -> bool {
     let turn = machine.run.turn();
     let was_told_to_wait = turn.is_waiting() && !turn.has_refused_a_call();
-    machine.caches.fleet().is_some() && (machine.rules.gates_every_change || (turn.has_asked() && !was_told_to_wait))
+    machine.caches.fleet().is_some() && (machine.rules.form.is_reconciler() || (turn.has_asked() && !was_told_to_wait))
 }
 
 /// Returns the controller's rollout, and makes the parent a part of it.

@@ -57,7 +57,7 @@ pub(super) fn name_blockers(machine: &Machine<'_>, ready: &mut Condition) -> Opt
 pub(super) fn warn_of_unstaged_change(machine: &mut Machine<'_>, child: &ChildRef) {
     let Some(fleet) = machine.caches.fleet() else { return };
     let resource = machine.caches.resource(child);
-    if machine.memory.has_succeeded() || !machine.rules.gates_every_change || !keeps_running(resource) {
+    if machine.memory.has_succeeded() || !machine.rules.form.is_reconciler() || !keeps_running(resource) {
         return;
     }
     let Ok(Some(parent)) = fleet.fields(&machine.parent.key) else { return };

@@ -43,19 +43,38 @@ impl Policy {
     }
 }
 
+/// How a controller was declared. Both forms use the same procedures.
+///
+/// | Subject | `Reconciler` | `Older` |
+/// |---|---|---|
+/// | Pruning | follows the reconciler's return | is a call of `prune_children` |
+/// | The status | is reported, and written at the end | is a call of `set_status`, which states all fields |
+/// | A slot of the rollout is needed | for every change of a child | for changes after `may_roll_out` |
+/// | A child that holds data | is neither pruned nor created twice | is like any other child |
+/// | Contents that differ in each run | fail the call after some runs | are written each time, unless they are shared fields |
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Form {
+    /// The controller was started with `Controller::reconcile`.
+    Reconciler,
+    /// Any other controller. Its function makes each call itself.
+    Older,
+}
+
+impl Form {
+    /// True for [`Form::Reconciler`].
+    pub fn is_reconciler(self) -> bool {
+        self == Form::Reconciler
+    }
+}
+
 /// The rules of one controller.
 pub struct Rules {
     /// The resource of the parents.
     pub parents: Resource,
-    /// It is empty in the older forms.
+    /// How the controller was declared.
+    pub form: Form,
+    /// The settings of a `Reconciler`. They are empty in the older form.
     pub policy: Policy,
-    /// The library prunes and writes the status when the reconciler has ended. In the older forms, the reconciler calls
-    /// `prune_children` and `set_status`, and the latter states all fields.
-    pub concludes: bool,
-    /// A child with data is neither pruned nor created twice, and random contents are not written again and again.
-    pub(super) protects_data: bool,
-    /// Every change needs a slot of the rollout. In the older forms, only those after `may_roll_out` do.
-    pub(super) gates_every_change: bool,
     /// `status.observedGeneration` is this controller's.
     pub writes_generation: bool,
     /// The Lease that distinguishes this installation of the operator from another.
@@ -63,23 +82,15 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// The rules of a `Reconciler`, or without a `policy` those of the older forms.
+    /// The rules of a `Reconciler`, or without a `policy` those of the older form.
     pub fn new(parents: Resource, policy: Option<Policy>, writes_generation: bool) -> Self {
-        let is_reconciler = policy.is_some();
-        Rules {
-            parents,
-            policy: policy.unwrap_or_default(),
-            concludes: is_reconciler,
-            protects_data: is_reconciler,
-            gates_every_change: is_reconciler,
-            writes_generation,
-            lease: None,
-        }
+        let form = if policy.is_some() { Form::Reconciler } else { Form::Older };
+        Rules { parents, form, policy: policy.unwrap_or_default(), writes_generation, lease: None }
     }
 
     /// True if a controller with this kind of children needs a cache of claims.
     pub fn watches_claims_of(&self, children: &Resource) -> bool {
-        self.protects_data && is_stateful_set(children)
+        self.form.is_reconciler() && is_stateful_set(children)
     }
 
     /// True if each reconcile ends with a write of the condition `Ready`. That of a built-in kind is the cluster's.

@@ -124,7 +124,7 @@ impl Reconcile {
         caches: Option<&dyn Caches>,
         access: impl FnOnce(&mut StatusReport) -> Result<R, String>,
     ) -> Result<R, Failure> {
-        let result = match caches.map(Caches::rules).filter(|rules| rules.concludes) {
+        let result = match caches.map(Caches::rules).filter(|rules| rules.form.is_reconciler()) {
             None => Err("the controller was not started with Controller::reconcile; use set_status".into()),
             Some(_) if self.has_ended => Err("the reconcile has ended".into()),
             Some(_) => access(&mut self.report),

@@ -256,7 +256,7 @@ impl WriteStatus {
     fn stored(&mut self, machine: &mut Machine<'_>) -> DroppedFields {
         machine.memory.status_mut().conditions_written(&self.live);
         let dropped = self.write.dropped_fields(&self.live, &machine.rules.parents);
-        if dropped.is_empty() || !machine.rules.concludes {
+        if dropped.is_empty() || !machine.rules.form.is_reconciler() {
             self.remember_settled(machine, Some(StatusDigest::of(&self.live)));
         } else {
             // They are sent again, so that they are stored once the CRD has them.

@@ -101,8 +101,8 @@ fn session_at_any_time<T: Object>(
 
 fn start_apply(session: Result<Session, Error>, child: Child, is_parent_alive: bool) -> Pending<'static, AppliedChild> {
     // If the library has reported the reconcile as complete, the machine has to learn of a late call.
-    let session =
-        session.and_then(|session| if session.state.rules.concludes { Ok(session) } else { session.in_time() });
+    let session = session
+        .and_then(|session| if session.state.rules.form.is_reconciler() { Ok(session) } else { session.in_time() });
     Box::pin(async move { session?.apply(child, is_parent_alive).await })
 }
 
@@ -113,7 +113,7 @@ fn start_may_roll_out(session: Result<Session, Error>) -> Pending<'static, bool>
 fn start_pruning(session: Result<Session, Error>) -> Pending<'static, ()> {
     Box::pin(async move {
         let session = session?;
-        if session.state.rules.concludes {
+        if session.state.rules.form.is_reconciler() {
             return Err(Error::Context("remove the call of prune_children: End::complete prunes".into()));
         }
         session.drive(Prune::unwanted_children).await

@@ -84,13 +84,13 @@ impl ControllerCore {
             controller.status = match rules.policy.ready_type {
                 Some(_) if rules.writes_ready() => StatusUse::Always,
                 Some(_) => StatusUse::Possible,
-                None if state.field_manager.is_some() && !rules.concludes => StatusUse::Possible,
+                None if state.field_manager.is_some() && !rules.form.is_reconciler() => StatusUse::Possible,
                 None => StatusUse::Never,
             };
             if rules.writes_ready() && rules.writes_generation {
                 needs.observed_parents.push(rules.parents.clone());
             }
-            controller.has_reconciler = rules.concludes;
+            controller.has_reconciler = rules.form.is_reconciler();
             controller.has_finalizer = rules.policy.finalizers().next().is_some();
             controller.has_cleanup_deadline = rules.policy.cleanup_deadline.is_some();
         }

@@ -40,7 +40,7 @@ impl ControllerCore {
     pub(super) fn record_in_plan(&self, scope: &ReconcileScope, verdict: &Verdict) {
         let Some(PlanEntry { log, parent: Some(parent) }) = &scope.run.plan else { return };
         // A `Reconciler` has said why it did not prune.
-        let concludes = self.scope.operator.upgrade().is_some_and(|state| state.rules.concludes);
+        let concludes = self.scope.operator.upgrade().is_some_and(|state| state.rules.form.is_reconciler());
         let has_skipped_prune = self.has_children && !concludes && !scope.run.machine.lock().has_pruned();
         let failure = describe_failure(verdict);
         let ending = Ending { controller: &self.declared.name, failure: failure.as_deref(), has_skipped_prune };

@@ -223,7 +223,7 @@ impl ControllerCore {
     /// Ends the reconcile, if the library has a part in that. `verdict` is that of the user's function.
     pub(super) fn conclude(&self, scope: &Arc<ReconcileScope>, verdict: &Verdict) -> Option<Concluding> {
         let state = scope.state()?;
-        if !state.rules.concludes {
+        if !state.rules.form.is_reconciler() {
             return self.conclude_rollout(scope, state.fleet.as_ref()?, verdict);
         }
         let active = state.records.lock().get_mut(&scope.run.key)?.active.take()?;

@@ -265,7 +265,7 @@ impl ControllerState {
     }
 
     fn is_reconciler(&self) -> bool {
-        self.operator.as_ref().is_some_and(|operator| operator.rules.concludes)
+        self.operator.as_ref().is_some_and(|operator| operator.rules.form.is_reconciler())
     }
 
     /// How many timers of keys are set.
@@ -644,7 +644,7 @@ impl ControllerCore {
     /// So does a key without an object, because its memory is dropped after each run.
     fn retry_delay(&self, now: Time, key: &Key, failures: u32) -> Option<Duration> {
         let backoff = |failures| guard::call(|| self.limiter.backoff(key, failures)).ok();
-        match self.scope.operator.upgrade().filter(|state| state.rules.concludes || self.has_children) {
+        match self.scope.operator.upgrade().filter(|state| state.rules.form.is_reconciler() || self.has_children) {
             Some(state) if state.is_cached(key) => state.memory(key).lock().retry_delay(now, failures, backoff),
             Some(_) | None => backoff(failures),
         }

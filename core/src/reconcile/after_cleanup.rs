@@ -2,8 +2,8 @@
 
 use super::caches::Cached;
 use super::failure::Failure;
+use super::lifecycle::Task;
 use super::machine::Machine;
-use super::state::Task;
 use crate::controller::Verdict;
 use crate::controller::ending::{AfterCleanup, Conclusion};
 use crate::object::{DynamicObject, Obj};

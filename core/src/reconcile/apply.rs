@@ -91,7 +91,7 @@ impl<'a> ApplyChild<'a> {
         let kind = caches.kind(id.kind);
         admit(machine, &id, &desired)?;
         let mode = match machine.run.is_plan() {
-            _ if !is_parent_alive || machine.is_leaving() => ApplyMode::ReadOnly,
+            _ if !is_parent_alive || machine.lifecycle().is_leaving() => ApplyMode::ReadOnly,
             true => ApplyMode::Plan,
             false => ApplyMode::Write,
         };
@@ -240,7 +240,7 @@ impl<'a> ApplyChild<'a> {
             warn_of_unstaged_change(machine, &self.id);
         }
         match event {
-            ApplyEvent::Writing(_) => machine.run.turn_mut().touched(),
+            ApplyEvent::Writing(_) => machine.run.turn_mut().child_written(),
             ApplyEvent::Adopted(reason) => machine.child_changed(ChildEffect::Adopted, kind, key, reason),
             ApplyEvent::Repaired(reason) => machine.child_changed(ChildEffect::Repaired, kind, key, reason),
             ApplyEvent::Recreated(reason) => machine.child_changed(ChildEffect::Recreated, kind, key, reason),
@@ -399,8 +399,8 @@ impl Procedure for ApplyChild<'_> {
                     machine.read_schemas(|kind, _| kind == self.id.kind, State::ReadingSchema(Arc::clone(child)))
                 }
                 State::ReadingSchema(child) => {
-                    ready!(machine.response())?;
-                    machine.run.children_mut().finish_call(Some(&self.id));
+                    ready!(machine.completion())?;
+                    machine.run.calls_mut().finish(Some(&self.id));
                     return Poll::Ready(Ok(Arc::clone(child)));
                 }
             };
@@ -431,7 +431,7 @@ fn admit(machine: &mut Machine<'_>, id: &ChildRef, desired: &Desired) -> Result<
     let is_first = !machine.run.children().is_stated(id);
     machine.run.children_mut().state(id, desired).map_err(|why| Failure::Refused(cannot(machine, id, why)))?;
     if is_first && machine.rules.form.is_reconciler() {
-        check_churn(machine, id, desired.fingerprint, machine.run.input_hash() ^ machine.parent.edition())?;
+        check_churn(machine, id, desired.fingerprint, machine.run.reads().hash() ^ machine.parent.edition())?;
     }
     check_installed(machine, id)
 }
@@ -440,7 +440,7 @@ pub(super) fn open_call(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), 
     if machine.rules.form.is_reconciler() && (machine.run.has_returned() || machine.run.has_ended()) {
         return Err(refuse_late_call(machine, id));
     }
-    machine.run.children_mut().open_call(id);
+    machine.run.calls_mut().name_child(id);
     Ok(())
 }
 
@@ -459,7 +459,7 @@ pub(super) fn check_installed(machine: &mut Machine<'_>, id: &ChildRef) -> Resul
         _ if machine.caches.are_parents_absent() => &machine.rules.parents,
         _ => return Ok(()),
     };
-    machine.run.children_mut().finish_call(Some(id));
+    machine.run.calls_mut().finish(Some(id));
     Err(Failure::NotInstalled(absent.to_string()))
 }
 

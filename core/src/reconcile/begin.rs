@@ -10,10 +10,10 @@
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
 use super::io::{Notice, Request, dynamic};
+use super::lifecycle::Task;
 use super::machine::{Machine, Outcome, Procedure};
 use super::report::WriteReport;
 use super::rollout::creation_note;
-use super::state::Task;
 use super::status_memory::UnsavedReport;
 use crate::controller::End;
 use crate::object::{DynamicObject, Meta, Obj, Object};
@@ -69,7 +69,7 @@ impl<'a> Begin<'a> {
     /// Begins the reconcile of `cached`.
     pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached, is_member: bool) -> Result<Self, Failure> {
         if !is_member {
-            machine.run.leave(Task::Release);
+            machine.run.deselect();
             if let Some(fleet) = machine.caches.fleet() {
                 fleet.with_slots(&mut |slots, _| slots.forget(&machine.parent.key));
             }
@@ -115,7 +115,7 @@ impl<'a> Begin<'a> {
     }
 
     fn choose_task(&mut self, machine: &mut Machine<'_>) -> State<'a> {
-        if !machine.is_leaving() {
+        if !machine.lifecycle().is_leaving() {
             machine.memory.cancel_cleanup();
             // After a restart, a child without a status would otherwise not be ready until it is applied.
             return machine.read_schemas(|_, kind| !kind.is_absent(), State::ReadingSchemas);
@@ -144,7 +144,7 @@ impl<'a> Begin<'a> {
             return self.report_finalizers(machine, &present);
         }
         machine.memory.cleanup_time().mark_active(machine.clocks.now);
-        machine.run.leave(Task::Cleanup(live.clone()));
+        machine.run.set_task(Task::Cleanup(live.clone()));
         self.newer = Some(live);
         State::Done
     }
@@ -154,7 +154,7 @@ impl<'a> Begin<'a> {
         if !machine.parent.is_terminating {
             return State::Done;
         }
-        machine.run.leave(Task::Nothing);
+        machine.run.set_task(Task::Nothing);
         if others.is_empty() {
             return State::Done;
         }
@@ -198,7 +198,7 @@ impl<'a> Begin<'a> {
                 Function::Reconciler
             }
             Task::Cleanup(_) if machine.rules.policy.finalizer.is_some() => Function::Cleanup,
-            Task::Cleanup(_) | Task::Release | Task::Nothing => {
+            Task::Cleanup(_) | Task::TearDown | Task::Nothing => {
                 machine.run.returned(End::complete());
                 return Ok(None);
             }
@@ -242,7 +242,7 @@ impl Procedure for Begin<'_> {
                     self.choose_task(machine)
                 }
                 State::ReadingSchemas => {
-                    ready!(machine.response())?;
+                    ready!(machine.completion())?;
                     self.add_finalizer(machine, true)?
                 }
                 &mut State::AddingFinalizer { has_note } => match ready!(machine.response()) {
@@ -252,7 +252,7 @@ impl Procedure for Begin<'_> {
                     response => {
                         let newer = self.newer.insert(dynamic(&response?, &machine.rules.parents)?);
                         if has_note {
-                            machine.run.turn_mut().parent_written(newer.masked(ROLLOUT_FIELDS)?);
+                            machine.run.latest_parent_mut().written(newer.masked(ROLLOUT_FIELDS)?);
                         }
                         self.retire_finalizers(machine)?
                     }
@@ -312,7 +312,7 @@ fn after_failed_save(machine: &Machine<'_>, unsaved: &UnsavedReport, failure: &F
 fn is_outdated_canary(machine: &Machine<'_>, cached: &dyn Cached) -> bool {
     let Some(fleet) = machine.caches.fleet() else { return false };
     cached.label(ROLLOUT_ANNOTATION) == Some(CANARY)
-        && !machine.is_leaving()
+        && !machine.lifecycle().is_leaving()
         && !fleet.state(&machine.parent.key).is_some_and(|state| fleet.rules().has_completed(&state))
 }
 
@@ -322,7 +322,7 @@ fn is_still_leaving(parent: &Parent, live: &Value) -> bool {
 }
 
 fn owes_cleanup(machine: &Machine<'_>) -> bool {
-    machine.run.is_excluded() && machine.memory.owes_cleanup(machine.parent)
+    machine.lifecycle().is_deselected() && machine.memory.owes_cleanup(machine.parent)
 }
 
 /// Writes again the notes of created children that an edit has removed, since the reconciler may end before it applies those.

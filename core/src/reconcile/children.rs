@@ -23,10 +23,6 @@ pub(super) struct Children {
     uncached: BTreeMap<ChildRef, Value>,
     applied: Vec<Arc<ChildState>>,
     lost: BTreeMap<String, String>,
-    /// Calls that are in progress, have failed, or were dropped.
-    unfinished_calls: usize,
-    /// The child of each of those calls that has come as far as naming one.
-    unfinished: Vec<ChildRef>,
     terminating: BTreeSet<String>,
     pruning: Pruning,
     /// Describes the first child that pruning had to leave.
@@ -50,15 +46,6 @@ enum Pruning {
 
 /// The calls of the reconciler.
 impl Children {
-    pub(super) fn announce_call(&mut self) {
-        self.unfinished_calls += 1;
-    }
-
-    /// An announced call turns out to be about this child.
-    pub(super) fn open_call(&mut self, id: &ChildRef) {
-        self.unfinished.push(id.clone());
-    }
-
     pub(super) fn state(&mut self, id: &ChildRef, desired: &Desired) -> Result<(), &'static str> {
         self.check_open()?;
         let stated = Stated { fingerprint: desired.fingerprint, keeps_values: desired.keeps_values() };
@@ -88,14 +75,6 @@ impl Children {
     /// A namespace that is being deleted has refused a child of a cluster-scoped parent.
     pub(super) fn add_terminating(&mut self, namespace: &str) {
         self.terminating.insert(namespace.into());
-    }
-
-    /// An announced call has succeeded. `id` is its child, if it has one.
-    pub(super) fn finish_call(&mut self, id: Option<&ChildRef>) {
-        self.unfinished_calls -= 1;
-        if let Some(index) = self.unfinished.iter().rposition(|other| Some(other) == id) {
-            self.unfinished.swap_remove(index);
-        }
     }
 
     fn check_open(&self) -> Result<(), &'static str> {
@@ -186,19 +165,6 @@ impl Children {
 
     pub(super) fn terminating(&self) -> &BTreeSet<String> {
         &self.terminating
-    }
-
-    pub(super) fn unfinished_calls(&self) -> usize {
-        self.unfinished_calls
-    }
-
-    pub(super) fn unfinished(&self) -> &[ChildRef] {
-        &self.unfinished
-    }
-
-    /// True if a wanted child could not be applied, or an unwanted one could not be pruned.
-    pub(super) fn is_incomplete(&self) -> bool {
-        !self.unfinished.is_empty() || self.has_leftover() || !self.terminating.is_empty()
     }
 
     /// True if no child was applied, and pruning has not shown that none is wanted.

@@ -66,7 +66,7 @@ impl Procedure for GuardClaims {
                 .send(Request::by_fields(CLAIMS, key.namespace(), format!("metadata.name={}", key.name()), false), ());
         }
         let Some(message) = rescue(&core::mem::take(self).read) else { return Poll::Ready(Ok(())) };
-        machine.run.turn_mut().refuse_for_claim(message.clone());
+        machine.run.defer_for_deleted_claim(message.clone());
         machine.run_after(RECHECK_INTERVAL);
         Poll::Ready(Err(Failure::TryAgain(message)))
     }

@@ -16,12 +16,12 @@ use super::diagnose::Diagnose;
 use super::failure::Failure;
 use super::io::{Notice, Request};
 use super::isolation::{UNREACHED, is_failure_confined};
+use super::lifecycle::Task;
 use super::machine::{Machine, Outcome, Procedure};
 use super::prune::Prune;
 use super::publish::Publish;
 use super::repairs::RestoreChildren;
 use super::rollout::AskRollout;
-use super::state::Task;
 use super::volumes::Volumes;
 use crate::controller::Verdict;
 use crate::controller::ending::{AfterCleanup, Conclusion};
@@ -63,11 +63,11 @@ impl<'a> Conclude<'a> {
         let state = match (machine.run.task(), &this.conclusion) {
             (Task::Nothing, _) => return this,
             (Task::Cleanup(parent), _) => this.release(parent.clone(), machine),
-            (Task::Release, Conclusion::Complete(_)) => Prune::release(machine).map(Some).map(State::Pruning),
-            (Task::Release, _) => Ok(State::Ending(None)),
+            (Task::TearDown, Conclusion::Complete(_)) => Prune::release(machine).map(Some).map(State::Pruning),
+            (Task::TearDown, _) => Ok(State::Ending(None)),
             (_, Conclusion::Complete(_)) => prune(machine),
             (_, Conclusion::Failed(_)) if is_confined => prune(machine),
-            (_, Conclusion::AwaitingRollout(_)) if machine.run.turn().deleted_claim().is_some() => {
+            (_, Conclusion::AwaitingRollout(_)) if machine.run.deleted_claim().is_some() => {
                 AskRollout::end(machine, RolloutEnding::Paused).map(State::Ending)
             }
             (_, Conclusion::AwaitingRollout(_)) => RestoreChildren::start(machine).map(State::Restoring),
@@ -127,7 +127,7 @@ impl<'a> Conclude<'a> {
             | Conclusion::Retrying(_)
             | Conclusion::Failed(_) => {}
         }
-        if machine.run.is_excluded() {
+        if machine.lifecycle().is_deselected() {
             return State::Diagnosing(None, None);
         }
         if Volumes::needs_stored_record(machine, self.cached) {

@@ -36,7 +36,7 @@ pub(super) fn changed_inputs(machine: &Machine<'_>, parent: &Value) -> Vec<Chang
     let changes = recorded.into_iter().filter_map(|(id, recorded)| {
         let (resource, key) = id.split_once('/')?;
         let (namespace, name) = key.split_once('/').unwrap_or(("", key));
-        let read = machine.run.turn().inputs().get(&id);
+        let read = machine.run.reads().named_versions().get(&id);
         let watch = || machine.caches.watch_input(&machine.parent.key, resource, &Key::new(namespace, name));
         let version = read.cloned().or_else(watch).filter(|version| *version != recorded)?;
         Some(ChangedInput { was_read: read.is_some(), is_missing: version == MISSING, id })
@@ -47,11 +47,11 @@ pub(super) fn changed_inputs(machine: &Machine<'_>, parent: &Value) -> Vec<Chang
 /// The record to write at the end of the reconcile.
 pub(super) fn input_record(machine: &Machine<'_>, parent: &dyn Cached) -> Result<BTreeMap<String, String>, Failure> {
     let run = &*machine.run;
-    let mut record = run.turn().inputs().clone();
+    let mut record = run.reads().named_versions().clone();
     if machine.caches.fleet().is_some() && !run.has_pruned() {
         record.extend(ReadyNotes::read(&parent.masked(ProgressDelay::FIELDS)?, machine.rules.ready_type()).inputs);
         if run.turn().is_admitted() || (run.turn().is_waiting() && run.turn().obstacle().is_none()) {
-            record.extend(run.turn().inputs().clone());
+            record.extend(run.reads().named_versions().clone());
         }
     }
     // A change of a child is the operator's doing.

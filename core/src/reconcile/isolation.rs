@@ -22,19 +22,19 @@ pub(super) const UNREACHED: &str = "other namespaces were not pruned; if the rec
 pub(super) fn is_failure_confined(machine: &Machine<'_>) -> bool {
     let children = machine.run.children();
     let is_located = |id: &ChildRef| machine.parent.key.namespace().is_empty() && !id.key.namespace().is_empty();
-    let confined = children.unfinished().iter().filter(|id| is_located(id) || children.is_shared(id)).count();
-    machine.run.has_ignored_failure() && confined > 0 && confined == children.unfinished_calls()
+    let is_confined = machine.run.calls().are_unfinished_within(|id| is_located(id) || children.is_shared(id));
+    machine.run.has_ignored_failure() && is_confined
 }
 
 /// Takes out the candidates that may still be wanted, because not all children could be applied.
 pub(super) fn spare_after_failure(machine: &mut Machine<'_>, candidates: &mut VecDeque<PruneCandidate>) {
     spare_replaced(machine, candidates);
     let children = machine.run.children();
-    if children.unfinished().is_empty() {
+    if machine.run.calls().unfinished_children().is_empty() {
         return;
     }
     let is_shared = |id: &ChildRef| children.is_shared(id);
-    let failed = children.unfinished().iter().filter(|id| !is_shared(id));
+    let failed = machine.run.calls().unfinished_children().iter().filter(|id| !is_shared(id));
     let mut skipped: BTreeSet<&str> = failed.map(|id| id.key.namespace()).collect();
     if !skipped.is_empty() {
         // The fields of a cluster-scoped object may be stated for any namespace.
@@ -43,7 +43,7 @@ pub(super) fn spare_after_failure(machine: &mut Machine<'_>, candidates: &mut Ve
     candidates.retain(|candidate| !skipped.contains(namespace_of(machine, &candidate.id)));
     if !machine.rules.policy.prunes_other_namespaces {
         // Two parents that swap shared objects each wait for the other's withdrawal.
-        let may_withdraw = children.unfinished().iter().any(is_shared);
+        let may_withdraw = machine.run.calls().unfinished_children().iter().any(is_shared);
         let count = candidates.len();
         candidates.retain(|candidate| candidate.is_shared && may_withdraw);
         if candidates.len() < count {
@@ -57,7 +57,7 @@ pub(super) fn spare_after_failure(machine: &mut Machine<'_>, candidates: &mut Ve
 fn spare_replaced(machine: &Machine<'_>, candidates: &mut VecDeque<PruneCandidate>) {
     let children = machine.run.children();
     let mut spared = children.terminating().clone();
-    spared.extend(children.unfinished().iter().map(|id| namespace_of(machine, id).into()));
+    spared.extend(machine.run.calls().unfinished_children().iter().map(|id| namespace_of(machine, id).into()));
     if spared.is_empty() {
         return;
     }

@@ -3,6 +3,7 @@
 use super::caches::{Caches, ChildCache, ChildRef};
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Notice, Request, Response, decode_masked, into_items};
+use super::lifecycle::Lifecycle;
 use super::memory::ParentMemory;
 use super::rules::Rules;
 use super::state::Reconcile;
@@ -149,6 +150,12 @@ impl<'a> Machine<'a> {
         }
     }
 
+    /// Waits for the request in flight, and discards the body of its response. It succeeds at once if none was sent, so
+    /// a state whose request is optional can be entered either way.
+    pub(super) fn completion(&mut self) -> Outcome<()> {
+        self.response().map_ok(drop)
+    }
+
     /// The response to the last request. It is empty if a state was entered without one.
     pub(super) fn response(&mut self) -> Outcome<Vec<u8>> {
         if self.request.is_some() { Poll::Pending } else { Poll::Ready(self.response.take().unwrap_or(Ok(Vec::new()))) }
@@ -195,9 +202,8 @@ impl<'a> Machine<'a> {
         Poll::Ready(live.and_then(|live| self.parent.confirm(&live)).ok_or_else(|| self.parent_changed()))
     }
 
-    /// True if the parent is being deleted, or is not a member.
-    pub(super) fn is_leaving(&self) -> bool {
-        self.parent.is_terminating || self.run.is_excluded()
+    pub(super) fn lifecycle(&self) -> Lifecycle {
+        self.run.lifecycle(self.parent)
     }
 
     pub(super) fn parent_changed(&self) -> Failure {
@@ -231,7 +237,7 @@ impl<'a> Machine<'a> {
     /// Reports a change. A plan changes nothing, so it reports nothing.
     pub(super) fn child_changed(&mut self, effect: ChildEffect, kind: &str, key: &Key, reason: String) {
         if !self.run.is_plan() {
-            self.run.turn_mut().touched();
+            self.run.turn_mut().child_written();
             self.notify(Notice::ChildChanged { effect, kind: kind.into(), key: key.clone(), reason });
         }
     }

@@ -9,12 +9,14 @@
 
 use super::after_cleanup::is_last_attempt;
 use super::caches::{ChildRef, Unwanted};
-use super::children::{Children, is_same_resource};
+use super::calls::Completeness;
+use super::children::is_same_resource;
 use super::claims::FindVolumes;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request};
 use super::isolation::{is_failure_confined, spare_after_failure};
 use super::left_claims::warn_of_left_claims;
+use super::lifecycle::Task;
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::memory::Spared;
 use super::pod_inputs::KeepPodInputs;
@@ -22,7 +24,6 @@ use super::retention::{PruneCandidate, retain};
 use super::rollout::AskRollout;
 use super::shared_apply::SharedApply;
 use super::skipped::ReadSkipped;
-use super::state::Task;
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, ConfirmedParent, Deletion, Leftover, Note};
 use crate::operator::children::{PatchFormat, Proof, Purpose, Stored};
@@ -78,7 +79,7 @@ impl Prune {
 
     /// Starts a call of `delete_children`.
     pub fn all_children(machine: &mut Machine<'_>) -> Result<Self, Failure> {
-        if !machine.is_leaving() {
+        if !machine.lifecycle().is_leaving() {
             return Err(Failure::Refused(format!("{} is not being deleted; use prune_children", machine.parent.key)));
         }
         machine.run.children_mut().forget_stated();
@@ -88,13 +89,13 @@ impl Prune {
 
     /// Takes back what a leaving parent has applied, except for what the garbage collector is going to delete.
     pub(super) fn release(machine: &mut Machine<'_>) -> Result<Self, Failure> {
-        *machine.run.children_mut() = Children::default();
+        machine.run.forget_children();
         let candidates = if machine.parent.is_terminating { withdrawals(machine)? } else { candidates(machine)? };
         Prune::start(machine, candidates)
     }
 
     fn start(machine: &mut Machine<'_>, mut candidates: VecDeque<PruneCandidate>) -> Result<Self, Failure> {
-        if machine.run.children().unfinished_calls() > 0 && !is_failure_confined(machine) {
+        if machine.run.calls().completeness() != Completeness::Complete && !is_failure_confined(machine) {
             return Err(Failure::Refused(not_pruned(machine, "a call of apply_child has failed, or was not awaited")));
         }
         machine.run.children_mut().begin_pruning();
@@ -191,11 +192,11 @@ impl Prune {
     /// Forgets the children that are not wanted, in memory and in the parent's notes.
     fn remove_notes(&self, machine: &mut Machine<'_>) -> Result<State, Failure> {
         let notes = unwanted_notes(machine);
-        if machine.run.children().unfinished().is_empty() {
+        if machine.run.calls().unfinished_children().is_empty() {
             warn_of_left_claims(machine, &notes);
         }
         // A reconciler that has forgotten one child may have forgotten the Jobs of these notes too.
-        if machine.run.children().is_incomplete() {
+        if machine.run.has_incomplete_children() {
             return Ok(State::RemovingNotes);
         }
         if !notes.is_empty() && self.confirmation(machine)?.is_none() {
@@ -276,7 +277,11 @@ impl Procedure for Prune {
                 State::RemovingNotes => {
                     ready!(machine.response())?;
                     machine.run.children_mut().finish_pruning();
-                    State::Ending(if machine.run.is_excluded() { None } else { AskRollout::end_complete(machine)? })
+                    State::Ending(if machine.lifecycle().is_deselected() {
+                        None
+                    } else {
+                        AskRollout::end_complete(machine)?
+                    })
                 }
                 State::Ending(rollout) => return rollout.advance(machine).map_ok(drop),
             };
@@ -335,7 +340,7 @@ fn examine(machine: &mut Machine<'_>, candidates: &VecDeque<PruneCandidate>, fir
         machine.memory.child(&candidate.id).spared = Some(spared.into());
     }
     // Also for a child that is going to be retained, so that a release which has forgotten it stops at the first parents.
-    if candidates.iter().any(PruneCandidate::is_deletion) && !machine.run.is_excluded() {
+    if candidates.iter().any(PruneCandidate::is_deletion) && !machine.lifecycle().is_deselected() {
         return AskRollout::require_slot(machine, RolloutEvent::Prune).map(State::Gating);
     }
     Ok(State::Gating(None))

@@ -9,10 +9,10 @@
 use super::caches::Cached;
 use super::diagnose::{name_cause, timer_after};
 use super::failure::{ErrorClass, Failure};
+use super::lifecycle::Task;
 use super::machine::{Machine, Outcome, Procedure};
 use super::report::WriteReport;
 use super::rollout_reports::name_blockers;
-use super::state::Task;
 use super::status_memory::ReadyOwner;
 use super::volumes::Volumes;
 use crate::controller::Verdict;
@@ -180,7 +180,7 @@ fn second_installation(machine: &mut Machine<'_>) -> Option<Condition> {
 
 fn shows_ready(machine: &Machine<'_>) -> bool {
     let is_left = matches!(machine.memory.status().ready_owner(), ReadyOwner::Foreign | ReadyOwner::Unclear { .. });
-    machine.rules.writes_ready() && !is_left && !machine.run.is_excluded()
+    machine.rules.writes_ready() && !is_left && !machine.lifecycle().is_deselected()
 }
 
 /// Keeps the stored message in `ready` if only a child's progress has changed, and schedules the run that writes it.

@@ -21,6 +21,7 @@
 //! has not applied them, and an unfinished reconcile is reported even if a child has failed.
 
 use super::caches::{Caches, ChildCache, ChildContent, ChildRef, ChildState, KeyAndObject};
+use super::calls::Completeness;
 use super::children::ObjectId;
 use super::failure::Failure;
 use super::machine::Machine;
@@ -116,8 +117,7 @@ impl Reconcile {
         }
 
         // A call that the rollout has refused is unfinished too, but waiting for a slot is no failure.
-        let is_only_waiting = self.was_refused_a_slot() && !self.has_failed_call();
-        if self.children().unfinished_calls() > 0 && !is_only_waiting {
+        if self.calls().completeness() == Completeness::Incomplete {
             return Some(Readiness::in_progress(NOT_APPLIED, "a child could not be applied"));
         }
 

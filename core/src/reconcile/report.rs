@@ -58,13 +58,13 @@ impl<'a> WriteReport<'a> {
     fn start(&self, machine: &mut Machine<'_>) -> Result<Option<WriteStatus>, Failure> {
         let conditions = self.conditions(machine)?;
         let has_ready = !conditions.is_empty();
-        if !has_ready && self.report.is_empty() && machine.run.turn().deferred().is_none() {
+        if !has_ready && self.report.is_empty() && machine.run.latest_parent().pending_state().is_none() {
             return Ok(None);
         }
         let ready_type = machine.rules.policy.ready_type.as_deref().unwrap_or_default();
         let mut update = self.report.update(machine.parent, ready_type, conditions);
         update.writes_generation = has_ready && machine.rules.writes_generation;
-        if let Some(condition) = machine.run.turn().deferred() {
+        if let Some(condition) = machine.run.latest_parent().pending_state() {
             update.renew(condition.clone());
         }
         WriteStatus::start(machine, update, self.cached)
@@ -72,7 +72,7 @@ impl<'a> WriteReport<'a> {
 
     /// `Ready` and its notes, if they are written.
     fn conditions(&self, machine: &Machine<'_>) -> Result<Vec<Condition>, Failure> {
-        let is_written = machine.rules.writes_ready() && !machine.run.is_excluded();
+        let is_written = machine.rules.writes_ready() && !machine.lifecycle().is_deselected();
         let Some(ready) = self.ready.clone().filter(|_| is_written) else { return Ok(Vec::new()) };
         let ready_type = machine.rules.ready_type();
         let ready = self.report.dropped().override_ready(ready);

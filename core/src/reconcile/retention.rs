@@ -80,7 +80,7 @@ pub(super) fn retain(
         };
         let name = candidate.id.key.name();
         let message = format!("{} {name} is no longer applied, and was kept because {why}", resource.kind);
-        if !machine.run.is_excluded() {
+        if !machine.lifecycle().is_deselected() {
             machine.notify(Notice::PlanIncomplete(message.clone()));
         } else if machine.memory.admit_warning(machine.clocks.now, "LeftoverChild", &message) {
             machine.notify(Notice::Mistake(format!("{} is not a member: {message}", machine.parent.key)));

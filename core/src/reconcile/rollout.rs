@@ -42,11 +42,11 @@ impl Procedure for MayRollOut {
 
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<bool> {
         if self.0.is_none() {
-            ready!(machine.response())?;
+            ready!(machine.completion())?;
             self.0 = AskRollout::start(machine, RolloutEvent::MayRollOut)?;
         }
         let is_refused = ready!(self.0.advance(machine))?;
-        machine.run.children_mut().finish_call(None);
+        machine.run.calls_mut().finish(None);
         machine.run.turn_mut().asked();
         Poll::Ready(Ok(!is_refused))
     }
@@ -95,7 +95,7 @@ impl AskRollout {
         let ending = RolloutEnding::Complete {
             readiness: Volumes::of(machine).replaced_password(machine).map_or_else(|| machine.readiness(), Ok)?,
             has_skipped: machine.run.children().only_skipped().next().is_some(),
-            is_untouched: machine.run.turn().is_untouched() && !machine.run.children().has_leftover(),
+            is_untouched: machine.run.turn().is_slot_unused() && !machine.run.children().has_leftover(),
         };
         AskRollout::end(machine, ending)
     }
@@ -123,14 +123,14 @@ impl AskRollout {
         }
         let decision = Box::new(decide(machine, fleet, &cached, &event, Restarts::NotRead, ReadFrom::Cache)?);
         // If an earlier reconcile has left the parent without a state, its type or CRD may drop it, which a write reports.
-        let is_known = || rules.state(&cached).is_some() || machine.run.turn().parent().is_some();
+        let is_known = || rules.state(&cached).is_some() || machine.run.latest_parent().fields().is_some();
         let state = match &decision.write {
             None => without_write(machine, fleet, &decision)?,
             // The decisions until the next write of the status are made as if the state were stored.
             Some(state) if decision.may_write_later && machine.rules.writes_ready() && is_known() => {
                 let mut patch = state.patch(&cached, rules.condition_type(), machine.clocks.unix.as_secs());
                 cached["status"] = patch["status"].take();
-                machine.run.turn_mut().defer(cached.take(), state.condition(rules.condition_type()));
+                machine.run.latest_parent_mut().write_later(cached.take(), state.condition(rules.condition_type()));
                 State::Decided
             }
             Some(_) => machine.send(Request::ReadParent, State::Reading),
@@ -179,7 +179,7 @@ impl AskRollout {
         let stored = fleet(machine)?.rules().state(&parent);
         let state = self.decision.write.take().filter(|state| state.is_kept_in(stored.as_ref()));
         let state = state.ok_or_else(|| not_kept(machine, "the schema of the parent's CRD"))?;
-        machine.run.turn_mut().parent_written(parent);
+        machine.run.latest_parent_mut().written(parent);
         if let Some(earlier) = earlier.filter(|earlier| earlier.target != state.target) {
             machine.notify(Notice::LeftRevision(earlier.target.clone()));
         }
@@ -218,6 +218,7 @@ impl AskRollout {
         if is_allowed || is_question {
             return Ok(!is_allowed);
         }
+        machine.run.calls_mut().defer();
         Err(Failure::TryAgain(format!("{} waits for its turn in the rollout", machine.parent.key)))
     }
 }
@@ -267,7 +268,7 @@ pub(super) fn creation_note(machine: &mut Machine<'_>) -> Option<String> {
 /// A reconciler that calls `may_roll_out` itself decides what comes before it, and what it does if that is false.
 fn is_gated(machine: &Machine<'_>) -> bool {
     let turn = machine.run.turn();
-    let was_told_to_wait = turn.is_waiting() && !turn.has_refused_a_call();
+    let was_told_to_wait = turn.is_waiting() && !machine.run.calls().has_deferred();
     machine.caches.fleet().is_some() && (machine.rules.form.is_reconciler() || (turn.has_asked() && !was_told_to_wait))
 }
 
@@ -282,7 +283,7 @@ fn fleet<'a>(machine: &mut Machine<'a>) -> Result<&'a dyn FleetCache, Failure> {
 
 /// The parent as this reconcile has last written it, or else as it is cached.
 fn cached_parent(machine: &Machine<'_>, fleet: &dyn FleetCache) -> Result<Value, Failure> {
-    if let Some(written) = machine.run.turn().parent() {
+    if let Some(written) = machine.run.latest_parent().fields() {
         return Ok(written.clone());
     }
     let mut object =

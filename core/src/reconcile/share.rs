@@ -57,7 +57,7 @@ impl ShareFields {
         let contents = hash(&fields.body);
         machine.run.children_mut().share(&id, contents).map_err(|why| Failure::Refused(cannot(machine, &id, why)))?;
         // A write to the parent is an edit of it, which must not explain the next write.
-        check_churn(machine, &id, contents, machine.run.input_hash() ^ if is_parent { 0 } else { parent.edition() })?;
+        check_churn(machine, &id, contents, machine.run.reads().hash() ^ if is_parent { 0 } else { parent.edition() })?;
         check_installed(machine, &id)?;
         watch(machine, &id);
         let live = cache.get(&id.key).map_or(Ok(Value::Null), |cached| cached.to_json())?;
@@ -78,7 +78,7 @@ impl ShareFields {
             _ if is_stripped => refused(NO_INVENTORY),
             SharedStep::Done => Ok(State::Done { was_changed: false }),
             SharedStep::Owned => refused("it is a child; remove its owner reference and its annotation informer-child"),
-            _ if machine.is_leaving() => refused("a cleanup cannot set shared fields"),
+            _ if machine.lifecycle().is_leaving() => refused("a cleanup cannot set shared fields"),
             SharedStep::Apply => Ok(self.apply(machine)),
             SharedStep::Prepare(body) => {
                 let patch = ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Write, body };
@@ -115,7 +115,7 @@ impl Procedure for ShareFields {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Self::Output> {
         loop {
             if let State::Done { was_changed } = self.state {
-                machine.run.children_mut().finish_call(Some(&self.id));
+                machine.run.calls_mut().finish(Some(&self.id));
                 let child = machine.caches.child_state(self.id.clone(), ChildContent::Parsed(self.live.take()));
                 let is_planned = was_changed && machine.run.is_plan();
                 return Poll::Ready(Ok(Arc::new(ChildState { was_changed, is_planned, ..child })));

@@ -9,8 +9,8 @@
 use super::caches::ChildRef;
 use super::failure::{ErrorClass, Failure};
 use super::io::Request;
+use super::lifecycle::Task;
 use super::machine::{Machine, Outcome, Procedure};
-use super::state::Task;
 use crate::operator::children::{
     ApplyRequest, PatchFormat, Purpose, Refusal, abandonment, emptying, is_built_in_group, refuses_only_nulls,
     refuses_own_field, refuses_stated_field,
@@ -201,7 +201,7 @@ impl Procedure for SharedApply {
                     self.migrate(machine, migration)
                 }
                 State::Checking(patch) => {
-                    ready!(machine.response())?;
+                    ready!(machine.completion())?;
                     self.patch(machine, PatchFormat::Json, patch.clone(), State::Repairing)
                 }
                 State::Abandoning(warning) => {
@@ -215,7 +215,7 @@ impl Procedure for SharedApply {
                     machine.warn("FieldsAbandoned", warning.clone(), State::Warning)
                 }
                 State::Warning => {
-                    ready!(machine.response())?;
+                    ready!(machine.completion())?;
                     if self.abandoned == Abandoned::All || machine.run.is_plan() {
                         return Poll::Ready(Ok(self.live.take()));
                     }

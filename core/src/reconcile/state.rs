@@ -1,17 +1,23 @@
 //! [`Reconcile`]: the state of one reconcile, and the calls that need no request.
+//!
+//! Each part of the state has its own type. `Reconcile` holds them, and responds to questions that span several parts.
 
 use super::caches::{Caches, ChildRef};
+use super::calls::{Calls, FailedCall, Wait};
 use super::children::{Children, is_same_resource};
 use super::failure::{DriverError, ErrorClass, Failure};
 use super::io::Notice;
+use super::latest_parent::LatestParent;
+use super::lifecycle::{Lifecycle, Task};
 use super::memory::ParentMemory;
 use super::status_memory::UnsavedReport;
+use super::tracked_reads::TrackedReads;
 use super::turn::Turn;
 use crate::controller::concurrency::QueueWait;
 use crate::controller::ending::ReconcileFacts;
 use crate::controller::outcome::describe_failure;
 use crate::controller::{End, Verdict};
-use crate::object::{DynamicObject, Key, KeyRef, Obj, Resource};
+use crate::object::{Key, KeyRef, Resource};
 use crate::operator::Readiness;
 use crate::operator::children::{Parent, Refusal};
 use crate::operator::status::StatusReport;
@@ -20,76 +26,60 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::mem;
-use xxhash_rust::xxh64::xxh64;
 
 /// What one reconcile has done so far.
 #[derive(Default)]
 pub struct Reconcile {
     task: Task,
-    is_excluded: bool,
-    children: Children,
-    turn: Turn,
-    report: StatusReport,
-    /// The server has refused the reported fields.
-    is_report_refused: bool,
-    /// The report has unsaved fields from a run before an edit of the parent's spec, or before its deletion.
-    report_predates_edit: bool,
-    /// The first call about children or inputs that has failed.
-    failed_call: Option<FailedCall>,
-    /// A tracked read has failed.
-    lacks_input: bool,
-    input_hash: u64,
-    /// Each one becomes an Event at the end of the reconcile.
-    warnings: Vec<Readiness>,
-    /// What the user's function has returned.
-    end: Option<End>,
-    has_ended: bool,
+    /// `Controller::only` rejects the parent.
+    is_deselected: bool,
     is_plan: bool,
     /// [`Caches::install_changes`] at the start.
     install_changes: u64,
-    notices: Vec<Notice>,
     /// Set if the wait for a worker can extend the deadline of a cleanup.
     pub queue_wait: Option<QueueWait>,
+
+    /// Which calls are unfinished or have failed.
+    calls: Calls,
+    /// Which children are wanted.
+    children: Children,
+    /// Which objects the reconciler has read.
+    reads: TrackedReads,
+    /// Whether the rollout lets the children change.
+    turn: Turn,
+    latest_parent: LatestParent,
+    /// The recovery instructions, once a write was withheld because a PersistentVolumeClaim is being deleted.
+    deleted_claim: Option<String>,
+
+    /// The status fields and conditions from `cx.report`.
+    report: StatusReport,
+    /// The server has rejected the reported fields.
+    is_report_refused: bool,
+    /// The report has unsaved fields from a run before an edit of the parent's spec.
+    report_predates_edit: bool,
+
+    /// What the user's function has returned.
+    returned: Option<End>,
+    /// The reconcile is over, although a task that it has left behind may still make calls.
+    has_ended: bool,
+
+    /// Each one becomes an Event at the end of the reconcile.
+    warnings: Vec<Readiness>,
+    /// The driver takes them after each step.
+    notices: Vec<Notice>,
 }
 
-/// What a reconcile is for.
-#[derive(Default)]
-pub(super) enum Task {
-    #[default]
-    Reconcile,
-    /// Holds the parent on the server before the cleanup.
-    Cleanup(Obj<DynamicObject>),
-    /// The parent is not a member, and needs no cleanup. Any children that it still has are pruned.
-    Release,
-    /// The parent is being deleted, and has none of the controller's finalizers.
-    Nothing,
-}
-
-/// The error of a call, which the reconciler may wrap or ignore.
-struct FailedCall {
-    message: String,
-    class: ErrorClass,
-    wait: Option<Wait>,
-}
-
-/// A cause of a failed call that is waited for, and not retried.
-#[derive(Clone, Copy, PartialEq)]
-enum Wait {
-    NamespaceTerminating,
-    /// The call is `delete_children`, and a child is still being deleted.
-    Deletion,
-}
-
-/// How a reconcile of an older form ends under a rollout.
+/// How a reconcile of the older form ends under a rollout.
 pub enum ManualEnd {
     /// With the reconciler's verdict.
     AsReturned,
-    /// It is done, because its error says that the parent waits for its turn.
+    /// It is done, because its error says that the parent waits for a slot.
     Waiting,
     /// It has returned before `may_roll_out`, which counts as a pause.
     Paused,
 }
 
+/// What the driver calls.
 impl Reconcile {
     /// Begins a reconcile. `caches` is `None` for a controller that keeps no state.
     pub fn new(caches: Option<&dyn Caches>, is_plan: bool) -> Self {
@@ -98,7 +88,7 @@ impl Reconcile {
 
     /// Counts a call that has to succeed before anything is pruned, even if it never takes a step.
     pub fn announce_call(&mut self) {
-        self.children.announce_call();
+        self.calls.announce();
     }
 
     /// Implements `cx.skip_child`.
@@ -124,43 +114,45 @@ impl Reconcile {
         caches: Option<&dyn Caches>,
         access: impl FnOnce(&mut StatusReport) -> Result<R, String>,
     ) -> Result<R, Failure> {
-        let result = match caches.map(Caches::rules).filter(|rules| rules.form.is_reconciler()) {
-            None => Err("the controller was not started with Controller::reconcile; use set_status".into()),
-            Some(_) if self.has_ended => Err("the reconcile has ended".into()),
-            Some(_) => access(&mut self.report),
+        let result = if !caches.is_some_and(|caches| caches.rules().form.is_reconciler()) {
+            Err("the controller was not started with Controller::reconcile; use set_status".into())
+        } else if self.has_ended {
+            Err("the reconcile has ended".into())
+        } else {
+            access(&mut self.report)
         };
         result.map_err(|why| self.fail(Failure::Refused(format!("cannot report a status: {why}"))))
     }
 
-    /// Records an object that a tracked read has returned. A child does not count, since its own writes change it.
+    /// Records an object that any tracked read has returned, since a change of it explains new contents of a child.
+    /// A child does not count, because its own writes change it.
     pub fn input_read(&mut self, memory: &ParentMemory, key: KeyRef<'_>, version: &str) {
         if !memory.has_child(key) {
-            self.input_hash = self.input_hash.wrapping_add(xxh64(version.as_bytes(), 0));
+            self.reads.add_to_hash(version);
         }
+    }
+
+    /// Records for the rollout that the reconciler reads this [version](super::input_version) of an object by name.
+    pub fn read_input(&mut self, resource: &Resource, key: &Key, version: String) {
+        self.reads.add_named(resource, key, version);
     }
 
     /// Makes the reconcile fail because an input could not be read, even if the reconciler goes on.
     pub fn read_failed(&mut self, error: &dyn DriverError) {
-        self.lacks_input |= error.class() != ErrorClass::NotInstalled;
-        self.record(FailedCall { message: error.to_string(), class: error.class(), wait: None });
-    }
-
-    /// The reconciler of a controller with a rollout reads this [version](super::input_version) of an object.
-    pub fn read_input(&mut self, resource: &Resource, key: &Key, version: String) {
-        // A spec can name anything, but no such object has a long name or a space.
-        if key.as_str().len() < 320 && !key.as_str().contains(' ') {
-            self.turn.input_read(format!("{resource}/{key}"), version);
+        if error.class() != ErrorClass::NotInstalled {
+            self.reads.fail();
         }
+        self.calls.fail(FailedCall { message: error.to_string(), class: error.class(), wait: None });
     }
 
     /// The reconciler or the cleanup has returned `end`.
     pub fn returned(&mut self, end: End) {
-        self.end = Some(end);
+        self.returned = Some(end);
     }
 
     /// Decides about the `verdict` of a reconciler that calls `may_roll_out` itself.
     pub fn manual_end(&self, verdict: &Verdict) -> ManualEnd {
-        if self.turn.has_refused_a_call() && matches!(verdict, Verdict::Retry(_)) {
+        if self.calls.has_deferred() && matches!(verdict, Verdict::Retry(_)) {
             ManualEnd::Waiting
         } else if !self.turn.has_asked() && describe_failure(verdict).is_none() {
             ManualEnd::Paused
@@ -179,14 +171,14 @@ impl Reconcile {
         mem::take(&mut self.notices)
     }
 
-    /// True if the rollout has not admitted the parent.
+    /// True if the rollout has made the parent wait.
     pub fn awaits_rollout(&self) -> bool {
         self.turn.is_waiting()
     }
 
-    /// True if a call has failed for that reason.
+    /// True if a call has failed because the parent has to wait in the rollout.
     pub fn was_refused_a_slot(&self) -> bool {
-        self.turn.has_refused_a_call()
+        self.calls.has_deferred()
     }
 
     /// True if pruning has succeeded.
@@ -202,6 +194,26 @@ impl Reconcile {
 
 /// What the procedures see and do.
 impl Reconcile {
+    pub(super) fn calls(&self) -> &Calls {
+        &self.calls
+    }
+
+    pub(super) fn calls_mut(&mut self) -> &mut Calls {
+        &mut self.calls
+    }
+
+    pub(super) fn reads(&self) -> &TrackedReads {
+        &self.reads
+    }
+
+    pub(super) fn latest_parent(&self) -> &LatestParent {
+        &self.latest_parent
+    }
+
+    pub(super) fn latest_parent_mut(&mut self) -> &mut LatestParent {
+        &mut self.latest_parent
+    }
+
     pub(super) fn children(&self) -> &Children {
         &self.children
     }
@@ -231,29 +243,51 @@ impl Reconcile {
         &self.task
     }
 
-    /// The parent is leaving, so the reconciler does not run.
-    pub(super) fn leave(&mut self, task: Task) {
-        self.is_excluded |= matches!(task, Task::Release);
+    pub(super) fn set_task(&mut self, task: Task) {
         self.task = task;
     }
 
-    /// True if `Controller::only` rejects the parent, so that it gets no `Ready` and has no part in the rollout.
-    pub(super) fn is_excluded(&self) -> bool {
-        self.is_excluded
+    /// Records that `Controller::only` rejects the parent. The task may still become a cleanup.
+    pub(super) fn deselect(&mut self) {
+        self.is_deselected = true;
+        self.task = Task::TearDown;
+    }
+
+    pub(super) fn lifecycle(&self, parent: &Parent) -> Lifecycle {
+        if parent.is_terminating {
+            Lifecycle::Terminating { is_deselected: self.is_deselected }
+        } else if self.is_deselected {
+            Lifecycle::Deselected
+        } else {
+            Lifecycle::Active
+        }
+    }
+
+    /// Forgets what a cleanup has applied or tried to apply, so that a leaving parent wants no child.
+    pub(super) fn forget_children(&mut self) {
+        self.children = Children::default();
+        self.calls.forget_unfinished();
+    }
+
+    /// Defers a write, because a PersistentVolumeClaim is being deleted. `instructions` say how to save its data.
+    pub(super) fn defer_for_deleted_claim(&mut self, instructions: String) {
+        self.deleted_claim = Some(instructions);
+        self.turn.revoke();
+        self.calls.defer();
+    }
+
+    /// The instructions from [`defer_for_deleted_claim`](Self::defer_for_deleted_claim).
+    pub(super) fn deleted_claim(&self) -> Option<&String> {
+        self.deleted_claim.as_ref()
     }
 
     /// True if the user's function has returned an [`End`].
     pub(super) fn has_returned(&self) -> bool {
-        self.end.is_some()
+        self.returned.is_some()
     }
 
     pub(super) fn has_ended(&self) -> bool {
         self.has_ended
-    }
-
-    /// A hash of the versions that the tracked reads have returned so far.
-    pub(super) fn input_hash(&self) -> u64 {
-        self.input_hash
     }
 
     /// True if a kind of children was installed or removed since the start.
@@ -274,7 +308,7 @@ impl Reconcile {
         mem::take(&mut self.warnings)
     }
 
-    /// The server has refused the reported fields.
+    /// Records that the server has rejected the reported fields.
     pub(super) fn report_refused(&mut self) {
         self.is_report_refused = true;
     }
@@ -296,15 +330,17 @@ impl Reconcile {
         })
     }
 
-    pub(super) fn has_failed_call(&self) -> bool {
-        self.failed_call.is_some()
+    /// True if a wanted child could not be applied, or an unwanted one could not be pruned.
+    pub(super) fn has_incomplete_children(&self) -> bool {
+        let has_unapplied = !self.calls.unfinished_children().is_empty() || !self.children.terminating().is_empty();
+        has_unapplied || self.children.has_leftover()
     }
 
     /// True if the reconciler has read all inputs and returned complete, although a call has failed.
     pub(super) fn has_ignored_failure(&self) -> bool {
-        let is_complete =
-            self.end.as_ref().is_some_and(End::is_complete) && !self.lacks_input && !self.awaits_rollout();
-        is_complete && self.has_failed_call()
+        let has_returned_complete = self.returned.as_ref().is_some_and(End::is_complete);
+        let is_complete = has_returned_complete && !self.reads.has_failed() && !self.awaits_rollout();
+        is_complete && self.calls.first_failure().is_some()
     }
 
     /// What decides how the reconcile ends. `verdict` is that of the user's function.
@@ -316,11 +352,15 @@ impl Reconcile {
     ) -> ReconcileFacts {
         use ErrorClass::{Conflict, OutcomeUnknown, TryAgain, Unavailable};
 
-        let call = self.failed_call.as_ref();
+        let call = self.calls.first_failure();
         let wait = call.and_then(|call| call.wait);
         let is_transient = |call: &FailedCall| matches!(call.class, Conflict | OutcomeUnknown | Unavailable | TryAgain);
+        let returned = match &self.returned {
+            Some(end) if verdict == Verdict::Done => Ok(end.clone()),
+            Some(_) | None => Err(verdict),
+        };
         ReconcileFacts {
-            returned: self.end.clone().filter(|_| verdict == Verdict::Done).ok_or(verdict),
+            returned,
             failed_call: call.map(|call| call.message.clone()),
             is_transient: call.map_or(is_last_request_transient, is_transient),
             failing_for,
@@ -334,21 +374,17 @@ impl Reconcile {
     /// Records the failure of a call, and returns it.
     pub(super) fn fail(&mut self, failure: Failure) -> Failure {
         let wait = (failure.refusal() == Refusal::NamespaceTerminating).then_some(Wait::NamespaceTerminating);
-        self.record(FailedCall { message: failure.to_string(), class: failure.class(), wait });
+        self.calls.fail(FailedCall { message: failure.to_string(), class: failure.class(), wait });
         failure
     }
 
     /// Records that `delete_children` has to wait for a child, and returns its error.
     pub(super) fn await_deletion(&mut self, message: String) -> Failure {
-        self.record(FailedCall { message: message.clone(), class: ErrorClass::TryAgain, wait: Some(Wait::Deletion) });
+        self.calls.fail(FailedCall {
+            message: message.clone(),
+            class: ErrorClass::TryAgain,
+            wait: Some(Wait::Deletion),
+        });
         Failure::TryAgain(message)
-    }
-
-    /// A reconciler can go on without an optional kind, and waiting for a slot is no failure.
-    fn record(&mut self, call: FailedCall) {
-        let is_waiting = self.turn.has_refused_a_call() && call.class == ErrorClass::TryAgain;
-        if call.class != ErrorClass::NotInstalled && !is_waiting {
-            self.failed_call.get_or_insert(call);
-        }
     }
 }

@@ -71,7 +71,7 @@ impl Volumes {
 
     /// The finding about a claim that is being deleted, from a fresh read or else from the cache.
     pub(super) fn deleted_claim(&self, machine: &Machine<'_>) -> Option<Readiness> {
-        let message = machine.run.turn().deleted_claim().cloned().or_else(|| rescue(self.claims()))?;
+        let message = machine.run.deleted_claim().cloned().or_else(|| rescue(self.claims()))?;
         Some(Readiness::failed("ClaimDeleted", message))
     }
 
@@ -88,7 +88,7 @@ impl Volumes {
 
     /// Decides what to write and to record. A deleted claim hides the reconciler's own failure, and a new password does not.
     pub(super) fn report(machine: &mut Machine<'_>, cached: &dyn Cached, has_failed: bool) -> DataReport {
-        if !watches_claims(machine) || machine.is_leaving() {
+        if !watches_claims(machine) || machine.lifecycle().is_leaving() {
             return DataReport::default();
         }
         let volumes = Volumes::of(machine);

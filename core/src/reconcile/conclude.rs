@@ -15,10 +15,9 @@ use super::caches::Cached;
 use super::diagnose::Diagnose;
 use super::failure::Failure;
 use super::io::{Notice, Request};
-use super::isolation::{UNREACHED, is_failure_confined};
 use super::lifecycle::Task;
 use super::machine::{Machine, Outcome, Procedure};
-use super::prune::Prune;
+use super::prune::{NOT_REACHED_ADVICE, Prune, is_partial_failure};
 use super::publish::Publish;
 use super::repairs::RestoreChildren;
 use super::rollout::AskRollout;
@@ -58,12 +57,12 @@ enum State<'a> {
 impl<'a> Conclude<'a> {
     /// Ends the reconcile of `cached`. `verdict` is that of the user's function.
     pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached, verdict: Verdict) -> Self {
-        let is_confined = verdict == Verdict::Done && is_failure_confined(machine);
+        let is_confined = verdict == Verdict::Done && is_partial_failure(machine);
         let mut this = Conclude { cached, conclusion: decide(machine, verdict.clone()), state: State::Done(verdict) };
         let state = match (machine.run.task(), &this.conclusion) {
             (Task::Nothing, _) => return this,
             (Task::Cleanup(parent), _) => this.release(parent.clone(), machine),
-            (Task::TearDown, Conclusion::Complete(_)) => Prune::release(machine).map(Some).map(State::Pruning),
+            (Task::TearDown, Conclusion::Complete(_)) => Prune::tear_down(machine).map(Some).map(State::Pruning),
             (Task::TearDown, _) => Ok(State::Ending(None)),
             (_, Conclusion::Complete(_)) => prune(machine),
             (_, Conclusion::Failed(_)) if is_confined => prune(machine),
@@ -85,7 +84,7 @@ impl<'a> Conclude<'a> {
         if matches!(after_cleanup(&self.conclusion, &parent, machine)?, AfterCleanup::Wait(_)) {
             return self.end_cleanup(parent, machine);
         }
-        Ok(State::Releasing(Prune::release(machine)?, parent))
+        Ok(State::Releasing(Prune::tear_down(machine)?, parent))
     }
 
     /// Goes on to remove the finalizers if the cleanup is complete or past its deadline.
@@ -114,7 +113,7 @@ impl<'a> Conclude<'a> {
         if let (Conclusion::Failed(Verdict::Retry(error)), true) =
             (&mut self.conclusion, machine.run.children().has_unreached())
         {
-            *error = format!("{error}; {UNREACHED}");
+            *error = format!("{error}; {NOT_REACHED_ADVICE}");
         }
         machine.memory.concluded(machine.clocks.now, self.conclusion.is_failure());
         match &self.conclusion {

@@ -24,7 +24,6 @@ use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 use core::task::{Poll, ready};
 
 /// Its result is the cause, after the workload's kind and name.
@@ -143,20 +142,13 @@ pub(super) fn named_cause<'a>(reason: &str, message: &'a str) -> Option<&'a str>
 
 /// Leaves out those whose controller has not reacted yet, because their Pods say nothing about the spec.
 fn unready_workloads(machine: &Machine<'_>) -> VecDeque<Arc<ChildState>> {
-    let Machine { caches, parent, .. } = *machine;
+    let caches = machine.caches;
     let run = &*machine.run;
     let others = if run.has_pruned() {
         run.children().only_skipped().filter_map(|id| run.children().skipped_state(caches, id)).collect()
     } else {
         // A reconciler that waits may not have reached its workloads.
-        let stored = run.not_applied(caches, |kind| {
-            if has_pods(kind.resource()) {
-                kind.children(&parent.reference.uid, &parent.manager)
-            } else {
-                Ok(Vec::new())
-            }
-        });
-        stored.unwrap_or_default()
+        machine.children_not_applied(has_pods).unwrap_or_default()
     };
     let is_unready = |readiness: Readiness| !readiness.is_ready() && readiness.reason() != NOT_OBSERVED;
     let all = run.children().applied().iter().cloned().chain(others.into_iter().map(Arc::new));

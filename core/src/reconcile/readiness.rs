@@ -26,7 +26,7 @@ use super::children::ObjectId;
 use super::failure::Failure;
 use super::machine::Machine;
 use super::state::Reconcile;
-use crate::object::Key;
+use crate::object::{Key, Resource};
 use crate::operator::Readiness;
 use crate::operator::children::is_workload;
 use crate::operator::readiness::{CombinedReadiness, NOT_APPLIED};
@@ -35,6 +35,14 @@ use alloc::vec::Vec;
 impl Machine<'_> {
     pub(super) fn readiness(&self) -> Result<Readiness, Failure> {
         self.run.readiness(self.caches, &self.parent.key, &self.parent.reference.uid, &self.parent.manager)
+    }
+
+    /// The parent's cached children of the chosen kinds that this reconcile has not applied, sorted by kind and key.
+    pub(super) fn children_not_applied(&self, is_chosen: fn(&Resource) -> bool) -> Result<Vec<ChildState>, Failure> {
+        self.run.not_applied(self.caches, |kind| match is_chosen(kind.resource()) {
+            true => kind.children(&self.parent.reference.uid, &self.parent.manager),
+            false => Ok(Vec::new()),
+        })
     }
 }
 
@@ -130,7 +138,7 @@ impl Reconcile {
     }
 
     /// The cached objects that `select` returns, sorted by kind and key, except those that were applied.
-    pub(super) fn not_applied(
+    fn not_applied(
         &self,
         caches: &dyn Caches,
         select: impl Fn(&dyn ChildCache) -> Result<Vec<KeyAndObject>, Failure>,

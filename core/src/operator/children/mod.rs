@@ -63,7 +63,7 @@ pub(super) use former_parent::parent_name;
 pub use former_parent::unlocated_parent;
 pub use immutable::table::built_in_immutable_fields;
 pub use immutable::{ImmutableField, immutable_fields_in_schema};
-pub(crate) use leftover::Leftover;
+pub(crate) use leftover::{Leftover, Prunable};
 pub(super) use marker::{OWN_ANNOTATIONS, content_hash};
 pub use marker::{is_child_of, is_prunable_child_of};
 pub use memory::ChildMemory;

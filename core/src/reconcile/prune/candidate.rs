@@ -1,0 +1,174 @@
+//! [`PruneCandidate`]: an unwanted object, the [`Decision`] about it, and what the user hears if it is kept.
+//!
+//! | Reason to keep it | The user sees | Pruning looks again |
+//! |---|---|---|
+//! | `HoldsData`, `RequiredBy` | `LeftoverChild`, in `Ready` | in the next reconcile |
+//! | `PodsUnknown` | `LeftoverChild`, as an Event | after [`WAITING_INTERVAL`] at the latest |
+//! | `NotReached` | advice after the error of the failed apply | in the next reconcile |
+//! | `UsedByPod` | nothing | when a workload has changed |
+//! | `NotPrunable`, `Copy` | nothing | when the object is replaced, or the parent is deleted |
+//! | any other | nothing | in the next reconcile |
+
+use crate::controller::ending::WAITING_INTERVAL;
+use crate::operator::Readiness;
+use crate::operator::children::{Leftover, Prunable, Retention, Stored};
+use crate::reconcile::caches::ChildRef;
+use crate::reconcile::io::Notice;
+use crate::reconcile::machine::Machine;
+use alloc::collections::VecDeque;
+use alloc::format;
+use alloc::string::String;
+use serde_json::Value;
+
+/// In the order of their requests.
+pub(super) type Candidates = VecDeque<PruneCandidate>;
+
+/// An object that the reconciler has neither applied nor skipped.
+pub(super) struct PruneCandidate {
+    pub(super) id: ChildRef,
+    pub(super) part: Part,
+    /// Empty for [`Part::SharedFields`].
+    pub(super) uid: String,
+    /// The state on which the decision is based.
+    pub(super) stored: Stored,
+    decision: Decision,
+}
+
+/// What is unwanted about a candidate.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Part {
+    /// The whole object, which the parent controls.
+    Child,
+    /// The parent's fields on another's object.
+    SharedFields,
+}
+
+/// What pruning does next about a candidate.
+pub(super) enum Decision {
+    /// Read it from the server, because the cache does not show enough.
+    Read,
+    Keep(Keep),
+    /// It has the option `keep`. Send this merge patch, without which the garbage collector may not find its owner.
+    FixOwner(Value),
+    /// Remove the parent's shared fields.
+    RemoveFields,
+    Delete(Prunable),
+    /// It is being deleted, and still exists.
+    AwaitDeletion,
+    /// Its write has succeeded, or has failed for good.
+    Done,
+}
+
+/// Why pruning sends no write for a candidate.
+pub(super) enum Keep {
+    /// A child that could not be applied may have been meant to replace it.
+    MayBeReplaced,
+    /// A failed apply may have made the reconciler leave out the rest of its namespace.
+    NearFailure,
+    /// The reconciler may have stopped at a failed apply, before it came to this object.
+    NotReached,
+    /// It is gone, is not this controller's, has the option `keep`, or has no shared fields of the parent.
+    NotPrunable,
+    /// It has a child's owner reference and marker, but another client created it.
+    Copy,
+    /// Deleting it may delete data.
+    HoldsData,
+    /// An unwanted workload, or unwanted data that stays, may still use it.
+    UserRemains,
+    /// A wanted workload is not ready, so its old Pods may still use it.
+    WorkloadUnready,
+    /// The Pods of this workload cannot start without it.
+    RequiredBy(ChildRef),
+    /// A Pod or its replacement needs it.
+    UsedByPod,
+    /// An earlier template of this workload may name it, and no Pod shows that template.
+    PodsUnknown { workload: ChildRef, may_list_pods: bool },
+}
+
+impl From<Leftover> for Decision {
+    fn from(leftover: Leftover) -> Self {
+        match leftover {
+            Leftover::Leave => Decision::Keep(Keep::NotPrunable),
+            Leftover::Copy => Decision::Keep(Keep::Copy),
+            Leftover::Read => Decision::Read,
+            Leftover::AwaitDeletion => Decision::AwaitDeletion,
+            Leftover::Patch(patch) => Decision::FixOwner(patch),
+            Leftover::Withdraw => Decision::RemoveFields,
+            Leftover::Delete(prunable) => Decision::Delete(prunable),
+        }
+    }
+}
+
+impl PruneCandidate {
+    pub(super) fn unread(id: ChildRef, part: Part, uid: String) -> Self {
+        PruneCandidate { id, part, uid, stored: Stored::Missing, decision: Decision::Read }
+    }
+
+    pub(super) fn decision(&self) -> &Decision {
+        &self.decision
+    }
+
+    /// Replaces the decision. If the candidate is kept, this reports the reason.
+    pub(super) fn decide(&mut self, machine: &mut Machine<'_>, decision: Decision) {
+        if let Decision::Keep(why) = &decision {
+            report(machine, &self.id, why);
+        }
+        self.decision = decision;
+    }
+
+    pub(super) fn keep(&mut self, machine: &mut Machine<'_>, why: Keep) {
+        self.decide(machine, Decision::Keep(why));
+    }
+
+    pub(super) fn is_deletion(&self) -> bool {
+        matches!(self.decision, Decision::Delete(_))
+    }
+
+    /// True if a failed apply keeps it. The later steps do not look at such a candidate.
+    pub(super) fn is_kept_after_failure(&self) -> bool {
+        matches!(self.decision, Decision::Keep(Keep::MayBeReplaced | Keep::NearFailure | Keep::NotReached))
+    }
+
+    /// True for a ConfigMap, a Secret or a ServiceAccount.
+    pub(super) fn is_configuration(&self, machine: &Machine<'_>) -> bool {
+        Retention::of(machine.caches.resource(&self.id)) == Retention::WhileInUse
+    }
+}
+
+fn report(machine: &mut Machine<'_>, id: &ChildRef, why: &Keep) {
+    let caches = machine.caches;
+    let name = |id: &ChildRef| format!("{} {}", caches.resource(id).kind, id.key.name());
+    let kept_because = |why: &str| format!("{} is no longer applied, and was kept because {why}", name(id));
+    match why {
+        Keep::HoldsData => {
+            report_in_ready(machine, kept_because("it may hold data; delete it if it is no longer needed"));
+        }
+        Keep::RequiredBy(workload) => {
+            report_in_ready(machine, kept_because(&format!("{} requires it", name(workload))));
+        }
+        Keep::PodsUnknown { workload, may_list_pods } => {
+            let obstacle = if *may_list_pods { "no Pod shows that now" } else { "checking that needs `list` on Pods" };
+            let message = kept_because(&format!("an earlier template of {} may name it; {obstacle}", name(workload)));
+            machine.run.warn_later(Readiness::failed("LeftoverChild", message));
+            machine.run_after(WAITING_INTERVAL);
+        }
+        Keep::NotReached => machine.run.children_mut().leave_unreached(),
+        Keep::MayBeReplaced
+        | Keep::NearFailure
+        | Keep::NotPrunable
+        | Keep::Copy
+        | Keep::UserRemains
+        | Keep::WorkloadUnready
+        | Keep::UsedByPod => {}
+    }
+}
+
+/// Reports a child that stays until a person acts. A deselected parent has no `Ready`, so the log shows the message.
+fn report_in_ready(machine: &mut Machine<'_>, message: String) {
+    if !machine.lifecycle().is_deselected() {
+        machine.notify(Notice::PlanIncomplete(message.clone()));
+    } else if machine.memory.admit_warning(machine.clocks.now, "LeftoverChild", &message) {
+        machine.notify(Notice::Mistake(format!("{} is not a member: {message}", machine.parent.key)));
+    }
+    machine.run.children_mut().add_leftover(message);
+}

@@ -1,0 +1,175 @@
+//! [`Decide`]: finds the candidates, and sends the reads that the decisions about them need. It writes no child.
+//!
+//! ```text
+//! ReadingSkipped ─► Reading, each undecided candidate ─► AwaitingSlot ─► GuardingClaims ─► FindingVolumes ─► ListingPods
+//!                                                            └─► done, unless data is protected
+//! ```
+//!
+//! After `Reading`, a decision can only change to `Keep`. The whole pruning fails, before any write, if a read fails,
+//! if the rollout has no slot for a deletion, or if a StatefulSet that is to be deleted would take a claim with it.
+
+use super::candidate::{Candidates, Decision, Keep, Part, PruneCandidate};
+use super::partial_failure::keep_after_failure;
+use super::pod_references::KeepPodReferences;
+use super::retention::keep_data_and_configuration;
+use super::skipped::ReadSkipped;
+use super::volume_owners::FindVolumeOwners;
+use crate::object::Key;
+use crate::operator::children::{ApplyRequest, Stored};
+use crate::operator::rollout::RolloutEvent;
+use crate::reconcile::caches::{ChildRef, Unwanted};
+use crate::reconcile::children::is_same_resource;
+use crate::reconcile::claims::GuardClaims;
+use crate::reconcile::failure::Failure;
+use crate::reconcile::machine::{Machine, Outcome, Procedure};
+use crate::reconcile::memory::Spared;
+use crate::reconcile::rollout::AskRollout;
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use core::task::{Poll, ready};
+
+/// The first half of a pruning.
+pub(super) enum Decide {
+    ReadingSkipped(ReadSkipped),
+    /// Holds the index of the candidate.
+    Reading(usize),
+    AwaitingSlot(Option<AskRollout>),
+    GuardingClaims(GuardClaims),
+    FindingVolumes(FindVolumeOwners),
+    ListingPods(KeepPodReferences),
+}
+
+impl Decide {
+    pub(super) fn start(machine: &mut Machine<'_>, candidates: &mut Candidates) -> Self {
+        keep_after_failure(machine, candidates);
+        Decide::ReadingSkipped(ReadSkipped::start(machine))
+    }
+
+    /// When this returns `Ok`, the decisions are ready to be carried out.
+    pub(super) fn advance(&mut self, machine: &mut Machine<'_>, candidates: &mut Candidates) -> Outcome<()> {
+        loop {
+            *self = match self {
+                Decide::ReadingSkipped(skipped) => {
+                    ready!(skipped.advance(machine))?;
+                    read_next(machine, candidates, 0)?
+                }
+                Decide::Reading(index) => {
+                    let candidate = &mut candidates[*index];
+                    let decision = ready!(decide_from_response(machine, candidate))?;
+                    candidate.decide(machine, decision);
+                    read_next(machine, candidates, *index + 1)?
+                }
+                Decide::AwaitingSlot(rollout) => {
+                    ready!(rollout.advance(machine))?;
+                    if !machine.rules.form.is_reconciler() || machine.parent.is_terminating {
+                        return Poll::Ready(Ok(()));
+                    }
+                    Decide::GuardingClaims(guard_prunable_sets(machine, candidates))
+                }
+                Decide::GuardingClaims(guard) => {
+                    ready!(guard.advance(machine))?;
+                    Decide::FindingVolumes(FindVolumeOwners::start(machine, candidates))
+                }
+                Decide::FindingVolumes(search) => {
+                    let volume_owners = ready!(search.advance(machine))?;
+                    keep_data_and_configuration(machine, candidates, &volume_owners)?;
+                    Decide::ListingPods(KeepPodReferences::start(machine, candidates)?)
+                }
+                Decide::ListingPods(references) => return references.advance(machine, candidates),
+            };
+        }
+    }
+}
+
+/// The unwanted shared fields, and then the unwanted children, with the decisions that the caches allow.
+pub(super) fn all_candidates(machine: &mut Machine<'_>) -> Result<Candidates, Failure> {
+    let Machine { caches, parent, .. } = *machine;
+    let mut candidates = shared_candidates(machine)?;
+    for (kind, cache) in caches.kinds().filter(|(_, cache)| !cache.is_absent()) {
+        for Unwanted { key, uid, cached } in cache.unwanted(parent, &|key| is_wanted(machine, kind, key))? {
+            let id = ChildRef { kind, key };
+            let record = machine.memory.child(&id);
+            let is_known_unprunable = record.spared.as_ref().is_some_and(|spared| spared.uid == uid);
+            if is_known_unprunable && !parent.is_terminating {
+                continue;
+            }
+            let mut candidate = PruneCandidate::unread(id, Part::Child, uid);
+            if let Some(cached) = cached {
+                candidate.stored = Stored::Cached(cached.to_json()?);
+                let decision = parent.leftover(&candidate.stored, record.memory.was_applied(&candidate.uid));
+                candidate.decide(machine, decision.into());
+            }
+            candidates.push_back(candidate);
+        }
+    }
+    Ok(candidates)
+}
+
+/// The objects that may have shared fields which the parent does not want.
+pub(super) fn shared_candidates(machine: &Machine<'_>) -> Result<Candidates, Failure> {
+    let manager = machine.parent.shared_manager(false);
+    // The cache may not show a recent apply yet.
+    let remembered = machine.memory.children().iter().filter(|record| record.is_shared);
+    let mut ids: BTreeSet<ChildRef> = remembered.map(|record| record.id.clone()).collect();
+    for (kind, cache) in machine.caches.kinds() {
+        ids.extend(cache.shared(&manager)?.into_iter().map(|key| ChildRef { kind, key }));
+    }
+    ids.retain(|id| !machine.caches.kind(id.kind).is_absent() && !is_wanted(machine, id.kind, &id.key));
+    Ok(ids.into_iter().map(|id| PruneCandidate::unread(id, Part::SharedFields, String::new())).collect())
+}
+
+/// True if the reconciler wants this object, through any of the informers that hold its resource.
+fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {
+    let resource = machine.caches.kind(kind).resource();
+    let mut same = machine.caches.kinds().filter(|(_, other)| is_same_resource(other.resource(), resource));
+    same.any(|(kind, _)| machine.run.children().is_wanted(&ChildRef { kind, key: key.clone() }))
+}
+
+/// Reads the next undecided candidate from the index `first` on. After the last one, it asks the rollout for a slot.
+fn read_next(machine: &mut Machine<'_>, candidates: &Candidates, first: usize) -> Result<Decide, Failure> {
+    let undecided = (first..candidates.len()).find(|index| matches!(candidates[*index].decision(), Decision::Read));
+    if let Some(index) = undecided {
+        return Ok(machine.send_for_child(&candidates[index].id, ApplyRequest::GetChild, Decide::Reading(index)));
+    }
+    remember_unprunable(machine, candidates);
+
+    // A child that is kept later needs the slot too, so that a release which has forgotten it stops at the first parents.
+    let needs_slot = candidates.iter().any(PruneCandidate::is_deletion) && !machine.lifecycle().is_deselected();
+    let rollout = if needs_slot { AskRollout::require_slot(machine, RolloutEvent::Prune)? } else { None };
+    Ok(Decide::AwaitingSlot(rollout))
+}
+
+/// Saves later reconciles from reading the same objects again.
+fn remember_unprunable(machine: &mut Machine<'_>, candidates: &Candidates) {
+    for candidate in candidates {
+        if let Decision::Keep(why @ (Keep::NotPrunable | Keep::Copy)) = candidate.decision() {
+            let spared = Spared { uid: candidate.uid.clone(), is_copy: matches!(why, Keep::Copy) };
+            machine.memory.child(&candidate.id).spared = Some(spared.into());
+        }
+    }
+}
+
+/// Takes the response to a read of `candidate`, and decides from it. A child with another uid counts as gone.
+pub(super) fn decide_from_response(machine: &mut Machine<'_>, candidate: &mut PruneCandidate) -> Outcome<Decision> {
+    let decision = match candidate.part {
+        Part::SharedFields => {
+            candidate.stored = ready!(machine.object_if_found())?.map_or(Stored::Missing, Stored::Read);
+            let decision = Decision::from(machine.parent.withdrawal(candidate.stored.object()));
+            machine.memory.child(&candidate.id).is_shared = matches!(decision, Decision::RemoveFields);
+            decision
+        }
+        Part::Child => {
+            candidate.stored = ready!(machine.object_with_uid(&candidate.uid))?.map_or(Stored::Missing, Stored::Read);
+            let was_applied = machine.memory.child(&candidate.id).memory.was_applied(&candidate.uid);
+            Decision::from(machine.parent.leftover(&candidate.stored, was_applied))
+        }
+    };
+    Poll::Ready(Ok(decision))
+}
+
+/// Guards the StatefulSets that `may_prune` allows to be deleted. Any other is kept, because it holds data.
+fn guard_prunable_sets(machine: &Machine<'_>, candidates: &Candidates) -> GuardClaims {
+    let deletions = candidates.iter().filter(|candidate| candidate.is_deletion());
+    let prunable = deletions.filter(|candidate| machine.rules.policy.may_prune(machine.caches.resource(&candidate.id)));
+    GuardClaims::of_all(machine, prunable.map(|candidate| (&candidate.id, candidate.stored.object())))
+}

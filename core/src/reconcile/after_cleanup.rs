@@ -19,8 +19,11 @@ pub(super) fn after_cleanup(
 ) -> Result<AfterCleanup, Failure> {
     let deleted_at = metadata(&parent.to_json()?).deleted().seconds();
     let deleted_for = deleted_at.map(|at| machine.clocks.unix.saturating_sub(Duration::from_secs(at)));
+
+    // Some waits in the queue do not count towards the deadline.
     let time = machine.memory.cleanup_time();
     let tried_for = time.mark_active(machine.clocks.now);
+    // A deselected parent has no deletion time, so its deadline counts from the first attempt.
     let deleted_for = deleted_for.map_or(tried_for, |elapsed| elapsed.saturating_sub(time.extension()));
     let deadline = machine.rules.policy.cleanup_deadline;
     Ok(conclusion.after_cleanup(deadline, deleted_for, tried_for))

@@ -10,10 +10,10 @@ use super::claims::GuardClaims;
 use super::failure::Failure;
 use super::io::{ChildEffect, Limitation, Notice, Response};
 use super::machine::{Machine, Outcome, Procedure};
-use super::repairs::ReplaceStuckPod;
 use super::rollout::AskRollout;
 use super::rollout_reports::warn_of_unstaged_change;
-use super::volumes::note_generation;
+use super::stuck_pod::ReplaceStuckPod;
+use super::volumes::annotate_generated_secret;
 use crate::controller::ending::WAITING_INTERVAL;
 use crate::operator::children::{Alteration, Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest};
 use crate::operator::children::{ApplyResponse, ApplyStep, CacheEntry, Child, ChildObject, Desired, Parent};
@@ -155,7 +155,7 @@ impl<'a> ApplyChild<'a> {
         match step {
             ApplyStep::Send(ApplyRequest::Patch { purpose: Purpose::Write | Purpose::Repair, body, .. }) => {
                 if let Some(parent_created) = self.apply.generates_secret_for() {
-                    note_generation(machine, parent_created, self.apply.is_renewal, body);
+                    annotate_generated_secret(machine, parent_created, self.apply.is_renewal, body);
                 }
             }
             ApplyStep::Send(ApplyRequest::Delete(_)) => {}

@@ -4,19 +4,21 @@
 //! for each unready workload, until one has a cause:  Idle ─┬─ due ──────────► Listing ─┬─► Idle
 //!                                                          └─ a new cause ──► Warning ─┘
 //! ```
+//!
+//! A cause reads like `Deployment web: container app of Pod web-1 cannot pull the image typo`. Pods are not watched, so
+//! each workload has an [`Inquiry`] in memory, which keeps its last cause and decides when the next list is due.
 
 use super::caches::{Cached, ChildContent, ChildRef, ChildState};
 use super::io::{Notice, Request};
 use super::machine::{Machine, Outcome, Procedure};
 use super::memory::ParentMemory;
-use super::rollout_reports::BLOCKED;
+use super::ready::pod_problem_in;
 use super::volumes::Volumes;
 use crate::controller::ending::Conclusion;
-use crate::object::Condition;
 use crate::operator::Readiness;
 use crate::operator::children::pod_selector;
 use crate::operator::pods::{EVENTS, Inquiry, PODS, Workload, has_pods};
-use crate::operator::readiness::{IN_PROGRESS, NOT_OBSERVED, POD_PROBLEM};
+use crate::operator::readiness::{NOT_OBSERVED, POD_PROBLEM};
 use crate::operator::status::ProgressDelay;
 use crate::operator::view::{condition, metadata};
 use crate::time::Duration;
@@ -26,7 +28,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use core::task::{Poll, ready};
 
-/// Its result is the cause, after the workload's kind and name.
+/// Its result is the cause of the first workload that has one.
 pub(super) struct Diagnose {
     /// The requests are about the first one.
     unready: VecDeque<Arc<ChildState>>,
@@ -43,7 +45,8 @@ enum State {
 /// Makes the notice for one of the library's own timers.
 pub(super) type Timer = fn(Duration) -> Notice;
 
-/// A reconciler that is not complete may be waiting for the same Pods, so each timer runs it.
+/// Chooses whether the library's timers start a follow-up or a whole reconcile. A reconciler that is not complete may be
+/// waiting for the same Pods, so it has to run.
 pub(super) fn timer_after(machine: &Machine<'_>, conclusion: &Conclusion) -> Timer {
     let is_complete = matches!(conclusion, Conclusion::Complete(_)) && !machine.run.is_plan();
     let is_allowed = machine.rules.policy.skips_timer_reconciles && machine.caches.pace().is_some();
@@ -51,7 +54,7 @@ pub(super) fn timer_after(machine: &Machine<'_>, conclusion: &Conclusion) -> Tim
 }
 
 impl Diagnose {
-    /// `children` is their readiness, if the conclusion needs that.
+    /// Returns `None` if no diagnosis applies. `children` is their readiness, if the conclusion needs that.
     pub(super) fn start(
         machine: &mut Machine<'_>,
         parent: &dyn Cached,
@@ -67,24 +70,25 @@ impl Diagnose {
         }
         let unready =
             if children.is_some_and(Readiness::is_ready) { VecDeque::new() } else { unready_workloads(machine) };
-        // A cause may advise deleting a Pod, which must not precede the rescue of its volume.
+        // A cause may advise deleting a Pod, which would lose the volume of a deleted claim.
         if !unready.is_empty() && Volumes::of(machine).deleted_claim(machine).is_some() {
             return None;
         }
+
+        // Tell each inquiry whether its workload is ready.
         for record in machine.memory.children_mut() {
             if let Some(inquiry) = record.inquiry.as_mut().filter(|_| unready.iter().all(|it| it.id != record.id)) {
                 inquiry.ready();
             }
         }
         for child in &unready {
-            // After a successful run, the stored `Ready` has no cause but those that this process knows.
-            let may_inherit = !machine.memory.has_succeeded() && machine.memory.child(&child.id).inquiry.is_none();
-            let inherited = (may_inherit && !child.was_changed).then(|| inherited_cause(machine, parent, &child.id));
+            let stored = stored_cause(machine, parent, child);
             let inquiry = inquiry(machine.memory, &child.id);
             if !is_known(inquiry, child) {
-                inquiry.unready(machine.clocks.now, metadata(&*child.masked(Inquiry::FIELDS).ok()??));
+                let Ok(Some(workload)) = child.masked(Inquiry::FIELDS) else { return None };
+                inquiry.unready(machine.clocks.now, metadata(&workload));
             }
-            if let Some(Some(cause)) = inherited {
+            if let Some(cause) = stored {
                 inquiry.message = cause;
             }
         }
@@ -98,49 +102,59 @@ impl Procedure for Diagnose {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Option<String>> {
         while let Some(child) = self.unready.front() {
             self.state = match self.state {
-                State::Idle if inquiry(machine.memory, &child.id).take_news() => cause(machine, &child.id)
-                    .map_or(State::Idle, |cause| machine.warn(POD_PROBLEM, cause, State::Warning)),
-                State::Idle => match (due_request(machine, child, self.timer), cause(machine, &child.id)) {
-                    (Some(list), _) => machine.send(list, State::Listing),
-                    (None, Some(cause)) => return Poll::Ready(Ok(Some(cause))),
-                    (None, None) => {
+                State::Idle => match next_step(machine, child, self.timer) {
+                    Next::Warn(cause) => machine.warn(POD_PROBLEM, cause, State::Warning),
+                    Next::List(list) => machine.send(list, State::Listing),
+                    Next::Finish(Some(cause)) => return Poll::Ready(Ok(Some(cause))),
+                    Next::Finish(None) => {
                         self.unready.pop_front();
                         State::Idle
                     }
                 },
                 State::Listing => ready!(read_list(machine, child)).map(|()| State::Idle)?,
-                State::Warning => ready!(machine.response()).map(|_| State::Idle)?,
+                State::Warning => ready!(machine.completion()).map(|()| State::Idle)?,
             };
         }
         Poll::Ready(Ok(None))
     }
 }
 
-/// Puts a cause into `ready`. It replaces a count of Pods, which would change with each turn of a crash loop.
-pub(super) fn name_cause(ready: &mut Condition, conclusion: &Conclusion, cause: String) {
-    if conclusion.needs_children() && ready.reason == IN_PROGRESS {
-        ready.reason = POD_PROBLEM.into();
-        ready.message = cause;
-    } else if ready.reason != "ReplicaFailure" {
-        ready.message += &format!("; {POD_PROBLEM}: {cause}");
+/// What the diagnosis of one workload needs next.
+enum Next {
+    /// Record this new cause as an Event.
+    Warn(String),
+    List(Request),
+    /// No request is due. This is the cause, if one is known.
+    Finish(Option<String>),
+}
+
+fn next_step(machine: &mut Machine<'_>, child: &ChildState, timer: Timer) -> Next {
+    if inquiry(machine.memory, &child.id).take_news() {
+        if let Some(cause) = cause(machine, &child.id) {
+            return Next::Warn(cause);
+        }
+    }
+    match due_request(machine, child, timer) {
+        Some(list) => Next::List(list),
+        None => Next::Finish(cause(machine, &child.id)),
     }
 }
 
-/// Undoes [`name_cause`] on the `Ready` of an earlier process, which is the only record of its cause. That is repeated until a
-/// list shows another, so that a failover writes nothing.
-fn inherited_cause(machine: &Machine<'_>, parent: &dyn Cached, id: &ChildRef) -> Option<String> {
+/// The cause that an earlier process has found for `child`. The stored `Ready` is the only record of it. It is repeated
+/// until a list shows another, so that a failover writes nothing.
+fn stored_cause(machine: &mut Machine<'_>, parent: &dyn Cached, child: &ChildState) -> Option<String> {
+    // After a successful run, the stored `Ready` has no cause but those that this process knows.
+    let is_first_sight = !machine.memory.has_succeeded() && machine.memory.child(&child.id).inquiry.is_none();
+    if !is_first_sight || child.was_changed {
+        return None;
+    }
     let parent = parent.masked(ProgressDelay::FIELDS).ok()?;
     let ready = condition(&parent, machine.rules.ready_type());
-    named_cause(ready.reason(), ready.message())?.strip_prefix(&subject(machine, id)).map(String::from)
+    pod_problem_in(ready.reason(), ready.message())?.strip_prefix(&subject(machine, &child.id)).map(String::from)
 }
 
-/// The cause that [`name_cause`] has put into a `Ready` with this reason and message.
-pub(super) fn named_cause<'a>(reason: &str, message: &'a str) -> Option<&'a str> {
-    let message = message.split(&format!("; {BLOCKED}: ")).next()?;
-    if reason == POD_PROBLEM { Some(message) } else { Some(message.split_once(&format!("; {POD_PROBLEM}: "))?.1) }
-}
-
-/// Leaves out those whose controller has not reacted yet, because their Pods say nothing about the spec.
+/// The workloads to diagnose. Those whose controller has not reacted yet are left out, because their Pods say nothing
+/// about the spec.
 fn unready_workloads(machine: &Machine<'_>) -> VecDeque<Arc<ChildState>> {
     let caches = machine.caches;
     let run = &*machine.run;
@@ -177,7 +191,7 @@ pub(super) fn due_request(machine: &mut Machine<'_>, child: &ChildState, timer: 
     })
 }
 
-/// A list that has failed leaves the cause as it is.
+/// Takes the response to a [`due_request`]. A list that has failed leaves the cause as it is.
 pub(super) fn read_list(machine: &mut Machine<'_>, child: &ChildState) -> Outcome<()> {
     let Machine { caches, clocks, .. } = *machine;
     let response = ready!(machine.items_if_permitted());
@@ -193,12 +207,14 @@ pub(super) fn read_list(machine: &mut Machine<'_>, child: &ChildState) -> Outcom
         }
         Err(_) => inquiry.back_off(clocks.now),
     }
+    // Only the apply of the StatefulSet replaces such a Pod.
     if inquiry.has_stuck_pod && caches.fleet().is_some_and(|fleet| fleet.rules().replaces_stuck_pods()) {
         machine.run_after(Duration::ZERO);
     }
     Poll::Ready(Ok(()))
 }
 
+/// The last known cause, after its [`subject`] and without the values of Secrets.
 fn cause(machine: &mut Machine<'_>, id: &ChildRef) -> Option<String> {
     let mut message = Some(inquiry(machine.memory, id).message.clone()).filter(|message| !message.is_empty())?;
     machine.traffic.secrets.redact(&mut message);

@@ -10,7 +10,7 @@ use alloc::string::String;
 pub struct WarnOfMisfit(());
 
 impl WarnOfMisfit {
-    /// Reports a parent that does not decode, and may not be a member.
+    /// Reports a parent that does not decode, and that `Controller::only` may reject.
     pub fn undecodable(machine: &mut Machine<'_>, message: String) -> Self {
         machine.warn(RECONCILE_FAILED, message, WarnOfMisfit(()))
     }
@@ -27,6 +27,6 @@ impl Procedure for WarnOfMisfit {
     type Output = ();
 
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<()> {
-        machine.response().map_ok(drop)
+        machine.completion()
     }
 }

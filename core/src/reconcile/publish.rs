@@ -1,20 +1,24 @@
-//! [`Publish`]: writes `Ready` and the report at the end of a reconcile, and saves what it can if the server refuses them.
+//! [`Publish`]: the last step of a reconcile. It writes `Ready` and the report, and then records the warning Events.
 //!
 //! ```text
-//! Writing ─ refused ─► WritingRefusal ─┬─ accepted ─► SavingField, for each one
-//!    │                                 └─ refused ──► Warning
-//!    └─ a failure that no `Ready` shows ────────────► Warning
+//! Writing ─┬─────────────────────────────────────────────────────────────────┬─► Warning, for each Event ─► Done
+//!          └─ rejected ─► WritingRejection ─┬─► SavingField, for each field ─┘
+//!                                           └─ fails too ─► LastWarning ─► Done
 //! ```
+//!
+//! One invalid value makes the server reject the whole status. `Ready` is then written alone, with that error. The
+//! reported fields follow one by one, so that the invalid one does not lose the others, such as the id of a cloud resource.
 
 use super::caches::Cached;
-use super::diagnose::{name_cause, timer_after};
+use super::data_report::DataReport;
+use super::diagnose::timer_after;
 use super::failure::{ErrorClass, Failure};
 use super::lifecycle::Task;
 use super::machine::{Machine, Outcome, Procedure};
+use super::ready::{Details, ReadyFacts};
 use super::report::WriteReport;
-use super::rollout_reports::name_blockers;
+use super::rollout_reports::find_blockers;
 use super::status_memory::ReadyOwner;
-use super::volumes::Volumes;
 use crate::controller::Verdict;
 use crate::controller::ending::{Conclusion, failure_cause};
 use crate::object::Condition;
@@ -28,31 +32,33 @@ use alloc::vec::{IntoIter, Vec};
 use core::mem;
 use core::task::{Poll, ready};
 
-/// The last write of a reconcile. Its result is what the queue does with the key.
+/// Its result is what the queue does with the key.
 pub(super) struct Publish<'a> {
     cached: &'a dyn Cached,
     verdict: Verdict,
-    /// The reconcile was done until its status could not be written.
+    /// The verdict was `Done` before the write.
     was_done: bool,
-    /// The failure of the reconcile or of a child.
-    fault: Option<String>,
-    /// The findings that are still to be recorded as Events.
-    warnings: Vec<Readiness>,
+    /// The failure of the reconcile or of a child. It becomes an Event if no `Ready` shows it.
+    failure: Option<String>,
+    /// The Events that are still to be recorded, from last to first.
+    events: Vec<Readiness>,
     state: State<'a>,
 }
 
 enum State<'a> {
     Writing(Box<WriteReport<'a>>),
-    /// If the server accepts the condition alone, it has refused what the reconciler reported.
-    WritingRefusal(Box<WriteReport<'a>>),
-    /// The fields are written one by one, so that a refused value does not take an id with it. Holds the later ones.
+    WritingRejection(Box<WriteReport<'a>>),
+    /// Holds the names of the later fields.
     SavingField(Box<WriteReport<'a>>, IntoIter<String>),
-    WarningOfData,
     Warning,
+    LastWarning,
     Done,
 }
 
 impl<'a> Publish<'a> {
+    /// Gathers the facts that decide `Ready`, and sets the timers after which those may change.
+    ///
+    /// `children` is their readiness, if the conclusion needs that. `pod_problem` is the result of the diagnosis.
     pub(super) fn start(
         machine: &mut Machine<'_>,
         cached: &'a dyn Cached,
@@ -60,47 +66,52 @@ impl<'a> Publish<'a> {
         children: Option<Readiness>,
         pod_problem: Option<String>,
     ) -> Self {
-        let fault = if let Conclusion::Failed(verdict) = conclusion {
+        let failure = if let Conclusion::Failed(verdict) = conclusion {
             Some(failure_cause(verdict))
         } else {
             children.as_ref().filter(|children| children.is_failed()).map(Readiness::to_string)
         };
-        let mut ready = conclusion.ready(children);
-        let mut data = Volumes::report(machine, cached, conclusion.is_failure());
-        data.warnings.extend(machine.run.take_warnings());
-        if let Some(ready) = &mut ready {
-            if let Some(cause) = pod_problem {
-                name_cause(ready, conclusion, cause);
+        let data = DataReport::of(machine, cached, conclusion.is_failure());
+        let mut events = data.events;
+        events.extend(machine.run.take_warnings());
+
+        let is_waiting = matches!(conclusion, Conclusion::Waiting(..));
+        let mut facts = ReadyFacts { lost_data: data.lost_data, is_waiting, ..ReadyFacts::default() };
+        if let Some(ready) = conclusion.ready(children) {
+            let is_of_children = conclusion.needs_children();
+            let mut details = Details { is_of_children, pod_problem, data_warning: data.warning, blockers: None };
+            if let Some(blockers) = find_blockers(machine) {
+                details.blockers = Some(blockers.message);
+                events.extend(blockers.event);
             }
-            if let Some(finding) = data.finding.filter(|_| ready.is_true()) {
-                ready.reason = finding.reason;
-                ready.message = finding.message;
-            }
-            data.warnings.extend(name_blockers(machine, ready));
-            withhold_progress(machine, cached, conclusion, ready);
+            let mut ready = details.add_to(ready);
+            withhold_progress(machine, cached, conclusion, &mut ready);
+            facts.conclusion = Some(ready);
+            facts.second_installation = second_installation(machine);
         }
-        let ready = ready.map(|ready| second_installation(machine).unwrap_or(ready));
+
         if shows_ready(machine) && !machine.run.is_plan() {
             for condition in data.conditions {
                 machine.run.reported().add_condition(condition);
             }
         }
-        let mut write = WriteReport::new(cached, machine.run.reported().clone(), data.obstacle.or(ready));
-        write.is_waiting = matches!(conclusion, Conclusion::Waiting(..));
-        let state = State::Writing(write);
+        let state = State::Writing(WriteReport::with_facts(cached, machine.run.reported().clone(), facts));
         let verdict = conclusion.verdict();
-        Publish { cached, was_done: verdict == Verdict::Done, verdict, fault, warnings: data.warnings, state }
+        Publish { cached, was_done: verdict == Verdict::Done, verdict, failure, events, state }
     }
 
-    /// Records the findings as Events, and the fault if no `Ready` shows it.
-    fn report_fault(&mut self, machine: &mut Machine<'_>) -> State<'a> {
-        if let Some(warning) = self.warnings.pop() {
-            return machine.warn(warning.reason(), warning.message().into(), State::WarningOfData);
+    /// Records the next Event. The failure comes last.
+    fn warn_next(&mut self, machine: &mut Machine<'_>) -> State<'a> {
+        if let Some(warning) = self.events.pop() {
+            return machine.warn(warning.reason(), warning.message().into(), State::Warning);
         }
-        let fault = self.fault.take().filter(|_| !shows_ready(machine));
-        fault.map_or(State::Done, |fault| machine.warn(RECONCILE_FAILED, fault, State::Warning))
+        match self.failure.take() {
+            Some(failure) if !shows_ready(machine) => machine.warn(RECONCILE_FAILED, failure, State::LastWarning),
+            Some(_) | None => State::Done,
+        }
     }
 
+    /// Fails the reconcile, because the write of its status has failed.
     fn not_written(&mut self, machine: &mut Machine<'_>, failure: &Failure) -> State<'a> {
         self.verdict = Verdict::Retry(match &self.verdict {
             Verdict::Retry(cause) | Verdict::RetryAfter(cause, _) | Verdict::GiveUp(cause) => {
@@ -109,24 +120,25 @@ impl<'a> Publish<'a> {
             Verdict::Done | Verdict::RequeueAfter(_) => format!("cannot write the status: {failure}"),
             Verdict::Panicked(_) | Verdict::CutShort(_) | Verdict::Unanswered => return State::Done,
         });
-        self.fault = Some(failure_cause(&self.verdict));
+        self.failure = Some(failure_cause(&self.verdict));
         if !failure.is(ErrorClass::Rejected) {
-            return self.report_fault(machine);
+            return self.warn_next(machine);
         }
         let ready = Conclusion::Failed(self.verdict.clone()).ready(None);
-        State::WritingRefusal(WriteReport::new(self.cached, StatusReport::default(), ready))
+        State::WritingRejection(WriteReport::new(self.cached, StatusReport::default(), ready))
     }
 
+    /// Writes the next of the unsaved fields in `names`. After the last one, it goes on to the Events.
     fn save_field(&mut self, machine: &mut Machine<'_>, mut names: IntoIter<String>) -> State<'a> {
         if let Some(name) = names.next() {
             return State::SavingField(WriteReport::new(self.cached, machine.run.reported().only(&name), None), names);
         }
         machine.run.report_refused();
-        // A retry would report the same. Without `Ready`, nothing has shown that the server accepts any status.
+        // The server has accepted `Ready`, so the remaining fields are invalid, and a retry would report the same ones.
         if self.was_done && shows_ready(machine) && machine.run.reported().has_unsaved_fields() {
             self.verdict = Verdict::GiveUp(failure_cause(&self.verdict));
         }
-        self.report_fault(machine)
+        self.warn_next(machine)
     }
 
     /// Fails a run that would count as done, if the server has dropped a field. A retry would be dropped too.
@@ -144,16 +156,16 @@ impl Procedure for Publish<'_> {
         loop {
             self.state = match &mut self.state {
                 State::Writing(write) => match ready!(write.advance(machine)) {
-                    Ok(_) => self.report_fault(machine),
+                    Ok(_) => self.warn_next(machine),
                     Err(failure) => self.not_written(machine, &failure),
                 },
-                State::WritingRefusal(write) => match ready!(write.advance(machine)) {
+                State::WritingRejection(write) => match ready!(write.advance(machine)) {
                     Ok(_) => {
                         let names = machine.run.reported().unsaved_names();
                         self.save_field(machine, names.into_iter())
                     }
                     // Otherwise nothing would show that the stored `Ready` is outdated.
-                    Err(_) => machine.warn("StatusNotWritten", failure_cause(&self.verdict), State::Warning),
+                    Err(_) => machine.warn("StatusNotWritten", failure_cause(&self.verdict), State::LastWarning),
                 },
                 State::SavingField(write, names) => match ready!(write.advance(machine)) {
                     Err(failure) if !failure.is(ErrorClass::Rejected) => State::Done,
@@ -162,8 +174,14 @@ impl Procedure for Publish<'_> {
                         self.save_field(machine, names)
                     }
                 },
-                State::WarningOfData => ready!(machine.response()).map(|_| self.report_fault(machine))?,
-                State::Warning => ready!(machine.response()).map(|_| State::Done)?,
+                State::Warning => {
+                    ready!(machine.completion())?;
+                    self.warn_next(machine)
+                }
+                State::LastWarning => {
+                    ready!(machine.completion())?;
+                    State::Done
+                }
                 State::Done => return Poll::Ready(Ok(self.finish(machine))),
             };
         }
@@ -178,12 +196,14 @@ fn second_installation(machine: &mut Machine<'_>) -> Option<Condition> {
     Some(Readiness::in_progress("Contested", format!("{names}, undo each other's changes; remove one")).into())
 }
 
+/// True if this parent gets a `Ready` from this controller.
 fn shows_ready(machine: &Machine<'_>) -> bool {
-    let is_left = matches!(machine.memory.status().ready_owner(), ReadyOwner::Foreign | ReadyOwner::Unclear { .. });
-    machine.rules.writes_ready() && !is_left && !machine.lifecycle().is_deselected()
+    let is_foreign = matches!(machine.memory.status().ready_owner(), ReadyOwner::Foreign | ReadyOwner::Unclear { .. });
+    machine.rules.writes_ready() && !is_foreign && !machine.lifecycle().is_deselected()
 }
 
-/// Keeps the stored message in `ready` if only a child's progress has changed, and schedules the run that writes it.
+/// Keeps the stored message in `ready` if only a child's progress has changed, such as its count of ready Pods. That
+/// saves a write for each Pod. It schedules the run that writes the new message.
 fn withhold_progress(machine: &mut Machine<'_>, cached: &dyn Cached, conclusion: &Conclusion, ready: &mut Condition) {
     let progress = machine.memory.progress();
     if !conclusion.needs_children() || !machine.rules.writes_ready() {
@@ -191,6 +211,7 @@ fn withhold_progress(machine: &mut Machine<'_>, cached: &dyn Cached, conclusion:
     }
     let parent = || cached.masked(ProgressDelay::FIELDS).unwrap_or_default();
     if let Some(left) = progress.withhold(machine.clocks.now, parent, machine.rules.ready_type(), ready) {
-        machine.notify(timer_after(machine, conclusion)(left));
+        let timer = timer_after(machine, conclusion);
+        machine.notify(timer(left));
     }
 }

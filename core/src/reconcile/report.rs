@@ -1,52 +1,49 @@
-//! [`WriteReport`] writes what a reconciler has reported, and [`SetStatus`] is one call of `set_status`.
+//! [`WriteReport`]: writes the status fields and conditions from `cx.report`, together with the library's own conditions.
+//!
+//! Those are `Ready`, `ReadyNotes`, and a state of the rollout that has waited for this write. `observedGeneration` is
+//! written only with `Ready`. Only the response shows whether the server drops a field, so a second write may follow
+//! to correct `Ready`.
 
 use super::caches::{Cached, ChildRef};
 use super::failure::Failure;
 use super::inputs::input_record;
 use super::io::Notice;
 use super::machine::{Machine, Outcome, Procedure};
+use super::ready::{ReadyFacts, decide_ready};
 use super::status::WriteStatus;
 use crate::controller::Verdict;
 use crate::controller::ending::Conclusion;
 use crate::object::Condition;
 use crate::operator::children::Note;
 use crate::operator::ready_notes::ReadyNotes;
-use crate::operator::rollout::HELD;
-use crate::operator::status::{ProgressDelay, StatusReport, StatusUpdate};
+use crate::operator::status::{ProgressDelay, StatusReport};
 use crate::time::Duration;
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::mem;
 use core::task::{Poll, ready};
 use serde_json::Value;
 
-/// Writes a report, and with `ready` also `observedGeneration`. If the server drops a field, a second write names it in
-/// `ready`. The result is true if the status has changed.
+/// The result is true if the status has changed.
 pub struct WriteReport<'a> {
     cached: &'a dyn Cached,
     report: StatusReport,
-    ready: Option<Condition>,
-    /// `ready` is that of `End::waiting`.
-    pub(super) is_waiting: bool,
-    /// `None` before each write.
+    facts: ReadyFacts,
+    /// `None` before each write, and if there is nothing to write.
     write: Option<WriteStatus>,
     is_second_write: bool,
     has_changed: bool,
 }
 
 impl<'a> WriteReport<'a> {
-    pub(super) fn new(cached: &'a dyn Cached, report: StatusReport, ready: Option<Condition>) -> Box<Self> {
-        Box::new(WriteReport {
-            cached,
-            report,
-            ready,
-            is_waiting: false,
-            write: None,
-            is_second_write: false,
-            has_changed: false,
-        })
+    /// `conclusion` is the library's only fact about `Ready`. Without one, `Ready` stays as it is.
+    pub(super) fn new(cached: &'a dyn Cached, report: StatusReport, conclusion: Option<Condition>) -> Box<Self> {
+        WriteReport::with_facts(cached, report, ReadyFacts { conclusion, ..ReadyFacts::default() })
+    }
+
+    pub(super) fn with_facts(cached: &'a dyn Cached, report: StatusReport, facts: ReadyFacts) -> Box<Self> {
+        Box::new(WriteReport { cached, report, facts, write: None, is_second_write: false, has_changed: false })
     }
 
     /// Reports that the reconcile is past its deadline. It cannot be cancelled, so it ends later.
@@ -56,7 +53,7 @@ impl<'a> WriteReport<'a> {
     }
 
     fn start(&self, machine: &mut Machine<'_>) -> Result<Option<WriteStatus>, Failure> {
-        let conditions = self.conditions(machine)?;
+        let conditions = self.ready_conditions(machine)?;
         let has_ready = !conditions.is_empty();
         if !has_ready && self.report.is_empty() && machine.run.latest_parent().pending_state().is_none() {
             return Ok(None);
@@ -70,25 +67,26 @@ impl<'a> WriteReport<'a> {
         WriteStatus::start(machine, update, self.cached)
     }
 
-    /// `Ready` and its notes, if they are written.
-    fn conditions(&self, machine: &Machine<'_>) -> Result<Vec<Condition>, Failure> {
-        let is_written = machine.rules.writes_ready() && !machine.lifecycle().is_deselected();
-        let Some(ready) = self.ready.clone().filter(|_| is_written) else { return Ok(Vec::new()) };
-        let ready_type = machine.rules.ready_type();
-        let ready = self.report.dropped().override_ready(ready);
-        let objection = self.report.objection(ready_type).filter(|_| ready.is_true());
+    /// `Ready` and `ReadyNotes`, or nothing if `Ready` stays as it is.
+    fn ready_conditions(&self, machine: &Machine<'_>) -> Result<Vec<Condition>, Failure> {
+        if !machine.rules.writes_ready() || machine.lifecycle().is_deselected() {
+            return Ok(Vec::new());
+        }
+        let Some(ready) = decide_ready(&self.facts, &self.report, machine.rules.ready_type()) else {
+            return Ok(Vec::new());
+        };
         let notes = ReadyNotes {
             // Only a rollout reads it.
-            is_waiting: (self.is_waiting || objection.is_some()) && machine.caches.fleet().is_some(),
+            is_waiting: ready.is_waiting && machine.caches.fleet().is_some(),
             lost: self.lost_children(machine)?,
             inputs: input_record(machine, self.cached)?,
         };
-        let ready = Condition { type_: ready_type.into(), ..objection.cloned().unwrap_or(ready) };
-        let notes = notes.beside(&ready);
-        Ok([ready, notes].into())
+        let notes = notes.beside(&ready.condition);
+        Ok([ready.condition, notes].into())
     }
 
-    /// A child stays lost until it is applied, or a complete reconcile does not want it.
+    /// The children with data that are missing, each by the name of its note. A child stays in this set until it is
+    /// applied, or a complete reconcile does not want it.
     fn lost_children(&self, machine: &Machine<'_>) -> Result<BTreeSet<String>, Failure> {
         let children = machine.run.children();
         let is_complete = machine.run.has_pruned() && !children.has_leftover() && children.skipped().is_empty();
@@ -116,69 +114,15 @@ impl Procedure for WriteReport<'_> {
             self.has_changed |= written.has_changed;
             machine.memory.status_mut().add_dropped(&written.dropped);
             machine.run.reported().saved(&self.report, written.dropped);
-            if self.is_second_write || self.ready.is_none() || machine.run.reported().dropped() == self.report.dropped()
-            {
-                break;
+
+            let is_ready_outdated =
+                self.facts.has_condition() && machine.run.reported().dropped() != self.report.dropped();
+            if !is_ready_outdated || self.is_second_write {
+                return Poll::Ready(Ok(self.has_changed));
             }
             self.report = machine.run.reported().clone();
             self.write = None;
             self.is_second_write = true;
-        }
-        Poll::Ready(Ok(self.has_changed))
-    }
-}
-
-/// One call of `set_status`. The result is true if the status has changed.
-pub struct SetStatus<'a>(State<'a>);
-
-enum State<'a> {
-    /// The arguments are a part of the report.
-    Reporting(Box<WriteReport<'a>>),
-    /// In the older forms, nothing else may read the schema of a skipped child.
-    ReadingSchemas(StatusUpdate, &'a dyn Cached),
-    Writing(Option<WriteStatus>),
-}
-
-impl<'a> SetStatus<'a> {
-    /// Starts a call. `update` has its fields and `conditions`.
-    pub fn start(
-        machine: &mut Machine<'_>,
-        cached: &'a dyn Cached,
-        mut update: StatusUpdate,
-        conditions: Vec<Condition>,
-    ) -> Result<Self, Failure> {
-        if !machine.rules.form.is_reconciler() {
-            // Without `Ready`, the generation would say that a held edit was acted on.
-            let is_held = machine.run.turn().obstacle().is_some_and(|why| why.reason() == HELD);
-            update.writes_generation = machine.rules.writes_generation && !is_held;
-            let state = State::ReadingSchemas(update, cached);
-            return Ok(SetStatus(machine.read_schemas(|_, kind| kind.is_schema_wanted(), state)));
-        }
-        let stored = cached.to_json()?;
-        machine.run.report(Some(machine.caches), |report| {
-            report.state(&stored["status"], &update);
-            for condition in conditions {
-                report.add_condition(condition);
-            }
-            Ok(SetStatus(State::Reporting(WriteReport::new(cached, report.clone(), None))))
-        })
-    }
-}
-
-impl Procedure for SetStatus<'_> {
-    type Output = bool;
-    const IS_ESSENTIAL: bool = false;
-
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<bool> {
-        loop {
-            self.0 = match &mut self.0 {
-                State::Reporting(write) => return write.advance(machine),
-                State::ReadingSchemas(update, cached) => {
-                    ready!(machine.response())?;
-                    State::Writing(WriteStatus::start(machine, mem::take(update), *cached)?)
-                }
-                State::Writing(write) => return write.advance(machine).map_ok(|written| written.has_changed),
-            };
         }
     }
 }

@@ -4,11 +4,11 @@ use super::caches::ChildRef;
 use super::inputs::changed_inputs;
 use super::io::{Limitation, Notice};
 use super::machine::Machine;
-use crate::object::Condition;
 use crate::operator::Readiness;
 use crate::operator::plan::ObjectName;
 use crate::operator::rollout::{Candidate, Census, keeps_running};
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 /// The reason of the Event, which also introduces its text in the message of `Ready`.
@@ -17,9 +17,15 @@ pub(super) const BLOCKED: &str = "RolloutBlocked";
 /// Keeps the message within the 1 KiB of an Event.
 const MAX_NAMED: usize = 3;
 
-/// Names the holders that stop a rollout or delay a rollback in a waiting parent's `ready`. Returns a warning if it is the first
-/// to wait in a stopped rollout. A delay gets no warning, because most rollbacks have one.
-pub(super) fn name_blockers(machine: &Machine<'_>, ready: &mut Condition) -> Option<Readiness> {
+/// The parents whose slots stop a rollout or delay a rollback, as a waiting parent reports them.
+pub(super) struct Blockers {
+    /// It goes into `Ready`.
+    pub(super) message: String,
+    /// Set if the parent is the first to wait in a stopped rollout. A delay gets none, because most rollbacks have one.
+    pub(super) event: Option<Readiness>,
+}
+
+pub(super) fn find_blockers(machine: &Machine<'_>) -> Option<Blockers> {
     let fleet = machine.caches.fleet().filter(|_| machine.run.awaits_rollout())?;
     let rules = fleet.rules();
     let mut blockers = Vec::new();
@@ -49,8 +55,8 @@ pub(super) fn name_blockers(machine: &Machine<'_>, ready: &mut Condition) -> Opt
         if named.len() < blockers.len() { " and others" } else { "" },
         Vec::from_iter(named.iter().map(|key| rules.release_command(&machine.kubectl_name_of(key)))).join("; "),
     );
-    ready.message += &format!("{}{BLOCKED}: {message}", if ready.message.is_empty() { "" } else { "; " });
-    (is_first && is_stopped).then(|| Readiness::failed(BLOCKED, message))
+    let event = (is_first && is_stopped).then(|| Readiness::failed(BLOCKED, &message));
+    Some(Blockers { message, event })
 }
 
 /// Call it before `child` gets other contents. It warns if only a new release that has kept its revision explains that.

@@ -1,7 +1,7 @@
 //! [`UnhealthyParents`]: the parents whose stored `Ready` or `DataIntact` is false. It is for metrics, and no decision reads it.
 
 use super::caches::Cached;
-use super::diagnose::named_cause;
+use super::ready::pod_problem_in;
 use super::rules::Rules;
 use crate::object::Key;
 use crate::operator::pods::is_start_failure;
@@ -58,7 +58,7 @@ impl FalseCondition {
 
 /// A silent reason must not hide a Pod problem. For example, a Job with a wrong image stays `Running` for ever.
 fn counted_reason<'a>(reason: &'a str, message: &str) -> &'a str {
-    if SILENT.contains(&reason) && named_cause(reason, message).is_some_and(needs_attention) {
+    if SILENT.contains(&reason) && pod_problem_in(reason, message).is_some_and(needs_attention) {
         POD_PROBLEM
     } else if reason.len() > MAX_REASON_BYTES {
         OTHER

@@ -1,20 +1,22 @@
-//! [`Volumes`]: what the caches show about the data of a parent, and the conditions that report it. It takes no request.
+//! [`Volumes`]: what the caches show about a parent's StatefulSets, their PersistentVolumeClaims and their passwords.
+//!
+//! A StatefulSet is *protected* unless its parent is being deleted, or it was applied as one whose volumes may be lost.
+//! A *finding* is a sign that its data is in danger. `data_report.rs` turns the findings into conditions and Events.
 
-use super::caches::{Cached, ChildRef, ChildState, ClaimCache};
+use super::caches::{ChildRef, ChildState, ClaimCache};
 use super::machine::Machine;
-use crate::object::{Condition, Key, Resource};
+use crate::object::{Key, Resource};
 use crate::operator::Readiness;
 use crate::operator::children::requires;
 use crate::operator::field_mask::FieldMask;
-use crate::operator::view::{condition, conditions, metadata};
-use crate::operator::volumes::{ACCEPTED, Claim, ClaimUse, GENERATED, Generated, NewSecret, VolumeRecord};
-use crate::operator::volumes::{RECORD_FIELDS, SECRET_FIELDS, SET_FIELDS, claims_of, rescue};
+use crate::operator::view::metadata;
+use crate::operator::volumes::{Claim, ClaimUse, GENERATED, Generated, NewSecret, VolumeRecord};
+use crate::operator::volumes::{SECRET_FIELDS, SET_FIELDS, claims_of, rescue};
 use crate::time::Duration;
 use alloc::collections::BTreeSet;
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 const SECRETS: Resource = Resource::namespaced("", "v1", "secrets", "Secret");
 
@@ -24,26 +26,14 @@ pub(super) const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The protected StatefulSets of a parent, whether or not this reconcile has reached them.
 pub(super) struct Volumes {
     sets: Vec<Set>,
-    /// The cache may still lack claims.
     is_loading: bool,
 }
 
+/// A protected StatefulSet, with those of its claims that are cached and have a volume.
 struct Set {
     key: Key,
     object: Value,
     claims: Vec<(ClaimUse, Claim)>,
-}
-
-/// What the end of a reconcile says about the data.
-#[derive(Default)]
-pub(super) struct DataReport {
-    /// It replaces `Ready`.
-    pub(super) obstacle: Option<Condition>,
-    pub(super) conditions: Vec<Condition>,
-    /// A true `Ready` gets its reason and message, so that `kubectl get` shows it.
-    pub(super) finding: Option<Condition>,
-    /// Each one is an Event.
-    pub(super) warnings: Vec<Readiness>,
 }
 
 impl Volumes {
@@ -80,64 +70,13 @@ impl Volumes {
         self.new_secret(machine).filter(|(why, _)| matches!(why, NewSecret::Replaces(_))).map(|(_, finding)| finding)
     }
 
-    /// True if only the server can show which volumes the parent has had, because its type has no conditions.
-    pub(super) fn needs_stored_record(machine: &Machine<'_>, cached: &dyn Cached) -> bool {
-        let has_record = watches_claims(machine) && machine.rules.writes_ready();
-        has_record && with_conditions(machine, cached).is_none() && Volumes::of(machine).claims().next().is_some()
-    }
-
-    /// Decides what to write and to record. A deleted claim hides the reconciler's own failure, and a new password does not.
-    pub(super) fn report(machine: &mut Machine<'_>, cached: &dyn Cached, has_failed: bool) -> DataReport {
-        if !watches_claims(machine) || machine.lifecycle().is_leaving() {
-            return DataReport::default();
-        }
-        let volumes = Volumes::of(machine);
-        let parent = with_conditions(machine, cached);
-        // The claims may have arrived too late for a read of the record. Their events run the parent again.
-        let is_record_known = parent.is_some();
-        let parent = parent.unwrap_or_default();
-        let ready_type = machine.rules.ready_type();
-        let report_type = machine.rules.data_intact_type();
-        let record_type = format!("{report_type}Notes");
-
-        let mut record = volumes.record(machine, condition(&parent, &record_type).message());
-        let replaced = record.compare(volumes.claims(), metadata(&parent).annotation(ACCEPTED).unwrap_or_default());
-        let replaced = replaced.map(|it| Readiness::failed("VolumeReplaced", it.describe(&machine.kubectl_name())));
-        let deleted = volumes.deleted_claim(machine);
-        let secret = volumes.new_secret(machine);
-        let password = secret.as_ref().filter(|(why, _)| *why != NewSecret::Added && !has_failed);
-        let mut obstacle = deleted.clone().or(password.map(|(_, finding)| finding.clone())).map(Condition::from);
-        let mut warnings = Vec::from_iter(replaced.into_iter().chain(secret.map(|(_, finding)| finding)));
-        let mut finding = warnings.first().cloned().map(Condition::from);
-        warnings.extend(deleted);
-
-        // A restart must not withdraw an alarm.
-        if volumes.is_loading {
-            let is_about_data = |ready: &Condition| matches!(&*ready.reason, "ClaimDeleted" | "NewPassword");
-            obstacle = obstacle.or_else(|| stored_condition(&parent, ready_type).filter(is_about_data));
-            finding = finding.or_else(|| stored_condition(&parent, &report_type));
-        }
-        if obstacle.is_some() || finding.is_some() {
-            machine.run_after(RECHECK_INTERVAL);
-        }
-        let record = record.message().map(|message| Condition::new(&record_type, true, "Recorded", message));
-        let conditions =
-            [(report_type, finding.clone()), (record_type, record)].into_iter().filter_map(|(type_, wanted)| {
-                match wanted {
-                    Some(wanted) => Some(Condition { type_, ..wanted }),
-                    None => condition(&parent, &type_).exists().then(|| Condition::absent(&type_)),
-                }
-            });
-        DataReport { obstacle, conditions: conditions.filter(|_| is_record_known).collect(), finding, warnings }
-    }
-
-    /// The `stored` record, with the claims that have come and gone.
-    fn record(&self, machine: &Machine<'_>, stored: &str) -> VolumeRecord {
+    /// Brings the `stored` record of each claim's volume up to date with the claims that have come and gone.
+    pub(super) fn record(&self, machine: &Machine<'_>, stored: &str) -> VolumeRecord {
         let mut record = VolumeRecord::parse(stored, &machine.parent.reference.uid);
         for set in &self.sets {
             record.observe(&set.key, &set.object, &set.claims);
         }
-        // Otherwise a StatefulSet that is missing may be about to be created again.
+        // Unless the reconcile is complete, a StatefulSet that is missing may be about to be created again.
         if machine.run.has_pruned() {
             let skipped = machine.run.children().skipped().iter().map(|id| &id.key);
             record.retain(self.sets.iter().map(|set| &set.key).chain(skipped));
@@ -145,8 +84,8 @@ impl Volumes {
         record
     }
 
-    /// The most serious finding about a generated Secret.
-    fn new_secret(&self, machine: &Machine<'_>) -> Option<(NewSecret, Readiness)> {
+    /// The most serious finding about a generated Secret. Each is compared with the oldest claim of its StatefulSet.
+    pub(super) fn new_secret(&self, machine: &Machine<'_>) -> Option<(NewSecret, Readiness)> {
         let mut findings = Vec::new();
         for set in &self.sets {
             let Some((oldest, claim)) = set.claims.iter().min_by_key(|(_, claim)| claim.created) else { continue };
@@ -165,7 +104,12 @@ impl Volumes {
         self.sets.iter().any(|set| set.requires(secret))
     }
 
-    fn claims(&self) -> impl Iterator<Item = &(ClaimUse, Claim)> {
+    /// True if the cache may still lack claims.
+    pub(super) fn is_loading(&self) -> bool {
+        self.is_loading
+    }
+
+    pub(super) fn claims(&self) -> impl Iterator<Item = &(ClaimUse, Claim)> {
         self.sets.iter().flat_map(|set| &set.claims)
     }
 }
@@ -186,21 +130,38 @@ impl Set {
     }
 }
 
-/// Adds the annotation [`GENERATED`] to the body that creates a create-only Secret.
-pub(super) fn note_generation(machine: &Machine<'_>, parent_created: u64, is_renewal: bool, secret: &mut Value) {
-    if watches_claims(machine) {
-        let predecessors = machine.memory.created().secrets().filter(|name| !metadata(secret).has_name(name));
-        let volumes = Volumes::of(machine);
-        // A StatefulSet that was applied first no longer shows what it required.
-        let is_changed_set = |child: &ChildState| child.was_changed && protecting_cache(machine, &child.id).is_some();
-        let has_changed_set = machine.run.children().applied().iter().any(|child| is_changed_set(child));
-        let is_unwanted = |name: &str| machine.run.children().wanted().all(|id| id.key.name() != name);
-        let predecessors = predecessors.filter(|name| volumes.requires(name) || (has_changed_set && is_unwanted(name)));
-        let lost = is_renewal.then(|| metadata(secret).name());
-        let predecessors = lost.into_iter().chain(predecessors).map(String::from).collect();
-        let generated = Generated { at: machine.clocks.unix.as_secs(), parent_created, predecessors };
-        secret["metadata"]["annotations"][GENERATED] = generated.text().into();
+/// Adds the annotation [`GENERATED`] to the body that creates a create-only Secret. `is_renewal` is true if the parent
+/// has had a Secret of the same name.
+///
+/// The annotation names the Secrets whose place this one may take. For example, a release renames the Secret `password`
+/// to `credentials`. The StatefulSet still requires `password` when `credentials` is created, so that is a predecessor.
+pub(super) fn annotate_generated_secret(
+    machine: &Machine<'_>,
+    parent_created: u64,
+    is_renewal: bool,
+    secret: &mut Value,
+) {
+    if !watches_claims(machine) {
+        return;
     }
+    let volumes = Volumes::of(machine);
+    let children = machine.run.children();
+    // A StatefulSet that was applied first no longer shows what it required, so any unwanted Secret counts then.
+    let is_changed_set = |child: &ChildState| child.was_changed && protecting_cache(machine, &child.id).is_some();
+    let has_changed_set = children.applied().iter().any(|child| is_changed_set(child));
+    let is_unwanted = |name: &str| children.wanted().all(|id| id.key.name() != name);
+
+    let mut predecessors = Vec::new();
+    if is_renewal {
+        predecessors.push(String::from(metadata(secret).name()));
+    }
+    for name in machine.memory.created().secrets().filter(|name| !metadata(secret).has_name(name)) {
+        if volumes.requires(name) || (has_changed_set && is_unwanted(name)) {
+            predecessors.push(name.into());
+        }
+    }
+    let generated = Generated { at: machine.clocks.unix.as_secs(), parent_created, predecessors };
+    secret["metadata"]["annotations"][GENERATED] = generated.text().into();
 }
 
 /// The cache of the claims of a child, if that is a StatefulSet whose data is protected.
@@ -209,16 +170,8 @@ pub(super) fn protecting_cache<'a>(machine: &Machine<'a>, id: &ChildRef) -> Opti
     machine.caches.claims(id.kind).filter(|_| !machine.parent.is_terminating && !is_disposable())
 }
 
-/// What the rules read of the parent, or `None` if its conditions are not known.
-fn with_conditions(machine: &Machine<'_>, cached: &dyn Cached) -> Option<Value> {
-    let mut parent = cached.masked(RECORD_FIELDS).ok()?;
-    if conditions(&parent).iter().next().is_none() {
-        parent["status"] = json!({"conditions": machine.memory.status().hidden_conditions()?});
-    }
-    Some(parent)
-}
-
-fn watches_claims(machine: &Machine<'_>) -> bool {
+/// True if the controller has a cache of claims, as a `Reconciler` with StatefulSets does.
+pub(super) fn watches_claims(machine: &Machine<'_>) -> bool {
     machine.caches.kinds().any(|(kind, _)| machine.caches.claims(kind).is_some())
 }
 
@@ -229,8 +182,4 @@ fn latest(machine: &Machine<'_>, id: &ChildRef, mask: FieldMask) -> Option<Value
         Some(object) => Some(object.into_owned()),
         None => machine.caches.kind(id.kind).get(&id.key)?.masked(mask).ok(),
     }
-}
-
-fn stored_condition(parent: &Value, type_: &str) -> Option<Condition> {
-    serde_json::from_value(condition(parent, type_).0.clone()).ok()
 }

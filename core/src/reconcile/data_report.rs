@@ -1,0 +1,134 @@
+//! [`DataReport`]: what the end of a reconcile says about a parent's data. It reads only the caches.
+//!
+//! Each finding becomes an Event. For each of the two conditions, the first row that applies decides:
+//!
+//! | The finding | Replaces `Ready` | Makes `DataIntact` false |
+//! |---|---|---|
+//! | `ClaimDeleted`: a PersistentVolumeClaim is being deleted | yes | no |
+//! | `VolumeReplaced`: a claim has another volume than the recorded one | no | yes |
+//! | `NewPassword`: a generated Secret may not open older data | unless the reconcile has failed | yes |
+//! | `NewSecret`: a generated Secret was added beside older data | no | yes |
+//!
+//! `DataIntact` exists only while it is false. The *volume record* is the message of the condition `DataIntactNotes`.
+
+use super::caches::Cached;
+use super::machine::Machine;
+use super::volumes::{RECHECK_INTERVAL, Volumes, watches_claims};
+use crate::object::Condition;
+use crate::operator::Readiness;
+use crate::operator::view::{condition, conditions, metadata};
+use crate::operator::volumes::{ACCEPTED, NewSecret, RECORD_FIELDS};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde_json::{Value, json};
+
+/// The findings, in the forms in which they are written.
+#[derive(Default)]
+pub(super) struct DataReport {
+    /// It replaces `Ready`.
+    pub(super) lost_data: Option<Condition>,
+    /// The finding that makes `DataIntact` false.
+    pub(super) warning: Option<Condition>,
+    /// The writes and removals of `DataIntact` and the volume record.
+    pub(super) conditions: Vec<Condition>,
+    pub(super) events: Vec<Readiness>,
+}
+
+impl DataReport {
+    /// Also schedules the next check, if a condition shows a finding.
+    pub(super) fn of(machine: &mut Machine<'_>, cached: &dyn Cached, has_failed: bool) -> Self {
+        if !watches_claims(machine) || machine.lifecycle().is_leaving() {
+            return DataReport::default();
+        }
+        let volumes = Volumes::of(machine);
+        let parent = with_conditions(machine, cached);
+        // The claims may have arrived too late for a read of the record. Their events run the parent again.
+        let is_record_known = parent.is_some();
+        let parent = parent.unwrap_or_default();
+        let intact_type = machine.rules.data_intact_type();
+        let record_type = format!("{intact_type}Notes");
+
+        let mut record = volumes.record(machine, condition(&parent, &record_type).message());
+        let replaced = record.compare(volumes.claims(), metadata(&parent).annotation(ACCEPTED).unwrap_or_default());
+        let findings = Findings {
+            replaced_volume: replaced
+                .map(|it| Readiness::failed("VolumeReplaced", it.describe(&machine.kubectl_name()))),
+            deleted_claim: volumes.deleted_claim(machine),
+            new_secret: volumes.new_secret(machine),
+        };
+        let mut lost_data = findings.lost_data(has_failed).cloned().map(Condition::from);
+        let mut warning = findings.warning().cloned().map(Condition::from);
+
+        // After a restart the cache lacks claims for a while, which must not clear what is stored.
+        if volumes.is_loading() {
+            let is_about_data = |ready: &Condition| matches!(&*ready.reason, "ClaimDeleted" | "NewPassword");
+            lost_data =
+                lost_data.or_else(|| stored_condition(&parent, machine.rules.ready_type()).filter(is_about_data));
+            warning = warning.or_else(|| stored_condition(&parent, &intact_type));
+        }
+        if lost_data.is_some() || warning.is_some() {
+            machine.run_after(RECHECK_INTERVAL);
+        }
+
+        let mut conditions = Vec::new();
+        if is_record_known {
+            let record = record.message().map(|message| Condition::new(&record_type, true, "Recorded", message));
+            conditions.extend(write_or_remove(&parent, intact_type, warning.clone()));
+            conditions.extend(write_or_remove(&parent, record_type, record));
+        }
+        DataReport { lost_data, warning, conditions, events: findings.into_events() }
+    }
+}
+
+struct Findings {
+    deleted_claim: Option<Readiness>,
+    replaced_volume: Option<Readiness>,
+    new_secret: Option<(NewSecret, Readiness)>,
+}
+
+impl Findings {
+    fn lost_data(&self, has_failed: bool) -> Option<&Readiness> {
+        let new_password = match &self.new_secret {
+            Some((NewSecret::Replaces(_) | NewSecret::InheritsClaim, finding)) if !has_failed => Some(finding),
+            Some(_) | None => None,
+        };
+        self.deleted_claim.as_ref().or(new_password)
+    }
+
+    fn warning(&self) -> Option<&Readiness> {
+        self.replaced_volume.as_ref().or(self.new_secret.as_ref().map(|(_, finding)| finding))
+    }
+
+    fn into_events(self) -> Vec<Readiness> {
+        let new_secret = self.new_secret.map(|(_, finding)| finding);
+        [self.replaced_volume, new_secret, self.deleted_claim].into_iter().flatten().collect()
+    }
+}
+
+/// True if only the server can show the volume record, because the parent's cached type has no conditions.
+pub(super) fn needs_stored_record(machine: &Machine<'_>, cached: &dyn Cached) -> bool {
+    let has_record = watches_claims(machine) && machine.rules.writes_ready();
+    has_record && with_conditions(machine, cached).is_none() && Volumes::of(machine).claims().next().is_some()
+}
+
+/// The parent, with its conditions from the cache or else from memory. `None` if neither has them.
+fn with_conditions(machine: &Machine<'_>, cached: &dyn Cached) -> Option<Value> {
+    let mut parent = cached.masked(RECORD_FIELDS).ok()?;
+    if conditions(&parent).iter().next().is_none() {
+        parent["status"] = json!({"conditions": machine.memory.status().hidden_conditions()?});
+    }
+    Some(parent)
+}
+
+/// Writes `wanted` as the condition of this type. Without it, this removes the stored one, if there is one.
+fn write_or_remove(parent: &Value, type_: String, wanted: Option<Condition>) -> Option<Condition> {
+    match wanted {
+        Some(wanted) => Some(Condition { type_, ..wanted }),
+        None => condition(parent, &type_).exists().then(|| Condition::absent(&type_)),
+    }
+}
+
+fn stored_condition(parent: &Value, type_: &str) -> Option<Condition> {
+    serde_json::from_value(condition(parent, type_).0.clone()).ok()
+}

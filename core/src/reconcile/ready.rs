@@ -1,0 +1,157 @@
+//! What a parent's `Ready` condition says. The functions here are pure.
+//!
+//! In [`decide_ready`], the first row that applies decides:
+//!
+//! | The fact | `Ready` |
+//! |---|---|
+//! | No data is lost, and the conclusion has no condition, as during a short retry | stays as it is |
+//! | The server has dropped a status field | `StatusFieldDropped`, with the message of a row below that is not true |
+//! | Data is lost, or about to be | `ClaimDeleted` or `NewPassword` |
+//! | A second installation keeps changing a child | `Contested` |
+//! | The conclusion is ready, and the reconciler has reported a `Ready` that is not true | the reconciler's |
+//! | Otherwise | the conclusion's, with its [`Details`] |
+//!
+//! The conclusion of a complete reconcile has the readiness of the children, from `readiness.rs`. No `Ready` is written
+//! for a deselected parent, or over that of another operator (`foreign.rs`).
+
+use super::rollout_reports::BLOCKED;
+use crate::object::Condition;
+use crate::operator::readiness::{IN_PROGRESS, POD_PROBLEM};
+use crate::operator::status::StatusReport;
+use alloc::format;
+use alloc::string::String;
+
+/// What the library has found out about a parent. Each condition is what `Ready` says if that fact decides.
+#[derive(Default)]
+pub(super) struct ReadyFacts {
+    pub(super) lost_data: Option<Condition>,
+    /// Set only together with `conclusion`.
+    pub(super) second_installation: Option<Condition>,
+    pub(super) conclusion: Option<Condition>,
+    /// The conclusion is `Waiting`.
+    pub(super) is_waiting: bool,
+}
+
+impl ReadyFacts {
+    /// False if `Ready` stays as it is.
+    pub(super) fn has_condition(&self) -> bool {
+        self.most_urgent().is_some()
+    }
+
+    fn most_urgent(&self) -> Option<&Condition> {
+        self.lost_data.as_ref().or(self.second_installation.as_ref()).or(self.conclusion.as_ref())
+    }
+}
+
+/// The `Ready` to write.
+pub(super) struct Ready {
+    pub(super) condition: Condition,
+    /// The reconciler has not completed, by its conclusion or by the `Ready` that it has reported.
+    pub(super) is_waiting: bool,
+}
+
+/// Decides `Ready`, whose type is `ready_type`. Returns `None` if it stays as it is.
+pub(super) fn decide_ready(facts: &ReadyFacts, report: &StatusReport, ready_type: &str) -> Option<Ready> {
+    let of_library = report.dropped().override_ready(facts.most_urgent()?.clone());
+    let of_reconciler = report.objection(ready_type).filter(|_| of_library.is_true());
+    Some(Ready {
+        is_waiting: facts.is_waiting || of_reconciler.is_some(),
+        condition: Condition { type_: ready_type.into(), ..of_reconciler.cloned().unwrap_or(of_library) },
+    })
+}
+
+/// What changes the reason and the message of the conclusion's condition, but not its status.
+///
+/// The message is a stored format, which a later process parses: `TEXT; PodProblem: CAUSE; RolloutBlocked: BLOCKERS`.
+/// Each part is optional. With the reason `PodProblem`, the message begins with the cause.
+pub(super) struct Details {
+    /// The condition is the readiness of the children.
+    pub(super) is_of_children: bool,
+    /// Why the Pods of an unready workload do not start.
+    pub(super) pod_problem: Option<String>,
+    /// A false `DataIntact`.
+    pub(super) data_warning: Option<Condition>,
+    /// The parents that keep this one waiting in the rollout.
+    pub(super) blockers: Option<String>,
+}
+
+impl Details {
+    pub(super) fn add_to(self, mut ready: Condition) -> Condition {
+        if let Some(cause) = self.pod_problem {
+            if self.is_of_children && ready.reason == IN_PROGRESS {
+                // The cause replaces a count of Pods, which would change with each turn of a crash loop.
+                ready.reason = POD_PROBLEM.into();
+                ready.message = cause;
+            } else if ready.reason != "ReplicaFailure" {
+                ready.message += &format!("; {POD_PROBLEM}: {cause}");
+            }
+        }
+
+        // `kubectl get` shows only `Ready`, so a true one repeats the warning.
+        if let Some(warning) = self.data_warning.filter(|_| ready.is_true()) {
+            ready.reason = warning.reason;
+            ready.message = warning.message;
+        }
+
+        if let Some(blockers) = self.blockers {
+            let separator = if ready.message.is_empty() { "" } else { "; " };
+            ready.message += &format!("{separator}{BLOCKED}: {blockers}");
+        }
+        ready
+    }
+}
+
+/// The [`Details::pod_problem`] in a stored `Ready` with this reason and message.
+pub(super) fn pod_problem_in<'a>(reason: &str, message: &'a str) -> Option<&'a str> {
+    let without_blockers = message.split(&format!("; {BLOCKED}: ")).next()?;
+    if reason == POD_PROBLEM {
+        return Some(without_blockers);
+    }
+    let (_, cause) = without_blockers.split_once(&format!("; {POD_PROBLEM}: "))?;
+    Some(cause)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn condition(is_true: bool, reason: &str) -> Condition {
+        Condition::new("Ready", is_true, reason, "text")
+    }
+
+    #[test]
+    fn ready_follows_the_first_fact_that_applies() {
+        let mut report = StatusReport::default();
+        report.add_condition(condition(false, "Own"));
+        let reason = |facts: &ReadyFacts| decide_ready(facts, &report, "Ready").map(|ready| ready.condition.reason);
+
+        let mut facts = ReadyFacts::default();
+        assert_eq!(reason(&facts), None);
+        facts.conclusion = Some(condition(true, "Ready"));
+        assert_eq!(reason(&facts).unwrap(), "Own");
+        facts.conclusion = Some(condition(false, IN_PROGRESS));
+        assert_eq!(reason(&facts).unwrap(), IN_PROGRESS);
+        facts.second_installation = Some(condition(false, "Contested"));
+        assert_eq!(reason(&facts).unwrap(), "Contested");
+        facts.lost_data = Some(condition(false, "ClaimDeleted"));
+        assert_eq!(reason(&facts).unwrap(), "ClaimDeleted");
+    }
+
+    #[test]
+    fn pod_problem_is_read_back_from_the_message() {
+        for (reason, expected) in [
+            (IN_PROGRESS, "cause; RolloutBlocked: others"),
+            ("Held", "text; PodProblem: cause; RolloutBlocked: others"),
+        ] {
+            let details = Details {
+                is_of_children: true,
+                pod_problem: Some("cause".into()),
+                data_warning: None,
+                blockers: Some("others".into()),
+            };
+            let ready = details.add_to(condition(false, reason));
+            assert_eq!(ready.message, expected);
+            assert_eq!(pod_problem_in(&ready.reason, &ready.message), Some("cause"));
+        }
+    }
+}

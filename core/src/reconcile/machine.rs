@@ -1,4 +1,21 @@
 //! [`Machine`]: takes one step of one [`Procedure`].
+//!
+//! A procedure is an `async fn` that is written out as a loop over its states:
+//!
+//! ```text
+//! loop {
+//!     self.state = match self.state {
+//!         State::Reading => {
+//!             let parent = ready!(machine.stored_parent())?;            // like `.await`
+//!             machine.send(Request::PatchParent(..), State::Patching)   // the next state, which awaits this request
+//!         }
+//!         State::Patching => return machine.completion(),
+//!     };
+//! }
+//! ```
+//!
+//! After `send`, the loop enters the next state at once. That finds no response and returns `Pending`, which ends the
+//! step. The driver sends the request, and the next step enters the same state with the response.
 
 use super::caches::{Caches, ChildCache, ChildRef};
 use super::failure::{ErrorClass, Failure};
@@ -18,6 +35,7 @@ use crate::time::Duration;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::mem;
 use core::task::{Poll, ready};
 use serde_json::Value;
 
@@ -57,7 +75,7 @@ pub enum Step<P: Procedure> {
 
 /// What a step reads, besides the response.
 #[allow(missing_docs)]
-pub struct Inputs<'a> {
+pub struct StepContext<'a> {
     pub caches: &'a dyn Caches,
     /// The parent that the call was given.
     pub parent: &'a Parent,
@@ -72,28 +90,39 @@ pub struct Traffic {
     pub parent_version: Option<Version>,
     /// The last request met a conflict, or got no usable response.
     pub is_last_request_transient: bool,
-    /// Their values must not reach a message.
+    /// The Secrets that the reconciler has received. Their values must not reach a message.
     pub secrets: FetchedSecrets,
 }
 
 /// A reconcile during one step.
 pub struct Machine<'a> {
+    /// The state of this reconcile.
     pub(super) run: &'a mut Reconcile,
+    /// What earlier reconciles of the parent have left.
     pub(super) memory: &'a mut ParentMemory,
     pub(super) rules: &'a Rules,
     pub(super) caches: &'a dyn Caches,
     pub(super) parent: &'a Parent,
     pub(super) clocks: Clocks,
     pub(super) traffic: Traffic,
-    request: Option<Request>,
-    response: Option<Response>,
+    exchange: Exchange,
+}
+
+/// The procedure's one request, as this step sees it.
+enum Exchange {
+    /// Nothing is in flight.
+    Idle,
+    /// This step has asked for the request, so it ends.
+    Requested(Request),
+    /// This step has begun with the response, and no state has taken it yet.
+    Responded(Response),
 }
 
 impl<'a> Machine<'a> {
     /// Prepares a step. Afterwards, handle the [notices](Reconcile::take_notices).
-    pub fn new(run: &'a mut Reconcile, memory: &'a mut ParentMemory, inputs: Inputs<'a>) -> Self {
-        let Inputs { caches, parent, clocks, traffic } = inputs;
-        Machine { run, memory, rules: caches.rules(), caches, parent, clocks, traffic, request: None, response: None }
+    pub fn new(run: &'a mut Reconcile, memory: &'a mut ParentMemory, context: StepContext<'a>) -> Self {
+        let StepContext { caches, parent, clocks, traffic } = context;
+        Machine { run, memory, rules: caches.rules(), caches, parent, clocks, traffic, exchange: Exchange::Idle }
     }
 
     /// Takes the first step of the procedure that `start` returns.
@@ -106,59 +135,78 @@ impl<'a> Machine<'a> {
 
     /// Takes the next step.
     pub fn resume<P: Procedure>(mut self, procedure: P, response: Response) -> Step<P> {
-        self.response = Some(response);
+        self.exchange = Exchange::Responded(response);
         self.step(procedure)
     }
 
     fn step<P: Procedure>(mut self, mut procedure: P) -> Step<P> {
-        match procedure.advance(&mut self) {
-            Poll::Ready(result) => self.done(result),
-            Poll::Pending => Step::Send(self.request.expect("only a request makes a procedure wait"), procedure),
+        if let Poll::Ready(result) = procedure.advance(&mut self) {
+            return self.done(result);
         }
+        let Exchange::Requested(request) = self.exchange else { panic!("only a request makes a procedure wait") };
+        Step::Send(request, procedure)
     }
 
     fn done<P: Procedure>(self, result: Result<P::Output, Failure>) -> Step<P> {
-        Step::Done(result.map_err(|failure| if P::IS_ESSENTIAL { self.run.fail(failure) } else { failure }))
+        Step::Done(match result {
+            Err(failure) if P::IS_ESSENTIAL => Err(self.run.fail(failure)),
+            result => result,
+        })
+    }
+}
+
+/// Requests. Each method returns `next`, the state that awaits the response, so that a transition is one expression.
+impl Machine<'_> {
+    /// Asks the driver to send `request` when this step ends.
+    pub(super) fn send<S>(&mut self, request: Request, next: S) -> S {
+        debug_assert!(matches!(self.exchange, Exchange::Idle), "a procedure has one request at a time");
+        self.exchange = Exchange::Requested(request);
+        next
     }
 
-    /// Sends a request, and returns the state that awaits its response.
-    pub(super) fn send<S>(&mut self, request: Request, state: S) -> S {
-        debug_assert!(self.request.is_none() && self.response.is_none(), "a procedure has one request at a time");
-        self.request = Some(request);
-        state
+    pub(super) fn send_for_child<S>(&mut self, id: &ChildRef, request: ApplyRequest, next: S) -> S {
+        self.send(Request::Child { kind: id.kind, key: id.key.clone(), request }, next)
     }
 
-    pub(super) fn send_for_child<S>(&mut self, id: &ChildRef, request: ApplyRequest, state: S) -> S {
-        self.send(Request::Child { kind: id.kind, key: id.key.clone(), request }, state)
-    }
-
-    /// Requests the due schemas among the chosen kinds, if there are any, so that children can be judged without a request.
-    pub(super) fn read_schemas<S>(&mut self, is_chosen: impl Fn(usize, &dyn ChildCache) -> bool, state: S) -> S {
-        let due =
-            self.caches.kinds().filter(|(index, kind)| is_chosen(*index, *kind) && kind.is_schema_due(self.clocks.now));
+    /// Requests the due schemas among the chosen kinds, so that children can be judged without a request. There may be
+    /// none, so `next` awaits the [`completion`](Self::completion).
+    pub(super) fn read_schemas<S>(&mut self, is_chosen: impl Fn(usize, &dyn ChildCache) -> bool, next: S) -> S {
+        let chosen = self.caches.kinds().filter(|(index, kind)| is_chosen(*index, *kind));
+        let due = chosen.filter(|(_, kind)| kind.is_schema_due(self.clocks.now));
         let due: Vec<usize> = due.map(|(index, _)| index).collect();
-        if due.is_empty() { state } else { self.send(Request::ReadSchemas(due), state) }
+        if due.is_empty() { next } else { self.send(Request::ReadSchemas(due), next) }
     }
 
-    /// Requests a warning Event, unless the parent has had the same one recently.
-    pub(super) fn warn<S>(&mut self, reason: &str, message: String, state: S) -> S {
+    /// Requests a warning Event, unless this is a plan or the parent has had the same one recently. So `next` awaits the
+    /// [`completion`](Self::completion).
+    pub(super) fn warn<S>(&mut self, reason: &str, message: String, next: S) -> S {
         let is_due = !self.run.is_plan() && self.memory.admit_warning(self.clocks.now, reason, &message);
         if is_due {
-            self.send(Request::Warn { reason: reason.into(), action: "Reconcile", message }, state)
+            self.send(Request::Warn { reason: reason.into(), action: "Reconcile", message }, next)
         } else {
-            state
+            next
         }
     }
+}
 
-    /// Waits for the request in flight, and discards the body of its response. It succeeds at once if none was sent, so
-    /// a state whose request is optional can be entered either way.
+/// Responses. Each method returns `Pending` in the step that has sent the request, and takes the response in the next.
+impl Machine<'_> {
+    /// Waits for the request, and discards the body of its response. It succeeds at once if none was sent, so a state
+    /// whose request is optional can be entered either way.
     pub(super) fn completion(&mut self) -> Outcome<()> {
         self.response().map_ok(drop)
     }
 
-    /// The response to the last request. It is empty if a state was entered without one.
+    /// The body of the response. It is empty if no request was sent.
     pub(super) fn response(&mut self) -> Outcome<Vec<u8>> {
-        if self.request.is_some() { Poll::Pending } else { Poll::Ready(self.response.take().unwrap_or(Ok(Vec::new()))) }
+        match mem::replace(&mut self.exchange, Exchange::Idle) {
+            Exchange::Idle => Poll::Ready(Ok(Vec::new())),
+            Exchange::Responded(response) => Poll::Ready(response),
+            requested @ Exchange::Requested(_) => {
+                self.exchange = requested;
+                Poll::Pending
+            }
+        }
     }
 
     /// The object in the response.
@@ -174,7 +222,7 @@ impl<'a> Machine<'a> {
         })
     }
 
-    /// The items of that list.
+    /// The items of [`list_if_permitted`](Self::list_if_permitted).
     pub(super) fn items_if_permitted(&mut self) -> Outcome<Option<Vec<Value>>> {
         self.list_if_permitted().map_ok(|list| list.map(into_items))
     }
@@ -184,6 +232,7 @@ impl<'a> Machine<'a> {
         self.object_if_found().map_ok(|found| found.filter(|object| metadata(object).has_uid(uid)))
     }
 
+    /// The object in the response, or `None` after a 404.
     pub(super) fn object_if_found(&mut self) -> Outcome<Option<Value>> {
         Poll::Ready(match ready!(self.object()) {
             Err(failure) if failure.is(ErrorClass::NotFound) => Ok(None),
@@ -201,11 +250,15 @@ impl<'a> Machine<'a> {
         let live = ready!(self.stored_parent())?;
         Poll::Ready(live.and_then(|live| self.parent.confirm(&live)).ok_or_else(|| self.parent_changed()))
     }
+}
 
+/// What many procedures say about the parent, or report.
+impl Machine<'_> {
     pub(super) fn lifecycle(&self) -> Lifecycle {
         self.run.lifecycle(self.parent)
     }
 
+    /// The failure of a call whose parent is outdated or gone.
     pub(super) fn parent_changed(&self) -> Failure {
         Failure::TryAgain(format!("{} has changed on the server, so no child was deleted or adopted", self.parent.key))
     }
@@ -234,7 +287,7 @@ impl<'a> Machine<'a> {
         self.run.notify(notice);
     }
 
-    /// Reports a change. A plan changes nothing, so it reports nothing.
+    /// Reports what was done to a child. A plan changes nothing, so it reports nothing.
     pub(super) fn child_changed(&mut self, effect: ChildEffect, kind: &str, key: &Key, reason: String) {
         if !self.run.is_plan() {
             self.run.turn_mut().child_written();

@@ -75,7 +75,7 @@ pub use follow_up::FollowUp;
 pub use foreign::{has_foreign_ready, has_own_status};
 pub use inputs::input_version;
 pub use io::{ChildEffect, Limitation, Notice, Request, Response, decode_masked, dynamic};
-pub use machine::{Inputs, Machine, Procedure, Step, Traffic};
+pub use machine::{Machine, Procedure, Step, StepContext, Traffic};
 pub use memory::{ChildRecord, ParentMemory};
 pub use misfit_warning::WarnOfMisfit;
 pub use prune::Prune;

@@ -14,7 +14,7 @@ use crate::operator::children::{Child, Parent, is_shared};
 use crate::operator::readiness::Clocks;
 use crate::operator::rollout::RolloutEnding;
 use crate::reconcile::{
-    ApplyChild, AskRollout, Begin, Cached, Conclude, Failure, FleetCache, FollowUp, Function, Inputs, Machine,
+    ApplyChild, AskRollout, Begin, Cached, Conclude, Failure, FleetCache, FollowUp, Function, Machine, StepContext,
 };
 use crate::reconcile::{
     ManualEnd, MayRollOut, ParentMemory, Procedure, Reconcile, Request, Response, ShareFields, Step, Traffic,
@@ -170,7 +170,7 @@ impl<'a> Session<'a> {
         let now = run.informers.now();
         let clocks = Clocks { now, unix: unix_time(now) };
         let traffic = run.traffic.borrow().clone();
-        let inputs = Inputs { caches: &*run.informers, parent: &self.parent, clocks, traffic };
-        step(Machine::new(&mut run.reconcile.borrow_mut(), &mut run.memory.borrow_mut(), inputs))
+        let context = StepContext { caches: &*run.informers, parent: &self.parent, clocks, traffic };
+        step(Machine::new(&mut run.reconcile.borrow_mut(), &mut run.memory.borrow_mut(), context))
     }
 }

@@ -11,7 +11,7 @@ use super::state::OperatorState;
 use crate::error::Error;
 use crate::sync::Arc;
 use informer_core::__private::children::{Parent, is_shared};
-use informer_core::__private::reconcile::{ApplyChild, Failure, Inputs, Machine, Procedure, ShareFields, Step};
+use informer_core::__private::reconcile::{ApplyChild, Failure, Machine, Procedure, ShareFields, Step, StepContext};
 use informer_core::operator::Child;
 
 /// One call about the children or the status of a parent.
@@ -79,8 +79,8 @@ impl Session {
         let memory = self.state.memory(&self.run.key);
         let mut reconcile = self.run.machine.lock();
         let traffic = self.run.traffic.lock().clone();
-        let inputs = Inputs { caches: &*self.state, parent: &self.parent, clocks: host.clocks(), traffic };
-        let result = step(Machine::new(&mut reconcile, &mut memory.lock(), inputs));
+        let context = StepContext { caches: &*self.state, parent: &self.parent, clocks: host.clocks(), traffic };
+        let result = step(Machine::new(&mut reconcile, &mut memory.lock(), context));
         let notices = reconcile.take_notices();
         drop(reconcile);
         for notice in notices {

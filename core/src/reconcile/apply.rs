@@ -1,11 +1,19 @@
 //! [`ApplyChild`]: one call of `apply_child`. It runs an [`Apply`], and lets the rollout decide about each of its writes.
 //!
+//! [`Apply`] chooses the steps. Each one passes up to two checks before it is taken:
+//!
 //! ```text
-//! Guarding ─► Gating ─► Sending, and again for each step
-//!                └─► ReplacingPod ─► ReadingSchema ─► done
+//!  ┌─► a step ─► ReadingClaims ─► AskingRollout ─┬─ a request ─► Sending or ReadingCache ─┐
+//!  │             if it may        if it writes   ├─ failed ─► the error                   │
+//!  │             remove Pods                     └─ done ─► ReplacingPod ─► ReadingSchema │
+//!  └───────────────────────────────── the response ───────────────────────────────────────┘
 //! ```
+//!
+//! The PersistentVolumeClaims are read before the rollout is asked, so that a write which they withhold takes no slot.
 
+use super::apply_errors::RequestErrors;
 use super::caches::{Cached, Caches, ChildCache, ChildContent, ChildRef, ChildState};
+use super::child_call::{NAME_POLL_INTERVAL, cannot_apply, check_installed, check_stable_contents, open_call, watch};
 use super::claims::GuardClaims;
 use super::failure::Failure;
 use super::io::{ChildEffect, Limitation, Notice, Response};
@@ -17,23 +25,19 @@ use super::volumes::annotate_generated_secret;
 use crate::controller::ending::WAITING_INTERVAL;
 use crate::operator::children::{Alteration, Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest};
 use crate::operator::children::{ApplyResponse, ApplyStep, CacheEntry, Child, ChildObject, Desired, Parent};
-use crate::operator::children::{PERMISSION, PatchFormat, Purpose, Refusal, Setting};
+use crate::operator::children::{PatchFormat, Purpose, Refusal, Setting};
 use crate::operator::plan::ObjectName;
 use crate::operator::rollout::{ChildWrite, RolloutEvent, child_id};
 use crate::operator::view::metadata;
 use crate::selector::{FieldSelector, LabelSelector};
-use crate::time::Duration;
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::mem;
 use core::task::{Poll, ready};
 use serde_json::Value;
-
-/// How often to check whether a name has become free, if no event would show it.
-pub(super) const NAME_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// One call of `apply_child`.
 pub struct ApplyChild<'a> {
@@ -41,36 +45,39 @@ pub struct ApplyChild<'a> {
     kind: &'a dyn ChildCache,
     apply: Box<Apply<'a>>,
     state: State,
+    /// The child as it was cached at the start of the call.
     cached: Option<Box<dyn Cached>>,
-    /// The last state of the child before its deletion.
+    /// The last state of the child before its deletion. It is taken from the parent's memory.
     deleted: Option<Box<dyn Cached>>,
-    /// The failure of the last request, unless that was an apply.
-    last_failure: Option<Failure>,
-    /// The failure of the last apply, or of the dry run that stands in for it.
-    apply_failure: Option<Failure>,
+    errors: RequestErrors,
 }
 
+/// A state that holds back a step gives it up when it ends, so the step is in an `Option`.
 enum State {
-    /// The claims of a StatefulSet are read before this step.
-    Guarding(Box<GuardClaims>, Box<ApplyStep>),
-    /// The rollout decides about the next step.
-    Gating(Box<Gate>),
+    /// The PersistentVolumeClaims of a StatefulSet are read before this step.
+    ReadingClaims(Box<GuardClaims>, Option<Box<ApplyStep>>),
+    AskingRollout(Box<Gate>),
+    /// [`Apply`] needs the whole cached object, which takes no request.
+    ReadingCache,
     Sending(Sent),
+    /// The child is applied. If it is a StatefulSet, a Pod that blocks its update may be deleted.
     ReplacingPod(Arc<ChildState>, Box<Option<ReplaceStuckPod>>),
+    /// The schema of the kind is read if it is due, so that the child can be judged.
     ReadingSchema(Arc<ChildState>),
 }
 
-/// A step that is a write, with the notices that are due if it goes ahead.
+/// A write that awaits the rollout's decision, with what is reported if it goes ahead.
 struct Gate {
     rollout: Option<AskRollout>,
-    step: ApplyStep,
+    step: Option<ApplyStep>,
     events: Vec<ApplyEvent>,
     creation: Option<Notice>,
 }
 
 /// The kinds of requests whose responses are treated differently.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy)]
 enum Sent {
+    /// An apply, or the dry run that stands in for it.
     Apply,
     Schema,
     Other,
@@ -89,20 +96,24 @@ impl<'a> ApplyChild<'a> {
         let (id, desired) =
             identify(machine, child).map_err(|why| Failure::Refused(format!("invalid child: {why}")))?;
         let kind = caches.kind(id.kind);
-        admit(machine, &id, &desired)?;
-        let mode = match machine.run.is_plan() {
-            _ if !is_parent_alive || machine.lifecycle().is_leaving() => ApplyMode::ReadOnly,
-            true => ApplyMode::Plan,
-            false => ApplyMode::Write,
+        register(machine, &id, &desired)?;
+        let mode = if !is_parent_alive || machine.lifecycle().is_leaving() {
+            ApplyMode::ReadOnly
+        } else if machine.run.is_plan() {
+            ApplyMode::Plan
+        } else {
+            ApplyMode::Write
         };
         if !desired.has_owner() {
             watch(machine, &id);
         }
+
         let resource = kind.resource();
         let created =
             machine.rules.form.is_reconciler().then(|| machine.memory.created().past(parent, resource, &id.key));
         let parent_resource = &caches.rules().parents;
         let setting = Setting { parent, parent_resource, resource, mode, lists: kind.lists(), created };
+
         let record = machine.memory.child(&id);
         record.is_disposable = desired.has_disposable_claims();
         let deleted = record.deleted.take();
@@ -112,32 +123,43 @@ impl<'a> ApplyChild<'a> {
             _ if kind.is_undecodable(&id.key) => CacheEntry::Undecodable,
             (Some((uid, version)), _) => CacheEntry::Present { uid, version },
             (None, Some(deleted)) => CacheEntry::Deleted(deleted.to_json()?),
-            // As with an object that does not decode, only the server can tell its state.
+            // The cache's filter hides the object. As with one that does not decode, only the server can tell its state.
             (None, None) if is_left_out => CacheEntry::Undecodable,
             (None, None) => CacheEntry::Missing,
         };
+
         let mut apply = Box::new(Apply::new(setting, desired, record.memory.clone()));
         let step = apply.start(machine.clocks.now, entry);
-        let state = State::Sending(Sent::Other);
-        let mut call = ApplyChild { id, kind, apply, state, cached, deleted, last_failure: None, apply_failure: None };
-        call.state = call.guard(machine, step)?;
+        let errors = RequestErrors::default();
+        let mut call = ApplyChild { id, kind, apply, state: State::ReadingCache, cached, deleted, errors };
+        call.state = call.check_claims(machine, step)?;
         Ok(call)
     }
 
-    /// Reads the claims before the rollout is asked, so that a write which is withheld takes no slot.
-    fn guard(&mut self, machine: &mut Machine<'_>, mut step: ApplyStep) -> Result<State, Failure> {
-        let claims = self.protect_data(machine, &mut step);
-        if claims.is_empty() { self.gate(machine, step) } else { Ok(State::Guarding(claims.into(), step.into())) }
+    /// Gives [`Apply`] a response, and begins the checks of its next step.
+    fn resume(&mut self, machine: &mut Machine<'_>, response: ApplyResponse) -> Result<State, Failure> {
+        let step = self.apply.resume(machine.clocks.now, response);
+        self.check_claims(machine, step)
     }
 
-    /// Asks the rollout about `step` if it is a write, and otherwise takes it.
-    fn gate(&mut self, machine: &mut Machine<'_>, step: ApplyStep) -> Result<State, Failure> {
+    /// The first check: a step that may remove Pods waits for a read of their PersistentVolumeClaims.
+    fn check_claims(&mut self, machine: &mut Machine<'_>, mut step: ApplyStep) -> Result<State, Failure> {
+        let claims = self.protect_data(machine, &mut step);
+        if claims.is_empty() {
+            return self.check_rollout(machine, step);
+        }
+        Ok(State::ReadingClaims(claims.into(), Some(step.into())))
+    }
+
+    /// The second check: under a rollout, a step that writes the child's contents waits for a decision.
+    fn check_rollout(&mut self, machine: &mut Machine<'_>, step: ApplyStep) -> Result<State, Failure> {
         let events = self.apply.take_events();
         let write =
             events.iter().find_map(|event| if let ApplyEvent::Writing(write) = event { Some(*write) } else { None });
         let (Some(alteration), Some(fleet)) = (write, machine.caches.fleet()) else {
             return self.take_step(machine, step, events);
         };
+
         let resource = self.kind.resource();
         let creation = (alteration == Alteration::Create && self.apply.desired().has_owner()).then(|| {
             let earlier = fleet.state(&machine.parent.key).filter(|state| state.completed != fleet.rules().revision());
@@ -146,8 +168,8 @@ impl<'a> ApplyChild<'a> {
         });
         let id = child_id(&machine.parent.key, resource, &self.id.key);
         let event = RolloutEvent::Write(ChildWrite { id, hash: self.apply.hash(), alteration });
-        let rollout = AskRollout::require_slot(machine, event).inspect_err(|_| self.keep_deleted(machine))?;
-        Ok(State::Gating(Box::new(Gate { rollout, step, events, creation })))
+        let rollout = AskRollout::require_slot(machine, event).map_err(|failure| self.withhold(machine, failure))?;
+        Ok(State::AskingRollout(Box::new(Gate { rollout, step: Some(step), events, creation })))
     }
 
     /// Dates a Secret that `step` generates, and returns the guard of a step that may remove Pods.
@@ -164,12 +186,15 @@ impl<'a> ApplyChild<'a> {
         GuardClaims::before_write(machine, &self.id, self.apply.stored(), self.apply.desired().initial())
     }
 
-    /// Nothing was written, so the last state of a deleted child is still needed.
-    fn keep_deleted(&mut self, machine: &mut Machine<'_>) {
+    /// Ends the call because a check has failed. Nothing was written, so the last state of a deleted child goes back to
+    /// the parent's memory.
+    fn withhold(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Failure {
         let record = machine.memory.child(&self.id);
         record.deleted = record.deleted.take().or(self.deleted.take());
+        failure
     }
 
+    /// Takes a step that has passed the checks, and reports the `events` that came with it.
     fn take_step(
         &mut self,
         machine: &mut Machine<'_>,
@@ -178,7 +203,7 @@ impl<'a> ApplyChild<'a> {
     ) -> Result<State, Failure> {
         machine.memory.child(&self.id).memory.clone_from(self.apply.memory());
         for event in events {
-            self.handle(machine, event);
+            self.report(machine, event);
         }
         let request = match step {
             ApplyStep::Send(request) => request,
@@ -189,10 +214,7 @@ impl<'a> ApplyChild<'a> {
             }
         };
         let sent = match request {
-            ApplyRequest::ReadCache => {
-                let object = self.cached.as_ref().map_or(Ok(Value::Null), |cached| cached.to_json())?;
-                return self.resume(machine, ApplyResponse::Cached(object));
-            }
+            ApplyRequest::ReadCache => return Ok(State::ReadingCache),
             ApplyRequest::GetChild => {
                 // The object may turn out not to be ours.
                 watch(machine, &self.id);
@@ -213,24 +235,17 @@ impl<'a> ApplyChild<'a> {
         Ok(machine.send_for_child(&self.id, request, State::Sending(sent)))
     }
 
-    /// Keeps the failure in a response for the result of the call.
+    /// Converts a response for [`Apply`], and keeps its error for the result of the call.
     fn receive(&mut self, sent: Sent, response: Response) -> ApplyResponse {
-        if sent == Sent::Schema {
-            return ApplyResponse::Schema(response.ok().and_then(|_| self.kind.immutable_fields()));
+        match sent {
+            Sent::Apply => ApplyResponse::Server(self.errors.after_apply(response)),
+            Sent::Other => ApplyResponse::Server(self.errors.after_other(response)),
+            // The driver has put the schema into the kind's cache.
+            Sent::Schema => ApplyResponse::Schema(response.ok().and_then(|_| self.kind.immutable_fields())),
         }
-        self.last_failure = None;
-        ApplyResponse::Server(response.map_err(|failure| {
-            let place = if sent == Sent::Apply { &mut self.apply_failure } else { &mut self.last_failure };
-            place.insert(failure).refusal()
-        }))
     }
 
-    fn resume(&mut self, machine: &mut Machine<'_>, response: ApplyResponse) -> Result<State, Failure> {
-        let step = self.apply.resume(machine.clocks.now, response);
-        self.guard(machine, step)
-    }
-
-    fn handle(&self, machine: &mut Machine<'_>, event: ApplyEvent) {
+    fn report(&self, machine: &mut Machine<'_>, event: ApplyEvent) {
         let key = &self.id.key;
         let kind = &self.kind.resource().kind;
         let name = || ObjectName::new(self.kind.resource(), key.clone());
@@ -253,8 +268,7 @@ impl<'a> ApplyChild<'a> {
             ApplyEvent::NameNotWatched => machine.run_after(NAME_POLL_INTERVAL),
             ApplyEvent::Planned(write) => machine.notify(Notice::Planned(name(), write)),
             ApplyEvent::Unchecked => {
-                let failure = self.last_failure.as_ref().or(self.apply_failure.as_ref());
-                let cause = failure.map(Failure::cause).unwrap_or_default();
+                let cause = self.errors.latest_cause();
                 machine.notify(Notice::PlanIncomplete(format!("the dry run of {} failed: {cause}", name())));
             }
             ApplyEvent::UncheckedNulls => {
@@ -264,6 +278,7 @@ impl<'a> ApplyChild<'a> {
         }
     }
 
+    /// Records the applied child, and begins what follows a successful apply.
     fn finish(&mut self, machine: &mut Machine<'_>, applied: Applied) -> Result<State, Failure> {
         machine.memory.child(&self.id).spared = None;
         if self.hides_owner(&applied) {
@@ -274,6 +289,7 @@ impl<'a> ApplyChild<'a> {
             );
             machine.notify(Notice::Limited(Limitation::HiddenOwners(self.id.kind), message));
         }
+
         let Applied { object, was_changed, is_contested } = applied;
         let content = match object {
             ChildObject::Cached => self.cached.take().map_or(ChildContent::Parsed(Value::Null), ChildContent::Cached),
@@ -285,6 +301,7 @@ impl<'a> ApplyChild<'a> {
         let child = ChildState { was_changed, is_contested, is_planned, ..child };
         let readiness = if machine.rules.form.is_reconciler() { self.kind.final_readiness(&child) } else { None };
         let child = Arc::new(ChildState { readiness, ..child });
+
         if was_changed && !is_planned {
             self.kind.changed(&child);
         }
@@ -293,12 +310,14 @@ impl<'a> ApplyChild<'a> {
         Ok(State::ReplacingPod(child, replacement.into()))
     }
 
-    /// Lets a cluster-scoped parent go on after a namespace that is being deleted. The call returns the desired object,
-    /// unless that may have a generated value, which the reconciler would take for stored.
+    /// Returns `failure`, unless it only says that the namespace of a cluster-scoped parent's child is being deleted.
+    /// Then the call returns the desired object, so that the reconciler goes on to its other namespaces.
     fn skip_namespace(&self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
         let desired = self.apply.desired();
-        let may_skip =
-            machine.rules.form.is_reconciler() && machine.parent.key.namespace().is_empty() && desired.hash() != 0;
+        let is_cluster_scoped = machine.parent.key.namespace().is_empty();
+        // Such a child may have a generated value, which the reconciler would take for stored. Its marker has no hash.
+        let is_create_only = || desired.hash() == 0;
+        let may_skip = machine.rules.form.is_reconciler() && is_cluster_scoped && !is_create_only();
         if !may_skip || failure.refusal() != Refusal::NamespaceTerminating {
             return Err(failure);
         }
@@ -322,6 +341,7 @@ impl<'a> ApplyChild<'a> {
         has_owner && self.apply.desired().has_owner() && !cached.has_controller()
     }
 
+    /// Makes the error of the call, and arranges a later run if no event would show that the name has become free.
     fn fail(&mut self, machine: &mut Machine<'_>, failure: ApplyFailure) -> Failure {
         let is_name_in_use = matches!(failure, ApplyFailure::NameTaken(_) | ApplyFailure::Terminating);
         // The object may be outside the informer's selector, and a relist does not show that a filtered one has gone.
@@ -329,41 +349,7 @@ impl<'a> ApplyChild<'a> {
             machine.memory.child(&self.id).is_left_out = self.kind.is_filtered();
             machine.run_after(NAME_POLL_INTERVAL);
         }
-        let last = self.last_failure.take();
-        let refused = self.apply_failure.take();
-        let mut refused = refused.unwrap_or_else(|| Failure::Refused("the request for a child has failed".into()));
-        let cannot = |why: &str| cannot(machine, &self.id, why);
-        let not_recreated =
-            |why: &str| Failure::Refused(cannot(&format!("it was not recreated, because {why}; {refused}")));
-        match failure {
-            ApplyFailure::Request => last.unwrap_or(refused),
-            ApplyFailure::Refused(advice) => {
-                if let (Failure::Driver(error), Some(advice)) = (&mut refused, advice) {
-                    error.advise(advice);
-                }
-                refused
-            }
-            ApplyFailure::NotRecreated(why) => not_recreated(why),
-            ApplyFailure::InvalidReplacement => {
-                not_recreated(&format!("a dry run failed: {}", last.as_ref().unwrap_or(&refused)))
-            }
-            ApplyFailure::NameTaken(why) => Failure::NameTaken(cannot(&why)),
-            ApplyFailure::Terminating => {
-                Failure::TryAgain(cannot("it is being deleted, and is created again afterwards"))
-            }
-            ApplyFailure::Lost { note } => {
-                let message = cannot(&format!(
-                    "it is missing, and a new one would not have its data; restore it, or allow a new one with \
-                     `kubectl annotate --overwrite {} {note}={PERMISSION}`",
-                    machine.kubectl_name()
-                ));
-                machine.run.children_mut().add_lost(note, message.clone());
-                Failure::Refused(message)
-            }
-            ApplyFailure::ParentChanged => machine.parent_changed(),
-            ApplyFailure::TryAgain(why) => Failure::TryAgain(cannot(&why)),
-            ApplyFailure::BadResponse => Failure::Refused(cannot("the response is not an object")),
-        }
+        mem::take(&mut self.errors).explain(machine, &self.id, failure)
     }
 }
 
@@ -373,22 +359,27 @@ impl Procedure for ApplyChild<'_> {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Self::Output> {
         loop {
             self.state = match &mut self.state {
-                State::Guarding(claims, step) => {
-                    let result = ready!(claims.advance(machine));
-                    let step = mem::replace(&mut **step, ApplyStep::Fail(ApplyFailure::Request));
-                    result.inspect_err(|_| self.keep_deleted(machine))?;
-                    self.gate(machine, step)?
+                State::ReadingClaims(claims, step) => {
+                    if let Err(failure) = ready!(claims.advance(machine)) {
+                        return Poll::Ready(Err(self.withhold(machine, failure)));
+                    }
+                    let step = step.take().expect("a state ends once");
+                    self.check_rollout(machine, *step)?
                 }
-                State::Gating(gate) => {
-                    let result = ready!(gate.rollout.advance(machine));
-                    let step = mem::replace(&mut gate.step, ApplyStep::Fail(ApplyFailure::Request));
-                    let events = mem::take(&mut gate.events);
-                    let creation = gate.creation.take();
-                    result.inspect_err(|_| self.keep_deleted(machine))?;
-                    if let Some(notice) = creation {
+                State::AskingRollout(gate) => {
+                    if let Err(failure) = ready!(gate.rollout.advance(machine)) {
+                        return Poll::Ready(Err(self.withhold(machine, failure)));
+                    }
+                    if let Some(notice) = gate.creation.take() {
                         machine.notify(notice);
                     }
+                    let step = gate.step.take().expect("a state ends once");
+                    let events = mem::take(&mut gate.events);
                     self.take_step(machine, step, events)?
+                }
+                State::ReadingCache => {
+                    let object = self.cached.as_ref().map_or(Ok(Value::Null), |cached| cached.to_json())?;
+                    self.resume(machine, ApplyResponse::Cached(object))?
                 }
                 &mut State::Sending(sent) => {
                     let response = self.receive(sent, ready!(machine.response()));
@@ -426,69 +417,18 @@ fn identify(machine: &Machine<'_>, child: Child) -> Result<(ChildRef, Desired), 
 }
 
 /// Adds the child to those that the reconcile wants, and fails if it must not be written.
-fn admit(machine: &mut Machine<'_>, id: &ChildRef, desired: &Desired) -> Result<(), Failure> {
+fn register(machine: &mut Machine<'_>, id: &ChildRef, desired: &Desired) -> Result<(), Failure> {
     open_call(machine, id)?;
     let is_first = !machine.run.children().is_stated(id);
-    machine.run.children_mut().state(id, desired).map_err(|why| Failure::Refused(cannot(machine, id, why)))?;
+    machine.run.children_mut().state(id, desired).map_err(|why| Failure::Refused(cannot_apply(machine, id, why)))?;
     if is_first && machine.rules.form.is_reconciler() {
-        check_churn(machine, id, desired.fingerprint, machine.run.reads().hash() ^ machine.parent.edition())?;
+        let inputs = machine.run.reads().hash() ^ machine.parent.edition();
+        check_stable_contents(machine, id, desired.fingerprint, inputs)?;
     }
     check_installed(machine, id)
 }
 
-pub(super) fn open_call(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
-    if machine.rules.form.is_reconciler() && (machine.run.has_returned() || machine.run.has_ended()) {
-        return Err(refuse_late_call(machine, id));
-    }
-    machine.run.calls_mut().name_child(id);
-    Ok(())
-}
-
-pub(super) fn check_churn(machine: &mut Machine<'_>, id: &ChildRef, contents: u64, inputs: u64) -> Result<(), Failure> {
-    let record = machine.memory.child(id);
-    if record.churn.is_explained(contents, inputs) {
-        record.memory.writes = None;
-    }
-    let why = "each reconcile gives it other contents; a generated value needs Child::create_only";
-    if record.churn.admit(contents, inputs) { Ok(()) } else { Err(Failure::TryAgain(cannot(machine, id, why))) }
-}
-
-pub(super) fn check_installed(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
-    let absent = match machine.caches.kind(id.kind) {
-        kind if kind.is_absent() => kind.resource(),
-        _ if machine.caches.are_parents_absent() => &machine.rules.parents,
-        _ => return Ok(()),
-    };
-    machine.run.calls_mut().finish(Some(id));
-    Err(Failure::NotInstalled(absent.to_string()))
-}
-
-/// A reconciler that has returned before this call was not complete, so its parent runs again, and fails. After an error or a
-/// timeout, a task that it would have awaited may rightly be left.
-fn refuse_late_call(machine: &mut Machine<'_>, id: &ChildRef) -> Failure {
-    if machine.run.has_returned() && !machine.parent.is_terminating && machine.memory.add_late_call(machine.parent, id)
-    {
-        machine.run_after(Duration::ZERO);
-    }
-    late_call(machine, id)
-}
-
-pub(super) fn late_call(machine: &Machine<'_>, id: &ChildRef) -> Failure {
-    let why = "the reconcile has ended before the call of apply_child; await the task that makes it";
-    Failure::Refused(cannot(machine, id, why))
-}
-
-pub(super) fn watch(machine: &Machine<'_>, id: &ChildRef) {
-    if !machine.run.has_ended() {
-        machine.caches.kind(id.kind).watch(&machine.parent.key, &id.key);
-    }
-}
-
-pub(super) fn cannot(machine: &Machine<'_>, id: &ChildRef, why: &str) -> String {
-    format!("cannot apply {} {}: {why}", machine.caches.resource(id).kind, id.key)
-}
-
-/// A child outside its informer's scope would never be repaired or pruned.
+/// True if `kind` would have the child. One outside its informer's scope would never be repaired or pruned.
 fn would_cache(kind: &dyn ChildCache, desired: &Desired) -> bool {
     let body = desired.initial();
     let labels = label_selector(kind);

@@ -19,8 +19,8 @@
 //! If the first step fails, the status reports that failure. The status comes last, because its `Ready` shows the
 //! rollout that a parent was ready.
 
-use super::apply::late_call;
 use super::caches::Cached;
+use super::child_call::late_call;
 use super::cleanup::{CleanupEnd, EndCleanup};
 use super::conclusion::{add_failure, conclusion_of};
 use super::data_report::needs_stored_record;

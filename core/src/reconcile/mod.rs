@@ -15,9 +15,11 @@
 
 mod after_cleanup;
 mod apply;
+mod apply_errors;
 mod begin;
 mod caches;
 mod calls;
+mod child_call;
 mod children;
 mod claims;
 mod cleanup;

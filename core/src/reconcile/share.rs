@@ -1,11 +1,13 @@
 //! [`ShareFields`]: one call of `apply_child` for a shared object.
 //!
 //! ```text
-//! not up to date in the cache ─► Reading ─► Preparing ─► Applying ─► Done
+//! not up to date in the cache ─► Reading ─► Preparing, if needed ─► Applying ─► Done
 //! ```
+//!
+//! The object is not a child: the parent owns only some of its fields, through a field manager of its own.
 
-use super::apply::{NAME_POLL_INTERVAL, cannot, check_churn, check_installed, open_call, watch};
 use super::caches::{ChildContent, ChildRef, ChildState};
+use super::child_call::{NAME_POLL_INTERVAL, cannot_apply, check_installed, check_stable_contents, open_call, watch};
 use super::children::is_same_resource;
 use super::failure::{ErrorClass, Failure};
 use super::machine::{Machine, Outcome, Procedure};
@@ -19,6 +21,7 @@ use alloc::sync::Arc;
 use core::task::{Poll, ready};
 use serde_json::Value;
 
+/// Pruning finds shared fields by the `managedFields` in a cache, so without those they could never be removed.
 const NO_INVENTORY: &str = "no cache would show its shared fields; declare its kind with Controller::manages_kind";
 
 /// One call of `apply_child` for a shared object.
@@ -32,9 +35,12 @@ pub struct ShareFields {
 
 enum State {
     Reading,
+    /// The merge patch of a [`SharedStep::Prepare`] precedes the apply.
     Preparing,
     Applying(Box<SharedApply>),
-    Done { was_changed: bool },
+    Done {
+        was_changed: bool,
+    },
 }
 
 impl ShareFields {
@@ -47,18 +53,27 @@ impl ShareFields {
         let found = caches.kinds().find(|(_, cache)| cache.resource() == resource && cache.can_share(&fields.key));
         let (kind, cache) = found.ok_or_else(|| invalid(NO_INVENTORY))?;
         let id = ChildRef { kind, key: fields.key.clone() };
+
         let is_parent = is_same_resource(resource, &rules.parents) && id.key == parent.key;
         if !fields.keep && !is_parent && rules.policy.finalizer.is_none() {
             return Err(invalid(
                 "its shared fields would outlive the parent; add Reconciler::finalizer or Child::keep",
             ));
         }
+
         open_call(machine, &id)?;
         let contents = hash(&fields.body);
-        machine.run.children_mut().share(&id, contents).map_err(|why| Failure::Refused(cannot(machine, &id, why)))?;
+        machine
+            .run
+            .children_mut()
+            .share(&id, contents)
+            .map_err(|why| Failure::Refused(cannot_apply(machine, &id, why)))?;
         // A write to the parent is an edit of it, which must not explain the next write.
-        check_churn(machine, &id, contents, machine.run.reads().hash() ^ if is_parent { 0 } else { parent.edition() })?;
+        let reads = machine.run.reads().hash();
+        let inputs = if is_parent { reads } else { reads ^ parent.edition() };
+        check_stable_contents(machine, &id, contents, inputs)?;
         check_installed(machine, &id)?;
+
         watch(machine, &id);
         let live = cache.get(&id.key).map_or(Ok(Value::Null), |cached| cached.to_json())?;
         let state = if !live.is_null() && matches!(fields.next_step(parent, &live), SharedStep::Done) {
@@ -69,11 +84,13 @@ impl ShareFields {
         Ok(ShareFields { id, fields, live, state })
     }
 
+    /// Decides again, from the object as the server has it.
     fn read(&mut self, machine: &mut Machine<'_>, live: Value) -> Result<State, Failure> {
-        let is_stripped =
-            self.is_at(&live) && metadata(&self.live).managed_fields().len() < metadata(&live).managed_fields().len();
+        // The cache has the same version with fewer `managedFields`, so a transform removes them.
+        let is_stripped = self.has_version_of(&live)
+            && metadata(&self.live).managed_fields().len() < metadata(&live).managed_fields().len();
         self.live = live;
-        let refused = |why| Err(Failure::Refused(cannot(machine, &self.id, why)));
+        let refused = |why| Err(Failure::Refused(cannot_apply(machine, &self.id, why)));
         match self.fields.next_step(machine.parent, &self.live) {
             _ if is_stripped => refused(NO_INVENTORY),
             SharedStep::Done => Ok(State::Done { was_changed: false }),
@@ -93,18 +110,20 @@ impl ShareFields {
         State::Applying(SharedApply::start(machine, &self.id, manager, self.fields.body.take(), &self.live))
     }
 
+    /// Arranges a later run after a failed request, and explains a conflict over a field.
     fn failed(&self, machine: &mut Machine<'_>, failure: Failure) -> Failure {
         // An object without shared fields may not be cached, so no event shows that it was created or corrected.
         machine.run_after(NAME_POLL_INTERVAL);
         // The apply has no version, so its conflict is about a field, and a retry does not end it.
-        if !matches!(&self.state, State::Applying(apply) if apply.is_applying()) || !failure.is(ErrorClass::Conflict) {
-            return failure;
+        let is_of_apply = matches!(&self.state, State::Applying(apply) if apply.is_applying());
+        if is_of_apply && failure.is(ErrorClass::Conflict) {
+            let why = format!("{}; remove that field from the object, or give it the wanted value", failure.cause());
+            return Failure::Refused(cannot_apply(machine, &self.id, &why));
         }
-        let why = format!("{}; remove that field from the object, or give it the wanted value", failure.cause());
-        Failure::Refused(cannot(machine, &self.id, &why))
+        failure
     }
 
-    fn is_at(&self, object: &Value) -> bool {
+    fn has_version_of(&self, object: &Value) -> bool {
         metadata(&self.live).resource_version() == metadata(object).resource_version()
     }
 }
@@ -114,22 +133,26 @@ impl Procedure for ShareFields {
 
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Self::Output> {
         loop {
-            if let State::Done { was_changed } = self.state {
-                machine.run.calls_mut().finish(Some(&self.id));
-                let child = machine.caches.child_state(self.id.clone(), ChildContent::Parsed(self.live.take()));
-                let is_planned = was_changed && machine.run.is_plan();
-                return Poll::Ready(Ok(Arc::new(ChildState { was_changed, is_planned, ..child })));
-            }
-            let response =
-                if let State::Applying(apply) = &mut self.state { apply.advance(machine) } else { machine.object() };
-            let live = ready!(response).map_err(|failure| self.failed(machine, failure))?;
-            self.state = match self.state {
-                State::Reading => self.read(machine, live)?,
-                State::Preparing => self.apply(machine),
-                State::Applying(_) | State::Done { .. } => {
-                    let was_changed = !self.is_at(&live);
+            self.state = match &mut self.state {
+                State::Reading => {
+                    let live = ready!(machine.object()).map_err(|failure| self.failed(machine, failure))?;
+                    self.read(machine, live)?
+                }
+                State::Preparing => {
+                    ready!(machine.object()).map_err(|failure| self.failed(machine, failure))?;
+                    self.apply(machine)
+                }
+                State::Applying(apply) => {
+                    let live = ready!(apply.advance(machine)).map_err(|failure| self.failed(machine, failure))?;
+                    let was_changed = !self.has_version_of(&live);
                     self.live = live;
                     State::Done { was_changed }
+                }
+                &mut State::Done { was_changed } => {
+                    machine.run.calls_mut().finish(Some(&self.id));
+                    let child = machine.caches.child_state(self.id.clone(), ChildContent::Parsed(self.live.take()));
+                    let is_planned = was_changed && machine.run.is_plan();
+                    return Poll::Ready(Ok(Arc::new(ChildState { was_changed, is_planned, ..child })));
                 }
             };
         }

@@ -1,0 +1,86 @@
+//! The checks with which each call of `apply_child` begins, for a child and for shared fields.
+
+use super::caches::ChildRef;
+use super::failure::Failure;
+use super::machine::Machine;
+use crate::time::Duration;
+use alloc::format;
+use alloc::string::{String, ToString};
+
+/// How often to check whether a name has become free, if no event would show it.
+pub(super) const NAME_POLL_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Records which child the call is about. It fails if a `Reconciler` has returned or ended before the call.
+pub(super) fn open_call(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
+    let is_late = machine.run.has_returned() || machine.run.has_ended();
+    if is_late && machine.rules.form.is_reconciler() {
+        remember_late_call(machine, id);
+        return Err(late_call(machine, id));
+    }
+    machine.run.calls_mut().name_child(id);
+    Ok(())
+}
+
+/// A reconciler that has returned before this call was not complete, so its parent runs again, and fails. After an error
+/// or a timeout, a task that it would have awaited may rightly be left.
+fn remember_late_call(machine: &mut Machine<'_>, id: &ChildRef) {
+    if !machine.run.has_returned() || machine.parent.is_terminating {
+        return;
+    }
+    let is_first = machine.memory.add_late_call(machine.parent, id);
+    if is_first {
+        machine.run_after(Duration::ZERO);
+    }
+}
+
+/// The failure of a call that came after its reconciler had returned.
+pub(super) fn late_call(machine: &Machine<'_>, id: &ChildRef) -> Failure {
+    let why = "the reconcile has ended before the call of apply_child; await the task that makes it";
+    Failure::Refused(cannot_apply(machine, id, why))
+}
+
+/// Fails if the child gets other contents in run after run although the inputs stay the same, as with a random password.
+/// `contents` and `inputs` are hashes.
+pub(super) fn check_stable_contents(
+    machine: &mut Machine<'_>,
+    id: &ChildRef,
+    contents: u64,
+    inputs: u64,
+) -> Result<(), Failure> {
+    let record = machine.memory.child(id);
+    if record.churn.is_explained(contents, inputs) {
+        // Writes that follow changed inputs are not a hot loop, so they are counted afresh.
+        record.memory.writes = None;
+    }
+    if record.churn.admit(contents, inputs) {
+        return Ok(());
+    }
+    let why = "each reconcile gives it other contents; a generated value needs Child::create_only";
+    Err(Failure::TryAgain(cannot_apply(machine, id, why)))
+}
+
+/// Fails if the kind of the child or of the parent is optional and absent. That finishes the call, so pruning can go on.
+pub(super) fn check_installed(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
+    let kind = machine.caches.kind(id.kind);
+    let absent = if kind.is_absent() {
+        kind.resource()
+    } else if machine.caches.are_parents_absent() {
+        &machine.rules.parents
+    } else {
+        return Ok(());
+    };
+    machine.run.calls_mut().finish(Some(id));
+    Err(Failure::NotInstalled(absent.to_string()))
+}
+
+/// Runs the parent when the object of this name changes, even if no owner reference leads from it to the parent.
+pub(super) fn watch(machine: &Machine<'_>, id: &ChildRef) {
+    if !machine.run.has_ended() {
+        machine.caches.kind(id.kind).watch(&machine.parent.key, &id.key);
+    }
+}
+
+/// The message of a failed call.
+pub(super) fn cannot_apply(machine: &Machine<'_>, id: &ChildRef, why: &str) -> String {
+    format!("cannot apply {} {}: {why}", machine.caches.resource(id).kind, id.key)
+}

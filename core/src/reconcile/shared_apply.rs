@@ -1,10 +1,14 @@
-//! [`SharedApply`]: one apply to a shared object, which sets or withdraws fields, and the ways past its refusal.
+//! [`SharedApply`]: one apply to a shared object, which sets or removes the parent's fields.
 //!
-//! ```text
-//! Applying ─┬─ an entry names a dropped API version ─► Probing ─► Repairing ─► Applying
-//!           ├─ invalid, and it would leave an empty map ─► Checking ─► Repairing ─► Applying
-//!           └─ an impossible removal ─► Abandoning ─► Warning ─► Applying, for the other fields
-//! ```
+//! If the server rejects the apply, the first row that applies decides. A recovery ends with the apply again.
+//!
+//! | The rejection | [`Recovery`] | States |
+//! |---|---|---|
+//! | `managedFields` name an API version that the CRD has dropped | `Migrate`, once | `Probing`, `Patching` |
+//! | is not from validation | `Retry` | |
+//! | A map or list would lose all of its contents | `Empty`, once | `Checking` if fields are set, `Patching` |
+//! | A field of ours cannot be removed from a built-in kind | `Abandon` | `Abandoning`, `Warning` |
+//! | is any other | `Blocked` | |
 
 use super::caches::ChildRef;
 use super::failure::{ErrorClass, Failure};
@@ -20,38 +24,56 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::mem;
 use core::task::{Poll, ready};
 use serde_json::{Value, json};
 
-/// Its result is the object as it was last seen.
+/// One apply to a shared object. Its result is the object as it was last seen.
 pub(super) struct SharedApply {
     id: ChildRef,
     manager: String,
     body: Value,
     live: Value,
-    is_withdrawal: bool,
-    /// Each repair is tried once.
+    /// The apply sets no field, and only removes the earlier ones.
+    is_removal: bool,
+    /// [`Recovery::Migrate`] was tried.
     has_migrated: bool,
+    /// [`Recovery::Empty`] was tried.
     has_emptied: bool,
     abandoned: Abandoned,
     state: State,
 }
 
-/// The fields that a withdrawal has given up.
+/// What follows a rejected apply.
+enum Recovery {
+    /// Update the API versions in `managedFields`.
+    Migrate,
+    /// Send this JSON Patch, which empties the maps and lists that the apply would turn into null.
+    Empty(Value),
+    /// Give up the ownership of fields, and leave their values.
+    Abandon,
+    /// Fail. A webhook, a policy or a role may allow the apply later.
+    Retry,
+    /// Fail, and say how a cleanup can end without the apply.
+    Blocked,
+}
+
+/// The fields whose ownership was given up.
 #[derive(Clone, Copy, PartialEq)]
 enum Abandoned {
     Nothing,
-    Refused,
+    /// Those that the first rejection has named.
+    Rejected,
     All,
 }
 
 enum State {
     Applying,
+    /// A dry run for the migration.
     Probing(ParentMigration),
-    /// A dry run of the stated fields. Holds the patch that follows if they are valid.
+    /// A dry run of the desired fields. Holds the patch that follows if they are valid.
     Checking(Value),
-    Repairing,
+    /// The patch of a migration, or the one that empties maps and lists.
+    Patching,
     /// Holds the warning.
     Abandoning(String),
     Warning,
@@ -73,7 +95,7 @@ impl SharedApply {
             manager,
             body,
             live: live.clone(),
-            is_withdrawal: false,
+            is_removal: false,
             has_migrated: false,
             has_emptied: false,
             abandoned: Abandoned::Nothing,
@@ -83,11 +105,11 @@ impl SharedApply {
         Box::new(this)
     }
 
-    /// Withdraws the parent's fields from `live`.
+    /// Removes all of the parent's fields from `live`, by an apply that has none.
     pub(super) fn withdraw(machine: &mut Machine<'_>, id: &ChildRef, live: &Value) -> Box<Self> {
         let body = json!({"apiVersion": live["apiVersion"], "kind": live["kind"], "metadata": {"name": id.key.name()}});
         let mut this = SharedApply::start(machine, id, machine.parent.shared_manager(false), body, live);
-        this.is_withdrawal = true;
+        this.is_removal = true;
         this
     }
 
@@ -102,11 +124,12 @@ impl SharedApply {
             .send(Request::Share { kind, key, manager: self.manager.clone(), body: self.body.clone() }, State::Applying)
     }
 
+    /// Sends the patch that `state` awaits. That of `Probing` or `Checking` is a dry run.
     fn patch(&self, machine: &mut Machine<'_>, format: PatchFormat, body: Value, state: State) -> State {
         let purpose = match state {
             State::Probing(_) => Purpose::Probe,
             State::Checking(_) => Purpose::Addition,
-            State::Applying | State::Repairing | State::Abandoning(_) | State::Warning => Purpose::Write,
+            State::Applying | State::Patching | State::Abandoning(_) | State::Warning => Purpose::Write,
         };
         machine.send_for_child(&self.id, ApplyRequest::Patch { format, purpose, body }, state)
     }
@@ -114,57 +137,75 @@ impl SharedApply {
     fn migrate(&self, machine: &mut Machine<'_>, mut migration: ParentMigration) -> State {
         match migration.step() {
             MigrationStep::Probe(patch) => self.patch(machine, PatchFormat::Merge, patch, State::Probing(migration)),
-            MigrationStep::Patch(patch) => self.patch(machine, PatchFormat::Merge, patch, State::Repairing),
+            MigrationStep::Patch(patch) => self.patch(machine, PatchFormat::Merge, patch, State::Patching),
             MigrationStep::Done => self.apply(machine),
         }
     }
 
-    /// True if the server's validation refuses the removal of our fields, and a retry would not help.
+    fn choose_recovery(&self, machine: &Machine<'_>, refusal: &Refusal) -> Recovery {
+        if *refusal == Refusal::DroppedVersion && !self.has_migrated {
+            return Recovery::Migrate;
+        }
+        if !matches!(refusal, Refusal::Invalid(_)) {
+            return Recovery::Retry;
+        }
+        // If the desired fields are invalid, the earlier ones must stay.
+        let may_empty = |patch: &Value| !self.has_emptied && (self.is_removal || refuses_only_nulls(patch, refusal));
+        if let Some(patch) = emptying(&self.live, &self.manager, &self.body).filter(may_empty) {
+            return Recovery::Empty(patch);
+        }
+        if self.may_abandon(machine, refusal) { Recovery::Abandon } else { Recovery::Blocked }
+    }
+
+    /// True if the server's validation rejects the removal of our fields, and a retry would not help.
     fn may_abandon(&self, machine: &Machine<'_>, refusal: &Refusal) -> bool {
         // The rule of a CRD may depend on other fields, so it can allow the removal later.
         let is_final = is_built_in_group(&machine.caches.resource(&self.id).group);
         let is_about_removal =
-            self.is_withdrawal || (self.abandoned == Abandoned::Nothing && !refuses_stated_field(&self.body, refusal));
+            self.is_removal || (self.abandoned == Abandoned::Nothing && !refuses_stated_field(&self.body, refusal));
         is_final && is_about_removal && refuses_own_field(&self.live, &self.manager, refusal)
     }
 
-    fn refused(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
+    fn recover(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
         let refusal = failure.refusal();
-        if refusal == Refusal::DroppedVersion && !mem::replace(&mut self.has_migrated, true) {
-            return Ok(self.migrate(machine, ParentMigration::new(&self.live, &self.manager)));
-        }
-        // A webhook, a policy or a role may allow it later.
-        if !matches!(refusal, Refusal::Invalid(_)) {
-            return Err(failure);
-        }
-        // If the stated fields are invalid, the earlier ones must stay.
-        let may_empty =
-            |patch: &Value| !self.has_emptied && (self.is_withdrawal || refuses_only_nulls(patch, &refusal));
-        if let Some(patch) = emptying(&self.live, &self.manager, &self.body).filter(may_empty) {
-            self.has_emptied = true;
-            if self.is_withdrawal {
-                return Ok(self.patch(machine, PatchFormat::Json, patch, State::Repairing));
+        match self.choose_recovery(machine, &refusal) {
+            Recovery::Migrate => {
+                self.has_migrated = true;
+                Ok(self.migrate(machine, ParentMigration::new(&self.live, &self.manager)))
             }
-            // After a null, the server skips rules and admission. The dry run has another manager, so it leaves no null.
-            return Ok(self.patch(machine, PatchFormat::Apply, self.body.clone(), State::Checking(patch)));
+            Recovery::Empty(patch) => Ok(self.empty(machine, patch)),
+            Recovery::Abandon => Ok(self.abandon(machine, &failure, &refusal)),
+            Recovery::Retry => Err(failure),
+            Recovery::Blocked => Err(with_way_out(machine, failure)),
         }
-        if !self.may_abandon(machine, &refusal) {
-            return Err(with_way_out(machine, failure));
+    }
+
+    fn empty(&mut self, machine: &mut Machine<'_>, patch: Value) -> State {
+        self.has_emptied = true;
+        if self.is_removal {
+            return self.patch(machine, PatchFormat::Json, patch, State::Patching);
         }
+        // The desired fields may still be invalid, because the server skips rules and admission after a null. The dry
+        // run has another manager, so it leaves no null.
+        self.patch(machine, PatchFormat::Apply, self.body.clone(), State::Checking(patch))
+    }
+
+    /// Gives up the fields that `refusal` names. The second time, it gives up all of them.
+    fn abandon(&mut self, machine: &mut Machine<'_>, failure: &Failure, refusal: &Refusal) -> State {
         let is_first = self.abandoned == Abandoned::Nothing;
-        self.abandoned = if is_first { Abandoned::Refused } else { Abandoned::All };
-        let patch = abandonment(&self.live, &self.manager, is_first.then_some(&refusal));
+        self.abandoned = if is_first { Abandoned::Rejected } else { Abandoned::All };
+        let patch = abandonment(&self.live, &self.manager, is_first.then_some(refusal));
         let kind = &machine.caches.resource(&self.id).kind;
         let warning = format!(
             "shared fields of {kind} {} stay, because they cannot be removed: {}",
             self.id.key,
             failure.cause()
         );
-        Ok(self.patch(machine, PatchFormat::Merge, patch, State::Abandoning(warning)))
+        self.patch(machine, PatchFormat::Merge, patch, State::Abandoning(warning))
     }
 }
 
-/// Adds to a refused withdrawal how the parent can go, if its finalizer waits for that.
+/// Adds to a rejected removal how the parent can go, if its finalizer waits for that.
 fn with_way_out(machine: &Machine<'_>, mut failure: Failure) -> Failure {
     if let (Failure::Driver(error), Task::Cleanup(_)) = (&mut failure, machine.run.task()) {
         error.advise(format!(
@@ -183,16 +224,18 @@ impl Procedure for SharedApply {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Value> {
         loop {
             self.state = match &self.state {
-                State::Applying | State::Repairing => match ready!(machine.object()) {
-                    // Dry runs do not see each other, so the apply would be refused again.
-                    Ok(live) if self.is_applying() || (machine.run.is_plan() && self.has_emptied) => {
-                        return Poll::Ready(Ok(live));
-                    }
+                State::Applying => match ready!(machine.object()) {
+                    Ok(live) => return Poll::Ready(Ok(live)),
+                    Err(failure) => self.recover(machine, failure)?,
+                },
+                State::Patching => match ready!(machine.object()) {
+                    // A plan's dry runs do not see each other, so the apply would be rejected again.
+                    Ok(live) if machine.run.is_plan() && self.has_emptied => return Poll::Ready(Ok(live)),
                     Ok(live) => {
                         self.live = live;
                         self.apply(machine)
                     }
-                    Err(failure) => self.refused(machine, failure)?,
+                    Err(failure) => self.recover(machine, failure)?,
                 },
                 State::Probing(migration) => {
                     let probed = ready!(machine.object())?;
@@ -202,15 +245,16 @@ impl Procedure for SharedApply {
                 }
                 State::Checking(patch) => {
                     ready!(machine.completion())?;
-                    self.patch(machine, PatchFormat::Json, patch.clone(), State::Repairing)
+                    self.patch(machine, PatchFormat::Json, patch.clone(), State::Patching)
                 }
                 State::Abandoning(warning) => {
                     match ready!(machine.object()) {
                         Ok(live) => self.live = live,
-                        Err(failure) if self.is_withdrawal && failure.is(ErrorClass::Rejected) => {
+                        // The fields stay either way, so the removal ends with the warning.
+                        Err(failure) if self.is_removal && failure.is(ErrorClass::Rejected) => {
                             self.abandoned = Abandoned::All
                         }
-                        Err(failure) => Err(failure)?,
+                        Err(failure) => return Poll::Ready(Err(failure)),
                     }
                     machine.warn("FieldsAbandoned", warning.clone(), State::Warning)
                 }

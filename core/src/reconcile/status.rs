@@ -1,18 +1,30 @@
 //! [`WriteStatus`]: sends the requests that a [`StatusWrite`] asks for, unless the memory shows that there are none.
 //!
+//! A write needs the parent as the server has it. The first row that applies decides where that comes from:
+//!
+//! | The cached parent | Then |
+//! |---|---|
+//! | is [`Unchanged`](Freshness::Unchanged) | nothing is sent |
+//! | needs a migration of its `managedFields` | it is read from the server |
+//! | is [`Plausible`](Freshness::Plausible), and has the wanted status | nothing is sent |
+//! | is not [`Behind`](Freshness::Behind), and matches the digest of the last response | it replaces the read |
+//! | is any other | it is read from the server |
+//!
+//! A merge patch changes the values. An apply, which the rules call a claim, takes the ownership of fields.
+//!
 //! ```text
-//! Reading ─► Probing ─► Migrating ─► Claiming ─► Patching ─► Claiming ─► Stored      each only if it is needed
+//! Reading ─► Probing ─► Migrating ─► Applying ─► Patching ─► Applying ─► Stored      each only if it is needed
 //!    ▲──────────── conflict ─────────────┘           └─ 404 ─► CheckingExistence
 //! ```
 
-use super::caches::Cached;
+use super::caches::{Cached, Caches};
 use super::failure::{ErrorClass, Failure};
-use super::foreign::{leaves_ready, statement};
+use super::foreign::{condition_hash, yield_if_foreign};
 use super::io::{Limitation, Notice, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::status_change::status_change;
 use super::status_memory::{ReadyOwner, StatusRecord};
-use crate::object::{Uid, Version, stored_version};
+use crate::object::{Uid, Version, VersionRef, stored_version};
 use crate::operator::children::{PatchFormat, Refusal, Rival};
 use crate::operator::ready_notes::ReadyNotes;
 use crate::operator::status::{DroppedFields, MigrationStep, ParentMigration, StatedFields, StatusDigest};
@@ -22,41 +34,80 @@ use crate::wire::rfc3339;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::ToString;
-use core::mem;
 use core::task::{Poll, ready};
 use serde_json::Value;
 
 /// One write of the status.
 pub(super) struct WriteStatus {
     write: Box<StatusWrite>,
+    /// A hash of the update.
     fingerprint: u64,
     state: State,
-    /// The parent as it was last seen, and the request that has shown it.
+    /// The parent as it was last seen.
     live: Value,
+    /// The kind of the last request about the status, which tells the rules what may follow.
     source: StatusSource,
-    /// Those of the last successful write.
+    /// The fields of the last successful write.
     fields: Option<StatedFields>,
-    /// The change that this write repairs.
+    /// Another manager's change, if this write undoes one.
     rival: Option<Rival>,
     conflicts: u32,
     has_changed: bool,
     /// Our own entries are migrated only once, so that two writers with different API versions cannot take turns for ever.
     has_migrated: bool,
-    /// Since the last read, a claim has met an API version that the CRD has dropped.
+    /// Since the last read, an apply has met an API version that the CRD has dropped.
     has_met_dropped_version: bool,
 }
 
 enum State {
     Reading,
+    /// A dry run for the migration of `managedFields` to the controller's API version.
     Probing(ParentMigration),
     Migrating,
-    Claiming,
+    Applying,
     Patching,
+    /// A write has got a 404, so either the parent or its status subresource is missing.
     CheckingExistence,
     /// `live` has the wanted status.
     Stored,
-    /// The parent is gone, or the write is a repair that has to wait.
+    /// The parent is gone, or the write would undo another manager's change too soon again.
     Skipped,
+}
+
+/// How the cached parent relates to this controller's last write of its status.
+#[derive(Clone, Copy, PartialEq)]
+enum Freshness {
+    /// The cache does not show the last write to the parent yet.
+    Behind,
+    /// The last write was of another update, or may have failed.
+    OtherUpdate,
+    /// The cache has the very version that has matched this update.
+    Unchanged,
+    /// Nothing suggests that the cache is stale.
+    Plausible,
+}
+
+impl Freshness {
+    /// `written` is the version after this reconcile's last write to the parent, and `fingerprint` that of the update.
+    fn of(
+        cached: VersionRef<'_>,
+        written: Option<&Version>,
+        last: Option<&StatusRecord>,
+        fingerprint: u64,
+        caches: &dyn Caches,
+    ) -> Self {
+        let mut known = written.into_iter().chain(last.map(|last| &last.version));
+        if known.any(|known| cached.is_before(known)) {
+            return Freshness::Behind;
+        }
+        let Some(last) = last else { return Freshness::Plausible };
+        if last.fingerprint != Some(fingerprint) {
+            return Freshness::OtherUpdate;
+        }
+        // A restored server reuses versions, and makes the informer list again.
+        let is_same_version = last.version == *stored_version(cached.as_str()) && last.lists == caches.parent_lists();
+        if is_same_version { Freshness::Unchanged } else { Freshness::Plausible }
+    }
 }
 
 /// The result of a [`WriteStatus`].
@@ -74,22 +125,16 @@ impl WriteStatus {
         cached: &dyn Cached,
     ) -> Result<Option<Self>, Failure> {
         let fingerprint = update.fingerprint();
-        let memory = machine.memory.status_mut();
-        let last = memory.begin_write(machine.parent);
+        let last = machine.memory.status_mut().begin_write(machine.parent);
         let (_, version) = cached.identity();
-        // The cache may still show the status from before the last write.
-        let mut known = machine.traffic.parent_version.iter().chain(last.map(|last| &last.version));
-        let is_behind = known.any(|known| version.is_before(known));
-        let may_be_stale = is_behind || last.is_some_and(|last| last.fingerprint != Some(fingerprint));
-        let is_unchanged = |last: &StatusRecord| {
-            last.version == *stored_version(version.as_str()) && last.lists == machine.caches.parent_lists()
-        };
-        if !may_be_stale && last.is_some_and(is_unchanged) {
+        let written = machine.traffic.parent_version.as_ref();
+        let freshness = Freshness::of(version, written, last, fingerprint, machine.caches);
+        if freshness == Freshness::Unchanged {
             return Ok(None);
         }
 
         let live = cached.to_json()?;
-        let digest = last.and_then(|last| last.digest).filter(|_| !is_behind);
+        let digest = last.and_then(|last| last.digest).filter(|_| freshness != Freshness::Behind);
         let fields = last.and_then(|last| last.fields.clone());
         let mut this = WriteStatus {
             write: Box::new(StatusWrite::new(update, fields.as_ref(), &live, rfc3339(machine.clocks.unix.as_secs()))),
@@ -105,11 +150,13 @@ impl WriteStatus {
             has_met_dropped_version: false,
         };
         this.yield_foreign_ready(machine);
+
         let is_migration_due = this.is_migration_due(machine);
-        if !may_be_stale && !is_migration_due && this.write.is_settled(&this.live) {
+        if freshness == Freshness::Plausible && !is_migration_due && this.write.is_settled(&this.live) {
             this.remember_settled(machine, digest);
             return Ok(None);
         }
+
         // A migration writes all `managedFields`, and the digest covers only those of the status.
         let digest = digest.filter(|_| !is_migration_due);
         this.state = match digest.and_then(|digest| digest.confirm(this.live.take(), &machine.rules.parents)) {
@@ -119,7 +166,7 @@ impl WriteStatus {
         Ok(Some(this))
     }
 
-    /// Begins the requests for the parent as the server has it.
+    /// Begins the requests for the parent as the server has it, unless a hot loop with another manager delays them.
     fn decide(&mut self, machine: &mut Machine<'_>, live: Value) -> State {
         self.live = live;
         self.source = StatusSource::Read;
@@ -130,7 +177,7 @@ impl WriteStatus {
             StatusTurn::Write => {}
             StatusTurn::Repair(rival) => self.rival = Some(rival),
             StatusTurn::Wait(delay) => {
-                self.remember(machine);
+                self.remember_unsettled(machine);
                 machine.run_after(delay);
                 return State::Skipped;
             }
@@ -140,31 +187,35 @@ impl WriteStatus {
 
     /// Takes `Ready` out of the write if `live` shows that it is another operator's.
     fn yield_foreign_ready(&mut self, machine: &mut Machine<'_>) {
-        if self.yielding_statement(machine).is_some_and(|next| leaves_ready(machine, &self.live, next)) {
+        let Some(next) = self.yielding_ready_hash(machine) else { return };
+        let has_yielded = yield_if_foreign(machine, &self.live, next);
+        if has_yielded {
             self.write.leave("Ready");
             self.write.leave(&ReadyNotes::condition_type("Ready"));
         }
     }
 
-    /// What the write says in a `Ready` that it would leave to another operator.
-    fn yielding_statement(&self, machine: &Machine<'_>) -> Option<u64> {
-        self.write.condition("Ready").filter(|_| machine.rules.yields_ready()).map(ConditionView).map(statement)
+    /// The hash of the write's `Ready`, if it has one that it would leave to another operator.
+    fn yielding_ready_hash(&self, machine: &Machine<'_>) -> Option<u64> {
+        self.write.condition("Ready").filter(|_| machine.rules.yields_ready()).map(ConditionView).map(condition_hash)
     }
 
-    /// Sends at most one patch of the status, and one successful claim before and after it.
+    /// Sends the next request that the rules ask for: at most one patch, and one successful apply before and after it.
     fn next(&mut self, machine: &mut Machine<'_>) -> State {
         let (request, state) = match self.write.next(&self.live, self.source) {
             StatusStep::Done => return State::Stored,
             StatusStep::Patch(patch) => (Request::PatchStatus(PatchFormat::Merge, patch), State::Patching),
-            StatusStep::Claim(claim) => (Request::PatchStatus(PatchFormat::Apply, claim), State::Claiming),
+            StatusStep::Claim(claim) => (Request::PatchStatus(PatchFormat::Apply, claim), State::Applying),
         };
-        self.remember(machine);
+        self.remember_unsettled(machine);
         machine.send(request, state)
     }
 
-    fn after_claim(&mut self, machine: &mut Machine<'_>) -> State {
-        let is_patched = mem::replace(&mut self.source, StatusSource::Claim) == StatusSource::Patch;
-        if is_patched { State::Stored } else { self.next(machine) }
+    /// Goes on after an apply that has succeeded or was given up. The apply that follows the patch is the last request.
+    fn after_apply(&mut self, machine: &mut Machine<'_>) -> State {
+        let follows_patch = self.source == StatusSource::Patch;
+        self.source = StatusSource::Claim;
+        if follows_patch { State::Stored } else { self.next(machine) }
     }
 
     fn is_migration_due(&self, machine: &Machine<'_>) -> bool {
@@ -177,7 +228,7 @@ impl WriteStatus {
         if machine.run.is_plan() {
             return self.without_migration(machine);
         }
-        self.remember(machine);
+        self.remember_unsettled(machine);
         self.migrate(machine, ParentMigration::new(&self.live, &machine.parent.manager))
     }
 
@@ -189,70 +240,63 @@ impl WriteStatus {
         }
     }
 
+    /// Goes on although nothing was migrated. An apply that has needed the migration is given up.
     fn without_migration(&mut self, machine: &mut Machine<'_>) -> State {
         self.has_migrated = true;
-        if self.has_met_dropped_version { self.after_claim(machine) } else { self.next(machine) }
+        if self.has_met_dropped_version { self.after_apply(machine) } else { self.next(machine) }
     }
 
-    /// Takes the response to a write or a dry run.
-    fn receive(&mut self, machine: &mut Machine<'_>, response: Result<Value, Failure>) -> Result<State, Failure> {
-        Ok(match (mem::replace(&mut self.state, State::Skipped), response) {
-            (State::Probing(mut migration), Ok(probed)) => {
-                migration.probed(&probed);
-                self.migrate(machine, migration)
-            }
-            (State::Migrating, Ok(live)) => {
-                self.live = live;
-                self.has_migrated = true;
-                self.next(machine)
-            }
-            (state, Ok(live)) => {
-                if live["status"] != self.live["status"] {
-                    self.has_changed = true;
-                    machine.notify(Notice::StatusChanged(status_change(
-                        &self.live,
-                        &live,
-                        machine.clocks.unix.as_secs(),
-                    )));
-                }
-                self.live = live;
-                if matches!(state, State::Claiming) {
-                    return Ok(self.after_claim(machine));
-                }
-                self.source = StatusSource::Patch;
-                self.next(machine)
-            }
-            // The reconcile does not depend on a migration.
-            (State::Probing(_) | State::Migrating, Err(failure)) if failure.is(ErrorClass::Rejected) => {
-                let message = format!(
-                    "cannot update the API versions in the managedFields of {}, so applies fail once its CRD drops \
-                     one of them; this needs `patch` on {}, and is reported once: {failure}",
-                    machine.parent.key, machine.rules.parents,
-                );
-                machine.notify(Notice::Limited(Limitation::Migration, message));
-                self.without_migration(machine)
-            }
-            (State::Claiming, Err(failure)) if failure.refusal() == Refusal::DroppedVersion => {
-                let has_tried = mem::replace(&mut self.has_met_dropped_version, true);
-                if has_tried { self.after_claim(machine) } else { self.start_migration(machine) }
-            }
-            // A server or an object that does not allow an apply must not block the status.
-            (State::Claiming, Err(failure)) if failure.is(ErrorClass::Rejected) => {
-                machine.notify(Notice::ClaimRejected(failure.to_string()));
-                self.after_claim(machine)
-            }
-            (_, Err(failure)) if failure.is(ErrorClass::Conflict) && self.conflicts < MAX_CONFLICTS => {
-                self.conflicts += 1;
-                machine.send(Request::ReadParent, State::Reading)
-            }
-            (_, Err(failure)) if failure.response().is_some_and(|(status, _)| status.code == 404) => {
-                machine.send(Request::ReadParent, State::CheckingExistence)
-            }
-            (_, Err(failure)) => return Err(failure),
-        })
+    /// Takes the response to a successful apply or patch.
+    fn status_written(&mut self, machine: &mut Machine<'_>, live: Value) {
+        if live["status"] != self.live["status"] {
+            self.has_changed = true;
+            let change = status_change(&self.live, &live, machine.clocks.unix.as_secs());
+            machine.notify(Notice::StatusChanged(change));
+        }
+        self.live = live;
     }
 
-    /// Returns the fields that the server has dropped.
+    /// The reconcile does not depend on a migration, so a rejected one is only reported.
+    fn migration_failed(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
+        if !failure.is(ErrorClass::Rejected) {
+            return self.write_failed(machine, failure);
+        }
+        let message = format!(
+            "cannot update the API versions in the managedFields of {}, so applies fail once its CRD drops \
+             one of them; this needs `patch` on {}, and is reported once: {failure}",
+            machine.parent.key, machine.rules.parents,
+        );
+        machine.notify(Notice::Limited(Limitation::Migration, message));
+        Ok(self.without_migration(machine))
+    }
+
+    /// A server or an object that does not allow an apply must not block the status.
+    fn apply_failed(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
+        if failure.refusal() == Refusal::DroppedVersion {
+            let is_first = !self.has_met_dropped_version;
+            self.has_met_dropped_version = true;
+            return Ok(if is_first { self.start_migration(machine) } else { self.after_apply(machine) });
+        }
+        if failure.is(ErrorClass::Rejected) {
+            machine.notify(Notice::ClaimRejected(failure.to_string()));
+            return Ok(self.after_apply(machine));
+        }
+        self.write_failed(machine, failure)
+    }
+
+    /// Handles the failures that any write or dry run can have.
+    fn write_failed(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
+        if failure.is(ErrorClass::Conflict) && self.conflicts < MAX_CONFLICTS {
+            self.conflicts += 1;
+            return Ok(machine.send(Request::ReadParent, State::Reading));
+        }
+        if failure.response().is_some_and(|(status, _)| status.code == 404) {
+            return Ok(machine.send(Request::ReadParent, State::CheckingExistence));
+        }
+        Err(failure)
+    }
+
+    /// Records the end of the write, and returns the fields that the server has dropped.
     fn stored(&mut self, machine: &mut Machine<'_>) -> DroppedFields {
         machine.memory.status_mut().conditions_written(&self.live);
         let dropped = self.write.dropped_fields(&self.live, &machine.rules.parents);
@@ -260,7 +304,7 @@ impl WriteStatus {
             self.remember_settled(machine, Some(StatusDigest::of(&self.live)));
         } else {
             // They are sent again, so that they are stored once the CRD has them.
-            self.remember(machine);
+            self.remember_unsettled(machine);
         }
         if !dropped.is_empty() {
             let message = format!("{} {}: {dropped}. This is reported once", machine.rules.parents, machine.parent.key);
@@ -273,16 +317,16 @@ impl WriteStatus {
     fn remember_settled(&mut self, machine: &mut Machine<'_>, digest: Option<StatusDigest>) {
         self.fields = self.write.stated_fields().or(self.fields.take());
         machine.memory.status_mut().fight_mut().stated(&self.write);
-        if let Some(statement) = self.yielding_statement(machine) {
-            machine.memory.status_mut().owner_found(ReadyOwner::Ours(statement));
+        if let Some(hash) = self.yielding_ready_hash(machine) {
+            machine.memory.status_mut().owner_found(ReadyOwner::Ours(hash));
         }
-        let record = self.remember(machine);
+        let record = self.remember_unsettled(machine);
         record.fingerprint = Some(self.fingerprint);
         record.digest = digest;
     }
 
-    /// Records that the status after `live` is not known.
-    fn remember<'m>(&self, machine: &'m mut Machine<'_>) -> &'m mut StatusRecord {
+    /// Records `live` as the last known state, which the next write must not take for settled.
+    fn remember_unsettled<'m>(&self, machine: &'m mut Machine<'_>) -> &'m mut StatusRecord {
         machine.memory.status_mut().record(StatusRecord {
             uid: Uid::new(&machine.parent.reference.uid),
             version: Version::new(stored_version(metadata(&self.live).resource_version().unwrap_or_default())),
@@ -300,14 +344,42 @@ impl Procedure for WriteStatus {
 
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Written> {
         let dropped = loop {
-            self.state = match self.state {
-                State::Reading => {
-                    ready!(machine.stored_parent())?.map_or(State::Skipped, |live| self.decide(machine, live))
-                }
-                State::Probing(_) | State::Migrating | State::Claiming | State::Patching => {
-                    let response = ready!(machine.object());
-                    self.receive(machine, response)?
-                }
+            self.state = match &self.state {
+                State::Reading => match ready!(machine.stored_parent())? {
+                    Some(live) => self.decide(machine, live),
+                    None => State::Skipped,
+                },
+                State::Probing(migration) => match ready!(machine.object()) {
+                    Ok(probed) => {
+                        let mut migration = migration.clone();
+                        migration.probed(&probed);
+                        self.migrate(machine, migration)
+                    }
+                    Err(failure) => self.migration_failed(machine, failure)?,
+                },
+                State::Migrating => match ready!(machine.object()) {
+                    Ok(live) => {
+                        self.live = live;
+                        self.has_migrated = true;
+                        self.next(machine)
+                    }
+                    Err(failure) => self.migration_failed(machine, failure)?,
+                },
+                State::Applying => match ready!(machine.object()) {
+                    Ok(live) => {
+                        self.status_written(machine, live);
+                        self.after_apply(machine)
+                    }
+                    Err(failure) => self.apply_failed(machine, failure)?,
+                },
+                State::Patching => match ready!(machine.object()) {
+                    Ok(live) => {
+                        self.status_written(machine, live);
+                        self.source = StatusSource::Patch;
+                        self.next(machine)
+                    }
+                    Err(failure) => self.write_failed(machine, failure)?,
+                },
                 State::CheckingExistence => {
                     if ready!(machine.stored_parent())?.is_some() {
                         let why = format!("{} has no status subresource; enable it in the CRD", machine.rules.parents);
@@ -319,6 +391,8 @@ impl Procedure for WriteStatus {
                 State::Skipped => break machine.run.reported().dropped(),
             };
         };
+
+        // Undoing another manager's change counts towards a hot loop only if the write has had an effect.
         if let Some(rival) = self.rival.take().filter(|_| self.has_changed) {
             let description = rival.to_string();
             if machine.memory.status_mut().fight_mut().repaired(machine.clocks.now, machine.parent.generation, rival) {

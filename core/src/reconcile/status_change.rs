@@ -1,4 +1,7 @@
 //! Describes what a write has changed in a status, and whether that may only be the current time.
+//!
+//! A reconciler that reports `lastChecked: now` changes the status in each run, and each change starts the next run.
+//! `Echoes` recognizes such a loop, and this file finds the part of the status to name.
 
 use crate::controller::echoes::StatusChange;
 use crate::operator::json::members;
@@ -11,29 +14,35 @@ use serde_json::Value;
 /// A reconciler may read the clock at its start, and can run for this long by default.
 const NEAR_SECONDS: u64 = 300;
 
+/// A message with this many digits may have a time of day, such as 23:59:59.
+const DIGITS_OF_A_TIME: usize = 6;
+
 /// A Unix time can count seconds, milliseconds, microseconds or nanoseconds.
 const UNITS_PER_SECOND: [f64; 4] = [1.0, 1e3, 1e6, 1e9];
 
-/// Describes one part of the status that differs between two states of a parent. `now` is in Unix seconds.
+/// Describes one part of the status that differs between two states of a parent, preferably one that may be a clock.
+/// `now` is in Unix seconds.
 pub(super) fn status_change(before: &Value, after: &Value, now: u64) -> StatusChange {
     let mut changes = Vec::new();
     for new in conditions(after).iter() {
         let type_ = new.type_();
         if condition(before, type_).0 != new.0 {
             // A message can have a time or a duration in any format.
-            let may_be_clock = new.message().bytes().filter(u8::is_ascii_digit).count() >= "235959".len();
+            let may_be_clock = new.message().bytes().filter(u8::is_ascii_digit).count() >= DIGITS_OF_A_TIME;
             changes
                 .push(StatusChange { field: format!("the message or state of the condition {type_}"), may_be_clock });
         }
     }
+
     let changed =
         members(&after["status"]).filter(|(name, new)| *name != "conditions" && before["status"][name] != **new);
     let fields = changed.map(|(name, new)| StatusChange {
         field: format!("status.{name}"),
         may_be_clock: changes_only_times(&before["status"][name], new, now),
     });
-    // A step that also records its time is progress.
+    // The fields count as a clock only if all of them do, since a step that also records its time is progress.
     changes.extend(fields.min_by_key(|change| change.may_be_clock));
+
     let change = changes.into_iter().max_by_key(|change| change.may_be_clock);
     change.unwrap_or_else(|| StatusChange { field: "the status".into(), may_be_clock: false })
 }
@@ -59,7 +68,10 @@ fn changes_only_times(old: &Value, new: &Value, now: u64) -> bool {
 /// The Unix time with which `text` starts, as in `2026-01-02 03:04:05.678+02:00`. Without an offset, it is in UTC.
 fn leading_date(text: &str) -> Option<u64> {
     let date = text.get(..10).filter(|date| date.as_bytes()[4] == b'-')?;
-    let local = rfc3339_seconds(&format!("{date}T{}Z", text.get(11..19)?))?;
+    let time = text.get(11..19)?;
+    let local = rfc3339_seconds(&format!("{date}T{time}Z"))?;
+
+    // The zone follows any fraction of a second. Its `02:00`, as a time of the epoch's first day, is the offset in seconds.
     let zone = text[19..].trim_start_matches(|it: char| it.is_ascii_digit() || ". ".contains(it));
     let offset = zone.get(1..6).and_then(|offset| rfc3339_seconds(&format!("1970-01-01T{offset}:00Z"))).unwrap_or(0);
     if zone.starts_with('-') { local.checked_add(offset) } else { local.checked_sub(offset) }

@@ -28,10 +28,11 @@ pub(super) struct StatusRecord {
     pub(super) version: Version,
     /// How often the parents had been listed.
     pub(super) lists: u64,
-    /// Of the update that it matched.
+    /// The hash of the update that it matched, or `None` if that is not known.
     pub(super) fingerprint: Option<u64>,
-    /// Of the server's last response, unless a write of ours may have followed.
+    /// The digest of the server's last response, unless a write of ours may have followed.
     pub(super) digest: Option<StatusDigest>,
+    /// The fields of the last successful write.
     pub(super) fields: Option<StatedFields>,
     /// This process has migrated the object's `managedFields`, or was not allowed to.
     pub(super) has_migrated: bool,
@@ -43,7 +44,7 @@ pub(super) struct UnsavedReport {
     /// The parent's generation in that run.
     pub(super) generation: Option<i64>,
     pub(super) report: StatusReport,
-    /// The server has refused these fields, and accepted a status without them.
+    /// The server has rejected these fields, and accepted a status without them.
     pub(super) was_refused: bool,
     /// The parent was being deleted in that run.
     pub(super) was_terminating: bool,
@@ -56,7 +57,7 @@ pub(super) struct UnsavedReport {
 pub(super) enum ReadyOwner {
     #[default]
     Unknown,
-    /// With a hash of what it says.
+    /// Holds a hash of its status, reason and message.
     Ours(u64),
     /// Another manager has written it, with the generation `observed`. It may be a copy of ours.
     Unclear {

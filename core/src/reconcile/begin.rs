@@ -1,8 +1,8 @@
 //! [`Begin`]: what precedes the user's function.
 //!
 //! ```text
-//! SavingReport ─► Rereading ─┬─► ReadingSchemas ─► AddingFinalizer ─► RetiringFinalizers ─► ReadingNotes ─► RestoringNotes
-//!                            └─ being deleted, or not a member ─► FindingFinalizers ─► ReportingFinalizers
+//! SavingReport ─► Rereading ─┬─► ReadingSchemas ─► AddingFinalizer ─► RetiringFinalizers ─► ReadingNotes ─► RewritingNotes
+//!                            └─ the parent is leaving ─► FindingFinalizers ─► ReportingFinalizers
 //! ```
 //!
 //! Each state sends a request only if one is needed.
@@ -32,6 +32,7 @@ use serde_json::Value;
 /// The start of a reconcile that the library concludes. Its result is `None` if there is no function to call.
 pub struct Begin<'a> {
     cached: &'a dyn Cached,
+    /// The parent, once it was read or written.
     newer: Option<Obj<DynamicObject>>,
     state: State<'a>,
 }
@@ -53,22 +54,29 @@ pub enum Function {
 }
 
 enum State<'a> {
+    /// The status fields that an earlier run could not write are written.
     SavingReport(Box<WriteReport<'a>>, Box<UnsavedReport>),
+    /// The parent is read, because the cache may lack some of its status.
     Rereading,
     ReadingSchemas,
-    AddingFinalizer { has_note: bool },
+    AddingFinalizer {
+        has_note: bool,
+    },
     RetiringFinalizers,
+    /// The parent is read, because it lacks an annotation that records a created child.
     ReadingNotes,
-    RestoringNotes,
+    RewritingNotes,
+    /// A leaving parent is read, because only the server's finalizers show that a cleanup is due.
     FindingFinalizers,
+    /// `Ready` is written, to name the finalizers of others.
     ReportingFinalizers(Box<WriteReport<'a>>),
     Done,
 }
 
 impl<'a> Begin<'a> {
-    /// Begins the reconcile of `cached`.
-    pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached, is_member: bool) -> Result<Self, Failure> {
-        if !is_member {
+    /// Begins the reconcile of `cached`. `is_selected` is false if `Controller::only` rejects it.
+    pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached, is_selected: bool) -> Result<Self, Failure> {
+        if !is_selected {
             machine.run.deselect();
             if let Some(fleet) = machine.caches.fleet() {
                 fleet.with_slots(&mut |slots, _| slots.forget(&machine.parent.key));
@@ -86,11 +94,12 @@ impl<'a> Begin<'a> {
     /// Begins the reconcile of a parent that does not fit its type. No function can be called, but it gets a status.
     pub fn undecodable(machine: &mut Machine<'_>, stored: &'a dyn Cached) -> Self {
         let mut begin = Begin { cached: stored, newer: None, state: State::Done };
-        begin.state = if machine.parent.is_terminating { begin.choose_task(machine) } else { restore_notes(machine) };
+        begin.state = if machine.parent.is_terminating { begin.choose_task(machine) } else { rewrite_notes(machine) };
         begin
     }
 
-    /// Without its last report, the reconciler would repeat what that records, such as creating a resource outside the cluster.
+    /// Writes the status fields that an earlier run could not. Without them, the reconciler would repeat what they record,
+    /// such as creating a resource outside the cluster.
     fn save_earlier_report(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
         if let Some(mut unsaved) = machine.memory.status_mut().take_unsaved(machine.parent) {
             unsaved.report.rebase(&self.cached.to_json()?["status"]);
@@ -114,12 +123,14 @@ impl<'a> Begin<'a> {
         Ok(self.choose_task(machine))
     }
 
+    /// Goes on towards the reconciler, or for a leaving parent finds out whether a cleanup is due.
     fn choose_task(&mut self, machine: &mut Machine<'_>) -> State<'a> {
         if !machine.lifecycle().is_leaving() {
             machine.memory.cancel_cleanup();
             // After a restart, a child without a status would otherwise not be ready until it is applied.
             return machine.read_schemas(|_, kind| !kind.is_absent(), State::ReadingSchemas);
         }
+
         machine.memory.created_mut().observe(machine.parent);
         let cached = self.cached.finalizers();
         // A transform may have dropped the list. The cache may also still show a finalizer that was removed.
@@ -149,7 +160,8 @@ impl<'a> Begin<'a> {
         State::Done
     }
 
-    /// Nothing reconciles this parent any more, so it must not look healthy.
+    /// Ends without a cleanup. Nothing reconciles a terminating parent any more, so its `Ready` names the `others`, the
+    /// finalizers that it waits for.
     fn report_finalizers(&self, machine: &mut Machine<'_>, others: &[&str]) -> State<'a> {
         if !machine.parent.is_terminating {
             return State::Done;
@@ -163,7 +175,7 @@ impl<'a> Begin<'a> {
         State::ReportingFinalizers(WriteReport::new(self.cached, StatusReport::default(), Some(ready)))
     }
 
-    /// With `may_note`, the same write stores the creation note of a new parent.
+    /// Adds the finalizer if it is missing. With `may_note`, the same write stores the creation note of a new parent.
     fn add_finalizer(&mut self, machine: &mut Machine<'_>, may_note: bool) -> Result<State<'a>, Failure> {
         let finalizer = machine.rules.policy.finalizer.as_deref();
         let Some(name) = finalizer.filter(|name| !self.cached.finalizers().contains(name)) else {
@@ -176,12 +188,12 @@ impl<'a> Begin<'a> {
         Ok(machine.send(Request::AddFinalizer { parent, name: name.into(), note }, state))
     }
 
-    /// It follows the addition, so that a renamed finalizer is never missing.
+    /// Removes the finalizers of earlier releases. It follows the addition, so that a renamed finalizer is never missing.
     fn retire_finalizers(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
         let mut names: Vec<String> = machine.rules.policy.retired_finalizers.clone();
         names.retain(|name| self.cached.finalizers().contains(&name.as_str()));
         if names.is_empty() {
-            return Ok(restore_notes(machine));
+            return Ok(rewrite_notes(machine));
         }
         let parent = self.latest(machine)?;
         Ok(machine.send(Request::RemoveFinalizers { parent, names }, State::RetiringFinalizers))
@@ -191,6 +203,7 @@ impl<'a> Begin<'a> {
         self.newer.clone().map_or_else(|| to_object(machine, &self.cached.to_json()?), Ok)
     }
 
+    /// Chooses the user's function for the task, and its argument.
     fn finish(&mut self, machine: &mut Machine<'_>) -> Result<Option<Begun>, Failure> {
         let function = match machine.run.task() {
             Task::Reconcile => {
@@ -226,7 +239,7 @@ impl Procedure for Begin<'_> {
                         machine.send(Request::ReadParent, State::Rereading)
                     }
                     Err(failure) => match after_failed_save(machine, unsaved, &failure) {
-                        AfterFailedSave::Fail => Err(failure)?,
+                        AfterFailedSave::Fail => return Poll::Ready(Err(failure)),
                         AfterFailedSave::KeepInMemory => machine.send(Request::ReadParent, State::Rereading),
                         AfterFailedSave::Discard => {
                             *machine.run.reported() = StatusReport::default();
@@ -237,8 +250,9 @@ impl Procedure for Begin<'_> {
                 },
                 State::Rereading => {
                     let stored = ready!(machine.stored_parent())?;
-                    let stored = stored.filter(|stored| metadata(stored).generation() == parent.generation);
-                    self.newer = Some(to_object(machine, &stored.ok_or_else(|| machine.parent_changed())?)?);
+                    let unedited = stored.filter(|stored| metadata(stored).generation() == parent.generation);
+                    let unedited = unedited.ok_or_else(|| machine.parent_changed())?;
+                    self.newer = Some(to_object(machine, &unedited)?);
                     self.choose_task(machine)
                 }
                 State::ReadingSchemas => {
@@ -246,6 +260,7 @@ impl Procedure for Begin<'_> {
                     self.add_finalizer(machine, true)?
                 }
                 &mut State::AddingFinalizer { has_note } => match ready!(machine.response()) {
+                    // The rejection may be of the note alone, and the rollout can do without it.
                     Err(failure) if has_note && failure.is(ErrorClass::Rejected) => {
                         self.add_finalizer(machine, false)?
                     }
@@ -257,15 +272,17 @@ impl Procedure for Begin<'_> {
                         self.retire_finalizers(machine)?
                     }
                 },
-                State::RetiringFinalizers => ready!(machine.response()).map(|_| restore_notes(machine))?,
+                State::RetiringFinalizers => ready!(machine.completion()).map(|()| rewrite_notes(machine))?,
                 State::ReadingNotes => {
                     let stored = ready!(machine.stored_parent())?.ok_or_else(|| machine.parent_changed())?;
                     let patch = machine.memory.created().restoration(parent, &stored);
-                    patch.map_or(State::Done, |patch| machine.send(Request::PatchParent(patch), State::RestoringNotes))
+                    patch.map_or(State::Done, |patch| machine.send(Request::PatchParent(patch), State::RewritingNotes))
                 }
-                State::RestoringNotes => ready!(machine.response()).map(|_| State::Done)?,
+                State::RewritingNotes => ready!(machine.completion()).map(|()| State::Done)?,
                 State::FindingFinalizers => match ready!(machine.stored_parent())? {
-                    Some(live) if !is_still_leaving(parent, &live) => Err(machine.parent_changed())?,
+                    Some(live) if !is_still_leaving(parent, &live) => {
+                        return Poll::Ready(Err(machine.parent_changed()));
+                    }
                     Some(live) => self.finalizers_found(machine, to_object(machine, &live)?),
                     None => self.report_finalizers(machine, &[]),
                 },
@@ -316,17 +333,18 @@ fn is_outdated_canary(machine: &Machine<'_>, cached: &dyn Cached) -> bool {
         && !fleet.state(&machine.parent.key).is_some_and(|state| fleet.rules().has_completed(&state))
 }
 
-/// An edit can make a parent a member again, and a restore of etcd can undo its deletion.
+/// An edit can select a parent again, and a restore of etcd can undo its deletion.
 fn is_still_leaving(parent: &Parent, live: &Value) -> bool {
     if parent.is_terminating { parent.confirm_deletion(Some(live)).is_some() } else { parent.confirm(live).is_some() }
 }
 
+/// True for a deselected parent whose cleanup is due even if an edit has removed the finalizer.
 fn owes_cleanup(machine: &Machine<'_>) -> bool {
     machine.lifecycle().is_deselected() && machine.memory.owes_cleanup(machine.parent)
 }
 
 /// Writes again the notes of created children that an edit has removed, since the reconciler may end before it applies those.
-fn restore_notes<'a>(machine: &mut Machine<'_>) -> State<'a> {
+fn rewrite_notes<'a>(machine: &mut Machine<'_>) -> State<'a> {
     let lacks_a_note = machine.memory.created_mut().observe(machine.parent);
     if lacks_a_note && !machine.run.is_plan() {
         machine.send(Request::ReadParent, State::ReadingNotes)

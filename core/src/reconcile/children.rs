@@ -1,4 +1,12 @@
 //! [`Children`]: the children that one reconcile wants. Pruning closes the set.
+//!
+//! | The reconciler calls | The object is |
+//! |---|---|
+//! | `apply_child` | *stated* from the start of the call, and *applied* once that has succeeded |
+//! | `apply_child` with `Child::shared` | *shared*: only some of its fields are the parent's |
+//! | `skip_child` | *skipped*: it is wanted as it is |
+//!
+//! The set also collects why the children differ from what is wanted: lost data, a terminating namespace, or a leftover.
 
 use super::caches::{Caches, ChildContent, ChildRef, ChildState};
 use crate::object::{Key, Resource};
@@ -21,16 +29,21 @@ pub(super) struct Children {
     skipped: BTreeSet<ChildRef>,
     /// The skipped children that exist on the server, and not in the cache.
     uncached: BTreeMap<ChildRef, Value>,
+    /// The results of `apply_child`, in the order in which the calls got them.
     applied: Vec<Arc<ChildState>>,
+    /// The recovery instructions for each missing child that has had data, by the annotation that records the child.
     lost: BTreeMap<String, String>,
+    /// The namespaces that have rejected a child because they are being deleted.
     terminating: BTreeSet<String>,
     pruning: Pruning,
     /// Describes the first child that pruning had to leave.
     leftover: Option<String>,
+    /// Pruning has left something that `Reconciler::prune_other_namespaces` would remove.
     has_unreached: bool,
 }
 
 struct Stated {
+    /// A hash of the desired contents.
     fingerprint: u64,
     /// The stored child may rightly differ from a new one.
     keeps_values: bool,
@@ -46,12 +59,14 @@ enum Pruning {
 
 /// The calls of the reconciler.
 impl Children {
+    /// Adds a child. The error says why the call is invalid.
     pub(super) fn state(&mut self, id: &ChildRef, desired: &Desired) -> Result<(), &'static str> {
         self.check_open()?;
         let stated = Stated { fingerprint: desired.fingerprint, keeps_values: desired.keeps_values() };
         check_same(self.stated.entry(id.clone()).or_insert(stated).fingerprint, desired.fingerprint)
     }
 
+    /// Adds a shared object. `contents` is a hash of its fields.
     pub(super) fn share(&mut self, id: &ChildRef, contents: u64) -> Result<(), &'static str> {
         self.check_open()?;
         check_same(*self.shared.entry(id.clone()).or_insert(contents), contents)
@@ -67,12 +82,12 @@ impl Children {
         self.applied.push(child);
     }
 
-    /// A child that has had data is missing. `rescue` is the error with the way back.
-    pub(super) fn add_lost(&mut self, note: String, rescue: String) {
-        self.lost.insert(note, rescue);
+    /// Records that a child which has had data is missing. `note` is the name of its annotation on the parent.
+    pub(super) fn add_lost(&mut self, note: String, instructions: String) {
+        self.lost.insert(note, instructions);
     }
 
-    /// A namespace that is being deleted has refused a child of a cluster-scoped parent.
+    /// Records that a namespace which is being deleted has rejected a child of a cluster-scoped parent.
     pub(super) fn add_terminating(&mut self, namespace: &str) {
         self.terminating.insert(namespace.into());
     }
@@ -113,15 +128,19 @@ impl Children {
     }
 }
 
+/// Queries.
 impl Children {
+    /// The stated children, and then the skipped ones. Unlike `is_wanted`, it leaves out shared objects.
     pub(super) fn wanted(&self) -> impl Iterator<Item = &ChildRef> {
         self.stated.keys().chain(&self.skipped)
     }
 
+    /// True if the object is stated, skipped or shared.
     pub(super) fn is_wanted(&self, id: &ChildRef) -> bool {
         self.stated.contains_key(id) || self.skipped.contains(id) || self.shared.contains_key(id)
     }
 
+    /// The skipped children that were not also stated.
     pub(super) fn only_skipped(&self) -> impl Iterator<Item = &ChildRef> {
         self.skipped.iter().filter(|id| !self.stated.contains_key(*id))
     }
@@ -158,7 +177,7 @@ impl Children {
         self.applied.iter().map(|child| ObjectId::new(caches.resource(&child.id), &child.id.key)).collect()
     }
 
-    /// The rescue of each [lost](Self::add_lost) child, by the name of its note.
+    /// The recovery instructions for each [lost](Self::add_lost) child, by the name of its note.
     pub(super) fn lost(&self) -> &BTreeMap<String, String> {
         &self.lost
     }

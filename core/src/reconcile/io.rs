@@ -23,7 +23,7 @@ pub enum Request {
     Share { kind: usize, key: Key, manager: String, body: Value },
     /// Reads the parent from the server.
     GetParent,
-    /// The same, for a write that is guarded by the version. The response to this reconcile's last write may serve, once.
+    /// Reads the parent for a write that its version guards. The response to this reconcile's last write may serve, once.
     ReadParent,
     /// A merge patch.
     PatchParent(Value),
@@ -80,7 +80,7 @@ pub enum Notice {
     StatusChanged(StatusChange),
     /// The status is written again and again.
     StatusRewritten { rival: String },
-    /// The server has refused an apply of the status with this error, so only patches write it.
+    /// The server has rejected an apply of the status with this error, so only patches write it.
     ClaimRejected(String),
     /// These status fields are only in memory.
     Unsaved(Value),
@@ -127,7 +127,7 @@ pub enum Limitation {
     UnclearReady,
     /// A release changes workloads, and has the revision of its predecessor.
     UnchangedRevision,
-    /// The server refuses the migration of `managedFields`.
+    /// The server rejects the migration of `managedFields`.
     Migration,
     /// The cache of this kind has no owner references.
     HiddenOwners(usize),

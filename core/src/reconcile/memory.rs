@@ -23,18 +23,23 @@ const MAX_DELETED: usize = 32;
 pub struct ParentMemory {
     /// Sorted by kind and key.
     children: Vec<ChildRecord>,
+    /// The children with data that the parent has had, in case an edit removes the annotations that record them.
     created: CreatedChildren,
     status: StatusMemory,
+    /// Delays a write of `Ready` that only shows a child's progress.
     progress: ProgressDelay,
+    /// The recent warning Events, which are not repeated.
     warnings: Warnings,
     late_call: Option<Box<LateCall>>,
     retry: Retry,
     is_in_rollout: bool,
+    /// A reconcile in this process has failed.
     has_failed: bool,
+    /// A reconcile in this process has ended without a failure.
     has_succeeded: bool,
     /// The end of the first of the latest failed runs in a row.
     failing_since: Option<Time>,
-    /// The uid of a member that has had the finalizer. `kubectl replace` can remove that together with the membership.
+    /// The uid of a parent that has had the finalizer. One `kubectl replace` can deselect it and remove the finalizer.
     owes_cleanup: Option<Uid>,
     /// Set once a cleanup is due.
     cleanup: Option<Box<CleanupTime>>,
@@ -61,19 +66,21 @@ pub struct ChildRecord {
     pub id: ChildRef,
     /// What its applies have found out.
     pub memory: ChildMemory,
+    /// Detects contents that differ in each run.
     pub(super) churn: Churn,
     /// It was last applied as a StatefulSet whose volumes may be lost.
     pub(super) is_disposable: bool,
-    /// It may have shared fields to withdraw, which the cache need not show yet.
+    /// It may have shared fields to remove, which the cache need not show yet.
     pub(super) is_shared: bool,
     /// The current reconcile has used the record.
     is_used: bool,
+    /// Set if pruning has found that the object is not a child, so that it is not read again.
     pub(super) spared: Option<Box<Spared>>,
     /// The last state of the object, from its deletion until the child is applied or pruned.
     pub(super) deleted: Option<Box<dyn Cached>>,
-    /// The object was last known to exist outside the cache.
+    /// The object was last known to exist, although the filter of its cache hides it.
     pub(super) is_left_out: bool,
-    /// Set once a workload has been unready.
+    /// The diagnosis of its Pods. Set once a workload has been unready.
     pub(super) inquiry: Option<Box<Inquiry>>,
     /// A hash of the workloads' versions at which one of their Pods needed this unwanted child.
     pub(super) needed_at: Option<u64>,
@@ -115,27 +122,28 @@ impl ParentMemory {
 
     /// Records the end of a reconcile, and forgets the children that are gone.
     pub fn finished(&mut self, verdict: &Verdict, is_cached: impl Fn(&ChildRef) -> bool) {
-        self.has_failed |= describe_failure(verdict).is_some();
-        self.has_succeeded |= describe_failure(verdict).is_none();
+        match describe_failure(verdict) {
+            Some(_) => self.has_failed = true,
+            None => self.has_succeeded = true,
+        }
         self.children.retain_mut(|child| {
-            core::mem::take(&mut child.is_used)
-                || child.memory.outlasts_object()
-                || child.deleted.is_some()
-                || child.is_shared
-                || is_cached(&child.id)
+            let was_used = core::mem::take(&mut child.is_used);
+            was_used || child.outlasts_object() || is_cached(&child.id)
         });
     }
 
     /// The delay after a failed run, which `failures` have preceded in a row. `backoff` receives the number of earlier retries.
     ///
-    /// A run that an event has brought forward is no retry, so the delay follows the time for which the parent has been failing.
+    /// A run that an event has brought forward is no retry. If a retry is due in 8 s, and such a run fails after 3 s, the
+    /// delay is the remaining 5 s. So the backoff follows the time for which the parent has been failing.
     pub fn retry_delay(
         &mut self,
         now: Time,
         failures: u32,
         backoff: impl FnOnce(u32) -> Option<Duration>,
     ) -> Option<Duration> {
-        if failures == 0 || self.retry.due <= now {
+        let is_brought_forward = failures > 0 && now < self.retry.due;
+        if !is_brought_forward {
             let earlier = failures.min(self.retry.earlier.saturating_add(1));
             self.retry = Retry { earlier, due: now + backoff(earlier)? };
         }
@@ -180,7 +188,7 @@ impl ParentMemory {
         self.warnings.admit(now, reason, message)
     }
 
-    /// A reconcile asks the rollout about the parent.
+    /// Records that a reconcile asks the rollout about the parent.
     pub(super) fn join_rollout(&mut self) {
         self.is_in_rollout = true;
     }
@@ -190,12 +198,12 @@ impl ParentMemory {
         self.has_failed
     }
 
-    /// True if one has ended without a failure.
+    /// True if a reconcile in this process has ended without a failure.
     pub(super) fn has_succeeded(&self) -> bool {
         self.has_succeeded
     }
 
-    /// A reconcile is about to publish its result.
+    /// Records whether the reconcile that is about to write its status has failed.
     pub(super) fn concluded(&mut self, now: Time, has_failed: bool) {
         self.failing_since = has_failed.then(|| self.failing_since.unwrap_or(now));
     }
@@ -205,7 +213,7 @@ impl ParentMemory {
         now.since(self.failing_since.unwrap_or(now))
     }
 
-    /// The reconciler is about to run for a member.
+    /// Records that the reconciler is about to run, so that a parent with the finalizer owes a cleanup.
     pub(super) fn reconciling(&mut self, parent: &Parent, has_finalizer: bool) {
         self.owes_cleanup = has_finalizer.then(|| Uid::new(&parent.reference.uid));
     }
@@ -225,7 +233,7 @@ impl ParentMemory {
         self.cleanup.get_or_insert_default()
     }
 
-    /// The parent is not leaving, or no longer.
+    /// Stops the clock of the cleanup, because the parent is not leaving, or no longer.
     pub(super) fn cancel_cleanup(&mut self) {
         self.cleanup = None;
     }
@@ -239,7 +247,8 @@ impl ParentMemory {
         is_first
     }
 
-    /// The child of the late call, until it is wanted in time or the spec is edited. It would come late again.
+    /// The child of a late call, which would come late again. The call is forgotten once its child is wanted in time, or
+    /// the spec is edited.
     pub(super) fn late_child(&mut self, parent: &Parent, is_wanted: impl Fn(&ChildRef) -> bool) -> Option<ChildRef> {
         self.late_call.take_if(|call| {
             call.generation != parent.generation || call.parent_uid != parent.reference.uid || is_wanted(&call.child)
@@ -253,10 +262,12 @@ impl ParentMemory {
 
     /// True if a child of any kind has this key.
     pub(super) fn has_child(&self, key: KeyRef<'_>) -> bool {
+        // The records are sorted by kind first, so each kind needs its own search.
         let find = |kind| self.children.binary_search_by(|it| (it.id.kind, it.id.key.borrowed()).cmp(&(kind, key)));
         self.children.last().is_some_and(|last| (0..=last.id.kind).any(|kind| find(kind).is_ok()))
     }
 
+    /// The record of a child, which is added if there is none. The end of this reconcile does not forget it.
     pub(super) fn child(&mut self, id: &ChildRef) -> &mut ChildRecord {
         let index = self.children.binary_search_by(|child| child.id.cmp(id)).unwrap_or_else(|index| {
             self.children.reserve_exact(1);
@@ -283,6 +294,11 @@ impl ChildRecord {
             inquiry: None,
             needed_at: None,
         }
+    }
+
+    /// True if the record is needed even when the cache has no such object.
+    fn outlasts_object(&self) -> bool {
+        self.memory.outlasts_object() || self.deleted.is_some() || self.is_shared
     }
 
     /// The child's state in words.

@@ -1,6 +1,6 @@
 //! [`Reconcile`]: the state of one reconcile, and the calls that need no request.
 //!
-//! Each part of the state has its own type. `Reconcile` holds them, and responds to questions that span several parts.
+//! Each part of the state has its own type. `Reconcile` holds them, and has the queries that span several parts.
 
 use super::caches::{Caches, ChildRef};
 use super::calls::{Calls, FailedCall, Wait};
@@ -93,10 +93,10 @@ impl Reconcile {
 
     /// Implements `cx.skip_child`.
     pub fn skip_child(&mut self, caches: Option<&dyn Caches>, resource: &Resource, key: &Key) -> Result<(), Failure> {
-        let mut kinds = caches.iter().flat_map(|caches| caches.kinds()).map(|(index, kind)| (index, kind.resource()));
-        let result = match kinds.find(|(_, managed)| is_same_resource(managed, resource)) {
+        let mut kinds = caches.iter().flat_map(|caches| caches.kinds());
+        let result = match kinds.find(|(_, cache)| is_same_resource(cache.resource(), resource)) {
             None => Err("declare its kind with Controller::manages_kind"),
-            Some((kind, managed)) if !managed.namespaced => {
+            Some((kind, cache)) if !cache.resource().namespaced => {
                 self.children.skip(ChildRef { kind, key: Key::new("", key.name()) })
             }
             Some(_) if key.namespace().is_empty() => Err("its key needs a namespace"),

@@ -1,4 +1,7 @@
 //! [`Fleet`]: the parents of a controller's rollout, counted from an index of its cache.
+//!
+//! The core's rules decide. `Fleet` gives them the cache and the shared [`Slots`], and remembers what two warnings need:
+//! that a release adds a kind of children, and that an old replica undoes a newer release.
 
 use super::kinds::ChildKind;
 use super::run::{AnyParent, Membership};
@@ -21,34 +24,38 @@ use std::collections::BTreeMap;
 pub(crate) struct Fleet {
     pub(crate) rules: RolloutRules,
     pub(crate) slots: Mutex<Slots>,
-    /// The controller's term that `slots` belong to.
+    /// The term of leadership that `slots` belong to.
     term: Mutex<Option<u64>>,
     parents: Box<dyn Parents>,
     /// This process has seen a rollout from its revision to another.
     is_superseded: AtomicBool,
     has_warned_of_downgrade: AtomicBool,
-    /// By the index of each kind of which this process has created a child.
+    /// The kinds of which this process has created a child, by their index.
     kinds: Mutex<BTreeMap<usize, Novelty>>,
 }
 
 /// Whether the previous release has a kind of children. Only the children that it has left can show that.
 #[derive(Clone, Copy, PartialEq)]
 enum Novelty {
+    /// Some parent had such a child before this process created one.
     InUse,
+    /// No parent had one.
     New,
+    /// It is new, and that was reported.
     Reported,
 }
 
 /// The cache of the parents, without its object type.
 trait Parents: Send + Sync {
     fn get(&self, key: &Key) -> Option<Arc<dyn AnyParent>>;
-    /// Those with this value in the index. None of them is being deleted.
+    /// The parents with this value in the index. None of them is being deleted.
     fn indexed(&self, value: &str) -> Vec<(Key, Box<dyn Cached>)>;
     fn count(&self, value: &str) -> usize;
     /// What the cache would keep of this object's [`ROLLOUT_FIELDS`].
     fn as_cached(&self, object: &Value) -> Option<Value>;
 }
 
+/// The cache of parents of the type `T`.
 struct Indexed<T> {
     resource: Resource,
     lister: Lister<T>,
@@ -75,15 +82,19 @@ impl<T: Object + Serialize> Parents for Indexed<T> {
 }
 
 impl Fleet {
+    /// Adds the rollout's index to `informer`. `only` is the argument of `Controller::only`.
     pub(crate) fn new<T: Object + Serialize>(
         informer: &InformerHandle<T>,
         rules: RolloutRules,
         only: Option<Membership<T>>,
     ) -> Self {
-        let name =
+        let mut name =
             format!("informer:rollout:{}:{}:{:?}", rules.condition_type(), rules.revision(), rules.repair_timeout());
-        // Controllers with different members must not share the index.
-        let name = only.as_ref().map_or(name.clone(), |only| format!("{name}:{only:p}"));
+        // Controllers that select different parents must not share the index.
+        if let Some(only) = &only {
+            name = format!("{name}:{only:p}");
+        }
+
         let indexing = rules.clone();
         let values = move |parent: &Obj<T>| {
             let is_leaving = parent.metadata().is_terminating() || only.as_ref().is_some_and(|only| !only(parent));
@@ -95,6 +106,7 @@ impl Fleet {
         };
         // This fails if an earlier controller of the informer has added the same index.
         _ = informer.try_index(&name, values);
+
         let parents = Indexed {
             resource: informer.resource().clone(),
             lister: informer.lister(),
@@ -114,13 +126,14 @@ impl Fleet {
     /// Call it before each reconcile. `parents` returns the keys that a new leader reconciles.
     pub(crate) fn enter_term(&self, term: u64, parents: impl FnOnce() -> Vec<Key>) {
         let mut current = self.term.lock();
-        if *current < Some(term) {
+        if current.is_none_or(|current| current < term) {
             let parents = parents();
             self.slots.lock().begin_term(system_wall_clock(), parents);
             *current = Some(term);
         }
     }
 
+    /// The counts of the parents, as the core's rules read them.
     pub(crate) fn census(&self) -> Census<'_> {
         Census { rules: &self.rules, cache: self, now: system_wall_clock() }
     }
@@ -144,8 +157,10 @@ impl Fleet {
         }
     }
 
-    /// Call it before a child is created. Returns true once for a kind of which no parent had a child before this process
-    /// created one, when `is_upgrade` says that this child is for a parent of another revision.
+    /// Call it before a child of the kind with this `index` is created. `is_upgrade` says that its parent comes from
+    /// another revision.
+    ///
+    /// If v2 adds an Ingress that no parent had under v1, this returns true once: for the first Ingress of an upgrade.
     pub(super) fn is_new_kind(&self, index: usize, kind: &ChildKind, manager: &str, is_upgrade: bool) -> bool {
         let mut kinds = self.kinds.lock();
         let novelty = match kinds.get(&index) {
@@ -153,11 +168,12 @@ impl Fleet {
             None if self.has_child_of(kind, manager) => Novelty::InUse,
             None => Novelty::New,
         };
-        let is_news = is_upgrade && novelty == Novelty::New;
-        kinds.insert(index, if is_news { Novelty::Reported } else { novelty });
-        is_news
+        let is_first_report = is_upgrade && novelty == Novelty::New;
+        kinds.insert(index, if is_first_report { Novelty::Reported } else { novelty });
+        is_first_report
     }
 
+    /// True if any parent in the rollout has a child of this kind.
     fn has_child_of(&self, kind: &ChildKind, manager: &str) -> bool {
         let mut parents = RolloutPhase::ALL.into_iter().flat_map(|phase| self.parents.indexed(phase.name()));
         parents.any(|(_, parent)| {
@@ -165,7 +181,8 @@ impl Fleet {
         })
     }
 
-    /// Returns a warning the first time that this revision takes a parent back from a later one.
+    /// Returns a warning the first time that this revision takes a parent back from a later one. `left` is the revision
+    /// that the parent has left.
     pub(super) fn downgrade_warning(&self, left: &str) -> Option<String> {
         let revision = self.rules.revision();
         let is_later = self.rules.is_older_than(left) || self.is_superseded.load(Ordering::Relaxed);

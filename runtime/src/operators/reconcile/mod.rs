@@ -4,6 +4,7 @@
 //! returns, and `host` has all that they need of the controller and the adapter.
 
 mod applied;
+mod child_index;
 pub(crate) mod claims;
 pub(crate) mod details;
 pub(crate) mod fleet;

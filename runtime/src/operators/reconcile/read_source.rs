@@ -1,4 +1,9 @@
 //! [`ReadSource`]: an informer whose reads are tracked, and the objects that were fetched for it.
+//!
+//! | Declared with | The informer caches | The reconciler gets an object from |
+//! |---|---|---|
+//! | `Controller::reads` | whole objects | the cache |
+//! | `Controller::fetches` | a [`Stamp`] of each object | a GET, whose response is kept while some key reads it |
 
 use crate::cache::lister::Lister;
 use crate::clock::random_seed;
@@ -15,8 +20,9 @@ use std::sync::LazyLock;
 /// An informer that was passed to `Controller::reads`, or created by `Controller::fetches`.
 pub(crate) struct ReadSource {
     pub(crate) cache: Arc<dyn AnyCache>,
-    /// The address of its store, which `cache` keeps alive.
+    /// The address of its store, by which a read finds its source. `cache` keeps the store alive.
     pub(crate) store: usize,
+    /// Which keys have read what, and so run again when that changes.
     pub(crate) dependencies: Mutex<Dependencies>,
     /// Set if it was declared with `Controller::fetches`.
     pub(crate) fetched: Option<Fetched>,
@@ -27,10 +33,12 @@ pub(crate) struct ReadSource {
 type InputVersion = dyn Fn(&Key) -> Option<String> + Send + Sync;
 
 impl ReadSource {
+    /// The source of `Controller::reads`.
     pub(crate) fn new<K: Object>(informer: &InformerHandle<K>) -> Arc<Self> {
         ReadSource::with(informer, None)
     }
 
+    /// The source of `Controller::fetches`.
     pub(crate) fn fetching(informer: &InformerHandle<Stamp>) -> Arc<Self> {
         ReadSource::with(informer, Some(Fetched { stamps: informer.lister(), copies: Mutex::default() }))
     }
@@ -50,10 +58,14 @@ impl ReadSource {
     /// Lets `remove` drop reads of `reader`, and then frees the fetched objects that no key reads any more.
     pub(crate) fn remove_reads(&self, reader: &Key, remove: impl FnOnce(&mut Dependencies)) {
         let mut dependencies = self.dependencies.lock();
-        let Some(fetched) = &self.fetched else { return remove(&mut dependencies) };
-        let reads: Vec<Query> = dependencies.of(reader).cloned().collect();
+        let Some(fetched) = &self.fetched else {
+            remove(&mut dependencies);
+            return;
+        };
+
+        let earlier_reads: Vec<Query> = dependencies.of(reader).cloned().collect();
         remove(&mut dependencies);
-        for query in reads.iter().filter(|query| !dependencies.is_read(query)) {
+        for query in earlier_reads.iter().filter(|query| !dependencies.is_read(query)) {
             if let Query::Key(key) = query {
                 fetched.copies.lock().remove(key);
             }
@@ -90,6 +102,7 @@ impl Object for Stamp {
 
 /// The objects of one kind that a controller has fetched.
 pub(crate) struct Fetched {
+    /// The current version of each object, which shows whether its copy is up to date.
     pub(crate) stamps: Lister<Stamp>,
     /// Locked after the source's dependencies.
     pub(crate) copies: Mutex<HashMap<Key, FetchedCopy>>,

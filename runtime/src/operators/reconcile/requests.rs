@@ -95,6 +95,7 @@ impl Sender<'_> {
         }
     }
 
+    /// Sends a request that the rules for the child `key` have asked for.
     async fn child(&self, kind: &ChildKind, key: &Key, request: ApplyRequest) -> Response {
         let resource = &kind.resource;
         let parents = &self.state.rules.parents;
@@ -216,6 +217,7 @@ impl Sender<'_> {
         self.client.send_request(operation.undecoded())
     }
 
+    /// Requests by the controller's field manager, whose applies are forced.
     fn verbs(&self, resource: &Resource) -> Verbs {
         let mut verbs = Verbs::new(resource.clone(), &self.parent.manager);
         verbs.force = true;

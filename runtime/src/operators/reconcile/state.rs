@@ -1,4 +1,10 @@
 //! [`OperatorState`]: what a controller keeps for its children, tracked reads and status.
+//!
+//! | Kept | Until |
+//! |---|---|
+//! | a [`KeyRecord`] for each key | its object is deleted, or the Lease is lost |
+//! | what each key has read | a later run replaces it, or its object is deleted |
+//! | [`FormerParents`] | a run ends [`FORMER_PARENTS_LIFETIME`] after the last list |
 
 use super::fleet::Fleet;
 use super::host::Host;
@@ -34,7 +40,9 @@ const FORMER_PARENTS_LIFETIME: Duration = Duration::from_secs(600);
 /// Present in a controller that has a field manager, children or tracked reads, or is shown on a status page.
 pub(crate) struct OperatorState {
     pub(crate) rules: Rules,
+    /// The controller, which is built after this state.
     pub(crate) host: OnceLock<Weak<dyn Host>>,
+    /// The cache of the parents.
     pub(crate) primary: Weak<dyn AnyCache>,
     pub(crate) field_manager: Option<Arc<str>>,
     /// An earlier controller of the same informer has the same field manager.
@@ -44,14 +52,17 @@ pub(crate) struct OperatorState {
     /// The client's default namespace, for an Event that the parent's no longer accepts.
     pub(crate) own_namespace: String,
     pub(crate) kinds: Vec<ChildKind>,
+    /// Present with a rollout.
     pub(crate) fleet: Option<Fleet>,
     pub(crate) reads: Vec<Arc<ReadSource>>,
+    /// The rate limit of the diagnoses of Pods.
     pub(crate) pace: DiagnosisPace,
+    /// The latest runs of each key are kept for a status page.
     pub(crate) records_runs: bool,
-    /// No other lock is taken under it.
+    /// No other lock is taken under this one.
     pub(crate) records: Mutex<HashMap<Key, KeyRecord>>,
     pub(crate) former_parents: Mutex<FormerParents>,
-    /// Those that were reported.
+    /// The limitations that were reported.
     pub(crate) limitations: Mutex<BTreeSet<Limitation>>,
     pub(crate) abandoned_cleanups: AtomicU64,
     /// Present if the controller writes `Ready`.
@@ -63,8 +74,9 @@ pub(crate) struct OperatorState {
 #[derive(Default)]
 pub(crate) struct KeyRecord {
     memory: Option<Arc<Mutex<ParentMemory>>>,
+    /// The reconcile that the library has begun, and has yet to conclude.
     pub(crate) active: Option<ActiveRun>,
-    /// The newest is first.
+    /// The latest runs, with the newest first.
     pub(super) runs: VecDeque<RunRecord>,
     pub(super) refused: Option<Box<RefusedRequests>>,
 }
@@ -78,6 +90,7 @@ pub(super) struct RefusedRequests {
     pub(super) last: BTreeSet<Permission>,
 }
 
+/// One run, as the status page shows it.
 #[cfg_attr(not(feature = "http-server"), allow(dead_code))]
 pub(super) struct RunRecord {
     pub(super) at: Time,
@@ -114,6 +127,7 @@ impl OperatorState {
         self.field_manager.as_deref().unwrap_or_default()
     }
 
+    /// The memory of a parent, which is created if there is none.
     pub(crate) fn memory(&self, key: &Key) -> Arc<Mutex<ParentMemory>> {
         Arc::clone(self.records.lock().entry(key.clone()).or_default().memory.get_or_insert_default())
     }
@@ -155,7 +169,7 @@ impl OperatorState {
         }
     }
 
-    /// Lets every delayed repair go ahead, and every child count as settled. For the test kit.
+    /// Lets every delayed drift correction go ahead, and every child count as settled. For the test kit.
     pub(crate) fn skip_delays(&self) {
         for (_, memory) in self.memories() {
             memory.lock().skip_delays();
@@ -170,25 +184,33 @@ impl OperatorState {
         self.reads.iter().filter(|source| source.cache.scope().resource.to_string() == resource).count()
     }
 
+    /// Records the end of a run, and frees what is no longer needed. `is_reconcile` is false for a follow-up.
     pub(crate) fn finished(&self, finished: &Finished, trigger: u16, is_reconcile: bool) {
         if self.records_runs {
-            let has_failed = !matches!(finished.verdict, Verdict::Done | Verdict::RequeueAfter(_));
-            let error = has_failed.then(|| finished.to_string().chars().take(MAX_ERROR_CHARS).collect());
-            let mut records = self.records.lock();
-            let runs = &mut records.entry(finished.key.clone()).or_default().runs;
-            runs.truncate(MAX_RUNS - 1);
-            runs.push_front(RunRecord { at: finished.at, duration: finished.duration, trigger, error });
+            self.record_run(finished, trigger);
         }
         if self.field_manager.is_some() && is_reconcile {
             let is_cached = |child: &ChildRef| self.kinds[child.kind].cache.has_object(&child.key, None);
             self.memory(&finished.key).lock().finished(&finished.verdict, is_cached);
         }
+        self.expire_former_parents(finished.at);
+        self.forget_if_deleted(&finished.key);
+    }
+
+    fn record_run(&self, finished: &Finished, trigger: u16) {
+        let has_failed = !matches!(finished.verdict, Verdict::Done | Verdict::RequeueAfter(_));
+        let error = has_failed.then(|| finished.to_string().chars().take(MAX_ERROR_CHARS).collect());
+        let mut records = self.records.lock();
+        let runs = &mut records.entry(finished.key.clone()).or_default().runs;
+        runs.truncate(MAX_RUNS - 1);
+        runs.push_front(RunRecord { at: finished.at, duration: finished.duration, trigger, error });
+    }
+
+    fn expire_former_parents(&self, now: Time) {
         let mut former_parents = self.former_parents.lock();
-        if finished.at.since(former_parents.listed) > FORMER_PARENTS_LIFETIME {
+        if now.since(former_parents.listed) > FORMER_PARENTS_LIFETIME {
             former_parents.answers = HashMap::new();
         }
-        drop(former_parents);
-        self.forget_if_deleted(&finished.key);
     }
 
     /// Keeps the last state of a deleted child of `parent`. `object` is an `Obj` from the informer of the kind `resource`.
@@ -219,6 +241,7 @@ impl OperatorState {
         self.primary.upgrade().is_some_and(|primary| primary.has_object(key, None))
     }
 
+    /// Drops the record and the reads of `key`, unless the primary cache has its object.
     pub(crate) fn forget_if_deleted(&self, key: &Key) {
         let primary = self.primary.upgrade();
         let is_deleted = || primary.as_ref().is_none_or(|primary| !primary.has_object(key, None));
@@ -267,7 +290,7 @@ impl Caches for OperatorState {
         Some(self.kinds[kind].claims.as_ref()?)
     }
 
-    /// In the explorer, a timer would run the parent and so hide a missing watch.
+    /// `None` in the test kit's explorer, where a timer would run the parent and so hide a missing watch.
     fn pace(&self) -> Option<&dyn SharedPace> {
         if self.kinds.iter().any(|kind| (kind.tracker.is_explored)()) { None } else { Some(&self.pace) }
     }

@@ -1,0 +1,127 @@
+//! [`Objects`]: finds the children of a parent in an informer's cache, through one index.
+//!
+//! The index has four sorts of values, which cannot collide. An object has those of the first of three rows that applies,
+//! and those of the last row as well:
+//!
+//! | The object | Its values | Queried by |
+//! |---|---|---|
+//! | has a controlling owner | the owner's uid | `children`, `unwanted` |
+//! | is a prunable child, as after a restore from a backup | `restored…`, with parts of its key | `orphans` |
+//! | is a kept child that does not record where its parent is | `unlocated/NAMESPACE` | `unlocated_parents` |
+//! | is a `DynamicObject` with shared fields | the field manager of each parent that has some | `shared` |
+
+use crate::error::Error;
+use crate::informer::InformerHandle;
+use informer_core::__private::children::{
+    Parent, is_child_of, is_prunable_child_of, shared_managers, unlocated_parent,
+};
+use informer_core::__private::reconcile::{Cached, KeyAndObject, Unwanted};
+use informer_core::__private::rollout::{is_restored_child_of, restored_index_query, restored_index_values};
+use informer_core::object::Meta;
+use informer_core::{DynamicObject, Key, Obj, Object};
+use serde::Serialize;
+use std::any::Any;
+
+/// Shared by all controllers and shards that manage the informer's kind.
+const OWNER_INDEX: &str = "informer:controller-uid";
+
+/// The queries of a kind of children that are compiled for each object type.
+pub(super) trait Objects: Send + Sync {
+    /// The last state of an object that has decoded.
+    fn get(&self, key: &Key) -> Option<Box<dyn Cached>>;
+    /// The objects that this parent controls, except those of other field managers.
+    fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<KeyAndObject>, Error>;
+    /// The children of this field manager that have no owner, and look like those of `parent`.
+    fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Error>;
+    /// The objects of `parent` that are not wanted, except those whose metadata shows that pruning leaves them.
+    fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error>;
+    /// The objects that have shared fields of this field manager.
+    fn shared(&self, manager: &str) -> Result<Vec<Key>, Error>;
+    /// The uids that the kept children in this namespace name without saying where to find them.
+    fn unlocated_parents(&self, namespace: &str) -> Result<Vec<String>, Error>;
+    /// Takes an object of this kind, as `Obj<K>`, out of `object`.
+    fn as_cached(&self, object: &dyn Any) -> Option<Box<dyn Cached>>;
+}
+
+/// Adds the index that [`Objects`] needs.
+pub(super) fn add_index<K: Object>(informer: &InformerHandle<K>) {
+    // This fails if the index exists. After any other failure, `unwanted` reports that it is missing.
+    _ = informer.try_index(OWNER_INDEX, index_values::<K>);
+}
+
+fn index_values<K: Object>(child: &Obj<K>) -> Vec<String> {
+    let metadata = child.metadata();
+    let mut values = match metadata.owners().find(|owner| owner.controller) {
+        Some(owner) => vec![owner.uid.to_string()],
+        None if is_prunable_child_of(metadata, None) => restored_index_values(child.key()),
+        None if unlocated_parent(metadata).is_some() => vec![unlocated(child.key().namespace())],
+        None => Vec::new(),
+    };
+    if let Some(object) = (&**child as &dyn Any).downcast_ref::<DynamicObject>() {
+        values.extend(shared_managers(object));
+    }
+    values
+}
+
+fn unlocated(namespace: &str) -> String {
+    format!("unlocated/{namespace}")
+}
+
+impl<K: Object + Serialize> Objects for InformerHandle<K> {
+    fn get(&self, key: &Key) -> Option<Box<dyn Cached>> {
+        Some(Box::new(self.0.store.get(key)?))
+    }
+
+    fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<KeyAndObject>, Error> {
+        let controlled = self.by_index(OWNER_INDEX).try_get(parent_uid)?;
+        let children = controlled.iter().filter(|child| is_child_of(child.metadata(), manager));
+        Ok(children.map(|child| (child.key().to_key(), Box::new(child.clone()) as _)).collect())
+    }
+
+    fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Error> {
+        let index = self.by_index(OWNER_INDEX);
+        // The query only narrows the search, by the rarest part of the parent's key.
+        let orphans = index.try_get(&restored_index_query(parent.borrowed(), &|value| index.count(value)))?;
+        let is_similar = |child: &&Obj<K>| {
+            is_restored_child_of(parent.borrowed(), child.key())
+                && is_prunable_child_of(child.metadata(), Some(manager))
+        };
+        Ok(orphans
+            .iter()
+            .filter(is_similar)
+            .map(|child| (child.key().to_key(), Box::new(child.clone()) as _))
+            .collect())
+    }
+
+    fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error> {
+        let undecodable = self.0.store.undecodable();
+        let mut unwanted = Vec::new();
+        for child in self.by_index(OWNER_INDEX).try_get(&parent.reference.uid)?.iter() {
+            let key = child.key().to_key();
+            // If the latest state does not decode, the index has an outdated one.
+            let is_outdated = || undecodable.iter().any(|bad| *bad.key() == key);
+            if !is_wanted(&key) && !parent.leaves(child.metadata()) && !is_outdated() {
+                unwanted.push(Unwanted { key, uid: child.uid().to_string(), cached: Some(Box::new(child.clone())) });
+            }
+        }
+        for child in undecodable.iter().filter(|child| !is_wanted(child.key()) && !parent.leaves(child.metadata())) {
+            unwanted.push(Unwanted { key: child.key().clone(), uid: child.metadata().uid.clone(), cached: None });
+        }
+        // An owner reference does not reach across namespaces.
+        unwanted.retain(|child| ["", child.key.namespace()].contains(&parent.key.namespace()));
+        Ok(unwanted)
+    }
+
+    fn shared(&self, manager: &str) -> Result<Vec<Key>, Error> {
+        Ok(self.by_index(OWNER_INDEX).try_get(manager)?.iter().map(|object| object.key().to_key()).collect())
+    }
+
+    fn as_cached(&self, object: &dyn Any) -> Option<Box<dyn Cached>> {
+        Some(Box::new(object.downcast_ref::<Obj<K>>()?.clone()))
+    }
+
+    fn unlocated_parents(&self, namespace: &str) -> Result<Vec<String>, Error> {
+        let children = self.by_index(OWNER_INDEX).try_get(&unlocated(namespace))?;
+        Ok(children.iter().filter_map(|child| unlocated_parent(child.metadata()).map(String::from)).collect())
+    }
+}

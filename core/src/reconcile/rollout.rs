@@ -1,23 +1,39 @@
 //! [`AskRollout`]: passes an event of a reconcile to the rollout's rules, and writes the state that they decide on.
 //!
+//! | The event | If the parent has to wait |
+//! |---|---|
+//! | a call of `may_roll_out` | the call returns false |
+//! | a write or a deletion of a child | the call is deferred: it fails with `TryAgain`, and the reconcile does not |
+//! | the end of the reconcile | nothing is left to withhold |
+//!
+//! The first decision is made from the cache, so most need no request. One that changes the parent's state is made again
+//! from the server's parent, whose version then guards the write.
+//!
 //! ```text
 //! decide from the cache ─┬─ nothing to write now ──────────────────► Decided
 //!                        └─► Reading ─► decide again ─► Writing ───► Decided
 //!                               ▲──────────── conflict ────┘
 //! either decision may first need ReadingPods, which goes on to Reading
 //! ```
+//!
+//! The constructors return `None`, which lets the call proceed without a decision, in these cases:
+//!
+//! - The controller has no rollout, or [leaves the decision to its reconciler](is_gated).
+//! - The parent is being deleted.
+//! - The reconcile was admitted already, and the event is not its end.
+//! - The run is a plan, which shows the whole rollout and so takes no slot.
 
-use super::caches::{ChildContent, ChildRef, FleetCache};
-use super::children::ObjectId;
+use super::caches::FleetCache;
 use super::failure::{ErrorClass, Failure};
-use super::inputs::changed_inputs;
 use super::io::{Notice, Request, decode_masked};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::restarts::ReadRestarts;
+use super::rollout_candidate::{add_details, add_findings, candidate};
+use super::rules::Form;
 use super::volumes::Volumes;
-use crate::operator::children::{PatchFormat, count_owned_fields};
-use crate::operator::rollout::{Candidate, Decision, RolloutEnding, RolloutEvent, RolloutPhase, RolloutState};
-use crate::operator::rollout::{Census, ROLLOUT_CHILD_FIELDS, ROLLOUT_FIELDS, Restarts, StoredChild, child_id};
+use crate::operator::children::PatchFormat;
+use crate::operator::rollout::{Census, ROLLOUT_FIELDS, Restarts};
+use crate::operator::rollout::{Decision, RolloutEnding, RolloutEvent, RolloutPhase, RolloutState};
 use crate::operator::view::metadata;
 use alloc::boxed::Box;
 use alloc::format;
@@ -26,14 +42,20 @@ use core::mem;
 use core::task::{Poll, ready};
 use serde_json::Value;
 
-/// One call of `may_roll_out`. It holds `None` while it reads the schemas.
-pub struct MayRollOut(Option<AskRollout>);
+/// One call of `may_roll_out`. Its result is true if the reconciler may go on.
+pub struct MayRollOut(Question);
+
+enum Question {
+    /// The rollout judges the children, which may need the schemas of their kinds.
+    ReadingSchemas,
+    Asking(Option<AskRollout>),
+}
 
 impl MayRollOut {
     /// Starts an [announced](super::Reconcile::announce_call) call.
     pub fn start(machine: &mut Machine<'_>) -> Result<Self, Failure> {
-        fleet(machine)?;
-        Ok(machine.read_schemas(|_, kind| !kind.is_absent(), MayRollOut(None)))
+        join_rollout(machine)?;
+        Ok(MayRollOut(machine.read_schemas(|_, kind| !kind.is_absent(), Question::ReadingSchemas)))
     }
 }
 
@@ -41,32 +63,50 @@ impl Procedure for MayRollOut {
     type Output = bool;
 
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<bool> {
-        if self.0.is_none() {
-            ready!(machine.completion())?;
-            self.0 = AskRollout::start(machine, RolloutEvent::MayRollOut)?;
+        loop {
+            self.0 = match &mut self.0 {
+                Question::ReadingSchemas => {
+                    ready!(machine.completion())?;
+                    Question::Asking(AskRollout::start(machine, RolloutEvent::MayRollOut)?)
+                }
+                Question::Asking(rollout) => {
+                    let clearance = ready!(rollout.advance(machine))?;
+                    machine.run.calls_mut().finish(None);
+                    machine.run.turn_mut().asked();
+                    return Poll::Ready(Ok(clearance == Clearance::Proceed));
+                }
+            };
         }
-        let is_refused = ready!(self.0.advance(machine))?;
-        machine.run.calls_mut().finish(None);
-        machine.run.turn_mut().asked();
-        Poll::Ready(Ok(!is_refused))
     }
 }
 
-/// One decision of the rollout. Its result is true if `may_roll_out` is refused. A refused write or deletion is a failure.
+/// One decision of the rollout.
 pub struct AskRollout {
     event: RolloutEvent,
     /// The parent of the first decision.
     cached: Value,
+    /// The latest decision.
     decision: Box<Decision>,
     state: State,
     conflicts: u32,
     restarts: Restarts,
 }
 
+/// The result of an [`AskRollout`].
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Clearance {
+    /// The call may go ahead.
+    #[default]
+    Proceed,
+    /// `may_roll_out` returns false. A write or a deletion that has to wait is a failure instead.
+    Wait,
+}
+
 enum State {
+    /// The rules need to know whether Pods have restarted.
     ReadingPods(Box<ReadRestarts>),
     Reading,
-    /// Holds the stored state.
+    /// Holds the state that the write replaces.
     Writing(Option<Box<RolloutState>>),
     Decided,
 }
@@ -106,14 +146,13 @@ impl AskRollout {
     }
 
     fn start(machine: &mut Machine<'_>, event: RolloutEvent) -> Result<Option<Self>, Failure> {
-        let fleet = fleet(machine)?;
+        let fleet = join_rollout(machine)?;
         let rules = fleet.rules();
         let is_admitted = machine.run.turn().is_admitted() && !matches!(event, RolloutEvent::End(_));
         if is_admitted || machine.parent.is_terminating {
             return Ok(None);
         }
-        let mut cached = cached_parent(machine, fleet)?;
-        // A plan shows the whole rollout, so it takes no slot.
+        let mut cached = latest_parent(machine, fleet)?;
         if machine.run.is_plan() {
             let parent = candidate(machine, fleet, &cached);
             if parent.is_held() && rules.counted_phase(&parent) == RolloutPhase::Held {
@@ -121,13 +160,12 @@ impl AskRollout {
             }
             return Ok(None);
         }
+
         let decision = Box::new(decide(machine, fleet, &cached, &event, Restarts::NotRead, ReadFrom::Cache)?);
-        // If an earlier reconcile has left the parent without a state, its type or CRD may drop it, which a write reports.
-        let is_known = || rules.state(&cached).is_some() || machine.run.latest_parent().fields().is_some();
         let state = match &decision.write {
             None => without_write(machine, fleet, &decision)?,
-            // The decisions until the next write of the status are made as if the state were stored.
-            Some(state) if decision.may_write_later && machine.rules.writes_ready() && is_known() => {
+            Some(state) if decision.may_write_later && can_write_with_status(machine, fleet, &cached) => {
+                // The decisions until the next write of the status are made as if the state were stored.
                 let mut patch = state.patch(&cached, rules.condition_type(), machine.clocks.unix.as_secs());
                 cached["status"] = patch["status"].take();
                 machine.run.latest_parent_mut().write_later(cached.take(), state.condition(rules.condition_type()));
@@ -138,28 +176,27 @@ impl AskRollout {
         Ok(Some(AskRollout { event, cached, decision, state, conflicts: 0, restarts: Restarts::NotRead }))
     }
 
+    /// Decides again from the parent on the server, and writes the state if that is still needed.
     fn parent_read(&mut self, machine: &mut Machine<'_>, live: Option<Value>) -> Result<State, Failure> {
-        let fleet = fleet(machine)?;
+        let fleet = join_rollout(machine)?;
         let is_current =
             |live: &Value| metadata(live).generation() == machine.parent.generation && !metadata(live).is_terminating();
-        let Some(mut live) = live.filter(is_current) else {
-            if machine.rules.form.is_reconciler() && !matches!(self.event, RolloutEvent::End(_)) {
-                return Err(Failure::TryAgain(cannot(machine, "it has changed on the server")));
-            }
-            // The edit or deletion runs the reconciler again.
-            *self.decision = Decision::default();
-            return Ok(State::Decided);
-        };
+        let Some(mut live) = live.filter(is_current) else { return self.parent_outdated(machine) };
+
+        // If one version has different states in the cache and on the server, the cache drops a part of it.
         let stored = fleet.rules().state(&live);
         let is_cached = metadata(&live).resource_version() == metadata(&self.cached).resource_version();
         if is_cached && stored != fleet.rules().state(&self.cached) {
             return Err(not_kept(machine, "the parent's type and its informer's transform"));
         }
+
         *self.decision = decide(machine, fleet, &live, &self.event, self.restarts, ReadFrom::Server)?;
         let Some(state) = &self.decision.write else { return without_write(machine, fleet, &self.decision) };
         let patch = state.patch(&live, fleet.rules().condition_type(), machine.clocks.unix.as_secs());
+
+        // Slots are counted from the cache, so try on a copy whether that would keep the state. `managedFields` do not
+        // show this write yet, so with them the status of a new parent would count as its CRD's default, and be dropped.
         live["status"]["conditions"] = patch["status"]["conditions"].clone();
-        // They do not show this write yet, so the status of a new parent would count as its CRD's default, and be dropped.
         if let Some(metadata) = live["metadata"].as_object_mut() {
             metadata.remove("managedFields");
         }
@@ -169,6 +206,17 @@ impl AskRollout {
         Ok(machine.send(Request::PatchStatus(PatchFormat::Merge, patch), State::Writing(stored.map(Box::new))))
     }
 
+    /// Gives up, because the parent was edited or deleted on the server. That event runs the reconciler again.
+    fn parent_outdated(&mut self, machine: &Machine<'_>) -> Result<State, Failure> {
+        if machine.rules.form.is_reconciler() && !matches!(self.event, RolloutEvent::End(_)) {
+            return Err(Failure::TryAgain(cannot(machine, "it has changed on the server")));
+        }
+        // The default allows nothing, and writes nothing.
+        *self.decision = Decision::default();
+        Ok(State::Decided)
+    }
+
+    /// Checks that the response `body` has the new state, and reports how that differs from the `earlier` one.
     fn written(
         &mut self,
         machine: &mut Machine<'_>,
@@ -176,20 +224,24 @@ impl AskRollout {
         body: &[u8],
     ) -> Result<State, Failure> {
         let parent = decode_masked(body, ROLLOUT_FIELDS)?;
-        let stored = fleet(machine)?.rules().state(&parent);
+        let stored = join_rollout(machine)?.rules().state(&parent);
         let state = self.decision.write.take().filter(|state| state.is_kept_in(stored.as_ref()));
         let state = state.ok_or_else(|| not_kept(machine, "the schema of the parent's CRD"))?;
         machine.run.latest_parent_mut().written(parent);
+
         if let Some(earlier) = earlier.filter(|earlier| earlier.target != state.target) {
             machine.notify(Notice::LeftRevision(earlier.target.clone()));
         }
-        let earlier = earlier.map_or(RolloutPhase::Complete, |earlier| earlier.phase);
-        if earlier != state.phase && (state.phase != RolloutPhase::Waiting || earlier.is_changing()) {
+        let earlier_phase = earlier.map_or(RolloutPhase::Complete, |earlier| earlier.phase);
+        // Most parents wait at the start of a rollout, so that is reported only for one that was being changed.
+        let is_ordinary_wait = state.phase == RolloutPhase::Waiting && !earlier_phase.is_changing();
+        if earlier_phase != state.phase && !is_ordinary_wait {
             machine.notify(Notice::RolloutChanged(state));
         }
         Ok(State::Decided)
     }
 
+    /// Reads the parent again after a conflict. Otherwise it fails, and frees the slot unless the write may have happened.
     fn not_written(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
         // An earlier write may be what has caused the conflict, so the reservation stays until the cache shows it.
         if failure.is(ErrorClass::Conflict) {
@@ -200,33 +252,44 @@ impl AskRollout {
             return Ok(machine.send(Request::ReadParent, State::Reading));
         }
         if self.decision.takes_slot && !failure.is(ErrorClass::OutcomeUnknown) {
-            fleet(machine)?.with_slots(&mut |slots, _| slots.cancel(&machine.parent.key));
+            join_rollout(machine)?.with_slots(&mut |slots, _| slots.cancel(&machine.parent.key));
         }
         Err(failure)
     }
 
-    fn finish(&mut self, machine: &mut Machine<'_>) -> Result<bool, Failure> {
+    /// Records the decision in the reconcile's turn, and makes the result of it.
+    fn finish(&mut self, machine: &mut Machine<'_>) -> Result<Clearance, Failure> {
         let decision = mem::take(&mut *self.decision);
         machine.run_after(decision.recheck);
+        let turn = machine.run.turn_mut();
         if matches!(self.event, RolloutEvent::End(_)) {
-            machine.run.turn_mut().ended(decision);
-            return Ok(false);
+            turn.set_stall(decision.obstacle);
+            return Ok(Clearance::Proceed);
         }
+
         let is_question = matches!(self.event, RolloutEvent::MayRollOut);
-        let is_allowed = decision.is_allowed;
-        machine.run.turn_mut().decided(decision, is_question);
-        if is_allowed || is_question {
-            return Ok(!is_allowed);
+        if decision.is_admitted {
+            let is_slot_unused = decision.takes_slot && is_question;
+            turn.admit(is_slot_unused);
+        } else if !decision.is_allowed {
+            turn.wait(decision.obstacle, decision.missing);
         }
-        machine.run.calls_mut().defer();
-        Err(Failure::TryAgain(format!("{} waits for its turn in the rollout", machine.parent.key)))
+
+        if decision.is_allowed {
+            Ok(Clearance::Proceed)
+        } else if is_question {
+            Ok(Clearance::Wait)
+        } else {
+            machine.run.calls_mut().defer();
+            Err(Failure::TryAgain(format!("{} waits for its turn in the rollout", machine.parent.key)))
+        }
     }
 }
 
 impl Procedure for AskRollout {
-    type Output = bool;
+    type Output = Clearance;
 
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<bool> {
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Clearance> {
         loop {
             self.state = match &mut self.state {
                 State::ReadingPods(restarts) => {
@@ -240,8 +303,10 @@ impl Procedure for AskRollout {
                 State::Writing(earlier) => {
                     let response = ready!(machine.response());
                     let earlier = earlier.take();
-                    let next = response.and_then(|body| self.written(machine, earlier.as_deref(), &body));
-                    next.or_else(|failure| self.not_written(machine, failure))?
+                    match response.and_then(|body| self.written(machine, earlier.as_deref(), &body)) {
+                        Ok(next) => next,
+                        Err(failure) => self.not_written(machine, failure)?,
+                    }
                 }
                 State::Decided => return Poll::Ready(self.finish(machine)),
             };
@@ -249,6 +314,7 @@ impl Procedure for AskRollout {
     }
 }
 
+/// The state after a decision that writes nothing. It may be provisional, until the Pods of some parents are read.
 fn without_write(machine: &Machine<'_>, fleet: &dyn FleetCache, decision: &Decision) -> Result<State, Failure> {
     Ok(match &*decision.read_pods_of {
         [] => State::Decided,
@@ -256,24 +322,40 @@ fn without_write(machine: &Machine<'_>, fleet: &dyn FleetCache, decision: &Decis
     })
 }
 
+/// True if the state can go with the write of `Ready`. If an earlier reconcile has left the parent without a state, its
+/// type or CRD may drop it, which only a write of the state alone reports.
+fn can_write_with_status(machine: &Machine<'_>, fleet: &dyn FleetCache, parent: &Value) -> bool {
+    let has_state = || fleet.rules().state(parent).is_some() || machine.run.latest_parent().fields().is_some();
+    machine.rules.writes_ready() && has_state()
+}
+
 /// The creation note to store with the finalizer, if the parent is new. Without it, its state is written before its first child.
 pub(super) fn creation_note(machine: &mut Machine<'_>) -> Option<String> {
     // The first call about a child reports an error.
-    let fleet = fleet(machine).ok().filter(|_| machine.rules.writes_ready() && !machine.run.is_plan())?;
-    let mut candidate = candidate(machine, fleet, &cached_parent(machine, fleet).ok()?);
-    describe(machine, &mut candidate).ok()?;
+    let fleet = join_rollout(machine).ok().filter(|_| machine.rules.writes_ready() && !machine.run.is_plan())?;
+    let mut candidate = candidate(machine, fleet, &latest_parent(machine, fleet).ok()?);
+    add_details(machine, &mut candidate).ok()?;
     fleet.rules().creation_note(&machine.parent.reference.uid, &candidate)
 }
 
-/// A reconciler that calls `may_roll_out` itself decides what comes before it, and what it does if that is false.
+/// True if the library asks the rollout before a change.
 fn is_gated(machine: &Machine<'_>) -> bool {
-    let turn = machine.run.turn();
-    let was_told_to_wait = turn.is_waiting() && !machine.run.calls().has_deferred();
-    machine.caches.fleet().is_some() && (machine.rules.form.is_reconciler() || (turn.has_asked() && !was_told_to_wait))
+    if machine.caches.fleet().is_none() {
+        return false;
+    }
+    match machine.rules.form {
+        Form::Reconciler => true,
+        // The reconciler decides what comes before `may_roll_out`, and what it does if that returns false.
+        Form::Older => {
+            let turn = machine.run.turn();
+            let was_told_to_wait = turn.is_waiting() && !machine.run.calls().has_deferred();
+            turn.has_asked() && !was_told_to_wait
+        }
+    }
 }
 
 /// Returns the controller's rollout, and makes the parent a part of it.
-fn fleet<'a>(machine: &mut Machine<'a>) -> Result<&'a dyn FleetCache, Failure> {
+fn join_rollout<'a>(machine: &mut Machine<'a>) -> Result<&'a dyn FleetCache, Failure> {
     let refused = |why: &str| Failure::Refused(cannot(machine, why));
     let fleet = machine.caches.fleet().ok_or_else(|| refused("call Controller::rollout"))?;
     fleet.rules().check().map_err(|why| refused(&why))?;
@@ -282,7 +364,7 @@ fn fleet<'a>(machine: &mut Machine<'a>) -> Result<&'a dyn FleetCache, Failure> {
 }
 
 /// The parent as this reconcile has last written it, or else as it is cached.
-fn cached_parent(machine: &Machine<'_>, fleet: &dyn FleetCache) -> Result<Value, Failure> {
+fn latest_parent(machine: &Machine<'_>, fleet: &dyn FleetCache) -> Result<Value, Failure> {
     if let Some(written) = machine.run.latest_parent().fields() {
         return Ok(written.clone());
     }
@@ -293,10 +375,7 @@ fn cached_parent(machine: &Machine<'_>, fleet: &dyn FleetCache) -> Result<Value,
     Ok(object)
 }
 
-fn candidate(machine: &Machine<'_>, fleet: &dyn FleetCache, object: &Value) -> Candidate {
-    Candidate::new(object, fleet.rules().condition_type(), machine.rules.ready_type())
-}
-
+/// Asks the rules about `event`. A decision from the server's parent reserves its slot under the same lock.
 fn decide(
     machine: &Machine<'_>,
     fleet: &dyn FleetCache,
@@ -307,67 +386,25 @@ fn decide(
 ) -> Result<Decision, Failure> {
     let parent = machine.parent;
     let mut candidate = candidate(machine, fleet, object);
-    candidate.has_deleted_claim = Volumes::of(machine).deleted_claim(machine).is_some();
-    candidate.has_lost_child = !machine.run.children().lost().is_empty();
-    candidate.changed_inputs = changed_inputs(machine, object);
+    add_findings(machine, &mut candidate, object);
     candidate.restarts = restarts;
     if source == ReadFrom::Server || !fleet.rules().is_current(&candidate) {
-        describe(machine, &mut candidate)?;
+        add_details(machine, &mut candidate)?;
     }
+
     let mut decision = Decision::default();
     fleet.with_slots(&mut |slots, cache| {
         let rules = fleet.rules();
         decision = Census { rules, cache, now: machine.clocks.unix }.decide(&parent.key, &candidate, event, slots);
-        if let Some(state) = decision.write.as_ref().filter(|_| decision.takes_slot && source == ReadFrom::Server) {
+        let reserves = decision.takes_slot && source == ReadFrom::Server;
+        if let Some(state) = decision.write.as_ref().filter(|_| reserves) {
             slots.reserve(rules, &parent.key, &candidate, state);
         }
     });
     Ok(decision)
 }
 
-/// Adds the children, and what else the parent's own fields do not show.
-fn describe(machine: &Machine<'_>, candidate: &mut Candidate) -> Result<(), Failure> {
-    let Machine { caches, parent, .. } = *machine;
-    candidate.kubectl_name = machine.kubectl_name();
-    candidate.is_recreating = parent.notes.has_recreation();
-    candidate.has_failed_here = machine.memory.has_failed();
-    for child in machine.run.children().applied() {
-        let resource = caches.resource(&child.id);
-        let object = child.masked(ROLLOUT_CHILD_FIELDS)?.unwrap_or_default();
-        let mut stored = StoredChild::new(child_id(&parent.key, resource, &child.id.key), resource, &object);
-        stored.is_ready = caches.readiness(child).is_ok_and(|readiness| readiness.is_ready());
-        stored.is_applied = true;
-        candidate.children.push(stored);
-    }
-    let applied = machine.run.children().applied_ids(caches);
-    for is_orphan in [false, true] {
-        // A restored parent may have no status, but it is not new.
-        if is_orphan && !candidate.is_empty() {
-            break;
-        }
-        for (kind, cache) in caches.kinds() {
-            candidate.add_kind(cache.resource());
-            let objects = match is_orphan {
-                false => cache.children(&parent.reference.uid, &parent.manager)?,
-                true => cache.orphans(&parent.key, &parent.manager)?,
-            };
-            for (key, object) in objects {
-                if !applied.contains(&ObjectId::new(cache.resource(), &key)) {
-                    let id = child_id(&parent.key, cache.resource(), &key);
-                    let fields = object.masked(ROLLOUT_CHILD_FIELDS)?;
-                    let mut stored = StoredChild::new(id, cache.resource(), &fields);
-                    stored.owned_fields = count_owned_fields(&fields, &parent.manager);
-                    let child = caches.child_state(ChildRef { kind, key }, ChildContent::Cached(object));
-                    stored.is_ready = caches.readiness(&child)?.is_ready();
-                    stored.is_orphan = is_orphan;
-                    candidate.children.push(stored);
-                }
-            }
-        }
-    }
-    Ok(())
-}
-
+/// The failure if `holder` drops a part of the rollout's condition.
 fn not_kept(machine: &Machine<'_>, holder: &str) -> Failure {
     let members = "type, status, reason, message, observedGeneration and lastTransitionTime";
     Failure::Refused(cannot(machine, &format!("{holder} must keep status.conditions, with {members}")))

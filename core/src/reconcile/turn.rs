@@ -9,7 +9,6 @@
 //! The calls of an `Admitted` reconcile do not ask again. A deleted PersistentVolumeClaim makes any turn `Waiting`.
 
 use crate::operator::Readiness;
-use crate::operator::rollout::Decision;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -37,19 +36,22 @@ enum Admission {
 }
 
 impl Turn {
-    /// Takes the decision about a write, a deletion, or with `is_question` a call of `may_roll_out`.
-    pub(super) fn decided(&mut self, decision: Decision, is_question: bool) {
-        if decision.is_admitted {
-            self.admission = Admission::Admitted;
-            self.is_slot_unused = decision.takes_slot && is_question;
-        } else if !decision.is_allowed && !self.is_waiting() {
-            self.admission = Admission::Waiting { obstacle: decision.obstacle, missing: decision.missing };
+    /// Lets every later call go ahead. `is_slot_unused` says that `may_roll_out` has just taken a slot.
+    pub(super) fn admit(&mut self, is_slot_unused: bool) {
+        self.admission = Admission::Admitted;
+        self.is_slot_unused = is_slot_unused;
+    }
+
+    /// Makes the parent wait. If it waits already, the first details stay.
+    pub(super) fn wait(&mut self, obstacle: Option<Readiness>, missing: Vec<String>) {
+        if !self.is_waiting() {
+            self.admission = Admission::Waiting { obstacle, missing };
         }
     }
 
-    /// Takes the decision about the end of the reconcile.
-    pub(super) fn ended(&mut self, decision: Decision) {
-        self.stall = decision.obstacle;
+    /// Records, at the end of the reconcile, why the parent keeps its slot although its children are ready.
+    pub(super) fn set_stall(&mut self, stall: Option<Readiness>) {
+        self.stall = stall;
     }
 
     /// Records that `may_roll_out` returns.

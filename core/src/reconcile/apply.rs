@@ -1,4 +1,5 @@
-//! [`ApplyChild`]: one call of `apply_child`. It runs an [`Apply`], and lets the rollout decide about each of its writes.
+//! [`ApplyChild`]: one call of `apply_child`. It runs an [`Apply`], and lets the rollout decide about each of its
+//! writes.
 //!
 //! [`Apply`] chooses the steps. Each one passes up to two checks before it is taken:
 //!
@@ -84,8 +85,9 @@ enum Sent {
 }
 
 impl<'a> ApplyChild<'a> {
-    /// Starts an [announced](super::Reconcile::announce_call) call. `caches` and `parent` are those of `machine`, for the whole
-    /// call. `is_parent_alive` is false if the cache has shown since that the parent is gone or being deleted.
+    /// Starts an [announced](super::Reconcile::announce_call) call. `caches` and `parent` are those of `machine`, for
+    /// the whole call. `is_parent_alive` is false if the cache has shown since that the parent is gone or being
+    /// deleted.
     pub fn start(
         machine: &mut Machine<'_>,
         caches: &'a dyn Caches,
@@ -123,7 +125,8 @@ impl<'a> ApplyChild<'a> {
             _ if kind.is_undecodable(&id.key) => CacheEntry::Undecodable,
             (Some((uid, version)), _) => CacheEntry::Present { uid, version },
             (None, Some(deleted)) => CacheEntry::Deleted(deleted.to_json()?),
-            // The cache's filter hides the object. As with one that does not decode, only the server can tell its state.
+            // The cache's filter hides the object. As with one that does not decode, only the server can tell its
+            // state.
             (None, None) if is_left_out => CacheEntry::Undecodable,
             (None, None) => CacheEntry::Missing,
         };

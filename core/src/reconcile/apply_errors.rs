@@ -1,7 +1,8 @@
 //! [`RequestErrors`]: keeps the errors of the requests for one child, and makes the error of the call from them.
 //!
-//! The rules in `operator::children` see only the [`Refusal`] of an error, and fail with an [`ApplyFailure`] that refers
-//! to "the apply" or "the last request". These can differ: after a rejected apply, the dry run of a replacement may fail too.
+//! The rules in `operator::children` see only the [`Refusal`] of an error, and fail with an [`ApplyFailure`] that
+//! refers to "the apply" or "the last request". These can differ: after a rejected apply, the dry run of a replacement
+//! may fail too.
 
 use super::caches::ChildRef;
 use super::child_call::cannot_apply;

@@ -98,8 +98,8 @@ impl<'a> Begin<'a> {
         begin
     }
 
-    /// Writes the status fields that an earlier run could not. Without them, the reconciler would repeat what they record,
-    /// such as creating a resource outside the cluster.
+    /// Writes the status fields that an earlier run could not. Without them, the reconciler would repeat what they
+    /// record, such as creating a resource outside the cluster.
     fn save_earlier_report(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
         if let Some(mut unsaved) = machine.memory.status_mut().take_unsaved(machine.parent) {
             unsaved.report.rebase(&self.cached.to_json()?["status"]);
@@ -114,8 +114,9 @@ impl<'a> Begin<'a> {
         self.read_past_old_schema(machine)
     }
 
-    /// Reads the parent if the cache lacks a field that was once dropped. A watch that began before the CRD was updated goes on
-    /// pruning by the old schema for some seconds, and the cache keeps that copy until the parent changes again.
+    /// Reads the parent if the cache lacks a field that was once dropped. A watch that began before the CRD was updated
+    /// goes on pruning by the old schema for some seconds, and the cache keeps that copy until the parent changes
+    /// again.
     fn read_past_old_schema(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
         if machine.memory.status_mut().lacks_dropped(self.cached)? {
             return Ok(machine.send(Request::ReadParent, State::Rereading));
@@ -145,7 +146,8 @@ impl<'a> Begin<'a> {
         self.report_finalizers(machine, &cached)
     }
 
-    /// Makes this the run of a cleanup, if the parent on the server has one of the controller's finalizers, or has lost it.
+    /// Makes this the run of a cleanup, if the parent on the server has one of the controller's finalizers, or has lost
+    /// it.
     fn finalizers_found(&mut self, machine: &mut Machine<'_>, live: Obj<DynamicObject>) -> State<'a> {
         let present = Cached::finalizers(&live);
         if machine.rules.policy.finalizers().any(|own| present.contains(&own.as_str())) {
@@ -188,7 +190,8 @@ impl<'a> Begin<'a> {
         Ok(machine.send(Request::AddFinalizer { parent, name: name.into(), note }, state))
     }
 
-    /// Removes the finalizers of earlier releases. It follows the addition, so that a renamed finalizer is never missing.
+    /// Removes the finalizers of earlier releases. It follows the addition, so that a renamed finalizer is never
+    /// missing.
     fn retire_finalizers(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
         let mut names: Vec<String> = machine.rules.policy.retired_finalizers.clone();
         names.retain(|name| self.cached.finalizers().contains(&name.as_str()));
@@ -216,7 +219,8 @@ impl<'a> Begin<'a> {
                 return Ok(None);
             }
         };
-        // The function sees the fields that the server keeps dropping or refusing, so that it does not repeat what they record.
+        // The function sees the fields that the server keeps dropping or refusing, so that it does not repeat what they
+        // record.
         if let Some(newer) = self.newer.as_mut().filter(|_| machine.run.reported().has_unsaved_fields()) {
             let mut parent = newer.to_json()?;
             machine.run.reported().restore_unsaved(&mut parent["status"]);
@@ -307,8 +311,8 @@ fn after_failed_save(machine: &Machine<'_>, unsaved: &UnsavedReport, failure: &F
     let parent = machine.parent;
     let has_cleanup = parent.is_terminating && machine.rules.policy.finalizers().next().is_some();
     if has_cleanup && unsaved.predates_edit {
-        // The deletion must not wait for the reconciler's fields. Those of the cleanup itself are written first, because
-        // it may rely on them, as on the name of a last backup.
+        // The deletion must not wait for the reconciler's fields. Those of the cleanup itself are written first,
+        // because it may rely on them, as on the name of a last backup.
         return AfterFailedSave::KeepInMemory;
     }
     if !failure.is(ErrorClass::Rejected) {
@@ -320,8 +324,8 @@ fn after_failed_save(machine: &Machine<'_>, unsaved: &UnsavedReport, failure: &F
         let is_edited = unsaved.generation != parent.generation && !parent.is_terminating;
         return if is_edited { AfterFailedSave::Discard } else { AfterFailedSave::KeepInMemory };
     }
-    // If the CRD requires a field, `Ready` alone is rejected too, and only the reconciler can replace invalid values. No
-    // edit cures a missing permission.
+    // If the CRD requires a field, `Ready` alone is rejected too, and only the reconciler can replace invalid values.
+    // No edit cures a missing permission.
     if unsaved.predates_edit && !failure.is_forbidden() { AfterFailedSave::KeepInMemory } else { AfterFailedSave::Fail }
 }
 
@@ -343,7 +347,8 @@ fn owes_cleanup(machine: &Machine<'_>) -> bool {
     machine.lifecycle().is_deselected() && machine.memory.owes_cleanup(machine.parent)
 }
 
-/// Writes again the notes of created children that an edit has removed, since the reconciler may end before it applies those.
+/// Writes again the notes of created children that an edit has removed, since the reconciler may end before it applies
+/// those.
 fn rewrite_notes<'a>(machine: &mut Machine<'_>) -> State<'a> {
     let lacks_a_note = machine.memory.created_mut().observe(machine.parent);
     if lacks_a_note && !machine.run.is_plan() {

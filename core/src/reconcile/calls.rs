@@ -5,7 +5,8 @@
 //! ```
 //!
 //! A call that fails, is dropped, or is deferred by the rollout stays unfinished. Pruning looks for unfinished calls,
-//! so a reconciler that ignores an error does not lose the child that it could not apply.
+//! so a reconciler that ignores an error does not lose the child that it could not apply. Only a call for an optional
+//! kind that is not installed fails and still finishes.
 
 use super::caches::ChildRef;
 use super::failure::ErrorClass;

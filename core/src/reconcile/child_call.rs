@@ -21,8 +21,8 @@ pub(super) fn open_call(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), 
     Ok(())
 }
 
-/// A reconciler that has returned before this call was not complete, so its parent runs again, and fails. After an error
-/// or a timeout, a task that it would have awaited may rightly be left.
+/// A reconciler that has returned before this call was not complete, so its parent runs again, and fails. After an
+/// error or a timeout, a task that it would have awaited may rightly be left.
 fn remember_late_call(machine: &mut Machine<'_>, id: &ChildRef) {
     if !machine.run.has_returned() || machine.parent.is_terminating {
         return;
@@ -39,8 +39,8 @@ pub(super) fn late_call(machine: &Machine<'_>, id: &ChildRef) -> Failure {
     Failure::Refused(cannot_apply(machine, id, why))
 }
 
-/// Fails if the child gets other contents in run after run although the inputs stay the same, as with a random password.
-/// `contents` and `inputs` are hashes.
+/// Fails if the child gets other contents in run after run although the inputs stay the same, as with a random
+/// password. `contents` and `inputs` are hashes.
 pub(super) fn check_stable_contents(
     machine: &mut Machine<'_>,
     id: &ChildRef,
@@ -59,7 +59,8 @@ pub(super) fn check_stable_contents(
     Err(Failure::TryAgain(cannot_apply(machine, id, why)))
 }
 
-/// Fails if the kind of the child or of the parent is optional and absent. That finishes the call, so pruning can go on.
+/// Fails if the kind of the child or of the parent is optional and absent. That finishes the call, so pruning can go
+/// on.
 pub(super) fn check_installed(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
     let kind = machine.caches.kind(id.kind);
     let absent = if kind.is_absent() {

@@ -6,7 +6,8 @@
 //! | `apply_child` with `Child::shared` | *shared*: only some of its fields are the parent's |
 //! | `skip_child` | *skipped*: it is wanted as it is |
 //!
-//! The set also collects why the children differ from what is wanted: lost data, a terminating namespace, or a leftover.
+//! The set also collects why the children differ from what is wanted: lost data, a terminating namespace, or a
+//! leftover.
 
 use super::caches::{Caches, ChildContent, ChildRef, ChildState};
 use crate::object::{Key, Resource};

@@ -1,8 +1,8 @@
 //! Recognizes a condition `Ready` that is another operator's.
 //!
-//! A controller whose parents may be of another operator's kind, such as cert-manager's Certificates, must not overwrite
-//! that operator's `Ready`. But `managedFields` name only the last writer. If Velero restores a parent with our `Ready`,
-//! they name Velero, and the controller must go on writing it. Three questions tell these cases apart:
+//! A controller whose parents may be of another operator's kind, such as cert-manager's Certificates, must not
+//! overwrite that operator's `Ready`. But `managedFields` name only the last writer. If Velero restores a parent with
+//! our `Ready`, they name Velero, and the controller must go on writing it. Three questions tell these cases apart:
 //!
 //! 1. [`ready_owner`]: does another field manager own `Ready`? If none does, it is ours.
 //! 2. [`Origin::of`]: does the condition look like a copy of ours?
@@ -161,7 +161,8 @@ impl Origin {
 
 /// Judges an `Unclear` condition by its writer's behaviour. If it stays unclear, its generation is remembered.
 ///
-/// An operator follows the edits of a parent, and a backup tool does not. Silence proves nothing: an operator may be paused.
+/// An operator follows the edits of a parent, and a backup tool does not. Silence proves nothing: an operator may be
+/// paused.
 fn clarify(machine: &mut Machine<'_>, live: &Value) -> Origin {
     if machine.caches.has_foreign_parents() {
         return Origin::Foreign;
@@ -180,7 +181,8 @@ fn clarify(machine: &mut Machine<'_>, live: &Value) -> Origin {
     Origin::Unclear
 }
 
-/// When the controller `manager` last wrote the status of `parent`, if it has written `Ready` there and `owner` came later.
+/// When the controller `manager` last wrote the status of `parent`, if it has written `Ready` there and `owner` came
+/// later.
 fn last_own_write(parent: &Value, manager: &str, owner: &str) -> Option<u64> {
     let time_of = |name: &str, member: &str| {
         let entries = metadata(parent).managed_fields();

@@ -1,8 +1,8 @@
 //! The versions of a parent's inputs: the objects that its reconciler reads by name.
 //!
-//! A user who changes a Secret while the parent waits for a rollout expects an effect, as after an edit of the spec. But a
-//! waiting parent never reaches the reads of its later children, and the process that did is gone. So the notes of `Ready`
-//! record the versions, and the rollout compares them with the current ones.
+//! A user who changes a Secret while the parent waits for a rollout expects an effect, as after an edit of the spec.
+//! But a waiting parent never reaches the reads of its later children, and the process that did is gone. So the notes
+//! of `Ready` record the versions, and the rollout compares them with the current ones.
 
 use super::caches::Cached;
 use super::failure::Failure;
@@ -21,8 +21,8 @@ use serde_json::Value;
 /// The version of an input that does not exist.
 const MISSING: &str = "none";
 
-/// What changes when a user edits an input: the resource version of a Secret or ConfigMap, or the generation of a custom
-/// resource. `None` for the other built-in kinds, which an upgrade may change too.
+/// What changes when a user edits an input: the resource version of a Secret or ConfigMap, or the generation of a
+/// custom resource. `None` for the other built-in kinds, which an upgrade may change too.
 pub fn input_version<K: Object>(resource: &Resource, object: Option<Obj<K>>) -> Option<String> {
     let holds_data = resource.group.is_empty() && ["secrets", "configmaps"].contains(&&*resource.plural);
     (holds_data || !is_built_in_group(&resource.group)).then(|| match object {

@@ -23,7 +23,8 @@ pub enum Request {
     Share { kind: usize, key: Key, manager: String, body: Value },
     /// Reads the parent from the server.
     GetParent,
-    /// Reads the parent for a write that its version guards. The response to this reconcile's last write may serve, once.
+    /// Reads the parent for a write that its version guards. The response to this reconcile's last write may serve,
+    /// once.
     ReadParent,
     /// A merge patch.
     PatchParent(Value),
@@ -35,7 +36,8 @@ pub enum Request {
     AddFinalizer { parent: Obj<DynamicObject>, name: String, note: Option<String> },
     /// Removes these finalizers from any version of the parent.
     RemoveFinalizers { parent: Obj<DynamicObject>, names: Vec<String> },
-    /// Lists objects in one response. An empty selector matches all. A list that may be stale is cheap, but proves nothing.
+    /// Lists objects in one response. An empty selector matches all. A list that may be stale is cheap, but proves
+    /// nothing.
     List { resource: Resource, namespace: String, labels: String, fields: String, may_be_stale: bool },
     /// Deletes a Pod.
     DeletePod(Key, Deletion),
@@ -66,7 +68,8 @@ pub type Response = Result<Vec<u8>, Failure>;
 pub enum Notice {
     /// Run the parent after this delay at the latest, whatever the verdict is.
     RunAfter(Duration),
-    /// Start a [`FollowUp`](super::FollowUp) after this delay, unless the parent runs before that. A reconcile may replace it.
+    /// Start a [`FollowUp`](super::FollowUp) after this delay, unless the parent runs before that. A reconcile may
+    /// replace it.
     FollowUpAfter(Duration),
     /// If this run fails, its retry must not wait with the backlog.
     UrgentRetry,

@@ -45,7 +45,8 @@ pub(super) const MAX_CONFLICTS: u32 = 4;
 /// A result, or `Pending` while a response is awaited.
 pub(super) type Outcome<T> = Poll<Result<T, Failure>>;
 
-/// One call of a reconciler, or a part of one. Each of its states awaits one response, or the result of another procedure.
+/// One call of a reconciler, or a part of one. Each of its states awaits one response, or the result of another
+/// procedure.
 pub trait Procedure {
     /// The result.
     type Output;
@@ -177,8 +178,8 @@ impl Machine<'_> {
         if due.is_empty() { next } else { self.send(Request::ReadSchemas(due), next) }
     }
 
-    /// Requests a warning Event, unless this is a plan or the parent has had the same one recently. So `next` awaits the
-    /// [`completion`](Self::completion).
+    /// Requests a warning Event, unless this is a plan or the parent has had the same one recently. So `next` awaits
+    /// the [`completion`](Self::completion).
     pub(super) fn warn<S>(&mut self, reason: &str, message: String, next: S) -> S {
         let is_due = !self.run.is_plan() && self.memory.admit_warning(self.clocks.now, reason, &message);
         if is_due {

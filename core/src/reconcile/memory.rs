@@ -132,10 +132,11 @@ impl ParentMemory {
         });
     }
 
-    /// The delay after a failed run, which `failures` have preceded in a row. `backoff` receives the number of earlier retries.
+    /// The delay after a failed run, which `failures` have preceded in a row. `backoff` receives the number of earlier
+    /// retries.
     ///
-    /// A run that an event has brought forward is no retry. If a retry is due in 8 s, and such a run fails after 3 s, the
-    /// delay is the remaining 5 s. So the backoff follows the time for which the parent has been failing.
+    /// A run that an event has brought forward is no retry. If a retry is due in 8 s, and such a run fails after 3 s,
+    /// the delay is the remaining 5 s. So the backoff follows the time for which the parent has been failing.
     pub fn retry_delay(
         &mut self,
         now: Time,
@@ -247,8 +248,8 @@ impl ParentMemory {
         is_first
     }
 
-    /// The child of a late call, which would come late again. The call is forgotten once its child is wanted in time, or
-    /// the spec is edited.
+    /// The child of a late call, which would come late again. The call is forgotten once its child is wanted in time,
+    /// or the spec is edited.
     pub(super) fn late_child(&mut self, parent: &Parent, is_wanted: impl Fn(&ChildRef) -> bool) -> Option<ChildRef> {
         self.late_call.take_if(|call| {
             call.generation != parent.generation || call.parent_uid != parent.reference.uid || is_wanted(&call.child)

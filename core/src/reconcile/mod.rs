@@ -5,11 +5,12 @@
 //!        └─► cleanup ────► Prune (delete_children) ───────────┘      └─► remove the finalizer
 //! ```
 //!
-//! If the [`Policy`] allows it, the library's own timers start a [`FollowUp`] instead, which calls none of the user's functions.
+//! If the [`Policy`] allows it, the library's own timers start a [`FollowUp`] instead, which calls none of the user's
+//! functions.
 //!
-//! The state has three lifetimes. [`ParentMemory`] lasts from one reconcile to the next, [`Reconcile`] lasts for one, and each
-//! [`Procedure`] in the diagram lasts for one call. A [`Machine`] joins them for one step, which ends with a [`Request`] or a
-//! result. Steps never overlap, but those of concurrent calls can alternate in any order.
+//! The state has three lifetimes. [`ParentMemory`] lasts from one reconcile to the next, [`Reconcile`] lasts for one,
+//! and each [`Procedure`] in the diagram lasts for one call. A [`Machine`] joins them for one step, which ends with a
+//! [`Request`] or a result. Steps never overlap, but those of concurrent calls can alternate in any order.
 //!
 //! The older form of a controller has no `Begin` or `Conclude`. [`Form`] lists the other differences.
 

@@ -6,8 +6,8 @@
 //! | a write or a deletion of a child | the call is deferred: it fails with `TryAgain`, and the reconcile does not |
 //! | the end of the reconcile | nothing is left to withhold |
 //!
-//! The first decision is made from the cache, so most need no request. One that changes the parent's state is made again
-//! from the server's parent, whose version then guards the write.
+//! The first decision is made from the cache, so most need no request. One that changes the parent's state is made
+//! again from the server's parent, whose version then guards the write.
 //!
 //! ```text
 //! decide from the cache ─┬─ nothing to write now ──────────────────► Decided
@@ -195,7 +195,8 @@ impl AskRollout {
         let patch = state.patch(&live, fleet.rules().condition_type(), machine.clocks.unix.as_secs());
 
         // Slots are counted from the cache, so try on a copy whether that would keep the state. `managedFields` do not
-        // show this write yet, so with them the status of a new parent would count as its CRD's default, and be dropped.
+        // show this write yet, so with them the status of a new parent would count as its CRD's default, and be
+        // dropped.
         live["status"]["conditions"] = patch["status"]["conditions"].clone();
         if let Some(metadata) = live["metadata"].as_object_mut() {
             metadata.remove("managedFields");
@@ -241,7 +242,8 @@ impl AskRollout {
         Ok(State::Decided)
     }
 
-    /// Reads the parent again after a conflict. Otherwise it fails, and frees the slot unless the write may have happened.
+    /// Reads the parent again after a conflict. Otherwise it fails, and frees the slot unless the write may have
+    /// happened.
     fn not_written(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
         // An earlier write may be what has caused the conflict, so the reservation stays until the cache shows it.
         if failure.is(ErrorClass::Conflict) {
@@ -329,7 +331,8 @@ fn can_write_with_status(machine: &Machine<'_>, fleet: &dyn FleetCache, parent: 
     machine.rules.writes_ready() && has_state()
 }
 
-/// The creation note to store with the finalizer, if the parent is new. Without it, its state is written before its first child.
+/// The creation note to store with the finalizer, if the parent is new. Without it, its state is written before its
+/// first child.
 pub(super) fn creation_note(machine: &mut Machine<'_>) -> Option<String> {
     // The first call about a child reports an error.
     let fleet = join_rollout(machine).ok().filter(|_| machine.rules.writes_ready() && !machine.run.is_plan())?;

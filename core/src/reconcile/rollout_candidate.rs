@@ -1,6 +1,7 @@
 //! Describes a parent for the rollout's rules, as a [`Candidate`].
 //!
-//! Most reconciles are of a parent that is up to date, which its own fields show. Its children are added only if needed.
+//! Most reconciles are of a parent that is up to date, which its own fields show. Its children are added only if
+//! needed.
 
 use super::caches::{ChildContent, ChildRef, FleetCache};
 use super::children::ObjectId;

@@ -49,9 +49,9 @@ impl Policy {
 /// |---|---|---|
 /// | Pruning | follows the reconciler's return | is a call of `prune_children` |
 /// | The status | is reported, and written at the end | is a call of `set_status`, which states all fields |
-/// | A slot of the rollout is needed | for every change of a child | for changes after `may_roll_out` |
+/// | The rollout is asked | before a child is written or pruned | by `may_roll_out`, and for changes after that |
 /// | A child that holds data | is neither pruned nor created twice | is like any other child |
-/// | Contents that differ in each run | fail the call after some runs | are written each time, unless they are shared fields |
+/// | A child that differs in each run | fails the call after some runs | is written each time |
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Form {
     /// The controller was started with `Controller::reconcile`.

@@ -53,7 +53,8 @@ pub(super) struct WriteStatus {
     rival: Option<Rival>,
     conflicts: u32,
     has_changed: bool,
-    /// Our own entries are migrated only once, so that two writers with different API versions cannot take turns for ever.
+    /// Our own entries are migrated only once, so that two writers with different API versions cannot take turns for
+    /// ever.
     has_migrated: bool,
     /// Since the last read, an apply has met an API version that the CRD has dropped.
     has_met_dropped_version: bool,

@@ -71,7 +71,8 @@ fn leading_date(text: &str) -> Option<u64> {
     let time = text.get(11..19)?;
     let local = rfc3339_seconds(&format!("{date}T{time}Z"))?;
 
-    // The zone follows any fraction of a second. Its `02:00`, as a time of the epoch's first day, is the offset in seconds.
+    // The zone follows any fraction of a second. Its `02:00`, as a time of the epoch's first day, is the offset in
+    // seconds.
     let zone = text[19..].trim_start_matches(|it: char| it.is_ascii_digit() || ". ".contains(it));
     let offset = zone.get(1..6).and_then(|offset| rfc3339_seconds(&format!("1970-01-01T{offset}:00Z"))).unwrap_or(0);
     if zone.starts_with('-') { local.checked_add(offset) } else { local.checked_sub(offset) }

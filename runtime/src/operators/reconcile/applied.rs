@@ -36,9 +36,11 @@ pub struct AppliedChild {
 }
 
 impl AppliedChild {
-    /// Decodes the child, for example to read its status or a generated password. `serde_json::Value` works for any kind.
+    /// Decodes the child, for example to read its status or a generated password. `serde_json::Value` works for any
+    /// kind.
     ///
-    /// Right after a change, the status still describes the old spec. [`readiness`](Self::readiness) takes that into account.
+    /// Right after a change, the status still describes the old spec. [`readiness`](Self::readiness) takes that into
+    /// account.
     ///
     /// # Errors
     ///
@@ -63,9 +65,9 @@ impl AppliedChild {
 
     /// Whether the applied spec is fully in effect, by the rule of `Controller::ready_when` or else the built-in one.
     ///
-    /// It sends no request. A change of the child's status runs the reconciler again. After a change, a status that names no
-    /// generation counts only once it is newer than that change, or after 10 s; the reconciler then runs again too. In a plan, a
-    /// child that would change counts as ready.
+    /// It sends no request. A change of the child's status runs the reconciler again. After a change, a status that
+    /// names no generation counts only once it is newer than that change, or after 10 s; the reconciler then runs again
+    /// too. In a plan, a child that would change counts as ready.
     ///
     /// # Errors
     ///

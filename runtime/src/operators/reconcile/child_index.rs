@@ -1,7 +1,7 @@
 //! [`Objects`]: finds the children of a parent in an informer's cache, through one index.
 //!
-//! The index has four sorts of values, which cannot collide. An object has those of the first of three rows that applies,
-//! and those of the last row as well:
+//! The index has four sorts of values. The first three rows exclude each other, and the first that applies decides. The
+//! values of the last row are added to those.
 //!
 //! | The object | Its values | Queried by |
 //! |---|---|---|

@@ -1,7 +1,7 @@
 //! [`Fleet`]: the parents of a controller's rollout, counted from an index of its cache.
 //!
-//! The core's rules decide. `Fleet` gives them the cache and the shared [`Slots`], and remembers what two warnings need:
-//! that a release adds a kind of children, and that an old replica undoes a newer release.
+//! The core's rules decide. `Fleet` gives them the cache and the shared [`Slots`], and remembers what two warnings
+//! need: that a release adds a kind of children, and that an old replica undoes a newer release.
 
 use super::kinds::ChildKind;
 use super::run::{AnyParent, Membership};

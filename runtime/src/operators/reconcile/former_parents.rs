@@ -1,7 +1,8 @@
 //! Finds a parent by its uid, for a kept child that does not record the name of that parent.
 //!
-//! A cache may have only one shard or selector, or be behind, so only a list from the server shows that there is no such parent.
-//! One list answers for all uids that children named before it began, because those parents had been created by then.
+//! A cache may have only one shard or selector, or be behind, so only a list from the server shows that there is no
+//! such parent. One list answers for all uids that children named before it began, because those parents had been
+//! created by then.
 
 use super::host::SendRequest;
 use super::response::decode;

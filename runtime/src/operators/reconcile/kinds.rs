@@ -1,6 +1,7 @@
 //! [`ChildKind`]: the cache of one kind of children, without its object type.
 //!
-//! It implements the core's [`ChildCache`] from three parts: the informer, the queries of `child_index`, and the `tracker`.
+//! It implements the core's [`ChildCache`] from three parts: the informer, the queries of `child_index`, and the
+//! `tracker`.
 
 use super::child_index::{Objects, add_index};
 use super::claims::Claims;

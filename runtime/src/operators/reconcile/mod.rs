@@ -1,7 +1,7 @@
 //! Drives the core's reconcile machine: gives it the caches and the time, sends its requests, and reports its notices.
 //!
-//! `session` has the loop. `state`, `kinds` and `fleet` are the caches, `requests` and `notices` carry out what the machine
-//! returns, and `host` has all that they need of the controller and the adapter.
+//! `session` has the loop. `state`, `kinds` and `fleet` are the caches, `requests` and `notices` carry out what the
+//! machine returns, and `host` has all that they need of the controller and the adapter.
 
 mod applied;
 mod child_index;

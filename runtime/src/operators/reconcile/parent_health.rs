@@ -1,7 +1,7 @@
 //! [`ParentHealth`]: follows the stored conditions of a controller's parents, for metrics.
 //!
-//! The controller's primary source feeds it, also on a standby. Unlike an index of the cache, it cannot quarantine a parent,
-//! and it ends with its controller.
+//! The controller's primary source feeds it, also on a standby. Unlike an index of the cache, it cannot quarantine a
+//! parent, and it ends with its controller.
 
 use super::run::Membership;
 use crate::clock::system_wall_clock;

@@ -73,8 +73,8 @@ impl ReadSource {
     }
 }
 
-/// An object of which nothing is cached but the key, uid and version in its handle. Even its annotations are dropped, because
-/// kubectl's `last-applied-configuration` repeats the data.
+/// An object of which nothing is cached but the key, uid and version in its handle. Even its annotations are dropped,
+/// because kubectl's `last-applied-configuration` repeats the data.
 #[derive(Deserialize)]
 pub(crate) struct Stamp {}
 

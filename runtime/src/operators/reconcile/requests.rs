@@ -141,7 +141,8 @@ impl Sender<'_> {
         }
     }
 
-    /// The response to this reconcile's last write to the parent. Should it be outdated, the next write gets a conflict.
+    /// The response to this reconcile's last write to the parent. Should it be outdated, the next write gets a
+    /// conflict.
     fn written_parent(&self) -> Option<Vec<u8>> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]

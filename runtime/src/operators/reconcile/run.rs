@@ -17,7 +17,8 @@ pub(crate) struct RunState {
     pub(crate) key: Key,
     /// Where its writes are recorded, if it is part of a plan.
     pub(crate) plan: Option<PlanEntry>,
-    /// Locked for one step, never for a request. A step may call a readiness rule, so the client's hooks must not take it.
+    /// Locked for one step, never for a request. A step may call a readiness rule, so the client's hooks must not take
+    /// it.
     pub(crate) machine: Mutex<Reconcile>,
     pub(crate) traffic: Mutex<Traffic>,
     /// The response to the last write to the parent, until it has replaced one read.
@@ -89,8 +90,8 @@ pub(crate) trait AnyParent: Cached + Describe {}
 
 impl<T: Object + Serialize> AnyParent for Obj<T> {}
 
-/// A reconcile that the library has begun. It is kept outside the reconciler's future, so that it can still be concluded after a
-/// panic or a timeout.
+/// A reconcile that the library has begun. It is kept outside the reconciler's future, so that it can still be
+/// concluded after a panic or a timeout.
 #[derive(Clone)]
 pub(crate) struct ActiveRun {
     pub(crate) run: Arc<RunState>,

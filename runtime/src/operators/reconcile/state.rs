@@ -108,7 +108,8 @@ pub(crate) struct FormerParents {
 }
 
 impl OperatorState {
-    /// Connects the state to its controller, before the first reconcile. A later rule for a resource replaces an earlier one.
+    /// Connects the state to its controller, before the first reconcile. A later rule for a resource replaces an
+    /// earlier one.
     pub(crate) fn attach(&self, host: Weak<dyn Host>, rules: &[(Resource, ReadinessRule)]) {
         for ChildKind { resource, tracker, .. } in &self.kinds {
             let rule = rules.iter().rfind(|(of, _)| of.group == resource.group && of.plural == resource.plural);
@@ -213,8 +214,8 @@ impl OperatorState {
         }
     }
 
-    /// Keeps the last state of a deleted child of `parent`. `object` is an `Obj` from the informer of the kind `resource`.
-    /// `may_exist` is true for an event like that of an object which has only stopped passing a filter.
+    /// Keeps the last state of a deleted child of `parent`. `object` is an `Obj` from the informer of the kind
+    /// `resource`. `may_exist` is true for an event like that of an object which has only stopped passing a filter.
     pub(crate) fn child_deleted(
         &self,
         parent: &Key,

@@ -19,7 +19,7 @@ use serde_json::Value;
 
 /// Fails if a claim is being deleted. It sends nothing until it is advanced.
 ///
-/// It reads the claims one by one. A list of the namespace would make a rollout's cost grow with the square of its parents.
+/// It reads the claims one by one. Listing the namespace would make a rollout's cost quadratic in its parents.
 #[derive(Default)]
 pub(super) struct GuardClaims {
     unread: Reads<ClaimUse>,

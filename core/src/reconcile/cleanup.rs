@@ -16,6 +16,7 @@ use super::machine::{Machine, Outcome, Procedure};
 use super::prune::Prune;
 use crate::controller::ending::{AfterCleanup, Conclusion};
 use crate::object::{DynamicObject, Obj};
+use alloc::boxed::Box;
 use core::task::{Poll, ready};
 
 /// The library's own part of a cleanup.
@@ -26,7 +27,7 @@ pub(super) struct EndCleanup {
 }
 
 enum State {
-    TearingDown(Prune),
+    TearingDown(Box<Prune>),
     /// Records an Event that the cleanup was abandoned.
     Warning,
     RemovingFinalizers,
@@ -50,7 +51,9 @@ impl EndCleanup {
         conclusion: &Conclusion,
     ) -> Result<Self, Failure> {
         let state = match after_cleanup(conclusion, &parent, machine)? {
-            AfterCleanup::RemoveFinalizer | AfterCleanup::GiveUp(_) => State::TearingDown(Prune::tear_down(machine)?),
+            AfterCleanup::RemoveFinalizer | AfterCleanup::GiveUp(_) => {
+                State::TearingDown(Prune::tear_down(machine)?.into())
+            }
             AfterCleanup::Wait(left) => {
                 machine.run_after(left);
                 State::RunsAgain
@@ -69,18 +72,12 @@ impl EndCleanup {
                     }
                     self.after_tearing_down(machine, conclusion)?
                 }
-                State::Warning => {
-                    ready!(machine.completion())?;
-                    self.remove_finalizers(machine)
-                }
+                State::Warning => ready!(machine.completion()).map(|()| self.remove_finalizers(machine))?,
                 State::RemovingFinalizers => {
                     let removal = ready!(machine.completion());
                     let goes = removal.is_ok() && machine.parent.is_terminating;
-                    return Poll::Ready(Ok(if goes {
-                        CleanupEnd::ParentGoes
-                    } else {
-                        CleanupEnd::ParentStays(removal)
-                    }));
+                    let end = if goes { CleanupEnd::ParentGoes } else { CleanupEnd::ParentStays(removal) };
+                    return Poll::Ready(Ok(end));
                 }
                 State::RunsAgain => return Poll::Ready(Ok(CleanupEnd::ParentStays(Ok(())))),
             };

@@ -51,17 +51,17 @@ impl DataReport {
 
         let mut record = volumes.record(machine, condition(&parent, &record_type).message());
         let replaced = record.compare(volumes.claims(), metadata(&parent).annotation(ACCEPTED).unwrap_or_default());
-        let findings = Findings {
-            replaced_volume: replaced
-                .map(|it| Readiness::failed("VolumeReplaced", it.describe(&machine.kubectl_name()))),
-            deleted_claim: volumes.deleted_claim(machine),
-            new_secret: volumes.new_secret(machine),
-        };
-        let mut lost_data = findings.lost_data(has_failed).cloned().map(Condition::from);
-        let mut warning = findings.warning().cloned().map(Condition::from);
+        let replaced = replaced.map(|it| Readiness::failed("VolumeReplaced", it.describe(&machine.kubectl_name())));
+        let deleted = volumes.deleted_claim(machine);
+        let (why_new, new_secret) = volumes.new_secret(machine).unzip();
+        let is_password = matches!(why_new, Some(NewSecret::Replaces(_) | NewSecret::InheritsClaim));
+
+        let new_password = new_secret.as_ref().filter(|_| is_password && !has_failed);
+        let mut lost_data = deleted.as_ref().or(new_password).cloned().map(Condition::from);
+        let mut warning = replaced.as_ref().or(new_secret.as_ref()).cloned().map(Condition::from);
 
         // After a restart the cache lacks claims for a while, which must not clear what is stored.
-        if volumes.is_loading() {
+        if volumes.is_loading {
             let is_about_data = |ready: &Condition| matches!(&*ready.reason, "ClaimDeleted" | "NewPassword");
             lost_data =
                 lost_data.or_else(|| stored_condition(&parent, machine.rules.ready_type()).filter(is_about_data));
@@ -77,32 +77,8 @@ impl DataReport {
             conditions.extend(write_or_remove(&parent, intact_type, warning.clone()));
             conditions.extend(write_or_remove(&parent, record_type, record));
         }
-        DataReport { lost_data, warning, conditions, events: findings.into_events() }
-    }
-}
-
-struct Findings {
-    deleted_claim: Option<Readiness>,
-    replaced_volume: Option<Readiness>,
-    new_secret: Option<(NewSecret, Readiness)>,
-}
-
-impl Findings {
-    fn lost_data(&self, has_failed: bool) -> Option<&Readiness> {
-        let new_password = match &self.new_secret {
-            Some((NewSecret::Replaces(_) | NewSecret::InheritsClaim, finding)) if !has_failed => Some(finding),
-            Some(_) | None => None,
-        };
-        self.deleted_claim.as_ref().or(new_password)
-    }
-
-    fn warning(&self) -> Option<&Readiness> {
-        self.replaced_volume.as_ref().or(self.new_secret.as_ref().map(|(_, finding)| finding))
-    }
-
-    fn into_events(self) -> Vec<Readiness> {
-        let new_secret = self.new_secret.map(|(_, finding)| finding);
-        [self.replaced_volume, new_secret, self.deleted_claim].into_iter().flatten().collect()
+        let events = [replaced, new_secret, deleted].into_iter().flatten().collect();
+        DataReport { lost_data, warning, conditions, events }
     }
 }
 

@@ -45,8 +45,8 @@ enum State {
 /// Makes the notice for one of the library's own timers.
 pub(super) type Timer = fn(Duration) -> Notice;
 
-/// Chooses whether the library's timers start a follow-up or a whole reconcile. A reconciler that is not complete may be
-/// waiting for the same Pods, so it has to run.
+/// Chooses whether the library's timers start a follow-up or a whole reconcile. A reconciler that is not complete may
+/// be waiting for the same Pods, so it has to run.
 pub(super) fn timer_after(machine: &Machine<'_>, conclusion: &Conclusion) -> Timer {
     let is_complete = matches!(conclusion, Conclusion::Complete(_)) && !machine.run.is_plan();
     let is_allowed = machine.rules.policy.skips_timer_reconciles && machine.caches.pace().is_some();
@@ -102,41 +102,25 @@ impl Procedure for Diagnose {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Option<String>> {
         while let Some(child) = self.unready.front() {
             self.state = match self.state {
-                State::Idle => match next_step(machine, child, self.timer) {
-                    Next::Warn(cause) => machine.warn(POD_PROBLEM, cause, State::Warning),
-                    Next::List(list) => machine.send(list, State::Listing),
-                    Next::Finish(Some(cause)) => return Poll::Ready(Ok(Some(cause))),
-                    Next::Finish(None) => {
+                State::Idle => {
+                    let is_new = inquiry(machine.memory, &child.id).take_news();
+                    let cause = cause(machine, &child.id);
+                    if let Some(cause) = cause.as_ref().filter(|_| is_new) {
+                        machine.warn(POD_PROBLEM, cause.clone(), State::Warning)
+                    } else if let Some(list) = due_request(machine, child, self.timer) {
+                        machine.send(list, State::Listing)
+                    } else if cause.is_some() {
+                        return Poll::Ready(Ok(cause));
+                    } else {
                         self.unready.pop_front();
                         State::Idle
                     }
-                },
+                }
                 State::Listing => ready!(read_list(machine, child)).map(|()| State::Idle)?,
                 State::Warning => ready!(machine.completion()).map(|()| State::Idle)?,
             };
         }
         Poll::Ready(Ok(None))
-    }
-}
-
-/// What the diagnosis of one workload needs next.
-enum Next {
-    /// Record this new cause as an Event.
-    Warn(String),
-    List(Request),
-    /// No request is due. This is the cause, if one is known.
-    Finish(Option<String>),
-}
-
-fn next_step(machine: &mut Machine<'_>, child: &ChildState, timer: Timer) -> Next {
-    if inquiry(machine.memory, &child.id).take_news() {
-        if let Some(cause) = cause(machine, &child.id) {
-            return Next::Warn(cause);
-        }
-    }
-    match due_request(machine, child, timer) {
-        Some(list) => Next::List(list),
-        None => Next::Finish(cause(machine, &child.id)),
     }
 }
 

@@ -1,11 +1,11 @@
-//! [`FollowUp`]: the run for one of the library's own timers, after a complete reconcile. It does not call the reconciler.
+//! [`FollowUp`]: runs for one of the library's own timers after a complete reconcile, without the reconciler.
 //!
 //! ```text
 //! Listing, for each workload that is due ─► Writing, if the withheld progress is due ─► done
 //!    └─ a cause or the workload has changed    └─ `Ready` has changed, or the write fails ─► a reconcile takes over
 //! ```
 //!
-//! It never reports a cause, because only a reconcile knows the Secrets whose values that must not show.
+//! It never reports a cause, because a cause may quote a Secret's value, which only a reconcile can redact.
 
 use super::caches::{Cached, ChildRef, ChildState};
 use super::diagnose::{due_request, inquiry, is_known, read_list};

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! One invalid value makes the server reject the whole status. `Ready` is then written alone, with that error. The
-//! reported fields follow one by one, so that the invalid one does not lose the others, such as the id of a cloud resource.
+//! reported fields follow one by one, so that the invalid one does not lose the others, such as a cloud resource's id.
 
 use super::caches::Cached;
 use super::data_report::DataReport;
@@ -174,14 +174,8 @@ impl Procedure for Publish<'_> {
                         self.save_field(machine, names)
                     }
                 },
-                State::Warning => {
-                    ready!(machine.completion())?;
-                    self.warn_next(machine)
-                }
-                State::LastWarning => {
-                    ready!(machine.completion())?;
-                    State::Done
-                }
+                State::Warning => ready!(machine.completion()).map(|()| self.warn_next(machine))?,
+                State::LastWarning => ready!(machine.completion()).map(|()| State::Done)?,
                 State::Done => return Poll::Ready(Ok(self.finish(machine))),
             };
         }

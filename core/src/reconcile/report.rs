@@ -1,4 +1,4 @@
-//! [`WriteReport`]: writes the status fields and conditions from `cx.report`, together with the library's own conditions.
+//! [`WriteReport`]: writes the status fields and conditions from `cx.report`, and the library's own conditions.
 //!
 //! Those are `Ready`, `ReadyNotes`, and a state of the rollout that has waited for this write. `observedGeneration` is
 //! written only with `Ready`. Only the response shows whether the server drops a field, so a second write may follow

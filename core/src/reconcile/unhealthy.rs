@@ -1,4 +1,4 @@
-//! [`UnhealthyParents`]: the parents whose stored `Ready` or `DataIntact` is false. It is for metrics, and no decision reads it.
+//! [`UnhealthyParents`]: the parents whose stored `Ready` or `DataIntact` is false. Only the metrics read it.
 
 use super::caches::Cached;
 use super::ready::pod_problem_in;

@@ -26,7 +26,8 @@ pub(super) const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The protected StatefulSets of a parent, whether or not this reconcile has reached them.
 pub(super) struct Volumes {
     sets: Vec<Set>,
-    is_loading: bool,
+    /// The cache may still lack claims.
+    pub(super) is_loading: bool,
 }
 
 /// A protected StatefulSet, with those of its claims that are cached and have a volume.
@@ -102,11 +103,6 @@ impl Volumes {
 
     fn requires(&self, secret: &str) -> bool {
         self.sets.iter().any(|set| set.requires(secret))
-    }
-
-    /// True if the cache may still lack claims.
-    pub(super) fn is_loading(&self) -> bool {
-        self.is_loading
     }
 
     pub(super) fn claims(&self) -> impl Iterator<Item = &(ClaimUse, Claim)> {

@@ -1,20 +1,9 @@
 //! [`PruneCandidate`]: an unwanted object, the [`Decision`] about it, and what the user hears if it is kept.
-//!
-//! | Reason to keep it | The user sees | Pruning looks again |
-//! |---|---|---|
-//! | `HoldsData`, `RequiredBy` | `LeftoverChild`, in `Ready` | in the next reconcile |
-//! | `PodsUnknown` | `LeftoverChild`, as an Event | after [`WAITING_INTERVAL`] at the latest |
-//! | `NotReached` | advice after the error of the failed apply | in the next reconcile |
-//! | `UsedByPod` | nothing | when a workload has changed |
-//! | `NotPrunable`, `Copy` | nothing | when the object is replaced, or the parent is deleted |
-//! | any other | nothing | in the next reconcile |
 
 use crate::controller::ending::WAITING_INTERVAL;
 use crate::operator::Readiness;
 use crate::operator::children::{Leftover, Prunable, Retention, Stored};
-use crate::reconcile::caches::ChildRef;
-use crate::reconcile::io::Notice;
-use crate::reconcile::machine::Machine;
+use crate::reconcile::{ChildRef, Machine, Notice};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::String;
@@ -31,7 +20,7 @@ pub(super) struct PruneCandidate {
     pub(super) uid: String,
     /// The state on which the decision is based.
     pub(super) stored: Stored,
-    decision: Decision,
+    pub(super) decision: Decision,
 }
 
 /// What is unwanted about a candidate.
@@ -104,20 +93,26 @@ impl PruneCandidate {
         PruneCandidate { id, part, uid, stored: Stored::Missing, decision: Decision::Read }
     }
 
-    pub(super) fn decision(&self) -> &Decision {
-        &self.decision
-    }
-
-    /// Replaces the decision. If the candidate is kept, this reports the reason.
-    pub(super) fn decide(&mut self, machine: &mut Machine<'_>, decision: Decision) {
-        if let Decision::Keep(why) = &decision {
-            report(machine, &self.id, why);
-        }
-        self.decision = decision;
-    }
-
+    /// Keeps the candidate, and reports that. A reason that needs nobody's attention is not reported.
     pub(super) fn keep(&mut self, machine: &mut Machine<'_>, why: Keep) {
-        self.decide(machine, Decision::Keep(why));
+        let caches = machine.caches;
+        let name = |id: &ChildRef| format!("{} {}", caches.resource(id).kind, id.key.name());
+        let kept = |why: &str| format!("{} is no longer applied, and was kept because {why}", name(&self.id));
+        match &why {
+            Keep::HoldsData => report_in_ready(machine, kept("it may hold data; delete it if it is no longer needed")),
+            Keep::RequiredBy(workload) => report_in_ready(machine, kept(&format!("{} requires it", name(workload)))),
+            Keep::PodsUnknown { workload, may_list_pods } => {
+                let hint = if *may_list_pods { "no Pod shows that now" } else { "checking that needs `list` on Pods" };
+                let message = kept(&format!("an earlier template of {} may name it; {hint}", name(workload)));
+                machine.run.warn_later(Readiness::failed("LeftoverChild", message));
+                machine.run_after(WAITING_INTERVAL);
+            }
+            // This adds advice to the error of the failed apply.
+            Keep::NotReached => machine.run.children_mut().leave_unreached(),
+            Keep::MayBeReplaced | Keep::NearFailure | Keep::NotPrunable | Keep::Copy => {}
+            Keep::UserRemains | Keep::WorkloadUnready | Keep::UsedByPod => {}
+        }
+        self.decision = Decision::Keep(why);
     }
 
     pub(super) fn is_deletion(&self) -> bool {
@@ -132,34 +127,6 @@ impl PruneCandidate {
     /// True for a ConfigMap, a Secret or a ServiceAccount.
     pub(super) fn is_configuration(&self, machine: &Machine<'_>) -> bool {
         Retention::of(machine.caches.resource(&self.id)) == Retention::WhileInUse
-    }
-}
-
-fn report(machine: &mut Machine<'_>, id: &ChildRef, why: &Keep) {
-    let caches = machine.caches;
-    let name = |id: &ChildRef| format!("{} {}", caches.resource(id).kind, id.key.name());
-    let kept_because = |why: &str| format!("{} is no longer applied, and was kept because {why}", name(id));
-    match why {
-        Keep::HoldsData => {
-            report_in_ready(machine, kept_because("it may hold data; delete it if it is no longer needed"));
-        }
-        Keep::RequiredBy(workload) => {
-            report_in_ready(machine, kept_because(&format!("{} requires it", name(workload))));
-        }
-        Keep::PodsUnknown { workload, may_list_pods } => {
-            let obstacle = if *may_list_pods { "no Pod shows that now" } else { "checking that needs `list` on Pods" };
-            let message = kept_because(&format!("an earlier template of {} may name it; {obstacle}", name(workload)));
-            machine.run.warn_later(Readiness::failed("LeftoverChild", message));
-            machine.run_after(WAITING_INTERVAL);
-        }
-        Keep::NotReached => machine.run.children_mut().leave_unreached(),
-        Keep::MayBeReplaced
-        | Keep::NearFailure
-        | Keep::NotPrunable
-        | Keep::Copy
-        | Keep::UserRemains
-        | Keep::WorkloadUnready
-        | Keep::UsedByPod => {}
     }
 }
 

@@ -1,8 +1,8 @@
 //! [`Decide`]: finds the candidates, and sends the reads that the decisions about them need. It writes no child.
 //!
 //! ```text
-//! ReadingSkipped ─► Reading, each undecided candidate ─► AwaitingSlot ─► GuardingClaims ─► FindingVolumes ─► ListingPods
-//!                                                            └─► done, unless data is protected
+//! ReadingSkipped ─► Reading, each undecided one ─► AwaitingSlot ─► GuardingClaims ─► FindingVolumes ─► ListingPods
+//!                                                      └─► done, in the older form or if the parent is being deleted
 //! ```
 //!
 //! After `Reading`, a decision can only change to `Keep`. The whole pruning fails, before any write, if a read fails,
@@ -17,13 +17,11 @@ use super::volume_owners::FindVolumeOwners;
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, Stored};
 use crate::operator::rollout::RolloutEvent;
-use crate::reconcile::caches::{ChildRef, Unwanted};
 use crate::reconcile::children::is_same_resource;
 use crate::reconcile::claims::GuardClaims;
-use crate::reconcile::failure::Failure;
-use crate::reconcile::machine::{Machine, Outcome, Procedure};
+use crate::reconcile::machine::Outcome;
 use crate::reconcile::memory::Spared;
-use crate::reconcile::rollout::AskRollout;
+use crate::reconcile::{AskRollout, ChildRef, Failure, Machine, Procedure, Unwanted};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use core::task::{Poll, ready};
@@ -54,9 +52,7 @@ impl Decide {
                     read_next(machine, candidates, 0)?
                 }
                 Decide::Reading(index) => {
-                    let candidate = &mut candidates[*index];
-                    let decision = ready!(decide_from_response(machine, candidate))?;
-                    candidate.decide(machine, decision);
+                    candidates[*index].decision = ready!(decide_from_response(machine, &mut candidates[*index]))?;
                     read_next(machine, candidates, *index + 1)?
                 }
                 Decide::AwaitingSlot(rollout) => {
@@ -96,8 +92,8 @@ pub(super) fn all_candidates(machine: &mut Machine<'_>) -> Result<Candidates, Fa
             let mut candidate = PruneCandidate::unread(id, Part::Child, uid);
             if let Some(cached) = cached {
                 candidate.stored = Stored::Cached(cached.to_json()?);
-                let decision = parent.leftover(&candidate.stored, record.memory.was_applied(&candidate.uid));
-                candidate.decide(machine, decision.into());
+                let was_applied = record.memory.was_applied(&candidate.uid);
+                candidate.decision = parent.leftover(&candidate.stored, was_applied).into();
             }
             candidates.push_back(candidate);
         }
@@ -127,26 +123,23 @@ fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {
 
 /// Reads the next undecided candidate from the index `first` on. After the last one, it asks the rollout for a slot.
 fn read_next(machine: &mut Machine<'_>, candidates: &Candidates, first: usize) -> Result<Decide, Failure> {
-    let undecided = (first..candidates.len()).find(|index| matches!(candidates[*index].decision(), Decision::Read));
+    let undecided = (first..candidates.len()).find(|index| matches!(candidates[*index].decision, Decision::Read));
     if let Some(index) = undecided {
         return Ok(machine.send_for_child(&candidates[index].id, ApplyRequest::GetChild, Decide::Reading(index)));
     }
-    remember_unprunable(machine, candidates);
 
-    // A child that is kept later needs the slot too, so that a release which has forgotten it stops at the first parents.
-    let needs_slot = candidates.iter().any(PruneCandidate::is_deletion) && !machine.lifecycle().is_deselected();
-    let rollout = if needs_slot { AskRollout::require_slot(machine, RolloutEvent::Prune)? } else { None };
-    Ok(Decide::AwaitingSlot(rollout))
-}
-
-/// Saves later reconciles from reading the same objects again.
-fn remember_unprunable(machine: &mut Machine<'_>, candidates: &Candidates) {
+    // Later reconciles need not read these objects again.
     for candidate in candidates {
-        if let Decision::Keep(why @ (Keep::NotPrunable | Keep::Copy)) = candidate.decision() {
+        if let Decision::Keep(why @ (Keep::NotPrunable | Keep::Copy)) = &candidate.decision {
             let spared = Spared { uid: candidate.uid.clone(), is_copy: matches!(why, Keep::Copy) };
             machine.memory.child(&candidate.id).spared = Some(spared.into());
         }
     }
+
+    // A child that is kept later needs the slot too, so that a release which has forgotten it stops early.
+    let needs_slot = candidates.iter().any(PruneCandidate::is_deletion) && !machine.lifecycle().is_deselected();
+    let rollout = if needs_slot { AskRollout::require_slot(machine, RolloutEvent::Prune)? } else { None };
+    Ok(Decide::AwaitingSlot(rollout))
 }
 
 /// Takes the response to a read of `candidate`, and decides from it. A child with another uid counts as gone.

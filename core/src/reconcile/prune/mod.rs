@@ -5,10 +5,11 @@
 //!
 //! | The candidate | Decision | Decided in |
 //! |---|---|---|
-//! | may still be wanted, because an apply has failed | `Keep(MayBeReplaced, NearFailure or NotReached)` | `partial_failure.rs` |
-//! | is gone, is not this controller's, or has the option `keep` | `Keep(NotPrunable)`, or `FixOwner` | `Parent::leftover` |
+//! | may still be wanted, because an apply has failed | `Keep`, for one of three reasons | `partial_failure.rs` |
+//! | is another's object with the parent's shared fields | `RemoveFields` | `Parent::withdrawal` |
+//! | is gone, is not this controller's, or is being orphaned | `Keep(NotPrunable)` | `Parent::leftover` |
+//! | has the option `keep` | `Keep(NotPrunable)`, or `FixOwner` | `Parent::leftover` |
 //! | is another client's copy of a child | `Keep(Copy)` | `Parent::leftover` |
-//! | is another's object with our shared fields | `RemoveFields` | `Parent::withdrawal` |
 //! | is being deleted already | `AwaitDeletion` | `Parent::leftover` |
 //! | may hold data, and `may_prune` does not allow its kind | `Keep(HoldsData)` | `retention.rs` |
 //! | is configuration beside an unwanted workload or unwanted data | `Keep(UserRemains)` | `retention.rs` |
@@ -19,7 +20,8 @@
 //! | is any other | `Delete` | |
 //!
 //! *Configuration* is a ConfigMap, a Secret or a ServiceAccount. The rows from `HoldsData` to `PodsUnknown` apply only
-//! to a `Reconciler`, and not to a parent that is being deleted.
+//! to a `Reconciler` whose parent is not being deleted. Once it is, copies and objects without a marker count as
+//! children, because the garbage collector would delete them anyway.
 //!
 //! [`Decide`] makes the decisions, and this file carries them out, one candidate after the other:
 //!
@@ -141,7 +143,7 @@ impl Prune {
         while let Some(candidate) = self.candidates.front() {
             let id = &candidate.id;
             let object = candidate.stored.object();
-            match candidate.decision() {
+            match &candidate.decision {
                 Decision::Keep(_) | Decision::Read | Decision::Done => {}
                 Decision::AwaitDeletion => self.terminating = Some(id.clone()),
                 Decision::FixOwner(patch) => {
@@ -163,31 +165,7 @@ impl Prune {
             self.candidates.pop_front();
             self.conflicts = 0;
         }
-        self.after_last_candidate(machine)
-    }
 
-    /// Continues after a request about the first candidate. `result` is what remains to be done about that candidate.
-    fn after_request(
-        &mut self,
-        machine: &mut Machine<'_>,
-        result: Result<Decision, Failure>,
-    ) -> Result<State, Failure> {
-        let candidate = &mut self.candidates[0];
-        match result {
-            Ok(decision) => candidate.decide(machine, decision),
-            Err(failure) if failure.is(ErrorClass::Conflict) && self.conflicts < MAX_CONFLICTS => {
-                self.conflicts += 1;
-                return Ok(machine.send_for_child(&candidate.id, ApplyRequest::GetChild, State::Rereading));
-            }
-            Err(failure) => {
-                self.first_failure.get_or_insert(failure);
-                candidate.decide(machine, Decision::Done);
-            }
-        }
-        self.write_next(machine)
-    }
-
-    fn after_last_candidate(&mut self, machine: &mut Machine<'_>) -> Result<State, Failure> {
         if let Some(failure) = self.first_failure.take() {
             return Err(failure);
         }
@@ -199,6 +177,27 @@ impl Prune {
                 Err(machine.run.await_deletion(format!("waiting for {kind} {}, which is being deleted", id.key)))
             }
         }
+    }
+
+    /// Continues after a request about the first candidate. `result` is what remains to be done about that candidate.
+    fn after_request(
+        &mut self,
+        machine: &mut Machine<'_>,
+        result: Result<Decision, Failure>,
+    ) -> Result<State, Failure> {
+        let candidate = &mut self.candidates[0];
+        match result {
+            Ok(decision) => candidate.decision = decision,
+            Err(failure) if failure.is(ErrorClass::Conflict) && self.conflicts < MAX_CONFLICTS => {
+                self.conflicts += 1;
+                return Ok(machine.send_for_child(&candidate.id, ApplyRequest::GetChild, State::Rereading));
+            }
+            Err(failure) => {
+                self.first_failure.get_or_insert(failure);
+                candidate.decision = Decision::Done;
+            }
+        }
+        self.write_next(machine)
     }
 
     /// Forgets the children that are not wanted, in memory and in the parent's notes.

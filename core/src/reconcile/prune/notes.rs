@@ -4,7 +4,7 @@
 //! that a Secret was created. Once the note is removed, a child of that name counts as new.
 
 use crate::operator::children::Note;
-use crate::reconcile::machine::Machine;
+use crate::reconcile::Machine;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 

@@ -6,17 +6,16 @@
 //!
 //! | The candidate | Is kept as |
 //! |---|---|
-//! | is a child that a failed apply may have been meant to [replace](MayBeReplaced) | `MayBeReplaced` |
-//! | is cluster-scoped or in the same namespace, and the apply of a child has failed | `NearFailure` |
+//! | is a child that a failed apply may have been meant to replace | `MayBeReplaced` |
+//! | has the namespace of a child whose apply has failed, or has none and there is such a child | `NearFailure` |
 //! | is any, with `prune_other_namespaces`, or if terminating namespaces are the only failure | not kept |
 //! | has only shared fields, and an apply of shared fields has failed | not kept |
 //! | is any other | `NotReached` |
 
-use super::candidate::{Candidates, Keep, Part, PruneCandidate};
+use super::candidate::{Candidates, Keep, Part};
 use super::retention::namespace_of;
 use crate::operator::children::{Retention, is_workload};
-use crate::reconcile::caches::ChildRef;
-use crate::reconcile::machine::Machine;
+use crate::reconcile::{ChildRef, Machine};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 
@@ -38,88 +37,49 @@ pub(in crate::reconcile) fn is_partial_failure(machine: &Machine<'_>) -> bool {
 
 /// Keeps the candidates that may still be wanted, because not all children could be applied.
 pub(super) fn keep_after_failure(machine: &mut Machine<'_>, candidates: &mut Candidates) {
-    if machine.run.calls().unfinished_children().is_empty() && machine.run.children().terminating().is_empty() {
+    let children = machine.run.children();
+    let failed = machine.run.calls().unfinished_children();
+    if failed.is_empty() && children.terminating().is_empty() {
         return;
     }
-    let failures = Failures::of(machine, candidates);
+    let replaced = namespaces_with_replacements(machine, candidates);
+    let failed_children = failed.iter().filter(|id| !children.is_shared(id));
+    let mut near_failure: BTreeSet<String> = failed_children.map(|id| id.key.namespace().into()).collect();
+    if !near_failure.is_empty() {
+        // The fields of a cluster-scoped object may be applied for the sake of any namespace.
+        near_failure.insert(CLUSTER_SCOPE.into());
+    }
+    let may_have_stopped = !failed.is_empty() && !machine.rules.policy.prunes_other_namespaces;
+    // Two parents that swap shared objects each fail until the other has removed its fields.
+    let may_be_swap = failed.iter().any(|id| children.is_shared(id));
+
     for candidate in candidates {
-        if let Some(why) = failures.reason_to_keep(machine, candidate) {
-            candidate.keep(machine, why);
+        let is_child = candidate.part == Part::Child;
+        if is_child && replaced.as_ref().is_none_or(|namespaces| namespaces.contains(candidate.id.key.namespace())) {
+            candidate.keep(machine, Keep::MayBeReplaced);
+        } else if near_failure.contains(namespace_of(machine, &candidate.id)) {
+            candidate.keep(machine, Keep::NearFailure);
+        } else if may_have_stopped && (is_child || !may_be_swap) {
+            candidate.keep(machine, Keep::NotReached);
         }
     }
 }
 
-/// Where the applies of one reconcile have failed.
-struct Failures {
-    may_be_replaced: MayBeReplaced,
-    /// The namespaces in which the apply of a child has failed. Shared fields do not count.
-    namespaces: BTreeSet<String>,
-    has_failed_shared_apply: bool,
-    /// The reconciler may have returned at a failure.
-    may_have_stopped: bool,
-}
-
-impl Failures {
-    fn of(machine: &Machine<'_>, candidates: &Candidates) -> Self {
-        let children = machine.run.children();
-        let failed = machine.run.calls().unfinished_children();
-        let failed_children = failed.iter().filter(|id| !children.is_shared(id));
-        let mut namespaces: BTreeSet<String> = failed_children.map(|id| id.key.namespace().into()).collect();
-        if !namespaces.is_empty() {
-            // The fields of a cluster-scoped object may be applied for the sake of any namespace.
-            namespaces.insert(CLUSTER_SCOPE.into());
-        }
-        Failures {
-            may_be_replaced: MayBeReplaced::of(machine, candidates),
-            namespaces,
-            has_failed_shared_apply: failed.iter().any(|id| children.is_shared(id)),
-            may_have_stopped: !failed.is_empty() && !machine.rules.policy.prunes_other_namespaces,
+/// The namespaces whose unwanted children a failed apply may have been meant to replace, or `None` for all of them.
+fn namespaces_with_replacements(machine: &Machine<'_>, candidates: &Candidates) -> Option<BTreeSet<String>> {
+    let mut namespaces = machine.run.children().terminating().clone();
+    namespaces.extend(machine.run.calls().unfinished_children().iter().map(|id| namespace_of(machine, id).into()));
+    // A cluster-scoped object may refer to a child in any namespace.
+    if namespaces.contains(CLUSTER_SCOPE) {
+        return None;
+    }
+    namespaces.insert(machine.parent.key.namespace().into());
+    // An unwanted workload or unwanted data may be moving to the namespace of the failure, with all that is beside it.
+    for child in candidates.iter().filter(|candidate| candidate.part == Part::Child) {
+        let resource = machine.caches.resource(&child.id);
+        if is_workload(resource) || Retention::of_child(resource, child.stored.object()) == Retention::HoldsData {
+            namespaces.insert(child.id.key.namespace().into());
         }
     }
-
-    fn reason_to_keep(&self, machine: &Machine<'_>, candidate: &PruneCandidate) -> Option<Keep> {
-        if candidate.part == Part::Child && self.may_be_replaced.contains(&candidate.id) {
-            return Some(Keep::MayBeReplaced);
-        }
-        if self.namespaces.contains(namespace_of(machine, &candidate.id)) {
-            return Some(Keep::NearFailure);
-        }
-        // Two parents that swap shared objects each fail until the other has removed its fields.
-        let may_be_swap = candidate.part == Part::SharedFields && self.has_failed_shared_apply;
-        (self.may_have_stopped && !may_be_swap).then_some(Keep::NotReached)
-    }
-}
-
-/// The unwanted children whose replacement may be among the failed applies.
-enum MayBeReplaced {
-    /// The apply of a cluster-scoped object has failed, which may refer to a child in any namespace.
-    Everywhere,
-    /// The namespaces of the failed applies, the parent's own scope, and each namespace with an unwanted workload or
-    /// unwanted data, which may be moving to another namespace.
-    In(BTreeSet<String>),
-}
-
-impl MayBeReplaced {
-    fn of(machine: &Machine<'_>, candidates: &Candidates) -> Self {
-        let mut namespaces = machine.run.children().terminating().clone();
-        namespaces.extend(machine.run.calls().unfinished_children().iter().map(|id| namespace_of(machine, id).into()));
-        if namespaces.contains(CLUSTER_SCOPE) {
-            return MayBeReplaced::Everywhere;
-        }
-        namespaces.insert(machine.parent.key.namespace().into());
-        for child in candidates.iter().filter(|candidate| candidate.part == Part::Child) {
-            let resource = machine.caches.resource(&child.id);
-            if is_workload(resource) || Retention::of_child(resource, child.stored.object()) == Retention::HoldsData {
-                namespaces.insert(child.id.key.namespace().into());
-            }
-        }
-        MayBeReplaced::In(namespaces)
-    }
-
-    fn contains(&self, child: &ChildRef) -> bool {
-        match self {
-            MayBeReplaced::Everywhere => true,
-            MayBeReplaced::In(namespaces) => namespaces.contains(child.key.namespace()),
-        }
-    }
+    Some(namespaces)
 }

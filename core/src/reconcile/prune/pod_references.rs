@@ -1,8 +1,8 @@
-//! [`KeepPodReferences`]: keeps the configuration that a Pod needs in order to start again, although no template names it.
+//! [`KeepPodReferences`]: keeps the configuration that a Pod needs to start again, although no template names it.
 //!
-//! The Pods are listed because a ReplicaSet does not update its own, and because admission adds references, such as the
-//! `imagePullSecrets` of a ServiceAccount. A workload is *held back* if it may still start Pods from an earlier template,
-//! as a StatefulSet with a partition does. Only its Pods show what that template names.
+//! Pods are listed because a ReplicaSet does not update its own, and because admission adds references, such as the
+//! `imagePullSecrets` of a ServiceAccount. A workload is *held back* if it may still start Pods from an earlier
+//! template, as a StatefulSet with a partition does. Only its Pods show what that template names.
 //!
 //! | The workload | Its Pods | The configuration is kept as |
 //! |---|---|---|
@@ -19,11 +19,9 @@ use crate::operator::children::{is_built_in_group, mentions, requires};
 use crate::operator::json::hash;
 use crate::operator::pods::Workload;
 use crate::operator::view::{PodView, metadata};
-use crate::reconcile::caches::{ChildRef, ChildState};
-use crate::reconcile::failure::Failure;
-use crate::reconcile::io::Request;
-use crate::reconcile::machine::{Machine, Outcome};
+use crate::reconcile::machine::Outcome;
 use crate::reconcile::reads::Reads;
+use crate::reconcile::{ChildRef, ChildState, Failure, Machine, Request};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -68,7 +66,7 @@ impl KeepPodReferences {
         }
 
         for candidate in candidates {
-            let is_kept = matches!(candidate.decision(), Decision::Keep(_));
+            let is_kept = matches!(candidate.decision, Decision::Keep(_));
             if !is_kept && machine.memory.child(&candidate.id).needed_at == Some(versions) {
                 candidate.keep(machine, Keep::UsedByPod);
             }

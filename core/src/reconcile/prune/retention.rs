@@ -6,9 +6,7 @@
 use super::candidate::{Candidates, Decision, Keep, PruneCandidate};
 use crate::operator::children::{Retention, is_workload, requires};
 use crate::operator::view::PodView;
-use crate::reconcile::caches::{ChildRef, ChildState};
-use crate::reconcile::failure::Failure;
-use crate::reconcile::machine::Machine;
+use crate::reconcile::{ChildRef, ChildState, Failure, Machine};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -27,14 +25,10 @@ pub(super) fn keep_data_and_configuration(
     }
     let users = Users::of(machine, candidates, volume_owners)?;
     for candidate in candidates.iter_mut().filter(|candidate| candidate.is_deletion()) {
-        let why = if holds_data(machine, candidate, volume_owners) {
-            Some(Keep::HoldsData)
+        if holds_data(machine, candidate, volume_owners) {
+            candidate.keep(machine, Keep::HoldsData);
         } else if candidate.is_configuration(machine) {
-            users.reason_to_keep(machine, &candidate.id)?
-        } else {
-            None
-        };
-        if let Some(why) = why {
+            let Some(why) = users.reason_to_keep(machine, &candidate.id)? else { continue };
             candidate.keep(machine, why);
         }
     }
@@ -61,7 +55,7 @@ impl Users {
     fn of(machine: &Machine<'_>, candidates: &Candidates, volume_owners: &BTreeSet<String>) -> Result<Self, Failure> {
         let mut unwanted = Vec::new();
         for candidate in candidates {
-            let is_going = matches!(candidate.decision(), Decision::Delete(_) | Decision::AwaitDeletion);
+            let is_going = matches!(candidate.decision, Decision::Delete(_) | Decision::AwaitDeletion);
             // A plan deletes nothing, so it would wait for ever for a workload that it prunes.
             let has_pods = is_workload(machine.caches.resource(&candidate.id)) && !machine.run.is_plan();
             if is_going && (holds_data(machine, candidate, volume_owners) || has_pods) {

@@ -1,10 +1,9 @@
 //! [`ReadSkipped`]: reads the skipped children that a filtered cache lacks. They may exist without being ours yet.
 
 use crate::operator::children::ApplyRequest;
-use crate::reconcile::caches::ChildRef;
-use crate::reconcile::io::Request;
-use crate::reconcile::machine::{Machine, Outcome};
+use crate::reconcile::machine::Outcome;
 use crate::reconcile::reads::Reads;
+use crate::reconcile::{ChildRef, Machine, Request};
 use core::task::{Poll, ready};
 
 /// The first step of deciding, since pruning keeps what a skipped workload requires.

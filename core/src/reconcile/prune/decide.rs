@@ -5,8 +5,9 @@
 //!                                                      └─► done, in the older form or if the parent is being deleted
 //! ```
 //!
-//! After `Reading`, a decision can only change to `Keep`. The whole pruning fails, before any write, if a read fails,
-//! if the rollout has no slot for a deletion, or if a StatefulSet that is to be deleted would take a claim with it.
+//! After `Reading`, a decision can only change to `Keep`. The whole pruning fails, before any write, if the rollout has
+//! no slot for a deletion, if a claim of a StatefulSet to delete is being deleted, or if a read fails. A list that is
+//! forbidden does not count as a failure.
 
 use super::candidate::{Candidates, Decision, Keep, Part, PruneCandidate};
 use super::partial_failure::keep_after_failure;

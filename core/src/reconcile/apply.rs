@@ -112,7 +112,7 @@ impl<'a> ApplyChild<'a> {
 
         let resource = kind.resource();
         let created =
-            machine.rules.form.is_reconciler().then(|| machine.memory.created().past(parent, resource, &id.key));
+            machine.rules.form.is_reconciler().then(|| machine.memory.created.past(parent, resource, &id.key));
         let parent_resource = &caches.rules().parents;
         let setting = Setting { parent, parent_resource, resource, mode, lists: kind.lists(), created };
 
@@ -258,14 +258,14 @@ impl<'a> ApplyChild<'a> {
             warn_of_unstaged_change(machine, &self.id);
         }
         match event {
-            ApplyEvent::Writing(_) => machine.run.turn_mut().child_written(),
+            ApplyEvent::Writing(_) => machine.run.turn.child_written(),
             ApplyEvent::Adopted(reason) => machine.child_changed(ChildEffect::Adopted, kind, key, reason),
             ApplyEvent::Repaired(reason) => machine.child_changed(ChildEffect::Repaired, kind, key, reason),
             ApplyEvent::Recreated(reason) => machine.child_changed(ChildEffect::Recreated, kind, key, reason),
             ApplyEvent::Rewritten(rival) => {
                 machine.notify(Notice::ChildRewritten { kind: self.id.kind, key: key.clone(), rival });
             }
-            ApplyEvent::HasExisted { name, text } => machine.memory.created_mut().insert(machine.parent, name, text),
+            ApplyEvent::HasExisted { name, text } => machine.memory.created.insert(machine.parent, name, text),
             ApplyEvent::Warning(warning) => machine.notify(Notice::Mistake(warning)),
             ApplyEvent::RunAfter(delay) => machine.run_after(delay),
             ApplyEvent::NameNotWatched => machine.run_after(NAME_POLL_INTERVAL),
@@ -308,7 +308,7 @@ impl<'a> ApplyChild<'a> {
         if was_changed && !is_planned {
             self.kind.changed(&child);
         }
-        machine.run.children_mut().add_applied(Arc::clone(&child));
+        machine.run.children.add_applied(Arc::clone(&child));
         let replacement = ReplaceStuckPod::start(machine, &child)?;
         Ok(State::ReplacingPod(child, replacement.into()))
     }
@@ -324,7 +324,7 @@ impl<'a> ApplyChild<'a> {
         if !may_skip || failure.refusal() != Refusal::NamespaceTerminating {
             return Err(failure);
         }
-        machine.run.children_mut().add_terminating(self.id.key.namespace());
+        machine.run.children.add_terminating(self.id.key.namespace());
         machine.run_after(WAITING_INTERVAL);
         let content = ChildContent::Parsed(desired.initial().clone());
         Ok(State::ReadingSchema(machine.caches.child_state(self.id.clone(), content).into()))
@@ -394,7 +394,7 @@ impl Procedure for ApplyChild<'_> {
                 }
                 State::ReadingSchema(child) => {
                     ready!(machine.completion())?;
-                    machine.run.calls_mut().finish(Some(&self.id));
+                    machine.run.calls.finish(Some(&self.id));
                     return Poll::Ready(Ok(Arc::clone(child)));
                 }
             };
@@ -422,10 +422,10 @@ fn identify(machine: &Machine<'_>, child: Child) -> Result<(ChildRef, Desired), 
 /// Adds the child to those that the reconcile wants, and fails if it must not be written.
 fn register(machine: &mut Machine<'_>, id: &ChildRef, desired: &Desired) -> Result<(), Failure> {
     open_call(machine, id)?;
-    let is_first = !machine.run.children().is_stated(id);
-    machine.run.children_mut().state(id, desired).map_err(|why| Failure::Refused(cannot_apply(machine, id, why)))?;
+    let is_first = !machine.run.children.is_stated(id);
+    machine.run.children.state(id, desired).map_err(|why| Failure::Refused(cannot_apply(machine, id, why)))?;
     if is_first && machine.rules.form.is_reconciler() {
-        let inputs = machine.run.reads().hash() ^ machine.parent.edition();
+        let inputs = machine.run.reads.hash() ^ machine.parent.edition();
         check_stable_contents(machine, id, desired.fingerprint, inputs)?;
     }
     check_installed(machine, id)

@@ -69,7 +69,7 @@ impl RequestErrors {
                      `kubectl annotate --overwrite {} {note}={PERMISSION}`",
                     machine.kubectl_name()
                 ));
-                machine.run.children_mut().add_lost(note, message.clone());
+                machine.run.children.add_lost(note, message.clone());
                 Failure::Refused(message)
             }
             ApplyFailure::ParentChanged => machine.parent_changed(),

@@ -101,7 +101,7 @@ impl<'a> Begin<'a> {
     /// Writes the status fields that an earlier run could not. Without them, the reconciler would repeat what they
     /// record, such as creating a resource outside the cluster.
     fn save_earlier_report(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
-        if let Some(mut unsaved) = machine.memory.status_mut().take_unsaved(machine.parent) {
+        if let Some(mut unsaved) = machine.memory.status.take_unsaved(machine.parent) {
             unsaved.report.rebase(&self.cached.to_json()?["status"]);
             if unsaved.report.has_unsaved_fields() {
                 *machine.run.reported() = unsaved.report.clone();
@@ -118,7 +118,7 @@ impl<'a> Begin<'a> {
     /// goes on pruning by the old schema for some seconds, and the cache keeps that copy until the parent changes
     /// again.
     fn read_past_old_schema(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
-        if machine.memory.status_mut().lacks_dropped(self.cached)? {
+        if machine.memory.status.lacks_dropped(self.cached)? {
             return Ok(machine.send(Request::ReadParent, State::Rereading));
         }
         Ok(self.choose_task(machine))
@@ -132,7 +132,7 @@ impl<'a> Begin<'a> {
             return machine.read_schemas(|_, kind| !kind.is_absent(), State::ReadingSchemas);
         }
 
-        machine.memory.created_mut().observe(machine.parent);
+        machine.memory.created.observe(machine.parent);
         let cached = self.cached.finalizers();
         // A transform may have dropped the list. The cache may also still show a finalizer that was removed.
         let may_be_hidden = cached.is_empty() && machine.parent.is_terminating;
@@ -271,7 +271,7 @@ impl Procedure for Begin<'_> {
                     response => {
                         let newer = self.newer.insert(dynamic(&response?, &machine.rules.parents)?);
                         if has_note {
-                            machine.run.latest_parent_mut().written(newer.masked(ROLLOUT_FIELDS)?);
+                            machine.run.latest_parent.written(newer.masked(ROLLOUT_FIELDS)?);
                         }
                         self.retire_finalizers(machine)?
                     }
@@ -279,7 +279,7 @@ impl Procedure for Begin<'_> {
                 State::RetiringFinalizers => ready!(machine.completion()).map(|()| rewrite_notes(machine))?,
                 State::ReadingNotes => {
                     let stored = ready!(machine.stored_parent())?.ok_or_else(|| machine.parent_changed())?;
-                    let patch = machine.memory.created().restoration(parent, &stored);
+                    let patch = machine.memory.created.restoration(parent, &stored);
                     patch.map_or(State::Done, |patch| machine.send(Request::PatchParent(patch), State::RewritingNotes))
                 }
                 State::RewritingNotes => ready!(machine.completion()).map(|()| State::Done)?,
@@ -350,7 +350,7 @@ fn owes_cleanup(machine: &Machine<'_>) -> bool {
 /// Writes again the notes of created children that an edit has removed, since the reconciler may end before it applies
 /// those.
 fn rewrite_notes<'a>(machine: &mut Machine<'_>) -> State<'a> {
-    let lacks_a_note = machine.memory.created_mut().observe(machine.parent);
+    let lacks_a_note = machine.memory.created.observe(machine.parent);
     if lacks_a_note && !machine.run.is_plan() {
         machine.send(Request::ReadParent, State::ReadingNotes)
     } else {

@@ -17,7 +17,7 @@ pub(super) fn open_call(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), 
         remember_late_call(machine, id);
         return Err(late_call(machine, id));
     }
-    machine.run.calls_mut().name_child(id);
+    machine.run.calls.name_child(id);
     Ok(())
 }
 
@@ -70,7 +70,7 @@ pub(super) fn check_installed(machine: &mut Machine<'_>, id: &ChildRef) -> Resul
     } else {
         return Ok(());
     };
-    machine.run.calls_mut().finish(Some(id));
+    machine.run.calls.finish(Some(id));
     Err(Failure::NotInstalled(absent.to_string()))
 }
 

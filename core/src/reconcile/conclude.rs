@@ -94,7 +94,7 @@ impl<'a> Conclude<'a> {
             }
         };
         if let Conclusion::Failed(Verdict::Retry(error)) = &mut self.conclusion {
-            if machine.run.children().has_unreached() {
+            if machine.run.children.has_unreached() {
                 *error = format!("{error}; {NOT_REACHED_ADVICE}");
             }
         }
@@ -144,7 +144,7 @@ impl Procedure for Conclude<'_> {
                 }
                 State::ReadingVolumeRecord => {
                     let parent = ready!(machine.stored_parent())?.unwrap_or_default();
-                    machine.memory.status_mut().track_conditions(&parent);
+                    machine.memory.status.track_conditions(&parent);
                     self.diagnose(machine)
                 }
                 State::Diagnosing(diagnose) => {
@@ -176,7 +176,7 @@ fn after_reconciler<'a>(machine: &mut Machine<'_>, conclusion: &Conclusion) -> R
 
 fn prune<'a>(machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
     // A child that an earlier reconciler applied after it had returned may come late again, and must not be pruned.
-    if let Some(child) = machine.memory.late_child(machine.parent, |child| machine.run.children().is_wanted(child)) {
+    if let Some(child) = machine.memory.late_child(machine.parent, |child| machine.run.children.is_wanted(child)) {
         return Err(late_call(machine, &child));
     }
     Prune::unwanted_children(machine).map(State::Pruning)

@@ -45,7 +45,7 @@ pub(super) fn add_failure(machine: &mut Machine<'_>, conclusion: &mut Conclusion
 /// If a child with data is lost, makes sure that the redacted `message` says how to get it back. The reconciler may
 /// have replaced the error that says so, and redaction may have hit a name in its command that equals a Secret's value.
 fn add_recovery_instructions(machine: &Machine<'_>, message: &mut String) {
-    let Some(instructions) = machine.run.children().lost().values().next() else { return };
+    let Some(instructions) = machine.run.children.lost().values().next() else { return };
     let mut redacted = instructions.clone();
     machine.traffic.secrets.redact(&mut redacted);
     *message = if message.contains(&redacted) {

@@ -92,7 +92,7 @@ pub(super) fn needs_stored_record(machine: &Machine<'_>, cached: &dyn Cached) ->
 fn with_conditions(machine: &Machine<'_>, cached: &dyn Cached) -> Option<Value> {
     let mut parent = cached.masked(RECORD_FIELDS).ok()?;
     if conditions(&parent).iter().next().is_none() {
-        parent["status"] = json!({"conditions": machine.memory.status().hidden_conditions()?});
+        parent["status"] = json!({"conditions": machine.memory.status.hidden_conditions()?});
     }
     Some(parent)
 }

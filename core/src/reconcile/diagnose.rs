@@ -143,13 +143,13 @@ fn unready_workloads(machine: &Machine<'_>) -> VecDeque<Arc<ChildState>> {
     let caches = machine.caches;
     let run = &*machine.run;
     let others = if run.has_pruned() {
-        run.children().only_skipped().filter_map(|id| run.children().skipped_state(caches, id)).collect()
+        run.children.only_skipped().filter_map(|id| run.children.skipped_state(caches, id)).collect()
     } else {
         // A reconciler that waits may not have reached its workloads.
         machine.children_not_applied(has_pods).unwrap_or_default()
     };
     let is_unready = |readiness: Readiness| !readiness.is_ready() && readiness.reason() != NOT_OBSERVED;
-    let all = run.children().applied().iter().cloned().chain(others.into_iter().map(Arc::new));
+    let all = run.children.applied().iter().cloned().chain(others.into_iter().map(Arc::new));
     all.filter(|child| has_pods(caches.resource(&child.id)) && caches.readiness(child).is_ok_and(is_unready)).collect()
 }
 

@@ -40,7 +40,7 @@ impl<'a> FollowUp<'a> {
         let scheduled = records.filter(|record| record.inquiry.as_ref().is_some_and(|it| it.is_scheduled()));
         let workloads = scheduled.map(|record| record.id.clone()).collect();
         // A predicate or a pause may have kept a change of the parent from running it.
-        let is_unchanged = machine.memory.status().is_at(machine.parent);
+        let is_unchanged = machine.memory.status.is_at(machine.parent);
         FollowUp { cached, workloads, state: if is_unchanged { State::Idle } else { State::NeedsReconcile } }
     }
 
@@ -56,7 +56,7 @@ impl<'a> FollowUp<'a> {
             }
             self.workloads.pop();
         }
-        match machine.memory.progress().due().map(|due| due.since(machine.clocks.now)) {
+        match machine.memory.progress.due().map(|due| due.since(machine.clocks.now)) {
             None => State::Done,
             Some(Duration::ZERO) => self.write_progress(machine).unwrap_or(State::NeedsReconcile),
             Some(left) => {
@@ -68,7 +68,7 @@ impl<'a> FollowUp<'a> {
 
     fn write_progress(&self, machine: &mut Machine<'_>) -> Option<State> {
         let ready_type = machine.rules.ready_type();
-        let ready = machine.memory.progress().withheld(&self.cached.masked(ProgressDelay::FIELDS).ok()?, ready_type)?;
+        let ready = machine.memory.progress.withheld(&self.cached.masked(ProgressDelay::FIELDS).ok()?, ready_type)?;
         let mut update = StatusReport::default().update(machine.parent, ready_type, [ready].into());
         update.writes_generation = machine.rules.writes_generation;
         WriteStatus::start(machine, update, self.cached).ok().map(State::Writing)
@@ -87,7 +87,7 @@ impl Procedure for FollowUp<'_> {
                 }
                 State::Writing(write) => match ready!(write.advance(machine)) {
                     Ok(written) if written.has_changed => {
-                        machine.memory.progress().clear();
+                        machine.memory.progress.clear();
                         State::Done
                     }
                     Ok(_) | Err(_) => State::NeedsReconcile,

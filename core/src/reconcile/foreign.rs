@@ -44,7 +44,7 @@ pub(super) fn yield_if_foreign(machine: &mut Machine<'_>, live: &Value, next: u6
             (Limitation::UnclearReady, format!("was written by {owner:?}, which may be another operator, so it stays"))
         }
         Origin::Foreign => {
-            machine.memory.status_mut().owner_found(ReadyOwner::Foreign);
+            machine.memory.status.owner_found(ReadyOwner::Foreign);
             (Limitation::ForeignReady, format!("belongs to {owner:?}, so it stays, new objects get none"))
         }
     };
@@ -75,12 +75,11 @@ pub(super) fn condition_hash(condition: ConditionView<'_>) -> u64 {
 /// Asks the first two questions, with what this process remembers. `None` if the controller may write `Ready`.
 fn other_writer<'a>(machine: &Machine<'_>, live: &'a Value, next: u64) -> Option<(&'a str, Origin)> {
     let manager = &*machine.parent.manager;
-    let memory = machine.memory.status();
+    let memory = &machine.memory.status;
     let last = if let ReadyOwner::Ours(last) = memory.ready_owner() { last } else { next };
     let own_hashes = [last, next];
     // Unlike an operator, a backup tool does not write it back again and again.
-    let is_defended =
-        memory.ready_owner() == ReadyOwner::Foreign || memory.fight().flagged(machine.clocks.now).is_some();
+    let is_defended = memory.ready_owner() == ReadyOwner::Foreign || memory.fight.flagged(machine.clocks.now).is_some();
     // The operator of the other parents may not have seen this one yet.
     let is_reserved = machine.caches.has_foreign_parents() && !condition(live, "Ready").exists();
     match ready_owner(live, manager, &own_hashes) {
@@ -172,12 +171,12 @@ fn clarify(machine: &mut Machine<'_>, live: &Value) -> Origin {
         return Origin::Restored;
     }
     let observed = condition(live, "Ready").observed_generation();
-    let earlier = machine.memory.status().ready_owner();
+    let earlier = machine.memory.status.ready_owner();
     let has_followed_edit = matches!(earlier, ReadyOwner::Unclear { observed: before } if before < observed);
     if has_followed_edit {
         return Origin::Foreign;
     }
-    machine.memory.status_mut().owner_found(ReadyOwner::Unclear { observed });
+    machine.memory.status.owner_found(ReadyOwner::Unclear { observed });
     Origin::Unclear
 }
 

@@ -36,7 +36,7 @@ pub fn input_version<K: Object>(resource: &Resource, object: Option<Obj<K>>) -> 
 pub(super) fn changed_inputs(machine: &Machine<'_>, parent: &Value) -> Vec<ChangedInput> {
     let mut changed = Vec::new();
     for (id, recorded) in ReadyNotes::read(parent, machine.rules.ready_type()).inputs {
-        let read = machine.run.reads().named_versions().get(&id);
+        let read = machine.run.reads.named_versions().get(&id);
         let Some(current) = read.cloned().or_else(|| watch_unread(machine, &id)) else { continue };
         if current != recorded {
             changed.push(ChangedInput { was_read: read.is_some(), is_missing: current == MISSING, id });
@@ -61,9 +61,9 @@ fn watch_unread(machine: &Machine<'_>, id: &str) -> Option<String> {
 /// | is any other | stay | keeps the stored version, so it still counts as changed |
 pub(super) fn input_record(machine: &Machine<'_>, parent: &dyn Cached) -> Result<BTreeMap<String, String>, Failure> {
     let run = &*machine.run;
-    let mut record = run.reads().named_versions().clone();
+    let mut record = run.reads.named_versions().clone();
     if machine.caches.fleet().is_some() && !run.has_pruned() {
-        let turn = run.turn();
+        let turn = &run.turn;
         let takes_new_versions = turn.is_admitted() || (turn.is_waiting() && turn.obstacle().is_none());
         let stored = ReadyNotes::read(&parent.masked(ProgressDelay::FIELDS)?, machine.rules.ready_type()).inputs;
         for (id, version) in stored {
@@ -76,7 +76,7 @@ pub(super) fn input_record(machine: &Machine<'_>, parent: &dyn Cached) -> Result
     }
 
     // A change of a child is the operator's doing.
-    let is_child = |id: &str| run.children().wanted().any(|it| id == input_id(machine.caches.resource(it), &it.key));
+    let is_child = |id: &str| run.children.wanted().any(|it| id == input_id(machine.caches.resource(it), &it.key));
     record.retain(|id, _| !is_child(id));
     Ok(record)
 }

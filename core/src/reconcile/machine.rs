@@ -35,7 +35,6 @@ use crate::time::Duration;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::mem;
 use core::task::{Poll, ready};
 use serde_json::Value;
 
@@ -106,24 +105,17 @@ pub struct Machine<'a> {
     pub(super) parent: &'a Parent,
     pub(super) clocks: Clocks,
     pub(super) traffic: Traffic,
-    exchange: Exchange,
-}
-
-/// The procedure's one request, as this step sees it.
-enum Exchange {
-    /// Nothing is in flight.
-    Idle,
-    /// This step has asked for the request, so it ends.
-    Requested(Request),
-    /// This step has begun with the response, and no state has taken it yet.
-    Responded(Response),
+    /// Set once this step has asked for a request, which ends it.
+    request: Option<Request>,
+    /// The response with which this step has begun, until a state takes it.
+    response: Option<Response>,
 }
 
 impl<'a> Machine<'a> {
     /// Prepares a step. Afterwards, handle the [notices](Reconcile::take_notices).
     pub fn new(run: &'a mut Reconcile, memory: &'a mut ParentMemory, context: StepContext<'a>) -> Self {
         let StepContext { caches, parent, clocks, traffic } = context;
-        Machine { run, memory, rules: caches.rules(), caches, parent, clocks, traffic, exchange: Exchange::Idle }
+        Machine { run, memory, rules: caches.rules(), caches, parent, clocks, traffic, request: None, response: None }
     }
 
     /// Takes the first step of the procedure that `start` returns.
@@ -136,16 +128,15 @@ impl<'a> Machine<'a> {
 
     /// Takes the next step.
     pub fn resume<P: Procedure>(mut self, procedure: P, response: Response) -> Step<P> {
-        self.exchange = Exchange::Responded(response);
+        self.response = Some(response);
         self.step(procedure)
     }
 
     fn step<P: Procedure>(mut self, mut procedure: P) -> Step<P> {
-        if let Poll::Ready(result) = procedure.advance(&mut self) {
-            return self.done(result);
+        match procedure.advance(&mut self) {
+            Poll::Ready(result) => self.done(result),
+            Poll::Pending => Step::Send(self.request.expect("only a request makes a procedure wait"), procedure),
         }
-        let Exchange::Requested(request) = self.exchange else { panic!("only a request makes a procedure wait") };
-        Step::Send(request, procedure)
     }
 
     fn done<P: Procedure>(self, result: Result<P::Output, Failure>) -> Step<P> {
@@ -160,8 +151,8 @@ impl<'a> Machine<'a> {
 impl Machine<'_> {
     /// Asks the driver to send `request` when this step ends.
     pub(super) fn send<S>(&mut self, request: Request, next: S) -> S {
-        debug_assert!(matches!(self.exchange, Exchange::Idle), "a procedure has one request at a time");
-        self.exchange = Exchange::Requested(request);
+        debug_assert!(self.request.is_none() && self.response.is_none(), "a procedure has one request at a time");
+        self.request = Some(request);
         next
     }
 
@@ -200,14 +191,7 @@ impl Machine<'_> {
 
     /// The body of the response. It is empty if no request was sent.
     pub(super) fn response(&mut self) -> Outcome<Vec<u8>> {
-        match mem::replace(&mut self.exchange, Exchange::Idle) {
-            Exchange::Idle => Poll::Ready(Ok(Vec::new())),
-            Exchange::Responded(response) => Poll::Ready(response),
-            requested @ Exchange::Requested(_) => {
-                self.exchange = requested;
-                Poll::Pending
-            }
-        }
+        if self.request.is_some() { Poll::Pending } else { Poll::Ready(self.response.take().unwrap_or(Ok(Vec::new()))) }
     }
 
     /// The object in the response.
@@ -291,7 +275,7 @@ impl Machine<'_> {
     /// Reports what was done to a child. A plan changes nothing, so it reports nothing.
     pub(super) fn child_changed(&mut self, effect: ChildEffect, kind: &str, key: &Key, reason: String) {
         if !self.run.is_plan() {
-            self.run.turn_mut().child_written();
+            self.run.turn.child_written();
             self.notify(Notice::ChildChanged { effect, kind: kind.into(), key: key.clone(), reason });
         }
     }

@@ -24,10 +24,10 @@ pub struct ParentMemory {
     /// Sorted by kind and key.
     children: Vec<ChildRecord>,
     /// The children with data that the parent has had, in case an edit removes the annotations that record them.
-    created: CreatedChildren,
-    status: StatusMemory,
+    pub(super) created: CreatedChildren,
+    pub(super) status: StatusMemory,
     /// Delays a write of `Ready` that only shows a child's progress.
-    progress: ProgressDelay,
+    pub(super) progress: ProgressDelay,
     /// The recent warning Events, which are not repeated.
     warnings: Warnings,
     late_call: Option<Box<LateCall>>,
@@ -100,7 +100,7 @@ impl ParentMemory {
 
     /// How often the status had to be repaired.
     pub fn status_fight(&self) -> &StatusFight {
-        self.status.fight()
+        &self.status.fight
     }
 
     /// False for a parent that the predicates have never let through.
@@ -154,7 +154,7 @@ impl ParentMemory {
     /// Lets every delayed write go ahead. For the test kit.
     pub fn skip_delays(&mut self) {
         self.retry.due = Time::ZERO;
-        self.status.fight_mut().skip_delay();
+        self.status.fight.skip_delay();
         self.progress.skip();
         for writes in self.children.iter_mut().filter_map(|child| child.memory.writes.as_mut()) {
             writes.skip_delay();
@@ -164,26 +164,6 @@ impl ParentMemory {
 
 /// What the procedures see and do.
 impl ParentMemory {
-    pub(super) fn status(&self) -> &StatusMemory {
-        &self.status
-    }
-
-    pub(super) fn status_mut(&mut self) -> &mut StatusMemory {
-        &mut self.status
-    }
-
-    pub(super) fn progress(&mut self) -> &mut ProgressDelay {
-        &mut self.progress
-    }
-
-    pub(super) fn created(&self) -> &CreatedChildren {
-        &self.created
-    }
-
-    pub(super) fn created_mut(&mut self) -> &mut CreatedChildren {
-        &mut self.created
-    }
-
     /// Returns true if this warning should be recorded now.
     pub(super) fn admit_warning(&mut self, now: Time, reason: &str, message: &str) -> bool {
         self.warnings.admit(now, reason, message)

@@ -192,14 +192,14 @@ fn second_installation(machine: &mut Machine<'_>) -> Option<Condition> {
 
 /// True if this parent gets a `Ready` from this controller.
 fn shows_ready(machine: &Machine<'_>) -> bool {
-    let is_foreign = matches!(machine.memory.status().ready_owner(), ReadyOwner::Foreign | ReadyOwner::Unclear { .. });
+    let is_foreign = matches!(machine.memory.status.ready_owner(), ReadyOwner::Foreign | ReadyOwner::Unclear { .. });
     machine.rules.writes_ready() && !is_foreign && !machine.lifecycle().is_deselected()
 }
 
 /// Keeps the stored message in `ready` if only a child's progress has changed, such as its count of ready Pods. That
 /// saves a write for each Pod. It schedules the run that writes the new message.
 fn withhold_progress(machine: &mut Machine<'_>, cached: &dyn Cached, conclusion: &Conclusion, ready: &mut Condition) {
-    let progress = machine.memory.progress();
+    let progress = &mut machine.memory.progress;
     if !conclusion.needs_children() || !machine.rules.writes_ready() {
         return progress.clear();
     }

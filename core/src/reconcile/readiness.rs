@@ -69,13 +69,13 @@ impl Reconcile {
     fn combine_children(&self, caches: &dyn Caches, key: &Key, uid: &str, manager: &str) -> Result<Readiness, Failure> {
         let mut all = CombinedReadiness::default();
         let mut add = |id: &ChildRef, readiness: Readiness| all.add(caches.resource(id), &id.key, &readiness);
-        for child in self.children().applied() {
+        for child in self.children.applied() {
             add(&child.id, caches.readiness(child)?);
         }
 
         // A skipped child is not written, but the parent still wants it.
-        for id in self.children().only_skipped() {
-            match self.children().skipped_state(caches, id) {
+        for id in self.children.only_skipped() {
+            match self.children.skipped_state(caches, id) {
                 Some(child) => add(id, caches.readiness(&child)?),
                 None => add(id, Readiness::in_progress("Missing", "it does not exist")),
             }
@@ -101,7 +101,7 @@ impl Reconcile {
         let mut others = self.not_applied(caches, |kind| kind.children(uid, manager))?;
 
         // After a restore from a backup, the parent's workloads may exist without an owner until it adopts them.
-        let applied = self.children().applied().iter().map(|child| &**child);
+        let applied = self.children.applied().iter().map(|child| &**child);
         let mut owned = others.iter().chain(applied);
         let owns_workload = owned.any(|child| is_workload(caches.resource(&child.id)));
         if !owns_workload {
@@ -114,24 +114,24 @@ impl Reconcile {
     /// Why the parent is not ready even if its children are: a terminating namespace, a leftover child, or a slot in
     /// the rollout that the parent keeps because it has no Pods.
     fn stall(&self) -> Option<Readiness> {
-        self.children().stall().or_else(|| self.turn().stall().cloned())
+        self.children.stall().or_else(|| self.turn.stall().cloned())
     }
 
     /// Why the children do not show what the parent asks for.
     fn unfinished(&self) -> Option<Readiness> {
         // The rollout withholds something that the parent needs, such as an edit of its spec.
-        if let Some(obstacle) = self.turn().obstacle() {
+        if let Some(obstacle) = self.turn.obstacle() {
             return Some(obstacle.clone());
         }
 
         // A call that the rollout has refused is unfinished too, but waiting for a slot is no failure.
-        if self.calls().completeness() == Completeness::Incomplete {
+        if self.calls.completeness() == Completeness::Incomplete {
             return Some(Readiness::in_progress(NOT_APPLIED, "a child could not be applied"));
         }
 
         // An empty set of children is ready, but the reconciler may have returned before its first child. A waiting
         // parent is judged by its cached children instead.
-        if self.children().is_undecided() && !self.awaits_rollout() {
+        if self.children.is_undecided() && !self.awaits_rollout() {
             return Some(Readiness::in_progress(NOT_APPLIED, "no child was applied"));
         }
         None
@@ -143,7 +143,7 @@ impl Reconcile {
         caches: &dyn Caches,
         select: impl Fn(&dyn ChildCache) -> Result<Vec<KeyAndObject>, Failure>,
     ) -> Result<Vec<ChildState>, Failure> {
-        let applied = self.children().applied_ids(caches);
+        let applied = self.children.applied_ids(caches);
         let mut children = Vec::new();
         for (kind, cache) in caches.kinds() {
             for (key, object) in select(cache)? {

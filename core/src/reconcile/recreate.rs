@@ -27,9 +27,9 @@ enum State {
 
 impl RecreateChildren {
     pub(super) fn start(machine: &Machine<'_>) -> Result<Self, Failure> {
-        let missing = machine.run.turn().missing();
+        let missing = machine.run.turn.missing();
         let mut bodies = VecDeque::new();
-        for child in machine.memory.children().iter().filter(|child| !machine.run.children().is_stated(&child.id)) {
+        for child in machine.memory.children().iter().filter(|child| !machine.run.children.is_stated(&child.id)) {
             let Some(deleted) = &child.deleted else { continue };
             let resource = machine.caches.resource(&child.id);
             if missing.contains(&child_id(&machine.parent.key, resource, &child.id.key)) {

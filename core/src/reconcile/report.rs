@@ -55,13 +55,13 @@ impl<'a> WriteReport<'a> {
     fn start(&self, machine: &mut Machine<'_>) -> Result<Option<WriteStatus>, Failure> {
         let conditions = self.ready_conditions(machine)?;
         let has_ready = !conditions.is_empty();
-        if !has_ready && self.report.is_empty() && machine.run.latest_parent().pending_state().is_none() {
+        if !has_ready && self.report.is_empty() && machine.run.latest_parent.pending_state().is_none() {
             return Ok(None);
         }
         let ready_type = machine.rules.policy.ready_type.as_deref().unwrap_or_default();
         let mut update = self.report.update(machine.parent, ready_type, conditions);
         update.writes_generation = has_ready && machine.rules.writes_generation;
-        if let Some(condition) = machine.run.latest_parent().pending_state() {
+        if let Some(condition) = machine.run.latest_parent.pending_state() {
             update.renew(condition.clone());
         }
         WriteStatus::start(machine, update, self.cached)
@@ -88,7 +88,7 @@ impl<'a> WriteReport<'a> {
     /// The children with data that are missing, each by the name of its note. A child stays in this set until it is
     /// applied, or a complete reconcile does not want it.
     fn lost_children(&self, machine: &Machine<'_>) -> Result<BTreeSet<String>, Failure> {
-        let children = machine.run.children();
+        let children = &machine.run.children;
         let is_complete = machine.run.has_pruned() && !children.has_leftover() && children.skipped().is_empty();
         if is_complete {
             return Ok(BTreeSet::new());
@@ -112,7 +112,7 @@ impl Procedure for WriteReport<'_> {
             }
             let written = ready!(self.write.advance(machine))?;
             self.has_changed |= written.has_changed;
-            machine.memory.status_mut().add_dropped(&written.dropped);
+            machine.memory.status.add_dropped(&written.dropped);
             machine.run.reported().saved(&self.report, written.dropped);
 
             let is_ready_outdated =
@@ -135,6 +135,6 @@ impl Machine<'_> {
         unsaved.report.restore_unsaved(&mut fields);
         // The log is the only record of them if this process ends.
         self.notify(Notice::Unsaved(fields));
-        self.memory.status_mut().keep_unsaved(unsaved);
+        self.memory.status.keep_unsaved(unsaved);
     }
 }

@@ -71,8 +71,8 @@ impl Procedure for MayRollOut {
                 }
                 Question::Asking(rollout) => {
                     let clearance = ready!(rollout.advance(machine))?;
-                    machine.run.calls_mut().finish(None);
-                    machine.run.turn_mut().asked();
+                    machine.run.calls.finish(None);
+                    machine.run.turn.asked();
                     return Poll::Ready(Ok(clearance == Clearance::Proceed));
                 }
             };
@@ -134,8 +134,8 @@ impl AskRollout {
         }
         let ending = RolloutEnding::Complete {
             readiness: Volumes::of(machine).replaced_password(machine).map_or_else(|| machine.readiness(), Ok)?,
-            has_skipped: machine.run.children().only_skipped().next().is_some(),
-            is_untouched: machine.run.turn().is_slot_unused() && !machine.run.children().has_leftover(),
+            has_skipped: machine.run.children.only_skipped().next().is_some(),
+            is_untouched: machine.run.turn.is_slot_unused() && !machine.run.children.has_leftover(),
         };
         AskRollout::end(machine, ending)
     }
@@ -148,7 +148,7 @@ impl AskRollout {
     fn start(machine: &mut Machine<'_>, event: RolloutEvent) -> Result<Option<Self>, Failure> {
         let fleet = join_rollout(machine)?;
         let rules = fleet.rules();
-        let is_admitted = machine.run.turn().is_admitted() && !matches!(event, RolloutEvent::End(_));
+        let is_admitted = machine.run.turn.is_admitted() && !matches!(event, RolloutEvent::End(_));
         if is_admitted || machine.parent.is_terminating {
             return Ok(None);
         }
@@ -168,7 +168,7 @@ impl AskRollout {
                 // The decisions until the next write of the status are made as if the state were stored.
                 let mut patch = state.patch(&cached, rules.condition_type(), machine.clocks.unix.as_secs());
                 cached["status"] = patch["status"].take();
-                machine.run.latest_parent_mut().write_later(cached.take(), state.condition(rules.condition_type()));
+                machine.run.latest_parent.write_later(cached.take(), state.condition(rules.condition_type()));
                 State::Decided
             }
             Some(_) => machine.send(Request::ReadParent, State::Reading),
@@ -228,7 +228,7 @@ impl AskRollout {
         let stored = join_rollout(machine)?.rules().state(&parent);
         let state = self.decision.write.take().filter(|state| state.is_kept_in(stored.as_ref()));
         let state = state.ok_or_else(|| not_kept(machine, "the schema of the parent's CRD"))?;
-        machine.run.latest_parent_mut().written(parent);
+        machine.run.latest_parent.written(parent);
 
         if let Some(earlier) = earlier.filter(|earlier| earlier.target != state.target) {
             machine.notify(Notice::LeftRevision(earlier.target.clone()));
@@ -263,7 +263,7 @@ impl AskRollout {
     fn finish(&mut self, machine: &mut Machine<'_>) -> Result<Clearance, Failure> {
         let decision = mem::take(&mut *self.decision);
         machine.run_after(decision.recheck);
-        let turn = machine.run.turn_mut();
+        let turn = &mut machine.run.turn;
         if matches!(self.event, RolloutEvent::End(_)) {
             turn.set_stall(decision.obstacle);
             return Ok(Clearance::Proceed);
@@ -282,7 +282,7 @@ impl AskRollout {
         } else if is_question {
             Ok(Clearance::Wait)
         } else {
-            machine.run.calls_mut().defer();
+            machine.run.calls.defer();
             Err(Failure::TryAgain(format!("{} waits for its turn in the rollout", machine.parent.key)))
         }
     }
@@ -327,7 +327,7 @@ fn without_write(machine: &Machine<'_>, fleet: &dyn FleetCache, decision: &Decis
 /// True if the state can go with the write of `Ready`. If an earlier reconcile has left the parent without a state, its
 /// type or CRD may drop it, which only a write of the state alone reports.
 fn can_write_with_status(machine: &Machine<'_>, fleet: &dyn FleetCache, parent: &Value) -> bool {
-    let has_state = || fleet.rules().state(parent).is_some() || machine.run.latest_parent().fields().is_some();
+    let has_state = || fleet.rules().state(parent).is_some() || machine.run.latest_parent.fields().is_some();
     machine.rules.writes_ready() && has_state()
 }
 
@@ -350,8 +350,8 @@ fn is_gated(machine: &Machine<'_>) -> bool {
         Form::Reconciler => true,
         // The reconciler decides what comes before `may_roll_out`, and what it does if that returns false.
         Form::Older => {
-            let turn = machine.run.turn();
-            let was_told_to_wait = turn.is_waiting() && !machine.run.calls().has_deferred();
+            let turn = &machine.run.turn;
+            let was_told_to_wait = turn.is_waiting() && !machine.run.calls.has_deferred();
             turn.has_asked() && !was_told_to_wait
         }
     }
@@ -368,7 +368,7 @@ fn join_rollout<'a>(machine: &mut Machine<'a>) -> Result<&'a dyn FleetCache, Fai
 
 /// The parent as this reconcile has last written it, or else as it is cached.
 fn latest_parent(machine: &Machine<'_>, fleet: &dyn FleetCache) -> Result<Value, Failure> {
-    if let Some(written) = machine.run.latest_parent().fields() {
+    if let Some(written) = machine.run.latest_parent.fields() {
         return Ok(written.clone());
     }
     let mut object =

@@ -30,7 +30,7 @@ pub(super) fn candidate(machine: &Machine<'_>, fleet: &dyn FleetCache, parent: &
 /// Adds what this reconcile has found out about the parent's data and inputs.
 pub(super) fn add_findings(machine: &Machine<'_>, candidate: &mut Candidate, parent: &Value) {
     candidate.has_deleted_claim = Volumes::of(machine).deleted_claim(machine).is_some();
-    candidate.has_lost_child = !machine.run.children().lost().is_empty();
+    candidate.has_lost_child = !machine.run.children.lost().is_empty();
     candidate.changed_inputs = changed_inputs(machine, parent);
 }
 
@@ -41,7 +41,7 @@ pub(super) fn add_details(machine: &Machine<'_>, candidate: &mut Candidate) -> R
     candidate.is_recreating = parent.notes.has_recreation();
     candidate.has_failed_here = machine.memory.has_failed();
 
-    for child in machine.run.children().applied() {
+    for child in machine.run.children.applied() {
         let resource = caches.resource(&child.id);
         let object = child.masked(ROLLOUT_CHILD_FIELDS)?.unwrap_or_default();
         let mut stored = StoredChild::new(child_id(&parent.key, resource, &child.id.key), resource, &object);
@@ -50,7 +50,7 @@ pub(super) fn add_details(machine: &Machine<'_>, candidate: &mut Candidate) -> R
         candidate.children.push(stored);
     }
 
-    let applied = machine.run.children().applied_ids(caches);
+    let applied = machine.run.children.applied_ids(caches);
     add_cached_children(machine, candidate, &applied, Ownership::Owned)?;
     // A restored parent may have no status and own no workload, but it is not new.
     if candidate.is_empty() {

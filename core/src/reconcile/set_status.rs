@@ -38,7 +38,7 @@ impl<'a> SetStatus<'a> {
     ) -> Result<Self, Failure> {
         if !machine.rules.form.is_reconciler() {
             // Without `Ready`, the generation would say that a held edit was acted on.
-            let is_held = machine.run.turn().obstacle().is_some_and(|why| why.reason() == HELD);
+            let is_held = machine.run.turn.obstacle().is_some_and(|why| why.reason() == HELD);
             update.writes_generation = machine.rules.writes_generation && !is_held;
             let state = State::ReadingSchemas(update, cached);
             return Ok(SetStatus(machine.read_schemas(|_, kind| kind.is_schema_wanted(), state)));

@@ -63,13 +63,9 @@ impl ShareFields {
 
         open_call(machine, &id)?;
         let contents = hash(&fields.body);
-        machine
-            .run
-            .children_mut()
-            .share(&id, contents)
-            .map_err(|why| Failure::Refused(cannot_apply(machine, &id, why)))?;
+        machine.run.children.share(&id, contents).map_err(|why| Failure::Refused(cannot_apply(machine, &id, why)))?;
         // A write to the parent is an edit of it, which must not explain the next write.
-        let reads = machine.run.reads().hash();
+        let reads = machine.run.reads.hash();
         let inputs = if is_parent { reads } else { reads ^ parent.edition() };
         check_stable_contents(machine, &id, contents, inputs)?;
         check_installed(machine, &id)?;
@@ -149,7 +145,7 @@ impl Procedure for ShareFields {
                     State::Done { was_changed }
                 }
                 &mut State::Done { was_changed } => {
-                    machine.run.calls_mut().finish(Some(&self.id));
+                    machine.run.calls.finish(Some(&self.id));
                     let child = machine.caches.child_state(self.id.clone(), ChildContent::Parsed(self.live.take()));
                     let is_planned = was_changed && machine.run.is_plan();
                     return Poll::Ready(Ok(Arc::new(ChildState { was_changed, is_planned, ..child })));

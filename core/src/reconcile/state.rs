@@ -40,14 +40,14 @@ pub struct Reconcile {
     pub queue_wait: Option<QueueWait>,
 
     /// Which calls are unfinished or have failed.
-    calls: Calls,
+    pub(super) calls: Calls,
     /// Which children are wanted.
-    children: Children,
+    pub(super) children: Children,
     /// Which objects the reconciler has read.
-    reads: TrackedReads,
+    pub(super) reads: TrackedReads,
     /// Whether the rollout lets the children change.
-    turn: Turn,
-    latest_parent: LatestParent,
+    pub(super) turn: Turn,
+    pub(super) latest_parent: LatestParent,
     /// The recovery instructions, once a write was withheld because a PersistentVolumeClaim is being deleted.
     deleted_claim: Option<String>,
 
@@ -194,42 +194,6 @@ impl Reconcile {
 
 /// What the procedures see and do.
 impl Reconcile {
-    pub(super) fn calls(&self) -> &Calls {
-        &self.calls
-    }
-
-    pub(super) fn calls_mut(&mut self) -> &mut Calls {
-        &mut self.calls
-    }
-
-    pub(super) fn reads(&self) -> &TrackedReads {
-        &self.reads
-    }
-
-    pub(super) fn latest_parent(&self) -> &LatestParent {
-        &self.latest_parent
-    }
-
-    pub(super) fn latest_parent_mut(&mut self) -> &mut LatestParent {
-        &mut self.latest_parent
-    }
-
-    pub(super) fn children(&self) -> &Children {
-        &self.children
-    }
-
-    pub(super) fn children_mut(&mut self) -> &mut Children {
-        &mut self.children
-    }
-
-    pub(super) fn turn(&self) -> &Turn {
-        &self.turn
-    }
-
-    pub(super) fn turn_mut(&mut self) -> &mut Turn {
-        &mut self.turn
-    }
-
     /// The status fields and conditions from `cx.report`.
     pub(super) fn reported(&mut self) -> &mut StatusReport {
         &mut self.report

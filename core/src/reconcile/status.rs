@@ -126,7 +126,7 @@ impl WriteStatus {
         cached: &dyn Cached,
     ) -> Result<Option<Self>, Failure> {
         let fingerprint = update.fingerprint();
-        let last = machine.memory.status_mut().begin_write(machine.parent);
+        let last = machine.memory.status.begin_write(machine.parent);
         let (_, version) = cached.identity();
         let written = machine.traffic.parent_version.as_ref();
         let freshness = Freshness::of(version, written, last, fingerprint, machine.caches);
@@ -174,7 +174,7 @@ impl WriteStatus {
         self.has_met_dropped_version = false;
         self.rival = None;
         self.yield_foreign_ready(machine);
-        match machine.memory.status_mut().fight_mut().turn(machine.clocks.now, &self.write, &self.live) {
+        match machine.memory.status.fight.turn(machine.clocks.now, &self.write, &self.live) {
             StatusTurn::Write => {}
             StatusTurn::Repair(rival) => self.rival = Some(rival),
             StatusTurn::Wait(delay) => {
@@ -299,7 +299,7 @@ impl WriteStatus {
 
     /// Records the end of the write, and returns the fields that the server has dropped.
     fn stored(&mut self, machine: &mut Machine<'_>) -> DroppedFields {
-        machine.memory.status_mut().conditions_written(&self.live);
+        machine.memory.status.conditions_written(&self.live);
         let dropped = self.write.dropped_fields(&self.live, &machine.rules.parents);
         if dropped.is_empty() || !machine.rules.form.is_reconciler() {
             self.remember_settled(machine, Some(StatusDigest::of(&self.live)));
@@ -317,9 +317,9 @@ impl WriteStatus {
     /// Records that `live` has the wanted status.
     fn remember_settled(&mut self, machine: &mut Machine<'_>, digest: Option<StatusDigest>) {
         self.fields = self.write.stated_fields().or(self.fields.take());
-        machine.memory.status_mut().fight_mut().stated(&self.write);
+        machine.memory.status.fight.stated(&self.write);
         if let Some(hash) = self.yielding_ready_hash(machine) {
-            machine.memory.status_mut().owner_found(ReadyOwner::Ours(hash));
+            machine.memory.status.owner_found(ReadyOwner::Ours(hash));
         }
         let record = self.remember_unsettled(machine);
         record.fingerprint = Some(self.fingerprint);
@@ -328,7 +328,7 @@ impl WriteStatus {
 
     /// Records `live` as the last known state, which the next write must not take for settled.
     fn remember_unsettled<'m>(&self, machine: &'m mut Machine<'_>) -> &'m mut StatusRecord {
-        machine.memory.status_mut().record(StatusRecord {
+        machine.memory.status.record(StatusRecord {
             uid: Uid::new(&machine.parent.reference.uid),
             version: Version::new(stored_version(metadata(&self.live).resource_version().unwrap_or_default())),
             lists: machine.caches.parent_lists(),
@@ -396,7 +396,7 @@ impl Procedure for WriteStatus {
         // Undoing another manager's change counts towards a hot loop only if the write has had an effect.
         if let Some(rival) = self.rival.take().filter(|_| self.has_changed) {
             let description = rival.to_string();
-            if machine.memory.status_mut().fight_mut().repaired(machine.clocks.now, machine.parent.generation, rival) {
+            if machine.memory.status.fight.repaired(machine.clocks.now, machine.parent.generation, rival) {
                 machine.notify(Notice::StatusRewritten { rival: description });
             }
         }

@@ -14,7 +14,7 @@ use serde_json::Value;
 #[derive(Default)]
 pub(super) struct StatusMemory {
     last: Option<StatusRecord>,
-    fight: StatusFight,
+    pub(super) fight: StatusFight,
     ready_owner: ReadyOwner,
     hidden_conditions: Option<Box<Value>>,
     unsaved: Option<Box<UnsavedReport>>,
@@ -83,14 +83,6 @@ impl StatusMemory {
     /// False if `parent` has changed since the last write of the status.
     pub(super) fn is_at(&self, parent: &Parent) -> bool {
         self.last.as_ref().is_none_or(|last| last.uid == *parent.reference.uid && last.version == parent.version)
-    }
-
-    pub(super) fn fight(&self) -> &StatusFight {
-        &self.fight
-    }
-
-    pub(super) fn fight_mut(&mut self) -> &mut StatusFight {
-        &mut self.fight
     }
 
     pub(super) fn ready_owner(&self) -> ReadyOwner {

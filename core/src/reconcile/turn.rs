@@ -16,11 +16,8 @@ use alloc::vec::Vec;
 #[derive(Default)]
 pub(super) struct Turn {
     admission: Admission,
-    /// `may_roll_out` has returned.
     has_asked: bool,
-    /// `may_roll_out` has taken a slot, and no child was written since.
     is_slot_unused: bool,
-    /// Why the parent keeps its slot although its children are ready.
     stall: Option<Readiness>,
 }
 

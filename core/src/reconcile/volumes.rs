@@ -45,7 +45,7 @@ impl Volumes {
         for (kind, cache) in caches.kinds().filter(|(kind, _)| caches.claims(*kind).is_some()) {
             let owned = cache.children(&parent.reference.uid, &parent.manager).unwrap_or_default();
             ids.extend(owned.into_iter().map(|(key, _)| ChildRef { kind, key }));
-            ids.extend(machine.run.children().wanted().filter(|id| id.kind == kind).cloned());
+            ids.extend(machine.run.children.wanted().filter(|id| id.kind == kind).cloned());
         }
         let mut volumes = Volumes { sets: Vec::new(), is_loading: false };
         for id in ids {
@@ -79,7 +79,7 @@ impl Volumes {
         }
         // Unless the reconcile is complete, a StatefulSet that is missing may be about to be created again.
         if machine.run.has_pruned() {
-            let skipped = machine.run.children().skipped().iter().map(|id| &id.key);
+            let skipped = machine.run.children.skipped().iter().map(|id| &id.key);
             record.retain(self.sets.iter().map(|set| &set.key).chain(skipped));
         }
         record
@@ -118,7 +118,7 @@ impl Set {
             let mut kinds = machine.caches.kinds().filter(|(_, cache)| *cache.resource() == SECRETS);
             kinds.find_map(|(kind, _)| latest(machine, &ChildRef { kind, key: key.clone() }, SECRET_FIELDS))
         };
-        machine.memory.created().secrets().filter(|name| self.requires(name)).filter_map(read).collect()
+        machine.memory.created.secrets().filter(|name| self.requires(name)).filter_map(read).collect()
     }
 
     fn requires(&self, secret: &str) -> bool {
@@ -141,7 +141,7 @@ pub(super) fn annotate_generated_secret(
         return;
     }
     let volumes = Volumes::of(machine);
-    let children = machine.run.children();
+    let children = &machine.run.children;
     // A StatefulSet that was applied first no longer shows what it required, so any unwanted Secret counts then.
     let is_changed_set = |child: &ChildState| child.was_changed && protecting_cache(machine, &child.id).is_some();
     let has_changed_set = children.applied().iter().any(|child| is_changed_set(child));
@@ -151,7 +151,7 @@ pub(super) fn annotate_generated_secret(
     if is_renewal {
         predecessors.push(String::from(metadata(secret).name()));
     }
-    for name in machine.memory.created().secrets().filter(|name| !metadata(secret).has_name(name)) {
+    for name in machine.memory.created.secrets().filter(|name| !metadata(secret).has_name(name)) {
         if volumes.requires(name) || (has_changed_set && is_unwanted(name)) {
             predecessors.push(name.into());
         }
@@ -173,7 +173,7 @@ pub(super) fn watches_claims(machine: &Machine<'_>) -> bool {
 
 /// A child as this reconcile has applied it, or else as it is cached.
 fn latest(machine: &Machine<'_>, id: &ChildRef, mask: FieldMask) -> Option<Value> {
-    let applied = machine.run.children().applied().iter().rfind(|child| child.id == *id);
+    let applied = machine.run.children.applied().iter().rfind(|child| child.id == *id);
     match applied.and_then(|child| child.masked(mask).ok()?) {
         Some(object) => Some(object.into_owned()),
         None => machine.caches.kind(id.kind).get(&id.key)?.masked(mask).ok(),

@@ -108,7 +108,7 @@ impl PruneCandidate {
                 machine.run_after(WAITING_INTERVAL);
             }
             // This adds advice to the error of the failed apply.
-            Keep::NotReached => machine.run.children_mut().leave_unreached(),
+            Keep::NotReached => machine.run.children.leave_unreached(),
             Keep::MayBeReplaced | Keep::NearFailure | Keep::NotPrunable | Keep::Copy => {}
             Keep::UserRemains | Keep::WorkloadUnready | Keep::UsedByPod => {}
         }
@@ -137,5 +137,5 @@ fn report_in_ready(machine: &mut Machine<'_>, message: String) {
     } else if machine.memory.admit_warning(machine.clocks.now, "LeftoverChild", &message) {
         machine.notify(Notice::Mistake(format!("{} is not a member: {message}", machine.parent.key)));
     }
-    machine.run.children_mut().add_leftover(message);
+    machine.run.children.add_leftover(message);
 }

@@ -119,7 +119,7 @@ pub(super) fn shared_candidates(machine: &Machine<'_>) -> Result<Candidates, Fai
 fn is_wanted(machine: &Machine<'_>, kind: usize, key: &Key) -> bool {
     let resource = machine.caches.kind(kind).resource();
     let mut same = machine.caches.kinds().filter(|(_, other)| is_same_resource(other.resource(), resource));
-    same.any(|(kind, _)| machine.run.children().is_wanted(&ChildRef { kind, key: key.clone() }))
+    same.any(|(kind, _)| machine.run.children.is_wanted(&ChildRef { kind, key: key.clone() }))
 }
 
 /// Reads the next undecided candidate from the index `first` on. After the last one, it asks the rollout for a slot.

@@ -33,7 +33,7 @@ pub(super) fn warn_of_left_claims(machine: &mut Machine<'_>, notes: &BTreeSet<St
 /// A plan shows a warning only under a change. This is the first claim that it changes, or else the first child.
 fn place_in_plan(machine: &Machine<'_>) -> Option<ObjectName> {
     let caches = machine.caches;
-    let mut changed = machine.run.children().applied().iter().filter(|child| child.is_planned);
+    let mut changed = machine.run.children.applied().iter().filter(|child| child.is_planned);
     let claim = changed.clone().find(|child| is_same_resource(caches.resource(&child.id), &CLAIMS));
     let child = claim.or_else(|| changed.next())?;
     Some(ObjectName::new(caches.resource(&child.id), child.id.key.clone()))
@@ -45,7 +45,7 @@ fn kept_claim(machine: &Machine<'_>, note: &str) -> Option<Key> {
     let name = parent.notes.created_claim(note)?;
 
     // The note lacks the claim's namespace, so those of the wanted children are tried until the note's name matches.
-    let mut keys = machine.run.children().wanted().map(|id| Key::new(id.key.namespace(), name));
+    let mut keys = machine.run.children.wanted().map(|id| Key::new(id.key.namespace(), name));
     let key = keys.find(|key| Note::name(parent, &CLAIMS, key) == note)?;
 
     let mut claim_caches = caches.kinds().filter(|(_, cache)| is_same_resource(cache.resource(), &CLAIMS));

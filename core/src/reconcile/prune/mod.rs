@@ -115,7 +115,7 @@ impl Prune {
         if !machine.lifecycle().is_leaving() {
             return Err(Failure::Refused(format!("{} is not being deleted; use prune_children", machine.parent.key)));
         }
-        machine.run.children_mut().forget_stated();
+        machine.run.children.forget_stated();
         Prune::start(machine, Scope::AllChildren)
     }
 
@@ -130,10 +130,10 @@ impl Prune {
             Scope::Unwanted | Scope::AllChildren => all_candidates(machine)?,
             Scope::SharedFields => shared_candidates(machine)?,
         };
-        if machine.run.calls().completeness() != Completeness::Complete && !is_partial_failure(machine) {
+        if machine.run.calls.completeness() != Completeness::Complete && !is_partial_failure(machine) {
             return Err(Failure::Refused(not_pruned(machine, "a call of apply_child has failed, or was not awaited")));
         }
-        machine.run.children_mut().begin_pruning();
+        machine.run.children.begin_pruning();
         let state = State::Deciding(Decide::start(machine, &mut candidates));
         Ok(Prune { scope, candidates, state, parent: None, conflicts: 0, terminating: None, first_failure: None })
     }
@@ -203,7 +203,7 @@ impl Prune {
     /// Forgets the children that are not wanted, in memory and in the parent's notes.
     fn remove_notes(&self, machine: &mut Machine<'_>) -> Result<State, Failure> {
         let notes = unwanted_notes(machine);
-        if machine.run.calls().unfinished_children().is_empty() {
+        if machine.run.calls.unfinished_children().is_empty() {
             warn_of_left_claims(machine, &notes);
         }
         // A reconciler that has forgotten one child may have forgotten the Jobs of these notes too.
@@ -289,7 +289,7 @@ impl Procedure for Prune {
                 }
                 State::RemovingNotes => {
                     ready!(machine.completion())?;
-                    machine.run.children_mut().finish_pruning();
+                    machine.run.children.finish_pruning();
                     let rollout =
                         if machine.lifecycle().is_deselected() { None } else { AskRollout::end_complete(machine)? };
                     State::TellingRollout(rollout)

@@ -12,18 +12,18 @@ use alloc::string::String;
 pub(super) fn unwanted_notes(machine: &Machine<'_>) -> BTreeSet<String> {
     let Machine { caches, parent, .. } = *machine;
     // The cached parent does not show a note that this run has written again from memory.
-    let mut remembered = machine.memory.created().names().peekable();
+    let mut remembered = machine.memory.created.names().peekable();
     if parent.notes.is_empty() && remembered.peek().is_none() {
         return BTreeSet::new();
     }
-    let wanted = machine.run.children().wanted().map(|id| Note::name(parent, caches.resource(id), &id.key)).collect();
+    let wanted = machine.run.children.wanted().map(|id| Note::name(parent, caches.resource(id), &id.key)).collect();
     let names = parent.notes.prunable().chain(remembered).chain(parent.notes.surplus(&wanted));
     names.filter(|name| !wanted.contains(*name)).map(String::from).collect()
 }
 
 /// Forgets the last state of each unwanted child, and the copies in memory of the `notes` that are about to be removed.
 pub(super) fn forget_unwanted_children(machine: &mut Machine<'_>, notes: &BTreeSet<String>) {
-    let children = machine.run.children();
+    let children = &machine.run.children;
     for record in machine.memory.children_mut().iter_mut().filter(|record| !children.is_wanted(&record.id)) {
         record.deleted = None;
         if !notes.is_empty() {
@@ -31,6 +31,6 @@ pub(super) fn forget_unwanted_children(machine: &mut Machine<'_>, notes: &BTreeS
         }
     }
     if !notes.is_empty() {
-        machine.memory.created_mut().retain(|name| !notes.contains(name));
+        machine.memory.created.retain(|name| !notes.contains(name));
     }
 }

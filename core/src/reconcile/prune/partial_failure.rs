@@ -29,16 +29,16 @@ const CLUSTER_SCOPE: &str = "";
 /// True if pruning may run although calls have failed. The reconciler has read all inputs and returned complete, and
 /// each failed call is an apply of shared fields, or a cluster-scoped parent's apply of a namespaced child.
 pub(in crate::reconcile) fn is_partial_failure(machine: &Machine<'_>) -> bool {
-    let children = machine.run.children();
+    let children = &machine.run.children;
     let is_cluster_parent = machine.parent.key.namespace() == CLUSTER_SCOPE;
     let is_local = |id: &ChildRef| children.is_shared(id) || (is_cluster_parent && id.key.namespace() != CLUSTER_SCOPE);
-    machine.run.has_ignored_failure() && machine.run.calls().are_unfinished_within(is_local)
+    machine.run.has_ignored_failure() && machine.run.calls.are_unfinished_within(is_local)
 }
 
 /// Keeps the candidates that may still be wanted, because not all children could be applied.
 pub(super) fn keep_after_failure(machine: &mut Machine<'_>, candidates: &mut Candidates) {
-    let children = machine.run.children();
-    let failed = machine.run.calls().unfinished_children();
+    let children = &machine.run.children;
+    let failed = machine.run.calls.unfinished_children();
     if failed.is_empty() && children.terminating().is_empty() {
         return;
     }
@@ -67,8 +67,8 @@ pub(super) fn keep_after_failure(machine: &mut Machine<'_>, candidates: &mut Can
 
 /// The namespaces whose unwanted children a failed apply may have been meant to replace, or `None` for all of them.
 fn namespaces_with_replacements(machine: &Machine<'_>, candidates: &Candidates) -> Option<BTreeSet<String>> {
-    let mut namespaces = machine.run.children().terminating().clone();
-    namespaces.extend(machine.run.calls().unfinished_children().iter().map(|id| namespace_of(machine, id).into()));
+    let mut namespaces = machine.run.children.terminating().clone();
+    namespaces.extend(machine.run.calls.unfinished_children().iter().map(|id| namespace_of(machine, id).into()));
     // A cluster-scoped object may refer to a child in any namespace.
     if namespaces.contains(CLUSTER_SCOPE) {
         return None;

@@ -108,7 +108,7 @@ pub(super) fn namespace_of<'a>(machine: &Machine<'_>, id: &'a ChildRef) -> &'a s
 
 /// The applied and skipped children that run Pods.
 pub(super) fn wanted_workloads(machine: &Machine<'_>) -> Vec<Arc<ChildState>> {
-    let children = machine.run.children();
+    let children = &machine.run.children;
     let skipped = children.skipped().iter().filter_map(|id| children.skipped_state(machine.caches, id)).map(Arc::new);
     let all = children.applied().iter().cloned().chain(skipped);
     all.filter(|child| is_workload(machine.caches.resource(&child.id))).collect()

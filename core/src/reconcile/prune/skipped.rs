@@ -15,7 +15,7 @@ impl ReadSkipped {
             let kind = machine.caches.kind(id.kind);
             kind.is_filtered() && !kind.is_absent() && kind.covers(id.key.namespace()) && kind.get(&id.key).is_none()
         };
-        let hidden = machine.run.children().only_skipped().filter(may_be_hidden);
+        let hidden = machine.run.children.only_skipped().filter(may_be_hidden);
         ReadSkipped(Reads::last_to_first(hidden.cloned().collect()))
     }
 
@@ -27,7 +27,7 @@ impl ReadSkipped {
         };
         while let Some((id, object)) = ready!(self.0.next(machine, watch_and_get, Machine::object_if_found))? {
             if let Some(object) = object {
-                machine.run.children_mut().add_uncached(id, object);
+                machine.run.children.add_uncached(id, object);
             }
         }
         Poll::Ready(Ok(()))

@@ -58,11 +58,7 @@ impl ReadSource {
     /// Lets `remove` drop reads of `reader`, and then frees the fetched objects that no key reads any more.
     pub(crate) fn remove_reads(&self, reader: &Key, remove: impl FnOnce(&mut Dependencies)) {
         let mut dependencies = self.dependencies.lock();
-        let Some(fetched) = &self.fetched else {
-            remove(&mut dependencies);
-            return;
-        };
-
+        let Some(fetched) = &self.fetched else { return remove(&mut dependencies) };
         let earlier_reads: Vec<Query> = dependencies.of(reader).cloned().collect();
         remove(&mut dependencies);
         for query in earlier_reads.iter().filter(|query| !dependencies.is_read(query)) {

@@ -135,3 +135,19 @@ fn overdue_holder_narrows_the_limit() {
     case.cache.progressing = 1;
     assert_eq!(case.limit(), 1);
 }
+
+#[test]
+fn held_parent_does_not_complete_even_if_nothing_differs() {
+    let mut case = automatic();
+    case.annotate("hold");
+    assert_eq!(case.phase_after(complete(true)), RolloutPhase::Held);
+}
+
+#[test]
+fn held_parent_in_the_older_form_keeps_the_slot_of_an_earlier_revision_until_it_is_ready() {
+    let mut case = Fixture::new("v3", false);
+    case.store(&state(Progressing, "v1"));
+    case.annotate("hold");
+    assert_eq!(case.decide(complete(false)).write, None);
+    assert_eq!(case.phase_after(complete(true)), Complete);
+}

@@ -158,3 +158,15 @@ fn work_of_a_waiting_decision_and_of_wake_does_not_grow_with_the_fleet() {
     assert_eq!([work(10, 0), work(10, 1)], [work(5_000, 0), work(5_000, 1)]);
     assert_eq!(work(10, 0).1, 2);
 }
+
+#[test]
+fn parent_with_a_reservation_gets_the_same_slot_again() {
+    for is_spare in [false, true] {
+        let mut case = automatic().without_free_slot();
+        let notes = Trial { is_spare, ..Trial::default() }.into();
+        let admission = RolloutState { notes, ..state(RolloutPhase::Progressing, "v1") };
+        case.slots.reserve(&case.rules, &case.key, &case.candidate(), &admission);
+        assert!(case.decide(change()).takes_slot);
+        assert_eq!(case.state().notes.trial.is_spare, is_spare);
+    }
+}

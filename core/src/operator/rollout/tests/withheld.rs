@@ -54,3 +54,11 @@ fn earlier_failure_counts_after_a_failed_write_of_the_notes() {
     let key = case.key.clone();
     assert!(case.with_slots(|slots, census| census.decide(&key, &candidate, &change(), slots)).obstacle.is_some());
 }
+
+#[test]
+fn missing_child_stays_noted_at_the_next_revision() {
+    let mut case = waiting();
+    case.children.pop();
+    case.rules = rules("v3");
+    assert_eq!(case.decide(change()).missing, ["Service/db"]);
+}

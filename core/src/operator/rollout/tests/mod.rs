@@ -5,6 +5,7 @@ mod blame;
 mod creation;
 mod ending;
 mod format;
+mod frozen;
 mod inheritance;
 mod restoration;
 mod settings;

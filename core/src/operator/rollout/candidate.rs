@@ -62,7 +62,7 @@ pub struct Candidate {
     /// The revision in its [creation note](super::creation), as long as it has no state.
     pub(super) created_at: Option<String>,
     /// The status of its rollout condition is not `True`. With the reason `Complete`, another client has changed it.
-    pub(super) is_condition_false: bool,
+    pub(super) is_condition_untrue: bool,
     annotation: String,
     pub(super) is_canary: bool,
     ready: Value,
@@ -138,7 +138,7 @@ impl Candidate {
         Candidate {
             created_at: created_at(parent, condition_type).filter(|_| state.is_none()).map(String::from),
             state,
-            is_condition_false: conditions(parent).find(condition_type).is_some_and(|it| !it.is_true()),
+            is_condition_untrue: conditions(parent).find(condition_type).is_some_and(|it| !it.is_true()),
             uid: metadata.uid().unwrap_or_default().into(),
             version: metadata.resource_version().unwrap_or_default().into(),
             generation: metadata.generation(),
@@ -219,7 +219,7 @@ impl Candidate {
 
     /// The Unix time since which its stored condition `Ready` is true for the current generation.
     pub(crate) fn ready_since(&self) -> Option<u64> {
-        self.steady_since().filter(|_| self.ready().is_true() && self.is_generation_observed())
+        self.not_unready_since().filter(|_| self.ready().is_true() && self.is_generation_observed())
     }
 
     pub(super) fn is_generation_observed(&self) -> bool {
@@ -227,7 +227,7 @@ impl Candidate {
     }
 
     /// The Unix time since which `Ready` has not been false. A paused parent's is unknown, and a controller may write none.
-    pub(super) fn steady_since(&self) -> Option<u64> {
+    pub(super) fn not_unready_since(&self) -> Option<u64> {
         (!self.ready().is_false()).then(|| self.ready_time())
     }
 
@@ -246,7 +246,7 @@ impl Candidate {
     }
 
     /// True if its status is not ready for a reason other than a failure or its children, as after `End::waiting`.
-    pub(super) fn was_waiting(&self) -> bool {
+    pub(super) fn has_reconciler_waited(&self) -> bool {
         // Release 2aa2b9c has no notes.
         let has_other_reason =
             ![RECONCILE_FAILED, NOT_APPLIED, IN_PROGRESS, POD_PROBLEM].contains(&self.ready().reason());

@@ -77,9 +77,10 @@ impl RolloutRules {
         };
         // A parent that goes back from `Repairing` begins no new trial, so it has neither flag. It was unready before the
         // withdrawn revision reached it, and may never recover.
-        let has_earlier_fault = blame == Blame::Withdrawn && !trial.counts && !trial.was_running;
+        let has_earlier_fault = blame == Blame::Withdrawn && !trial.counts_as_success && !trial.was_running;
         let holds = is_progressing || (state.phase == RolloutPhase::Repairing && !has_earlier_fault);
-        let has_succeeded = state.phase == RolloutPhase::Complete && state.target == self.revision() && trial.counts;
+        let has_succeeded =
+            state.phase == RolloutPhase::Complete && state.target == self.revision() && trial.counts_as_success;
         let roles = [
             (Role::Holder, holds),
             (Role::Blamed, holds && blame == Blame::Revision),

@@ -45,7 +45,7 @@ pub struct Notes {
     /// It has had a slot, and gave that up because the reconciler skips a child.
     pub(super) has_skipped: bool,
     /// It has not earned back its slot for an earlier revision.
-    pub(super) is_inherited: bool,
+    pub(super) failed_in_earlier_slot: bool,
     /// The Unix time since which a child of the waiting parent is not ready.
     pub(super) unready_since: Option<u64>,
     /// How many workloads of the waiting parent have had Pods.
@@ -65,11 +65,11 @@ pub struct Notes {
 pub(super) struct Trial {
     pub(super) blame: Blame,
     /// Its success counts, because its tenant has not touched it since its admission.
-    pub(super) counts: bool,
+    pub(super) counts_as_success: bool,
     /// It had Pods when it was admitted.
     pub(super) was_running: bool,
     /// It had crashed shortly before its admission.
-    pub(super) was_unsteady: bool,
+    pub(super) had_crashed: bool,
     pub(super) is_spare: bool,
     pub(super) is_sentinel: bool,
     /// It had completed the revision, and then failed.
@@ -99,7 +99,7 @@ pub(super) enum Blame {
 impl Trial {
     /// Its tenant has done something that may break or fix it.
     pub(super) fn touch(&mut self) {
-        self.counts = false;
+        self.counts_as_success = false;
         self.doubt();
     }
 
@@ -166,11 +166,11 @@ impl Notes {
         [
             ("failing", &mut self.was_failing),
             ("skipped", &mut self.has_skipped),
-            ("inherited", &mut self.is_inherited),
+            ("inherited", &mut self.failed_in_earlier_slot),
             ("running", &mut self.trial.was_running),
             ("relapsed", &mut self.trial.has_relapsed),
-            ("untouched", &mut self.trial.counts),
-            ("unsteady", &mut self.trial.was_unsteady),
+            ("untouched", &mut self.trial.counts_as_success),
+            ("unsteady", &mut self.trial.had_crashed),
             ("spare", &mut self.trial.is_spare),
             ("sentinel", &mut self.trial.is_sentinel),
             ("failed", &mut self.trial.has_failed),

@@ -26,7 +26,7 @@ const MAX_REPORTERS: usize = 5;
 pub(super) enum Rank {
     Canary,
     /// It has failed at an earlier revision, of which this one may be the correction.
-    Inherited,
+    FailedEarlier,
     Edited,
     Ready,
     /// It has become unready recently, or its reconciles have failed, so its result says little about the revision.

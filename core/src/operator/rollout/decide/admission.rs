@@ -53,7 +53,8 @@ impl Case<'_> {
         let (phase, trial) = self.begin_trial(&notes, is_edited);
         let exceeds_limit = match self.rules.is_automatic {
             true => {
-                self.goes_back(&notes) || (self.health(&notes) == Health::Broken && (is_edited || notes.is_inherited))
+                self.goes_back(&notes)
+                    || (self.health(&notes) == Health::Broken && (is_edited || notes.failed_in_earlier_slot))
             }
             false => self.parent.has_pending_edit(),
         };
@@ -82,7 +83,7 @@ impl Case<'_> {
         match self.changing() {
             Some(_) if self.is_released() => Some(RolloutPhase::Released),
             Some(phase) if is_rollback || self.own_state().is_some() => Some(phase),
-            _ if is_rollback && !self.stored_notes().is_inherited => Some(RolloutPhase::Complete),
+            _ if is_rollback && !self.stored_notes().failed_in_earlier_slot => Some(RolloutPhase::Complete),
             _ if self.parent.is_held() => None,
             Some(RolloutPhase::Progressing) if !self.rules.is_automatic => Some(RolloutPhase::Progressing),
             None if self.parent.is_new() => Some(RolloutPhase::Complete),
@@ -99,20 +100,20 @@ impl Case<'_> {
             _ if self.goes_back(notes) => Blame::Withdrawn,
             _ if notes.trial.blame == Blame::Revision && !is_edited => Blame::Revision,
             Health::Broken => Blame::Earlier,
-            _ if is_edited || notes.is_inherited || notes.was_failing => Blame::Unknown,
+            _ if is_edited || notes.failed_in_earlier_slot || notes.was_failing => Blame::Unknown,
             Health::Unready => Blame::Disruption,
             Health::Ready => Blame::Revision,
         };
         let trial = Trial {
             blame,
-            counts: true,
+            counts_as_success: true,
             // An edit may be meant to stop its Pods.
             was_running: self.rules.is_automatic && self.parent.has_pods() && !is_edited,
-            was_unsteady: if notes.is_inherited { notes.trial.was_unsteady } else { self.is_unsteady() },
+            had_crashed: if notes.failed_in_earlier_slot { notes.trial.had_crashed } else { self.is_unsteady() },
             has_relapsed: notes.trial.has_relapsed,
             ..Trial::default()
         };
-        let was_healthy = health == Health::Ready || (notes.is_inherited && blame != Blame::Earlier);
+        let was_healthy = health == Health::Ready || (notes.failed_in_earlier_slot && blame != Blame::Earlier);
         (if was_healthy { RolloutPhase::Progressing } else { RolloutPhase::Repairing }, trial)
     }
 
@@ -130,7 +131,7 @@ impl Case<'_> {
     /// True if it has failed at the revision that is being withdrawn.
     fn goes_back(&self, notes: &Notes) -> bool {
         let has_crashed = self.parent.restarts != Restarts::Hidden && self.is_unsteady();
-        (notes.is_inherited || notes.unready_since.is_some() || has_crashed) && self.is_rolled_back()
+        (notes.failed_in_earlier_slot || notes.unready_since.is_some() || has_crashed) && self.is_rolled_back()
     }
 
     fn health(&self, notes: &Notes) -> Health {
@@ -169,7 +170,7 @@ impl Case<'_> {
     fn rank(&self, notes: &Notes, is_edited: bool) -> Rank {
         let lacks_input = self.parent.changed_inputs.iter().any(|input| input.is_missing);
         match self.health(notes) {
-            _ if notes.is_inherited => Rank::Inherited,
+            _ if notes.failed_in_earlier_slot => Rank::FailedEarlier,
             Health::Broken => Rank::Broken,
             Health::Unready => Rank::Unready,
             Health::Ready if self.parent.is_canary && !notes.was_failing => Rank::Canary,

@@ -50,7 +50,8 @@ impl Case<'_> {
         if is_touched {
             trial.touch();
         }
-        let was_ready = trial.counts || (self.parent.ready_since().is_some() && self.parent.changed_inputs.is_empty());
+        let was_ready =
+            trial.counts_as_success || (self.parent.ready_since().is_some() && self.parent.changed_inputs.is_empty());
         let has_failed = self.rules.is_automatic && was_ready && !is_touched && !ending.is_ready();
         let others_wait = || self.census.cache.count(RolloutPhase::Waiting.name()) > 0;
         if (has_failed && others_wait()) || self.slots.awaits_relapse(self.key, self.parent) {
@@ -69,7 +70,7 @@ impl Case<'_> {
         trial.crashed_at = self.last_crash(self.census.now.as_secs()).filter(|time| self.timeout_left(*time).is_some());
         let do_pods_run = self.parent.are_children_ready() && !ending.is_ready();
         let is_long_ago = self.timeout_left(self.since()).is_none() && !self.slots.is_wanted();
-        if trial.was_unsteady || do_pods_run || is_long_ago {
+        if trial.had_crashed || do_pods_run || is_long_ago {
             trial.doubt();
         }
         trial.has_relapsed = true;
@@ -91,7 +92,7 @@ impl Case<'_> {
             self.enter(RolloutPhase::Held, notes)
         } else if is_paused && self.notes().trial.is_sentinel {
             self.end_paused_after_change(notes)
-        } else if notes.is_inherited && (is_complete || self.parent.has_applied_workloads()) {
+        } else if notes.failed_in_earlier_slot && (is_complete || self.parent.has_applied_workloads()) {
             // What has failed is what this revision wants.
             let (phase, trial) = self.begin_trial(&notes, self.parent.has_pending_edit());
             self.end_changing(phase, trial, ending)
@@ -121,7 +122,7 @@ impl Case<'_> {
         trial.has_failed = ending.is_failed() || (trial.has_failed && trial.has_relapsed);
         let (is_ready, is_partial) = match ending {
             RolloutEnding::Complete { has_skipped, is_untouched, .. } => {
-                trial.counts &= !is_untouched;
+                trial.counts_as_success &= !is_untouched;
                 (*is_untouched || ending.is_ready(), *has_skipped)
             }
             RolloutEnding::Paused => (self.parent.are_children_ready() && !self.parent.lacks_workload(), true),
@@ -132,7 +133,7 @@ impl Case<'_> {
         }
         // The cache may still have a workload that was just pruned.
         let has_pods = if is_partial { self.parent.has_pods() } else { self.parent.has_applied_pods() };
-        if trial.was_running && !has_pods && (trial.counts || !self.census.is_proven()) {
+        if trial.was_running && !has_pods && (trial.counts_as_success || !self.census.is_proven()) {
             let command = self.rules.release_command(&self.parent.kubectl_name);
             let message = format!(
                 "it has no Pods to show whether the revision works, so it keeps its slot; to release it: {command}"
@@ -142,7 +143,7 @@ impl Case<'_> {
         }
         if trial.has_relapsed {
             // `Ready` is older than the relapse if its write has failed, or the restart was short.
-            let ready_since = self.parent.steady_since().unwrap_or(self.census.now.as_secs()).max(self.since());
+            let ready_since = self.parent.not_unready_since().unwrap_or(self.census.now.as_secs()).max(self.since());
             trial.crashed_at = trial.crashed_at.max(self.last_crash(ready_since));
             let after_crash = trial.crashed_at.and_then(|time| self.timeout_left(time));
             match after_crash.max(self.time_left(ready_since, self.relapse_time())) {
@@ -155,12 +156,13 @@ impl Case<'_> {
     }
 
     fn complete(&self, trial: Trial) -> Decision {
-        let Trial { was_unsteady, is_spare, .. } = trial;
-        let counts =
-            trial.counts && self.parent.can_try_revision() && self.parent.has_pods() == self.parent.has_applied_pods();
+        let Trial { had_crashed, is_spare, .. } = trial;
+        let counts = trial.counts_as_success
+            && self.parent.can_try_revision()
+            && self.parent.has_pods() == self.parent.has_applied_pods();
         let blame = if counts && trial.blame == Blame::Revision { Blame::Revision } else { Blame::Unknown };
         let is_sentinel = counts && self.rules.is_automatic && self.census.count(Role::Sentinel) < SENTINELS;
-        let result = Trial { blame, counts, was_unsteady, is_spare, is_sentinel, ..Trial::default() };
+        let result = Trial { blame, counts_as_success: counts, had_crashed, is_spare, is_sentinel, ..Trial::default() };
         self.enter(RolloutPhase::Complete, result.into())
     }
 

@@ -59,7 +59,7 @@ impl Case<'_> {
             Some(stored) => {
                 stored.generation.is_some()
                     && stored.generation <= self.parent.generation
-                    && !self.parent.is_condition_false
+                    && !self.parent.is_condition_untrue
                     && *stored == RolloutState { generation: stored.generation, ..state.clone() }
             }
         };
@@ -128,7 +128,7 @@ impl Case<'_> {
     }
 
     fn store(&self, state: RolloutState) -> Decision {
-        let was_edited = state.phase == RolloutPhase::Complete && self.parent.is_condition_false;
+        let was_edited = state.phase == RolloutPhase::Complete && self.parent.is_condition_untrue;
         let is_stored = self.parent.state.as_ref() == Some(&state) && !was_edited;
         let holds = |state: &RolloutState| self.rules.roles(state, false).contains(&Role::Holder);
         let had_slot = self.parent.state.as_ref().is_some_and(|earlier| {
@@ -156,7 +156,7 @@ impl Case<'_> {
             || latest == UNKNOWN_REVISION
             || notes.trial.has_relapsed
             || notes.trial.blame == Blame::Withdrawn
-            || self.stored_notes().is_inherited;
+            || self.stored_notes().failed_in_earlier_slot;
         let completed = match before {
             _ if phase == RolloutPhase::Complete => revision,
             Some(before) if phase.is_changing() && is_latest_unproven => before,

@@ -106,7 +106,7 @@ impl Case<'_> {
         let mut notes = if was_waiting { self.notes() } else { Notes::default() };
         self.note_children(&mut notes, event);
         // Its last reconcile may have applied only a part of its spec, which its stored children do not show.
-        let has_ended_early = self.parent.was_waiting() || self.parent.was_interrupted();
+        let has_ended_early = self.parent.has_reconciler_waited() || self.parent.was_interrupted();
         let was_unfinished = match self.rules.is_automatic {
             true => self.parent.was_failing() || has_ended_early,
             // In the older form, this revision may report a failure before it has written any notes.
@@ -122,11 +122,11 @@ impl Case<'_> {
         let since = if was_waiting { earlier.unready_since } else { self.parent.unready_since() };
         notes.unready_since = (!self.is_ready(&notes)).then_some(since.unwrap_or(self.census.now.as_secs()));
 
-        let Trial { blame, was_unsteady, has_relapsed, .. } = earlier.trial;
-        let had_slot = phase == Some(RolloutPhase::Progressing) || earlier.is_inherited;
-        notes.is_inherited = had_slot && (has_relapsed || notes.unready_since.is_some() || notes.was_failing);
-        let inherited = Trial { blame, was_unsteady, has_relapsed, ..Trial::default() };
-        notes.trial = if notes.is_inherited { inherited } else { Trial::default() };
+        let Trial { blame, had_crashed, has_relapsed, .. } = earlier.trial;
+        let had_slot = phase == Some(RolloutPhase::Progressing) || earlier.failed_in_earlier_slot;
+        notes.failed_in_earlier_slot = had_slot && (has_relapsed || notes.unready_since.is_some() || notes.was_failing);
+        let inherited = Trial { blame, had_crashed, has_relapsed, ..Trial::default() };
+        notes.trial = if notes.failed_in_earlier_slot { inherited } else { Trial::default() };
         notes
     }
 

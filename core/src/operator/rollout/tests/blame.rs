@@ -74,7 +74,7 @@ fn edit_that_prunes_the_workload_frees_the_slot_and_is_no_success() {
     case.edit();
     case.decide(RolloutEvent::Prune);
     assert_eq!(case.phase_after(complete(true)), RolloutPhase::Complete);
-    assert!(!case.state().notes.trial.counts);
+    assert!(!case.state().notes.trial.counts_as_success);
 }
 
 fn behind_a_doubtful_holder() -> Fixture {

@@ -66,8 +66,8 @@ fn notes_that_2aa2b9c_does_not_know_are_stable() {
         );
         let trial = Trial {
             blame,
-            counts: true,
-            was_unsteady: true,
+            counts_as_success: true,
+            had_crashed: true,
             is_spare: true,
             is_sentinel: true,
             has_failed: true,
@@ -76,8 +76,14 @@ fn notes_that_2aa2b9c_does_not_know_are_stable() {
         };
         let before = Some("a/b=1".into());
         let fields = [("Role/a:b".into(), 9)].into();
-        let notes =
-            Notes { is_inherited: true, unready_since: Some(5), workloads: Some(2), before, fields, ..trial.into() };
+        let notes = Notes {
+            failed_in_earlier_slot: true,
+            unready_since: Some(5),
+            workloads: Some(2),
+            before,
+            fields,
+            ..trial.into()
+        };
         assert_eq!(Notes::parse(&message, "v2"), notes);
         assert_eq!(notes.message("v2").unwrap(), message);
     }
@@ -86,9 +92,9 @@ fn notes_that_2aa2b9c_does_not_know_are_stable() {
 #[test]
 fn success_ends_with_an_edit_that_2aa2b9c_has_applied() {
     let mut case = completed();
-    assert!(case.state().notes.trial.counts);
+    assert!(case.state().notes.trial.counts_as_success);
     case.parent["status"]["conditions"][0]["observedGeneration"] = 2.into();
-    assert!(!case.state().notes.trial.counts);
+    assert!(!case.state().notes.trial.counts_as_success);
 }
 
 #[test]

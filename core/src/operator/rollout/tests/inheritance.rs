@@ -33,7 +33,7 @@ fn crashes_of_the_last_release_are_no_excuse_for_the_next() {
     let mut case = victim().at("v3");
     case.last_restart = Some(case.now);
     let trial = case.trial_after(change());
-    assert!(trial.blame == Blame::Revision && !trial.was_unsteady);
+    assert!(trial.blame == Blame::Revision && !trial.had_crashed);
     assert_eq!(case.state().phase, RolloutPhase::Progressing);
 }
 
@@ -51,7 +51,7 @@ fn holder_whose_reconciles_fail_inherits_its_slot() {
     let mut case = admitted().at("v3").without_free_slot();
     case.set_ready("False", "ReconcileFailed");
     case.decide(change());
-    assert!(case.state().notes.is_inherited);
+    assert!(case.state().notes.failed_in_earlier_slot);
 }
 
 #[test]

@@ -90,14 +90,15 @@ impl RolloutRules {
         };
         // A parent that goes back from `Repairing` begins no new trial, so it has neither flag. It was unready before the
         // withdrawn revision reached it, and may never recover.
-        let has_earlier_fault = blame == Blame::Withdrawn && hit(10) && !trial.counts && hit(11) && !trial.was_running;
+        let has_earlier_fault =
+            blame == Blame::Withdrawn && hit(10) && !trial.counts_as_success && hit(11) && !trial.was_running;
         let holds =
             is_progressing || !hit(12) || (state.phase == RolloutPhase::Repairing && hit(13) && !has_earlier_fault);
         let has_succeeded = state.phase == RolloutPhase::Complete
             && hit(14)
             && state.target == self.revision()
             && hit(15)
-            && trial.counts;
+            && trial.counts_as_success;
         let roles = [
             (Role::Holder, holds),
             (Role::Blamed, holds && hit(16) && blame == Blame::Revision),

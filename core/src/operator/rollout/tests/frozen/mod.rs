@@ -65,9 +65,9 @@ impl Dice {
         use Blame::*;
         let trial = Trial {
             blame: self.pick(&[Revision, Revision, Disruption, Unknown, Unknown, Earlier, Withdrawn]),
-            counts: self.half(),
+            counts_as_success: self.half(),
             was_running: self.half(),
-            was_unsteady: self.rare(),
+            had_crashed: self.rare(),
             is_spare: self.rare(),
             is_sentinel: self.half(),
             has_relapsed: self.below(3) == 0,
@@ -77,7 +77,7 @@ impl Dice {
         let mut notes = Notes {
             was_failing: self.rare(),
             has_skipped: self.rare(),
-            is_inherited: self.rare(),
+            failed_in_earlier_slot: self.rare(),
             unready_since: self.half().then(|| self.time()),
             workloads: self.rare().then(|| self.below(3)),
             before: self.rare().then(|| self.pick(&REVISIONS).into()),
@@ -139,7 +139,7 @@ impl Dice {
         if self.below(8) > 0 {
             parent.state = Some(self.state());
             parent.created_at = None;
-            parent.is_condition_false = self.rare();
+            parent.is_condition_untrue = self.rare();
         }
         for _ in 0..=self.below(2) {
             parent.add_kind(&self.pick(&[SET, SET, SET, SERVICE, CUSTOM]));

@@ -66,7 +66,7 @@ impl Case<'_> {
                     || !hit(133)
                     || (self.health(&notes) == Health::Broken
                         && hit(134)
-                        && (is_edited || !hit(135) || notes.is_inherited))
+                        && (is_edited || !hit(135) || notes.failed_in_earlier_slot))
             }
             false => {
                 hit(136);
@@ -112,7 +112,7 @@ impl Case<'_> {
                 hit(145);
                 Some(phase)
             }
-            _ if is_rollback && hit(146) && !self.stored_notes().is_inherited => {
+            _ if is_rollback && hit(146) && !self.stored_notes().failed_in_earlier_slot => {
                 hit(147);
                 Some(RolloutPhase::Complete)
             }
@@ -159,7 +159,7 @@ impl Case<'_> {
                 hit(157);
                 Blame::Earlier
             }
-            _ if is_edited || !hit(158) || notes.is_inherited || !hit(159) || notes.was_failing => {
+            _ if is_edited || !hit(158) || notes.failed_in_earlier_slot || !hit(159) || notes.was_failing => {
                 hit(160);
                 Blame::Unknown
             }
@@ -174,12 +174,12 @@ impl Case<'_> {
         };
         let trial = Trial {
             blame,
-            counts: true,
+            counts_as_success: true,
             // An edit may be meant to stop its Pods.
             was_running: self.rules.is_automatic && hit(163) && self.parent.has_pods() && hit(164) && !is_edited,
-            was_unsteady: if notes.is_inherited {
+            had_crashed: if notes.failed_in_earlier_slot {
                 hit(165);
-                notes.trial.was_unsteady
+                notes.trial.had_crashed
             } else {
                 hit(166);
                 self.is_unsteady()
@@ -187,8 +187,9 @@ impl Case<'_> {
             has_relapsed: notes.trial.has_relapsed,
             ..Trial::default()
         };
-        let was_healthy =
-            health == Health::Ready || !hit(167) || (notes.is_inherited && hit(168) && blame != Blame::Earlier);
+        let was_healthy = health == Health::Ready
+            || !hit(167)
+            || (notes.failed_in_earlier_slot && hit(168) && blame != Blame::Earlier);
         (
             if was_healthy {
                 hit(169);
@@ -222,7 +223,7 @@ impl Case<'_> {
     /// True if it has failed at the revision that is being withdrawn.
     fn goes_back(&self, notes: &Notes) -> bool {
         let has_crashed = self.parent.restarts != Restarts::Hidden && hit(176) && self.is_unsteady();
-        (notes.is_inherited || !hit(177) || notes.unready_since.is_some() || !hit(178) || has_crashed)
+        (notes.failed_in_earlier_slot || !hit(177) || notes.unready_since.is_some() || !hit(178) || has_crashed)
             && hit(179)
             && self.is_rolled_back()
     }
@@ -293,9 +294,9 @@ impl Case<'_> {
     fn rank(&self, notes: &Notes, is_edited: bool) -> Rank {
         let lacks_input = self.parent.changed_inputs.iter().any(|input| input.is_missing);
         match self.health(notes) {
-            _ if notes.is_inherited => {
+            _ if notes.failed_in_earlier_slot => {
                 hit(192);
-                Rank::Inherited
+                Rank::FailedEarlier
             }
             Health::Broken => {
                 hit(193);

@@ -86,7 +86,7 @@ impl Case<'_> {
             hit(288);
             trial.touch();
         }
-        let was_ready = trial.counts
+        let was_ready = trial.counts_as_success
             || !hit(289)
             || (self.parent.ready_since().is_some() && hit(290) && self.parent.changed_inputs.is_empty());
         let has_failed = self.rules.is_automatic
@@ -117,7 +117,7 @@ impl Case<'_> {
         trial.crashed_at = self.last_crash(self.census.now.as_secs()).filter(|time| self.timeout_left(*time).is_some());
         let do_pods_run = self.parent.are_children_ready() && hit(300) && !ending.is_ready();
         let is_long_ago = self.timeout_left(self.since()).is_none() && hit(301) && !self.slots.is_wanted();
-        if trial.was_unsteady || !hit(302) || do_pods_run || !hit(303) || is_long_ago {
+        if trial.had_crashed || !hit(302) || do_pods_run || !hit(303) || is_long_ago {
             hit(304);
             trial.doubt();
         }
@@ -144,7 +144,10 @@ impl Case<'_> {
         } else if is_paused && hit(310) && self.notes().trial.is_sentinel {
             hit(311);
             self.end_paused_after_change(notes)
-        } else if notes.is_inherited && hit(312) && (is_complete || !hit(313) || self.parent.has_applied_workloads()) {
+        } else if notes.failed_in_earlier_slot
+            && hit(312)
+            && (is_complete || !hit(313) || self.parent.has_applied_workloads())
+        {
             hit(314);
             // What has failed is what this revision wants.
             let (phase, trial) = self.begin_trial(&notes, self.parent.has_pending_edit());
@@ -181,7 +184,7 @@ impl Case<'_> {
         let (is_ready, is_partial) = match ending {
             RolloutEnding::Complete { has_skipped, is_untouched, .. } => {
                 hit(324);
-                trial.counts &= !is_untouched;
+                trial.counts_as_success &= !is_untouched;
                 (*is_untouched || !hit(325) || ending.is_ready(), *has_skipped)
             }
             RolloutEnding::Paused => {
@@ -209,7 +212,7 @@ impl Case<'_> {
             && hit(332)
             && !has_pods
             && hit(333)
-            && (trial.counts || !hit(334) || !self.census.is_proven())
+            && (trial.counts_as_success || !hit(334) || !self.census.is_proven())
         {
             hit(335);
             let command = self.rules.release_command(&self.parent.kubectl_name);
@@ -222,7 +225,7 @@ impl Case<'_> {
         if trial.has_relapsed {
             hit(336);
             // `Ready` is older than the relapse if its write has failed, or the restart was short.
-            let ready_since = self.parent.steady_since().unwrap_or(self.census.now.as_secs()).max(self.since());
+            let ready_since = self.parent.not_unready_since().unwrap_or(self.census.now.as_secs()).max(self.since());
             trial.crashed_at = trial.crashed_at.max(self.last_crash(ready_since));
             let after_crash = trial.crashed_at.and_then(|time| self.timeout_left(time));
             match after_crash.max(self.time_left(ready_since, self.relapse_time())) {
@@ -249,8 +252,8 @@ impl Case<'_> {
     }
 
     fn complete(&self, trial: Trial) -> Decision {
-        let Trial { was_unsteady, is_spare, .. } = trial;
-        let counts = trial.counts
+        let Trial { had_crashed, is_spare, .. } = trial;
+        let counts = trial.counts_as_success
             && hit(342)
             && self.parent.can_try_revision()
             && hit(343)
@@ -264,7 +267,7 @@ impl Case<'_> {
         };
         let is_sentinel =
             counts && hit(347) && self.rules.is_automatic && hit(348) && self.census.count(Role::Sentinel) < SENTINELS;
-        let result = Trial { blame, counts, was_unsteady, is_spare, is_sentinel, ..Trial::default() };
+        let result = Trial { blame, counts_as_success: counts, had_crashed, is_spare, is_sentinel, ..Trial::default() };
         self.enter(RolloutPhase::Complete, result.into())
     }
 

@@ -74,7 +74,7 @@ impl Case<'_> {
                     && hit(88)
                     && stored.generation <= self.parent.generation
                     && hit(89)
-                    && !self.parent.is_condition_false
+                    && !self.parent.is_condition_untrue
                     && hit(90)
                     && *stored == RolloutState { generation: stored.generation, ..state.clone() }
             }
@@ -159,7 +159,7 @@ impl Case<'_> {
     }
 
     fn store(&self, state: RolloutState) -> Decision {
-        let was_edited = state.phase == RolloutPhase::Complete && hit(98) && self.parent.is_condition_false;
+        let was_edited = state.phase == RolloutPhase::Complete && hit(98) && self.parent.is_condition_untrue;
         let is_stored = self.parent.state.as_ref() == Some(&state) && hit(99) && !was_edited;
         let holds = |state: &RolloutState| self.rules.old_roles(state, false).contains(&Role::Holder);
         let had_slot = self.parent.state.as_ref().is_some_and(|earlier| {
@@ -206,7 +206,7 @@ impl Case<'_> {
             || !hit(108)
             || notes.trial.blame == Blame::Withdrawn
             || !hit(109)
-            || self.stored_notes().is_inherited;
+            || self.stored_notes().failed_in_earlier_slot;
         let completed = match before {
             _ if phase == RolloutPhase::Complete => {
                 hit(110);

@@ -162,7 +162,7 @@ impl Case<'_> {
         };
         self.note_children(&mut notes, event);
         // Its last reconcile may have applied only a part of its spec, which its stored children do not show.
-        let has_ended_early = self.parent.was_waiting() || !hit(239) || self.parent.was_interrupted();
+        let has_ended_early = self.parent.has_reconciler_waited() || !hit(239) || self.parent.was_interrupted();
         let was_unfinished = match self.rules.is_automatic {
             true => {
                 hit(241);
@@ -197,13 +197,13 @@ impl Case<'_> {
         };
         notes.unready_since = (!self.is_ready(&notes)).then_some(since.unwrap_or(self.census.now.as_secs()));
 
-        let Trial { blame, was_unsteady, has_relapsed, .. } = earlier.trial;
-        let had_slot = phase == Some(RolloutPhase::Progressing) || !hit(249) || earlier.is_inherited;
-        notes.is_inherited = had_slot
+        let Trial { blame, had_crashed, has_relapsed, .. } = earlier.trial;
+        let had_slot = phase == Some(RolloutPhase::Progressing) || !hit(249) || earlier.failed_in_earlier_slot;
+        notes.failed_in_earlier_slot = had_slot
             && hit(250)
             && (has_relapsed || !hit(251) || notes.unready_since.is_some() || !hit(252) || notes.was_failing);
-        let inherited = Trial { blame, was_unsteady, has_relapsed, ..Trial::default() };
-        notes.trial = if notes.is_inherited {
+        let inherited = Trial { blame, had_crashed, has_relapsed, ..Trial::default() };
+        notes.trial = if notes.failed_in_earlier_slot {
             hit(253);
             inherited
         } else {

@@ -25,33 +25,35 @@ pub trait ParentCache {
 /// What one parent means for the others. A role is *recent* for the repair timeout, and *old* afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
-    /// It was admitted to this revision, and is not complete. So are the next six.
+    /// It has got a slot for this revision, and is not complete.
     Holder,
-    /// Its failure counts against the revision.
+    /// A holder whose failure counts against the revision.
     Blamed,
-    /// It had been unready for a short time.
+    /// A holder that had been unready for a short time before its turn.
     Disrupted,
-    /// Its tenant may have broken it.
+    /// A holder that its user may have broken.
     Doubtful,
-    /// It goes back from a withdrawn revision.
+    /// A holder that goes back from a withdrawn revision.
     GoingBack,
-    /// It has failed, and is not merely starting.
+    /// A `Progressing` holder that has failed, and is not merely starting.
     Failed,
+    /// A `Progressing` holder with the canary's label.
     Canary,
-    /// It has or had the spare slot.
+    /// It has or had the spare slot, which is beyond the limit.
     Spare,
-    /// The revision has changed it, and it runs. So does the next one.
+    /// The revision has changed it, and it runs.
     Success,
-    /// It was healthy and untouched.
+    /// A success that was healthy and unedited, so it shows that the revision works.
     Witness,
-    /// Its Pods are checked before each admission.
+    /// An early success, or a parent that has paused in its turn. Its Pods are checked for restarts before admissions.
     Sentinel,
     /// It has had this revision before another one, so this is a rollback.
     Returning,
 }
 
 impl RolloutRules {
-    /// The values in the index of a parent that has the `ROLLOUT_FIELDS`: its phase, and each role with and without its period.
+    /// The index values of a parent that has the `ROLLOUT_FIELDS`: its phase, and each role with and without the
+    /// [period](Self::repair_period) in which it began, as in `Progressing`, `Holder` and `Holder/48617`.
     pub fn index_values(&self, parent: &Value) -> Vec<String> {
         let parent = Candidate::new(parent, self.condition_type(), "");
         let mut values = Vec::from([self.counted_phase(&parent).name().into()]);
@@ -64,38 +66,45 @@ impl RolloutRules {
 
     pub(super) fn roles(&self, state: &RolloutState, is_canary: bool) -> Vec<Role> {
         let trial = &state.notes.trial;
+        let is_returning = self.is_automatic && state.has_left(self.revision());
+        let Some(blame) = self.blame(state) else { return Vec::from_iter(is_returning.then_some(Role::Returning)) };
+        let is_holder = self.is_holder(state);
         let is_progressing = state.phase == RolloutPhase::Progressing;
-        let is_returning = state.notes.before.as_deref() == Some(self.revision())
-            || (state.completed == self.revision()
-                && (state.target != state.completed || trial.blame == Blame::Withdrawn));
-        let blame = match self.is_automatic {
-            true if state.target != self.revision() => return Vec::from_iter(is_returning.then_some(Role::Returning)),
-            true if trial.is_spare => Blame::Revision,
-            true => trial.blame,
-            false if is_progressing => Blame::Revision,
-            false => Blame::Disruption,
-        };
-        // A parent that goes back from `Repairing` begins no new trial, so it has neither flag. It was unready before the
-        // withdrawn revision reached it, and may never recover.
-        let has_earlier_fault = blame == Blame::Withdrawn && !trial.counts_as_success && !trial.was_running;
-        let holds = is_progressing || (state.phase == RolloutPhase::Repairing && !has_earlier_fault);
         let has_succeeded =
             state.phase == RolloutPhase::Complete && state.target == self.revision() && trial.counts_as_success;
         let roles = [
-            (Role::Holder, holds),
-            (Role::Blamed, holds && blame == Blame::Revision),
-            (Role::Disrupted, holds && blame == Blame::Disruption),
-            (Role::Doubtful, holds && blame == Blame::Unknown),
-            (Role::GoingBack, holds && blame == Blame::Withdrawn),
-            (Role::Failed, holds && is_progressing && trial.has_failed),
-            (Role::Canary, holds && is_progressing && is_canary),
+            (Role::Holder, is_holder),
+            (Role::Blamed, is_holder && blame == Blame::Revision),
+            (Role::Disrupted, is_holder && blame == Blame::Disruption),
+            (Role::Doubtful, is_holder && blame == Blame::Unknown),
+            (Role::GoingBack, is_holder && blame == Blame::Withdrawn),
+            (Role::Failed, is_progressing && trial.has_failed),
+            (Role::Canary, is_progressing && is_canary),
             (Role::Spare, trial.is_spare),
             (Role::Success, has_succeeded),
             (Role::Witness, has_succeeded && blame == Blame::Revision),
             (Role::Sentinel, trial.is_sentinel && (has_succeeded || state.phase == RolloutPhase::Waiting)),
-            (Role::Returning, is_returning && self.is_automatic),
+            (Role::Returning, is_returning),
         ];
         roles.into_iter().filter_map(|(role, applies)| applies.then_some(role)).collect()
+    }
+
+    /// True if a parent in this state has the role [`Role::Holder`].
+    pub(super) fn is_holder(&self, state: &RolloutState) -> bool {
+        let Some(blame) = self.blame(state) else { return false };
+        // One that reverts from `Repairing` was unready before the withdrawn revision, and may never recover.
+        let has_earlier_fault = blame == Blame::Withdrawn && state.notes.trial.seems_reverting();
+        state.phase == RolloutPhase::Progressing || (state.phase == RolloutPhase::Repairing && !has_earlier_fault)
+    }
+
+    /// What a failure in this state is blamed on; `None` if the state says nothing about this revision. The older form
+    /// stores no blame, and its slots outlast their revision.
+    fn blame(&self, state: &RolloutState) -> Option<Blame> {
+        if !self.is_automatic {
+            return Some(if state.phase == RolloutPhase::Progressing { Blame::Revision } else { Blame::Disruption });
+        }
+        let trial = &state.notes.trial;
+        (state.target == self.revision()).then_some(if trial.is_spare { Blame::Revision } else { trial.blame })
     }
 }
 
@@ -110,7 +119,7 @@ pub struct Census<'a> {
 }
 
 impl Census<'_> {
-    /// True once a healthy, untouched parent has run the revision for the repair timeout. In the older form, any success serves.
+    /// True once a witness has run the revision for the repair timeout. In the older form, any success serves.
     pub(super) fn is_proven(self) -> bool {
         if self.rules.is_automatic { self.old(Role::Witness) > 0 } else { self.count(Role::Success) > 0 }
     }

@@ -1,6 +1,7 @@
 //! [`Notes`]: what a rollout remembers about a parent besides its phase. It is a stored format; see `INTERNALS.md`.
 //!
-//! They are a condition of their own, because release 0.1.2 reads the whole message of `RolledOut` as revisions.
+//! They are a condition of their own, because earlier releases read the whole message of `RolledOut` as revisions.
+//! Its message has the format, the revision, and a word for each fact: `1 v2 failing unready:1700000000 Service/db=*`.
 
 use crate::object::{Key, Resource};
 use alloc::collections::BTreeMap;
@@ -10,6 +11,9 @@ use alloc::vec::Vec;
 
 /// Keeps the message far below the 32 KiB that a standard condition may have.
 const MAX_CHILDREN: usize = 64;
+
+/// The hash of a blocked child whose inputs had changed already, so that the revision's own part is not known.
+pub(super) const UNKNOWN_HASH: u64 = 0;
 
 const FORMAT: &str = "1";
 const BLOCKED_CHILD: &str = "blocked:";
@@ -44,7 +48,7 @@ pub struct Notes {
     pub(super) was_failing: bool,
     /// It has had a slot, and gave that up because the reconciler skips a child.
     pub(super) has_skipped: bool,
-    /// It has not earned back its slot for an earlier revision.
+    /// It had a slot for an earlier revision, and has not recovered.
     pub(super) failed_in_earlier_slot: bool,
     /// The Unix time since which a child of the waiting parent is not ready.
     pub(super) unready_since: Option<u64>,
@@ -53,28 +57,30 @@ pub struct Notes {
     /// The revision that it had completed before its children last changed.
     pub(super) before: Option<String>,
     pub(super) trial: Trial,
-    /// The first child that had to wait, with the hash that the reconciler wanted for it.
+    /// The first child that had to wait, with the hash that the reconciler wanted for it, or [`UNKNOWN_HASH`].
     pub(super) blocked: Option<(String, u64)>,
     pub(super) children: BTreeMap<String, Noted>,
-    /// How many fields of those the controller has owned.
+    /// How many fields of each of those children the controller has owned.
     pub(super) fields: BTreeMap<String, u64>,
 }
 
-/// What a parent's attempt at a revision says about that revision. Release 2aa2b9c stores only `was_running` and `has_relapsed`.
+/// A parent's attempt at a revision, and what it says about that revision. Older notes have only two of these facts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Trial {
     pub(super) blame: Blame,
-    /// Its success counts, because its tenant has not touched it since its admission.
+    /// Its success counts, because it was not [touched](Self::touch) since its admission.
     pub(super) counts_as_success: bool,
     /// It had Pods when it was admitted.
     pub(super) was_running: bool,
     /// It had crashed shortly before its admission.
     pub(super) had_crashed: bool,
+    /// It has got the one slot beyond the limit.
     pub(super) is_spare: bool,
+    /// Its Pods are checked for restarts before further parents are admitted.
     pub(super) is_sentinel: bool,
     /// It had completed the revision, and then failed.
     pub(super) has_relapsed: bool,
-    /// It narrows the default limit.
+    /// It has failed, and is not merely starting, so the default limit is one slot.
     pub(super) has_failed: bool,
     /// The Unix time of the last restart that was seen after its relapse.
     pub(super) crashed_at: Option<u64>,
@@ -87,22 +93,33 @@ pub(super) enum Blame {
     Revision,
     /// It had been unready for less than the repair timeout, as in a node drain.
     Disruption,
-    /// It is in doubt.
+    /// It is *in doubt*: it was touched, or was failing.
     #[default]
     Unknown,
     /// It had been unready for the repair timeout, or it was in doubt and the revision is proven.
     Earlier,
-    /// It goes back from a revision at which it was not ready. It needs no free slot, but may take one for the repair timeout.
+    /// It goes back from a revision at which it was not ready. It needs no free slot, but may occupy one for a while.
     Withdrawn,
 }
 
 impl Trial {
-    /// Its tenant has done something that may break or fix it.
+    /// The trial of a parent that goes back in the middle of its turn, without a new admission.
+    pub(super) fn reverting() -> Self {
+        Trial { blame: Blame::Withdrawn, ..Trial::default() }
+    }
+
+    /// True if it lacks the two flags that an admission sets, as after [`reverting`](Self::reverting).
+    pub(super) fn seems_reverting(&self) -> bool {
+        !self.counts_as_success && !self.was_running
+    }
+
+    /// Something other than the revision, such as an edit or a pause, may break or fix the parent.
     pub(super) fn touch(&mut self) {
         self.counts_as_success = false;
         self.doubt();
     }
 
+    /// A failure no longer counts against the revision, or as a disruption.
     pub(super) fn doubt(&mut self) {
         if matches!(self.blame, Blame::Revision | Blame::Disruption) {
             self.blame = Blame::Unknown;

@@ -1,6 +1,8 @@
 //! [`RolloutState`]: the condition on a parent. It is a stored format; see `docs/stored-formats.md`.
+//!
+//! Its reason is the phase, and its message `v1 -> v2`, or `v2` when complete. A second condition has the [`Notes`].
 
-use super::notes::Notes;
+use super::notes::{Blame, Notes};
 use crate::object::Condition;
 use crate::operator::json::items;
 use crate::operator::view::{ConditionView, conditions, metadata};
@@ -33,14 +35,8 @@ pub enum RolloutPhase {
 
 impl RolloutPhase {
     /// In the order in which they are shown.
-    pub const ALL: [RolloutPhase; 6] = [
-        RolloutPhase::Complete,
-        RolloutPhase::Progressing,
-        RolloutPhase::Repairing,
-        RolloutPhase::Released,
-        RolloutPhase::Waiting,
-        RolloutPhase::Held,
-    ];
+    pub const ALL: [RolloutPhase; 6] =
+        [Self::Complete, Self::Progressing, Self::Repairing, Self::Released, Self::Waiting, Self::Held];
 
     /// The reason in the condition.
     pub fn name(self) -> &'static str {
@@ -57,6 +53,10 @@ impl RolloutPhase {
     /// True if the parent's children may be of any revision.
     pub fn is_changing(self) -> bool {
         matches!(self, RolloutPhase::Progressing | RolloutPhase::Repairing | RolloutPhase::Released)
+    }
+
+    pub(super) fn is_waiting(self) -> bool {
+        matches!(self, RolloutPhase::Waiting | RolloutPhase::Held)
     }
 
     /// An admission changes the status, and so `lastTransitionTime` is its time.
@@ -97,7 +97,7 @@ impl RolloutState {
         let message = condition.message();
         let (completed, target) = message.split_once(ARROW).unwrap_or((message, message));
         let notes = conditions(parent).find(&notes_type(condition_type));
-        // Release 0.1.2 leaves the notes in place when it changes the phase.
+        // A release that does not know the notes leaves them in place when it changes the phase.
         let stored = notes.filter(|notes| notes.reason() == phase.name()).unwrap_or(ConditionView::ABSENT);
         let mut notes = Notes::parse(stored.message(), target);
         // Earlier releases also leave them in place when they apply an edit of a complete parent.
@@ -114,6 +114,12 @@ impl RolloutState {
         })
     }
 
+    /// True if the parent has had `revision`, and then another one or a rollback.
+    pub(super) fn has_left(&self, revision: &str) -> bool {
+        let has_moved = self.target != revision || self.notes.trial.blame == Blame::Withdrawn;
+        self.notes.before.as_deref() == Some(revision) || (self.completed == revision && has_moved)
+    }
+
     /// The condition's message.
     pub fn message(&self) -> String {
         let RolloutState { phase, completed, target, .. } = self;
@@ -125,19 +131,16 @@ impl RolloutState {
         Condition::new(condition_type, self.phase == RolloutPhase::Complete, self.phase.name(), self.message())
     }
 
-    /// The merge patch of the status that gives `parent` this state at the Unix time `now`. It has a version precondition.
+    /// The merge patch of the status that gives `parent` this state at the Unix time `now`, if its version is the same.
     pub fn patch(&self, parent: &Value, condition_type: &str, now: u64) -> Value {
         let mut conditions = items(conditions(parent).0).to_vec();
-        let index =
-            conditions.iter().position(|one| ConditionView(one).has_type(condition_type)).unwrap_or(conditions.len());
-        // An admission to another revision restarts the timer.
-        let is_same_target =
-            RolloutState::read(parent, condition_type).is_some_and(|earlier| earlier.target == self.target);
-        let continues = is_same_target || !self.phase.is_changing();
-        let earlier = conditions
-            .get(index)
-            .map(ConditionView)
-            .filter(|earlier| continues && earlier.status() == self.phase.status());
+        let index = conditions.iter().position(|one| ConditionView(one).has_type(condition_type));
+
+        // The time stays while the status does, except that an admission to another revision restarts the timer.
+        let is_same_target = RolloutState::read(parent, condition_type).is_some_and(|it| it.target == self.target);
+        let keeps_time = is_same_target || !self.phase.is_changing();
+        let earlier = index.map(|index| ConditionView(&conditions[index]));
+        let earlier = earlier.filter(|earlier| keeps_time && earlier.status() == self.phase.status());
         let time = earlier.and_then(|earlier| earlier.last_transition().text());
         let condition = json!({
             "type": condition_type, "status": self.phase.status(), "reason": self.phase.name(), "message": self.message(),
@@ -149,7 +152,11 @@ impl RolloutState {
             notes["message"] = message.into();
             notes
         });
-        conditions.splice(index..conditions.len().min(index + 1), [condition]);
+
+        match index {
+            Some(index) => conditions[index] = condition,
+            None => conditions.push(condition),
+        }
         conditions.retain(|one| !ConditionView(one).has_type(&notes_type(condition_type)));
         conditions.extend(notes);
         json!({"metadata": {"resourceVersion": metadata(parent).resource_version()}, "status": {"conditions": conditions}})

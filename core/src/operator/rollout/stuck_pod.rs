@@ -1,6 +1,7 @@
 //! [`StuckPod`]: a Pod that keeps its StatefulSet from going on to a newer template.
 //!
 //! A StatefulSet replaces no Pod while one is not ready, even if that has a template which was since corrected.
+//! Such a Pod is *blocking*. It is stuck unless it has the last good template, and may be recovering.
 
 use crate::operator::children::pod_selector;
 use crate::operator::view::{OwnerView, PodView, WorkloadView};
@@ -21,7 +22,7 @@ pub(crate) fn stuck_pod_selector(set: &Value) -> Option<String> {
     let is_current = set.observed_generation() == set.metadata().generation() && set.update_revision().is_some();
     let replaces_pods = set.update_strategy() != "OnDelete" && !set.metadata().is_terminating();
     let is_stalled = set.ready_replicas() < set.replicas() && set.has_outdated_replicas();
-    (is_current && replaces_pods && is_stalled).then(|| pod_selector(set.0))?
+    if is_current && replaces_pods && is_stalled { pod_selector(set.0) } else { None }
 }
 
 impl StuckPod {
@@ -40,19 +41,20 @@ pub(crate) fn blocking_pods<'a>(set: WorkloadView<'_>, pods: &'a [Value]) -> Vec
     if stuck_pod_selector(set.0).is_none() || owned.iter().any(|pod| pod.is_terminating()) {
         return Vec::new();
     }
-    // The new template may be the broken one, so a member of the last good one that is only starting must not get it.
-    let is_in_doubt = owned.iter().any(|pod| pod.revision() == set.update_revision() && !pod.is_ready());
-    let is_spared = |pod: PodView<'_>| is_in_doubt && pod.revision() == set.current_revision();
-    owned.into_iter().filter(|&pod| is_superseded(set, pod) && !pod.is_ready() && !is_spared(pod)).collect()
+    // The new template may be the broken one, so a Pod of the last good one that is only starting must not get it.
+    let is_update_unready = owned.iter().any(|pod| pod.revision() == set.update_revision() && !pod.is_ready());
+    let must_stay = |pod: PodView<'_>| is_update_unready && pod.revision() == set.current_revision();
+    owned.into_iter().filter(|&pod| is_superseded(set, pod) && !pod.is_ready() && !must_stay(pod)).collect()
 }
 
+/// True if `set` wants another template for `pod`. With `partition: 2`, it does so for `db-2`, and not for `db-1`.
 fn is_superseded(set: WorkloadView<'_>, pod: PodView<'_>) -> bool {
     let ordinal = pod.name().rsplit('-').next().and_then(|ordinal| ordinal.parse::<i64>().ok());
     let first_updated = set.partition().unwrap_or(0) + set.first_ordinal();
     pod.revision().is_some() && pod.revision() != set.update_revision() && ordinal >= Some(first_updated)
 }
 
-/// A member of the last good template may be recovering, which a deletion would interrupt.
+/// A Pod of the last good template, which is the set's current revision, may be recovering. A deletion would stop that.
 fn may_recover(set: WorkloadView<'_>, pod: PodView<'_>) -> bool {
     let ready = pod.condition("Ready");
     let times = ready.last_transition().seconds().zip(pod.started().seconds());

@@ -1,6 +1,7 @@
 //! [`Candidate`]: a parent and its children, as a rollout sees them.
 
 use super::creation::{CREATION_NOTE, created_at};
+use super::notes::Notes;
 use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
 use super::{CANARY, ROLLOUT_ANNOTATION};
 use crate::object::Resource;
@@ -37,25 +38,12 @@ pub(crate) const ROLLOUT_CHILD_FIELDS: FieldMask = FieldMask(&[
     ("spec", FieldMask(&[("replicas", FieldMask::ALL)])),
 ]);
 
-/// The inputs to the decision about one parent.
+/// A snapshot of one parent, from which its decision is made.
 #[derive(Clone, Debug, Default)]
 pub struct Candidate {
-    /// From its status.
+    // `new` reads these from the parent.
+    /// Its rollout condition.
     pub state: Option<RolloutState>,
-    /// Its children in the cache, and those that this reconcile has applied.
-    pub children: Vec<StoredChild>,
-    /// A child is between its deletion and its creation.
-    pub is_recreating: bool,
-    /// One of its claims is being deleted, so its Pods must stay as they are.
-    pub has_deleted_claim: bool,
-    /// This process has seen a reconcile of it fail, so a failure in its status may be one of this revision.
-    pub has_failed_here: bool,
-    /// How the administrator names it, as in `databases.example.com orders -n shop`.
-    pub kubectl_name: String,
-    /// This reconcile has found a child missing that cannot be created again.
-    pub(crate) has_lost_child: bool,
-    pub(crate) changed_inputs: Vec<ChangedInput>,
-    pub(crate) restarts: Restarts,
     pub(super) uid: String,
     pub(super) version: String,
     pub(super) generation: Option<i64>,
@@ -67,9 +55,26 @@ pub struct Candidate {
     pub(super) is_canary: bool,
     ready: Value,
     is_noted_as_waiting: bool,
-    /// The controller has a kind of children that may run Pods, and one that certainly does.
+
+    // `add_kind` sets these. The controller has a kind of children that may run Pods, and one that certainly does.
     may_have_workloads: bool,
     needs_workload: bool,
+
+    // The reconcile sets these.
+    /// Its children in the cache, and those that this reconcile has applied.
+    pub children: Vec<StoredChild>,
+    /// A child is between its deletion and its creation.
+    pub is_recreating: bool,
+    /// One of its PVCs is being deleted, so its Pods must stay as they are.
+    pub has_deleted_claim: bool,
+    /// This process has seen a reconcile of it fail, so a failure in its status may be one of this revision.
+    pub has_failed_here: bool,
+    /// How the administrator names it, as in `databases.example.com orders -n shop`.
+    pub kubectl_name: String,
+    /// This reconcile has found a child missing that cannot be created again.
+    pub(crate) has_lost_child: bool,
+    pub(crate) changed_inputs: Vec<ChangedInput>,
+    pub(crate) restarts: Restarts,
 }
 
 /// An object that has changed since a reconcile last acted on it.
@@ -166,6 +171,24 @@ impl Candidate {
         !self.annotation.is_empty() && !self.annotation.starts_with("release:")
     }
 
+    pub(super) fn phase(&self) -> Option<RolloutPhase> {
+        self.state.as_ref().map(|state| state.phase)
+    }
+
+    pub(super) fn is_changing(&self) -> bool {
+        self.phase().is_some_and(RolloutPhase::is_changing)
+    }
+
+    /// Its stored notes, whichever revision has written them.
+    pub(super) fn notes(&self) -> Option<&Notes> {
+        self.state.as_ref().map(|state| &state.notes)
+    }
+
+    /// The Unix time at which it was admitted, completed or began to wait.
+    pub(super) fn state_since(&self) -> u64 {
+        self.state.as_ref().map_or(0, |state| state.since)
+    }
+
     /// The revision to which it goes without a slot, because its children are or were those of that revision.
     pub(super) fn completed(&self) -> Option<&str> {
         self.state.as_ref().map(|state| state.completed.as_str()).or(self.created_at.as_deref())
@@ -247,7 +270,7 @@ impl Candidate {
 
     /// True if its status is not ready for a reason other than a failure or its children, as after `End::waiting`.
     pub(super) fn has_reconciler_waited(&self) -> bool {
-        // Release 2aa2b9c has no notes.
+        // A status without `ReadyNotes` shows it only in the reason.
         let has_other_reason =
             ![RECONCILE_FAILED, NOT_APPLIED, IN_PROGRESS, POD_PROBLEM].contains(&self.ready().reason());
         self.is_noted_as_waiting || (self.ready().is_false() && has_other_reason && self.are_children_ready())

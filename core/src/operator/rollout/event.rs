@@ -21,6 +21,12 @@ pub(crate) enum RolloutEvent {
     End(RolloutEnding),
 }
 
+impl RolloutEvent {
+    pub(super) fn write(&self) -> Option<&ChildWrite> {
+        if let RolloutEvent::Write(write) = self { Some(write) } else { None }
+    }
+}
+
 /// A write of a child.
 #[derive(Clone, Debug)]
 pub(crate) struct ChildWrite {
@@ -55,6 +61,14 @@ pub enum RolloutEnding {
 impl RolloutEnding {
     pub(super) fn is_ready(&self) -> bool {
         matches!(self, RolloutEnding::Complete { readiness, .. } if readiness.is_ready())
+    }
+
+    pub(super) fn has_skipped(&self) -> bool {
+        matches!(self, RolloutEnding::Complete { has_skipped: true, .. })
+    }
+
+    pub(super) fn has_changed_nothing(&self) -> bool {
+        matches!(self, RolloutEnding::Complete { is_untouched: true, .. })
     }
 
     pub(super) fn is_failed(&self) -> bool {

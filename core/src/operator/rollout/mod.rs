@@ -8,9 +8,13 @@
 //!                  └─ release annotation ─► Released ─────── all children ready ─────┘  ▼ Progressing
 //! ```
 //!
-//! [`Census::decide`] is the whole decision, by the rules in `docs/upgrades.md`. The state is a condition on the parent, and is
-//! written before any child, unless the parent stays complete. Its notes say whose fault a failure would be, and [`Census`] counts
-//! those. [`Slots`] has the order of the waiting parents, and covers the time until the cache has a written state.
+//! [`Census::decide`] is the whole decision, by the rules in `docs/upgrades.md`. The state is a condition on the parent,
+//! and is written before any child, unless the parent stays complete. Its notes say whose fault a failure would be, and
+//! [`Census`] counts those. [`Slots`] orders the waiting parents, and covers the time until the cache has a new state.
+//!
+//! A parent is *admitted* when its children may change. Its *turn* lasts while it is `Progressing`, `Repairing` or
+//! `Released`, and a *slot* is a turn's place within the limit. In the *older form* of a controller, which is not
+//! `is_automatic`, the reconciler asks by calling `may_roll_out`.
 
 mod candidate;
 mod census;

@@ -1,165 +1,93 @@
-//! Decides whether a write, a deletion or a call of `may_roll_out` may go ahead.
+//! Decides whether a write, a deletion or a call of `may_roll_out` may go ahead. The first row that applies decides:
+//!
+//! | The call or its parent | [`Ruling`] | Result |
+//! |---|---|---|
+//! | asks `may_roll_out`, has had its turn, and only skips a child | `Harmless` | This call goes ahead. |
+//! | is in its turn, new, released or at this revision; see [`Position`] | `GoesOn` | It is admitted as it is. |
+//! | corrects drift, which is not the revision's doing | `Harmless` | This call goes ahead. |
+//! | has a PVC that is being deleted | `HasDeletedPvc` | It is refused, and gives up any slot. |
+//! | is held by an administrator | `Held` | It waits, outside the queue. |
+//! | seems healthy in a rollback, but may be between two crashes | `NeedsRestarts` | Its Pods are read first. |
+//! | has failed at the revision that is being withdrawn | `PassesLimit` | It is admitted, even if no slot is free. |
+//! | has been unready for the repair timeout, and is edited or has failed in an earlier slot | `PassesLimit` | Likewise |
+//! | is any other | `Queues` | It gets a slot if one is free for its [rank](Baseline), and waits otherwise. |
+//!
+//! In the older form, where the reconciler calls `may_roll_out` itself, only a parent with an edited spec passes the
+//! limit. With a deleted PVC, the second row applies only to a parent that is new or at this revision.
 
-use super::Case;
+use super::baseline::Baseline;
+use super::position::Position;
+use super::{Case, SENTINELS};
 use crate::operator::children::Alteration;
-use crate::operator::rollout::candidate::Restarts;
 use crate::operator::rollout::census::Role;
-use crate::operator::rollout::event::{ChildWrite, Decision, RolloutEvent};
 use crate::operator::rollout::notes::{Blame, Noted, Notes, Trial};
-use crate::operator::rollout::slots::{Rank, Slot};
-use crate::operator::rollout::state::RolloutPhase;
+use crate::operator::rollout::slots::Slot;
+use crate::operator::rollout::{ChildWrite, Decision, Restarts, RolloutEvent, RolloutPhase};
 
-/// How many of the first parents to succeed are sentinels.
-pub(super) const SENTINELS: usize = 3;
-
-/// The children of a parent before its turn.
-#[derive(Clone, Copy, PartialEq)]
-enum Health {
-    Ready,
-    Unready,
-    /// They have been unready for the repair timeout. In the older form, any time serves.
-    Broken,
+enum Ruling {
+    Harmless,
+    GoesOn(RolloutPhase),
+    HasDeletedPvc,
+    Held(Notes),
+    NeedsRestarts,
+    PassesLimit(Baseline),
+    Queues(Baseline, Notes),
 }
 
 impl Case<'_> {
-    pub(super) fn request(&mut self, event: &RolloutEvent) -> Decision {
-        let allowed = Decision { is_allowed: true, ..Decision::default() };
-        if matches!(event, RolloutEvent::MayRollOut) && self.only_skips_a_child() {
-            return allowed;
-        }
-        // A released parent would otherwise be admitted and give up again in each reconcile.
-        let may_enter = |phase: &RolloutPhase| !self.parent.has_deleted_claim || !phase.is_changing();
-        if let Some(phase) = self.phase_without_new_slot().filter(may_enter) {
-            return self.go_on(phase);
-        }
-        if matches!(event, RolloutEvent::Write(write) if self.is_repair(write)) {
-            return allowed;
-        }
-        if self.parent.has_deleted_claim {
-            return self.end_without_slot();
-        }
-        let notes = self.waiting_notes(event);
-        if self.parent.is_held() {
-            self.slots.forget(self.key);
-            return self.wait(notes, event);
-        }
-        // A parent in a crash loop may be between two crashes.
-        let may_have_crashed = self.is_rolled_back() && self.own_state().is_none() && !self.goes_back(&notes);
-        if may_have_crashed && self.parent.restarts == Restarts::NotRead {
-            return self.read_pods_for_admission();
-        }
-        let has_new_edit = self.parent.has_pending_edit() && !self.has_failed_edit(&notes);
-        let is_edited = has_new_edit || self.withheld_input(&notes, event).is_some();
-        let (phase, trial) = self.begin_trial(&notes, is_edited);
-        let exceeds_limit = match self.rules.is_automatic {
-            true => {
-                self.goes_back(&notes)
-                    || (self.health(&notes) == Health::Broken && (is_edited || notes.failed_in_earlier_slot))
+    pub(super) fn call(&mut self, event: &RolloutEvent) -> Decision {
+        match self.classify_call(event) {
+            Ruling::Harmless => Decision { is_allowed: true, ..Decision::default() },
+            Ruling::GoesOn(phase) => self.go_on(phase),
+            Ruling::HasDeletedPvc => self.stop_for_deleted_pvc(),
+            Ruling::Held(notes) => {
+                self.slots.forget(self.key);
+                self.wait(notes, event)
             }
-            false => self.parent.has_pending_edit(),
-        };
-        if exceeds_limit {
-            return self.admit(phase, trial);
-        }
-        let is_witness = trial.blame == Blame::Revision && self.parent.can_try_revision();
-        let rank = self.rank(&notes, is_edited);
-        match self.slots.request(self.census, self.key, rank, is_witness) {
-            None => self.wait(notes, event),
-            Some(_) if self.rules.is_automatic && self.parent.restarts == Restarts::NotRead => {
-                self.read_pods_for_admission()
-            }
-            Some(slot) => self.admit(phase, Trial { is_spare: slot == Slot::Spare, ..trial }),
+            Ruling::NeedsRestarts => self.read_pods_for_admission(),
+            Ruling::PassesLimit(baseline) => self.admit(baseline.phase, baseline.trial),
+            Ruling::Queues(baseline, notes) => self.queue(baseline, notes, event),
         }
     }
 
-    fn read_pods_for_admission(&self) -> Decision {
-        let sentinels = self.census.keys(Role::Sentinel).into_iter().take(SENTINELS);
-        Decision { read_pods_of: sentinels.chain([self.key.clone()]).collect(), ..Decision::default() }
-    }
-
-    /// The phase in which the parent goes ahead, if it needs no slot or has one.
-    pub(super) fn phase_without_new_slot(&self) -> Option<RolloutPhase> {
-        let is_rollback = self.parent.completed() == Some(self.rules.revision());
-        match self.changing() {
-            Some(_) if self.is_released() => Some(RolloutPhase::Released),
-            Some(phase) if is_rollback || self.own_state().is_some() => Some(phase),
-            _ if is_rollback && !self.stored_notes().failed_in_earlier_slot => Some(RolloutPhase::Complete),
-            _ if self.parent.is_held() => None,
-            Some(RolloutPhase::Progressing) if !self.rules.is_automatic => Some(RolloutPhase::Progressing),
-            None if self.parent.is_new() => Some(RolloutPhase::Complete),
-            _ if self.is_released() => Some(RolloutPhase::Released),
-            _ => None,
+    fn classify_call(&self, event: &RolloutEvent) -> Ruling {
+        let parent = self.parent;
+        // A skipped child is decided about when it is applied.
+        let only_skips = self.own_notes().is_some_and(|notes| notes.has_skipped) && !parent.has_pending_edit();
+        if matches!(event, RolloutEvent::MayRollOut) && only_skips && !parent.is_held() {
+            return Ruling::Harmless;
         }
-    }
-
-    /// The phase and the trial with which a parent takes a slot. `notes` are those with which it would wait.
-    pub(super) fn begin_trial(&self, notes: &Notes, is_edited: bool) -> (RolloutPhase, Trial) {
-        let health = self.health(notes);
-        let blame = match health {
-            _ if !self.rules.is_automatic => Blame::Unknown,
-            _ if self.goes_back(notes) => Blame::Withdrawn,
-            _ if notes.trial.blame == Blame::Revision && !is_edited => Blame::Revision,
-            Health::Broken => Blame::Earlier,
-            _ if is_edited || notes.failed_in_earlier_slot || notes.was_failing => Blame::Unknown,
-            Health::Unready => Blame::Disruption,
-            Health::Ready => Blame::Revision,
-        };
-        let trial = Trial {
-            blame,
-            counts_as_success: true,
-            // An edit may be meant to stop its Pods.
-            was_running: self.rules.is_automatic && self.parent.has_pods() && !is_edited,
-            had_crashed: if notes.failed_in_earlier_slot { notes.trial.had_crashed } else { self.is_unsteady() },
-            has_relapsed: notes.trial.has_relapsed,
-            ..Trial::default()
-        };
-        let was_healthy = health == Health::Ready || (notes.failed_in_earlier_slot && blame != Blame::Earlier);
-        (if was_healthy { RolloutPhase::Progressing } else { RolloutPhase::Repairing }, trial)
-    }
-
-    /// The trial of a parent that needs no new slot.
-    pub(super) fn continued_trial(&self, phase: RolloutPhase) -> Trial {
-        match self.own_state() {
-            Some(state) if state.phase == phase => state.notes.trial,
-            None if self.rules.is_automatic && phase.is_changing() && !self.is_released() => {
-                Trial { blame: Blame::Withdrawn, ..Trial::default() }
-            }
-            Some(_) | None => Trial::default(),
+        // A released parent with a deleted PVC would otherwise be admitted and give up again in each reconcile.
+        let may_enter = |phase: &RolloutPhase| !parent.has_deleted_claim || !phase.is_changing();
+        if let Some(phase) = self.position.phase_without_new_slot().filter(may_enter) {
+            return Ruling::GoesOn(phase);
         }
-    }
-
-    /// True if it has failed at the revision that is being withdrawn.
-    fn goes_back(&self, notes: &Notes) -> bool {
-        let has_crashed = self.parent.restarts != Restarts::Hidden && self.is_unsteady();
-        (notes.failed_in_earlier_slot || notes.unready_since.is_some() || has_crashed) && self.is_rolled_back()
-    }
-
-    fn health(&self, notes: &Notes) -> Health {
-        match notes.unready_since {
-            _ if self.is_ready(notes) => Health::Ready,
-            Some(since) if self.timeout_left(since).is_some() => Health::Unready,
-            Some(_) | None => Health::Broken,
+        if event.write().is_some_and(|write| self.corrects_drift(write)) {
+            return Ruling::Harmless;
         }
+        if parent.has_deleted_claim {
+            return Ruling::HasDeletedPvc;
+        }
+        let notes = self.waiting_notes(event.write());
+        if parent.is_held() {
+            return Ruling::Held(notes);
+        }
+
+        let is_edited = self.has_new_edit(&notes) || self.withheld_input(&notes, event).is_some();
+        let baseline = self.baseline(&notes, is_edited);
+        let may_have_crashed = self.is_rollback() && self.own_state().is_none() && !baseline.goes_back;
+        if may_have_crashed && parent.restarts == Restarts::NotRead {
+            return Ruling::NeedsRestarts;
+        }
+        let may_be_cured = baseline.is_broken && (is_edited || notes.failed_in_earlier_slot);
+        let passes_limit =
+            if self.rules.is_automatic { baseline.goes_back || may_be_cured } else { parent.has_pending_edit() };
+        if passes_limit { Ruling::PassesLimit(baseline) } else { Ruling::Queues(baseline, notes) }
     }
 
-    /// True if it has crashed within the repair timeout, or may have.
-    fn is_unsteady(&self) -> bool {
-        let last_trouble = match self.parent.restarts {
-            Restarts::Last(time) => time,
-            Restarts::Hidden => self.parent.ready_since(),
-            Restarts::NotRead => None,
-        };
-        last_trouble.is_some_and(|time| self.timeout_left(time).is_some())
-    }
-
-    /// True if it has had its turn, and only skips a child. That child is decided about when it is applied.
-    fn only_skips_a_child(&self) -> bool {
-        self.notes().has_skipped && !self.parent.has_pending_edit() && !self.parent.is_held()
-    }
-
-    /// True if the write is known not to be the revision's doing.
-    fn is_repair(&self, write: &ChildWrite) -> bool {
-        match (write.alteration, self.notes().children.get(&write.id)) {
+    /// True if the write is known not to be the revision's doing, such as one that creates a deleted child as it was.
+    fn corrects_drift(&self, write: &ChildWrite) -> bool {
+        match (write.alteration, self.own_notes().and_then(|notes| notes.children.get(&write.id))) {
             (Alteration::Repair, _) => true,
             (Alteration::Create, Some(Noted::Stored(hash))) => *hash == write.hash,
             (Alteration::Create | Alteration::Change, Some(Noted::Unchanged)) => !self.parent.has_pending_edit(),
@@ -167,18 +95,21 @@ impl Case<'_> {
         }
     }
 
-    fn rank(&self, notes: &Notes, is_edited: bool) -> Rank {
-        let lacks_input = self.parent.changed_inputs.iter().any(|input| input.is_missing);
-        match self.health(notes) {
-            _ if notes.failed_in_earlier_slot => Rank::FailedEarlier,
-            Health::Broken => Rank::Broken,
-            Health::Unready => Rank::Unready,
-            Health::Ready if self.parent.is_canary && !notes.was_failing => Rank::Canary,
-            Health::Ready if is_edited && self.rules.is_automatic && !lacks_input => Rank::Edited,
-            Health::Ready if !notes.was_failing => Rank::Ready,
-            Health::Ready if self.rules.is_automatic => Rank::Unready,
-            Health::Ready => Rank::Failing,
+    fn queue(&mut self, baseline: Baseline, notes: Notes, event: &RolloutEvent) -> Decision {
+        let Baseline { rank, phase, trial, .. } = baseline;
+        let is_witness = trial.blame == Blame::Revision && self.parent.can_try_revision();
+        let needs_restarts = self.rules.is_automatic && self.parent.restarts == Restarts::NotRead;
+        match self.slots.request(self.census, self.key, rank, is_witness) {
+            None => self.wait(notes, event),
+            Some(_) if needs_restarts => self.read_pods_for_admission(),
+            Some(slot) => self.admit(phase, Trial { is_spare: slot == Slot::Spare, ..trial }),
         }
+    }
+
+    /// Asks for the restarts of the parent, and of the first ones that have changed. A crash there stops the admission.
+    fn read_pods_for_admission(&self) -> Decision {
+        let sentinels = self.census.keys(Role::Sentinel).into_iter().take(SENTINELS);
+        Decision { read_pods_of: sentinels.chain([self.key.clone()]).collect(), ..Decision::default() }
     }
 
     fn go_on(&self, phase: RolloutPhase) -> Decision {
@@ -190,6 +121,14 @@ impl Case<'_> {
             trial.was_running |= self.rules.is_automatic && has_slot && self.parent.has_pods();
         }
         self.admit(phase, trial)
+    }
+
+    /// The trial of a parent that goes on in `phase` without a new slot.
+    pub(super) fn continued_trial(&self, phase: RolloutPhase) -> Trial {
+        if self.rules.is_automatic && matches!(self.position, Position::Reverting(_)) {
+            return Trial::reverting();
+        }
+        self.own_state().filter(|state| state.phase == phase).map(|state| state.notes.trial).unwrap_or_default()
     }
 
     fn admit(&self, phase: RolloutPhase, trial: Trial) -> Decision {

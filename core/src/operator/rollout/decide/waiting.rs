@@ -1,31 +1,22 @@
-//! What is noted about a parent that waits, and why it may not be ready.
+//! What a parent reports while it waits. It is not ready if the wait withholds a change, or the repair of a fault.
 
 use super::Case;
 use crate::operator::readiness::Readiness;
-use crate::operator::rollout::candidate::{Candidate, StoredChild};
-use crate::operator::rollout::event::{Decision, RolloutEvent};
-use crate::operator::rollout::notes::{Noted, Notes, Trial, can_store};
-use crate::operator::rollout::state::RolloutPhase;
-use alloc::collections::BTreeMap;
+use crate::operator::rollout::notes::{Notes, UNKNOWN_HASH};
+use crate::operator::rollout::{Decision, RolloutEvent, RolloutPhase, StoredChild};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// The reasons of `Ready` for an edit that an administrator holds back, and for an edit and a fault that wait for their turn.
+/// The reasons of `Ready` for an edit that is held, and for a change and a fault that wait for the parent's turn.
 pub(crate) const HELD: &str = "Held";
 const AWAITING_ROLLOUT: &str = "AwaitingRollout";
 const AWAITING_REPAIR: &str = "AwaitingRepair";
 
-/// Stands for what the revision would have wanted before an input changed. It differs from every hash.
-const UNKNOWN_HASH: u64 = 0;
-
-/// The most children whose fields are counted, which bounds the size of the notes.
-const MAX_COUNTED: usize = 16;
-
 impl Case<'_> {
     pub(super) fn wait(&self, notes: Notes, event: &RolloutEvent) -> Decision {
-        let missing: Vec<String> = notes.missing(self.parent).map(String::from).collect();
-        let obstacle = self.obstacle(&notes, missing.first(), event);
+        let missing: Vec<String> = notes.missing_children(self.parent).map(String::from).collect();
+        let obstacle = self.obstacle(&notes, event);
         let recheck = notes.unready_since.and_then(|since| self.timeout_left(since));
         Decision { obstacle, missing, recheck, ..self.enter(self.waiting_phase(), notes) }
     }
@@ -34,46 +25,25 @@ impl Case<'_> {
         if self.parent.is_held() { RolloutPhase::Held } else { RolloutPhase::Waiting }
     }
 
-    /// Names an input that has changed, and that may be meant for a child which has to wait.
-    pub(super) fn withheld_input(&self, notes: &Notes, event: &RolloutEvent) -> Option<String> {
-        let refused = match (event, &notes.blocked) {
-            (RolloutEvent::Write(write), Some((_, hash))) if *hash != write.hash => {
-                return Some(match self.parent.changed_inputs.first() {
-                    Some(input) if *hash == UNKNOWN_HASH => format!("the input {}", input.id),
-                    Some(_) | None => format!("an input of {}", write.id),
-                });
-            }
-            (RolloutEvent::Write(write), _) => write.id.as_str(),
-            (RolloutEvent::MayRollOut | RolloutEvent::End(_), _) => "",
-            // Every wanted child has been applied.
-            (RolloutEvent::Prune, _) => return None,
-        };
-        let is_later = |child: &StoredChild| child.takes_inputs && !child.is_applied && child.id != refused;
-        let has_later_child = self.parent.children.iter().any(is_later);
-        let input = self.parent.changed_inputs.iter().find(|input| has_later_child || !input.was_read)?;
-        Some(format!("the input {}", input.id))
-    }
-
-    fn obstacle(&self, notes: &Notes, missing: Option<&String>, event: &RolloutEvent) -> Option<Readiness> {
-        let (obstacle_reason, problem) = match (missing, self.withheld_input(notes, event)) {
-            _ if self.parent.has_pending_edit() && self.parent.is_held() => {
-                return Some(Readiness::in_progress(HELD, "the latest spec is not applied while it is held"));
-            }
-            _ if self.parent.has_pending_edit() && !self.has_failed_edit(notes) => {
-                (AWAITING_ROLLOUT, "the latest spec is not applied".into())
-            }
-            (Some(child), _) => (AWAITING_REPAIR, format!("{child} is missing, and is not created")),
-            _ if self.parent.lacks_workload() => (AWAITING_REPAIR, "it has no workload, and gets none".into()),
-            _ if self.has_stopped_workload(notes) => {
-                (AWAITING_REPAIR, "a workload was scaled to zero, and is not started".into())
-            }
-            _ if notes.was_failing => {
-                (AWAITING_REPAIR, "its last reconcile was not complete, and is not repeated".into())
-            }
-            (None, Some(input)) => (AWAITING_ROLLOUT, format!("{input} has changed, and is not applied")),
-            (None, None) => {
-                (AWAITING_REPAIR, format!("{} was edited, and is not repaired", notes.edited(self.parent)?))
-            }
+    /// Why the parent is not ready, whatever its children say. It names the first thing that is withheld.
+    fn obstacle(&self, notes: &Notes, event: &RolloutEvent) -> Option<Readiness> {
+        if self.parent.has_pending_edit() && self.parent.is_held() {
+            return Some(Readiness::in_progress(HELD, "the latest spec is not applied while it is held"));
+        }
+        let (obstacle_reason, problem) = if self.has_new_edit(notes) {
+            (AWAITING_ROLLOUT, "the latest spec is not applied".into())
+        } else if let Some(child) = notes.missing_children(self.parent).next() {
+            (AWAITING_REPAIR, format!("{child} is missing, and is not created"))
+        } else if self.parent.lacks_workload() {
+            (AWAITING_REPAIR, "it has no workload, and gets none".into())
+        } else if notes.has_stopped_workload(self.parent) {
+            (AWAITING_REPAIR, "a workload was scaled to zero, and is not started".into())
+        } else if notes.was_failing {
+            (AWAITING_REPAIR, "its last reconcile was not complete, and is not repeated".into())
+        } else if let Some(input) = self.withheld_input(notes, event) {
+            (AWAITING_ROLLOUT, format!("{input} has changed, and is not applied"))
+        } else {
+            (AWAITING_REPAIR, format!("{} was edited, and is not repaired", notes.edited_child(self.parent)?))
         };
         let mut message = format!("{problem} until its turn in the rollout");
         if obstacle_reason == AWAITING_ROLLOUT && notes.unready_since.is_some() && !self.parent.is_held() {
@@ -84,113 +54,39 @@ impl Case<'_> {
         Some(Readiness::in_progress(obstacle_reason, message))
     }
 
-    /// Whether the children were ready before this revision. An error of the reconciler says nothing about that.
-    pub(super) fn is_ready(&self, notes: &Notes) -> bool {
-        // A certificate that is being renewed before `may_roll_out` does not make the parent a broken one.
-        let counts = |child: &&StoredChild| !child.is_applied || (child.is_workload && self.rules.is_automatic);
-        self.parent.children.iter().filter(counts).all(|child| child.is_ready)
-            && !self.parent.lacks_workload()
-            && !self.has_stopped_workload(notes)
-            && notes.missing(self.parent).next().is_none()
+    /// True if its spec has an edit that is not admitted, and that has not [failed](Self::has_failed_edit) already.
+    pub(super) fn has_new_edit(&self, notes: &Notes) -> bool {
+        self.parent.has_pending_edit() && !self.has_failed_edit(notes)
     }
 
-    fn has_stopped_workload(&self, notes: &Notes) -> bool {
-        notes.workloads.is_some_and(|earlier| self.parent.running_workloads() < earlier)
+    /// True if it begins to wait with a spec that the last revision has tried, and has failed to apply.
+    pub(super) fn has_failed_edit(&self, notes: &Notes) -> bool {
+        let is_complete = self.parent.phase() == Some(RolloutPhase::Complete);
+        self.rules.is_automatic && is_complete && notes.was_failing && self.parent.is_generation_observed()
     }
 
-    /// The notes of a parent that waits. What they say about its past outlasts a revision.
-    pub(super) fn waiting_notes(&self, event: &RolloutEvent) -> Notes {
-        let phase = self.parent.state.as_ref().map(|state| state.phase);
-        let was_waiting = matches!(phase, Some(RolloutPhase::Waiting | RolloutPhase::Held));
-        let earlier = self.stored_notes();
-        let mut notes = if was_waiting { self.notes() } else { Notes::default() };
-        self.note_children(&mut notes, event);
-        // Its last reconcile may have applied only a part of its spec, which its stored children do not show.
-        let has_ended_early = self.parent.has_reconciler_waited() || self.parent.was_interrupted();
-        let was_unfinished = match self.rules.is_automatic {
-            true => self.parent.was_failing() || has_ended_early,
-            // In the older form, this revision may report a failure before it has written any notes.
-            false => self.parent.was_failing() && !self.parent.has_failed_here,
-        };
-        notes.was_failing = if was_waiting { earlier.was_failing } else { was_unfinished };
-        if !self.rules.is_automatic {
-            return notes;
+    /// Names an input that has changed, and that may be meant for a child which has to wait.
+    ///
+    /// For example, a Secret is rotated while a StatefulSet waits. If the reconciler now wants another StatefulSet than
+    /// at the first refusal, the Secret is withheld. It may also be if it is meant for a step that has not run.
+    pub(super) fn withheld_input(&self, notes: &Notes, event: &RolloutEvent) -> Option<String> {
+        // Pruning begins when every wanted child has been applied.
+        if matches!(event, RolloutEvent::Prune) {
+            return None;
         }
-        notes.workloads = earlier.workloads.max(Some(self.parent.running_workloads()));
-        notes.count_fields(self.parent, &earlier);
-        // While it waits, `Ready` is also false for what is withheld.
-        let since = if was_waiting { earlier.unready_since } else { self.parent.unready_since() };
-        notes.unready_since = (!self.is_ready(&notes)).then_some(since.unwrap_or(self.census.now.as_secs()));
-
-        let Trial { blame, had_crashed, has_relapsed, .. } = earlier.trial;
-        let had_slot = phase == Some(RolloutPhase::Progressing) || earlier.failed_in_earlier_slot;
-        notes.failed_in_earlier_slot = had_slot && (has_relapsed || notes.unready_since.is_some() || notes.was_failing);
-        let inherited = Trial { blame, had_crashed, has_relapsed, ..Trial::default() };
-        notes.trial = if notes.failed_in_earlier_slot { inherited } else { Trial::default() };
-        notes
-    }
-
-    /// Notes the children once for each revision. They stay noted when they disappear.
-    fn note_children(&self, notes: &mut Notes, event: &RolloutEvent) {
-        let is_first = *notes == Notes::default();
-        match event {
-            RolloutEvent::Write(write) if notes.blocked.is_none() && can_store(&write.id) => {
-                // If it is ready although it has been waiting, it has skipped this child, and the input has ended that.
-                let has_skipped = !is_first && self.parent.ready_since().is_some();
-                let is_known = has_skipped || self.parent.changed_inputs.is_empty();
-                notes.blocked = Some((write.id.clone(), if is_known { write.hash } else { UNKNOWN_HASH }));
-            }
-            _ if is_first => {}
-            RolloutEvent::Write(_) | RolloutEvent::MayRollOut | RolloutEvent::Prune | RolloutEvent::End(_) => return,
-        }
-        let earlier = self.stored_notes();
-        for id in earlier.missing(self.parent) {
-            notes.add(id, earlier.children[id]);
-        }
-        let (workloads, others): (Vec<_>, Vec<_>) = self.parent.children.iter().partition(|child| child.is_workload);
-        for child in workloads.into_iter().chain(others).filter(|child| !child.is_orphan) {
-            match child.hash {
-                Some(_) if child.is_applied && !self.has_unapplied(&child.id, event) => {
-                    notes.add(&child.id, Noted::Unchanged);
-                }
-                // Of two namesakes, the reconciler can create the applied one again, which needs its hash.
-                Some(hash) if child.is_applied || !notes.children.contains_key(&child.id) => {
-                    notes.add(&child.id, Noted::Stored(hash));
-                }
-                Some(_) | None => {}
+        let refused = event.write();
+        if let (Some(write), Some((_, first_hash))) = (refused, &notes.blocked) {
+            if write.hash != *first_hash {
+                return Some(match self.parent.changed_inputs.first() {
+                    Some(input) if *first_hash == UNKNOWN_HASH => format!("the input {}", input.id),
+                    Some(_) | None => format!("an input of {}", write.id),
+                });
             }
         }
-    }
-
-    /// True if a stored child with this id is not applied, or `event` writes one. Namesakes in two groups share an id.
-    fn has_unapplied(&self, id: &str, event: &RolloutEvent) -> bool {
-        matches!(event, RolloutEvent::Write(write) if write.id == id)
-            || self.parent.children.iter().any(|child| child.id == id && !child.is_applied)
-    }
-}
-
-impl Notes {
-    /// Notes the most fields that the controller has owned of each child that the reconciler does not reach.
-    fn count_fields(&mut self, parent: &Candidate, earlier: &Notes) {
-        let is_unreached = |child: &&StoredChild| {
-            // A reconciler that ignores its refusal reaches them later in the same run.
-            let has_count = child.owned_fields > 0 || (child.is_applied && earlier.fields.contains_key(&child.id));
-            has_count && matches!(self.children.get(&child.id), Some(Noted::Stored(_)))
-        };
-        let most = |child: &StoredChild| child.owned_fields.max(earlier.fields.get(&child.id).copied().unwrap_or(0));
-        let counts = parent.children.iter().filter(is_unreached).map(|child| (child.id.clone(), most(child)));
-        self.fields = BTreeMap::from_iter(counts).into_iter().take(MAX_COUNTED).collect();
-    }
-
-    /// A child that has fewer of them now. A client that changes or removes a field takes it from its owner.
-    fn edited<'a>(&self, parent: &'a Candidate) -> Option<&'a str> {
-        let has_fewer = |child: &&StoredChild| self.fields.get(&child.id).is_some_and(|it| child.owned_fields < *it);
-        parent.children.iter().filter(|child| !child.is_applied).find(has_fewer).map(|child| child.id.as_str())
-    }
-
-    /// The children that were stored when `parent` began to wait, and that it no longer has.
-    fn missing(&self, parent: &Candidate) -> impl Iterator<Item = &str> {
-        let stored = self.children.iter().filter(|(_, noted)| matches!(noted, Noted::Stored(_)));
-        stored.map(|(id, _)| id.as_str()).filter(|id| parent.children.iter().all(|child| child.id != *id))
+        let is_refused = |child: &StoredChild| refused.is_some_and(|write| write.id == child.id);
+        let is_later = |child: &StoredChild| child.takes_inputs && !child.is_applied && !is_refused(child);
+        let has_later_child = self.parent.children.iter().any(is_later);
+        let input = self.parent.changed_inputs.iter().find(|input| has_later_child || !input.was_read)?;
+        Some(format!("the input {}", input.id))
     }
 }

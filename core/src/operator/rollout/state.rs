@@ -1,6 +1,6 @@
 //! [`RolloutState`]: the condition on a parent. It is a stored format; see `docs/stored-formats.md`.
 //!
-//! Its reason is the phase, and its message `v1 -> v2`, or `v2` when complete. A second condition has the [`Notes`].
+//! Its reason is the phase. Its message is `v1 -> v2`, or `v2` when complete. A second condition has the [`Notes`].
 
 use super::notes::{Blame, Notes};
 use crate::object::Condition;

@@ -1,7 +1,7 @@
 //! [`StuckPod`]: a Pod that keeps its StatefulSet from going on to a newer template.
 //!
 //! A StatefulSet replaces no Pod while one is not ready, even if that has a template which was since corrected.
-//! Such a Pod is *blocking*. It is stuck unless it has the last good template, and may be recovering.
+//! Such a Pod is *blocking*. It is *stuck* unless it may be recovering by itself.
 
 use crate::operator::children::pod_selector;
 use crate::operator::view::{OwnerView, PodView, WorkloadView};

@@ -3,13 +3,13 @@
 //! | The call or its parent | [`Ruling`] | Result |
 //! |---|---|---|
 //! | asks `may_roll_out`, has had its turn, and only skips a child | `Harmless` | This call goes ahead. |
-//! | is in its turn, new, released or at this revision; see [`Position`] | `GoesOn` | It is admitted as it is. |
+//! | has its slot already, or needs none; see [`Position`] | `GoesOn` | It is admitted. |
 //! | corrects drift, which is not the revision's doing | `Harmless` | This call goes ahead. |
 //! | has a PVC that is being deleted | `HasDeletedPvc` | It is refused, and gives up any slot. |
 //! | is held by an administrator | `Held` | It waits, outside the queue. |
-//! | seems healthy in a rollback, but may be between two crashes | `NeedsRestarts` | Its Pods are read first. |
+//! | meets a rollback and seems healthy, but may be between two crashes | `NeedsRestarts` | Its Pods are read first. |
 //! | has failed at the revision that is being withdrawn | `PassesLimit` | It is admitted, even if no slot is free. |
-//! | has been unready for the repair timeout, and is edited or has failed in an earlier slot | `PassesLimit` | Likewise |
+//! | has been unready for the repair timeout, and is edited or failed in an earlier slot | `PassesLimit` | Likewise |
 //! | is any other | `Queues` | It gets a slot if one is free for its [rank](Baseline), and waits otherwise. |
 //!
 //! In the older form, where the reconciler calls `may_roll_out` itself, only a parent with an edited spec passes the

@@ -3,11 +3,11 @@
 //! | The parent | Result |
 //! |---|---|
 //! | has completed this revision | It stays complete. If it fails while others wait, it *relapses*, and takes a slot. |
-//! | is in its turn | `turn_end` decides. |
-//! | is new, or its children are of this revision | It completes. |
+//! | is in a turn that goes on; see [`Position`] | `turn_end` decides. |
+//! | has children of this revision, or is new and not held | It completes. |
 //! | is held | It is `Held`. |
 //! | has paused in its turn, and is still paused | It waits, or relapses. |
-//! | has failed in an earlier slot, and this revision wants the same workloads | A turn begins, and `turn_end` decides. |
+//! | has failed in an earlier slot, with workloads that stay the same | A turn begins, and `turn_end` decides. |
 //! | has had every child applied, so that nothing needed a slot | It completes. |
 //! | is any other | It waits. |
 

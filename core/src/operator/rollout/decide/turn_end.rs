@@ -90,7 +90,7 @@ impl Case<'_> {
     }
 
     fn keep_slot(&self, phase: RolloutPhase, trial: Trial, recheck: Option<Duration>) -> Decision {
-        // The older form stores nothing during a turn, except that the parent was released.
+        // The older form leaves the state as it is, unless the parent was released.
         if !self.rules.is_automatic && phase != RolloutPhase::Released {
             return Decision::default();
         }

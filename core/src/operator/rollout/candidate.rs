@@ -27,16 +27,11 @@ pub const ROLLOUT_FIELDS: FieldMask =
     FieldMask(&[("metadata", METADATA_FIELDS), ("status", FieldMask(&[("conditions", FieldMask::ALL)]))]);
 
 /// What the rules read of a child.
-pub(crate) const ROLLOUT_CHILD_FIELDS: FieldMask = FieldMask(&[
-    (
-        "metadata",
-        FieldMask(&[
-            ("annotations", FieldMask(&[("informer-child", FieldMask::ALL)])),
-            ("managedFields", FieldMask::ALL),
-        ]),
-    ),
-    ("spec", FieldMask(&[("replicas", FieldMask::ALL)])),
-]);
+pub(crate) const ROLLOUT_CHILD_FIELDS: FieldMask =
+    FieldMask(&[("metadata", CHILD_METADATA_FIELDS), ("spec", FieldMask(&[("replicas", FieldMask::ALL)]))]);
+
+const CHILD_METADATA_FIELDS: FieldMask =
+    FieldMask(&[("annotations", FieldMask(&[("informer-child", FieldMask::ALL)])), ("managedFields", FieldMask::ALL)]);
 
 /// A snapshot of one parent, from which its decision is made.
 #[derive(Clone, Debug, Default)]
@@ -102,7 +97,6 @@ pub(crate) enum Restarts {
 pub struct StoredChild {
     /// Its [`child_id`](super::child_id).
     pub id: String,
-    /// Its readiness.
     pub is_ready: bool,
     /// This reconcile has applied it.
     pub is_applied: bool,
@@ -136,7 +130,7 @@ impl StoredChild {
 }
 
 impl Candidate {
-    /// Describes a parent that has the [`ROLLOUT_FIELDS`], without its children. `ready_type` is the type of its condition `Ready`.
+    /// Reads a parent that has the [`ROLLOUT_FIELDS`]. `ready_type` is the type of its condition `Ready`.
     pub fn new(parent: &Value, condition_type: &str, ready_type: &str) -> Self {
         let metadata = metadata(parent);
         let state = RolloutState::read(parent, condition_type);
@@ -161,7 +155,7 @@ impl Candidate {
         self.needs_workload |= keeps_running(resource) && is_built_in_group(&resource.group);
     }
 
-    /// True if it has no workload, or no child at all if its controller has no such kind. Restored children may then be its own.
+    /// True if it has no workload; or, if its controller has no such kind, no child but those that were just applied.
     pub fn is_empty(&self) -> bool {
         if self.may_have_workloads { !self.has_workload() } else { self.children.iter().all(|child| child.is_applied) }
     }
@@ -173,10 +167,6 @@ impl Candidate {
 
     pub(super) fn phase(&self) -> Option<RolloutPhase> {
         self.state.as_ref().map(|state| state.phase)
-    }
-
-    pub(super) fn is_changing(&self) -> bool {
-        self.phase().is_some_and(RolloutPhase::is_changing)
     }
 
     /// Its stored notes, whichever revision has written them.
@@ -235,7 +225,7 @@ impl Candidate {
         self.children.iter().all(|child| child.is_ready)
     }
 
-    /// True if the readiness of its children can say something about a revision: they run Pods, or it is meant to have none.
+    /// True if its children's readiness says something about a revision: they run Pods, or it is meant to have none.
     pub(super) fn can_try_revision(&self) -> bool {
         self.has_pods() || !(self.has_workload() || self.needs_workload)
     }
@@ -249,12 +239,12 @@ impl Candidate {
         self.ready().observed_generation() == self.generation
     }
 
-    /// The Unix time since which `Ready` has not been false. A paused parent's is unknown, and a controller may write none.
+    /// The Unix time since which `Ready` has not been false. It is unknown in a pause, and a controller may write none.
     pub(super) fn not_unready_since(&self) -> Option<u64> {
         (!self.ready().is_false()).then(|| self.ready_time())
     }
 
-    /// The Unix time since which `Ready` is false. Before an admission, it may have been so only because something was withheld.
+    /// The Unix time since which `Ready` is false. Time before its admission is left out: a change was withheld then.
     pub(super) fn unready_since(&self) -> Option<u64> {
         let admission = self.state.as_ref().filter(|state| state.phase == RolloutPhase::Progressing);
         self.ready().is_false().then(|| self.ready_time().max(admission.map_or(0, |state| state.since)))
@@ -271,8 +261,7 @@ impl Candidate {
     /// True if its status is not ready for a reason other than a failure or its children, as after `End::waiting`.
     pub(super) fn has_reconciler_waited(&self) -> bool {
         // A status without `ReadyNotes` shows it only in the reason.
-        let has_other_reason =
-            ![RECONCILE_FAILED, NOT_APPLIED, IN_PROGRESS, POD_PROBLEM].contains(&self.ready().reason());
+        let has_other_reason = !self.was_failing() && ![IN_PROGRESS, POD_PROBLEM].contains(&self.ready().reason());
         self.is_noted_as_waiting || (self.ready().is_false() && has_other_reason && self.are_children_ready())
     }
 

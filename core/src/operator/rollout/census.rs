@@ -1,7 +1,7 @@
 //! [`Census`]: what the stored states of all parents say about a revision. It comes from an index of the cache.
 
 use super::candidate::Candidate;
-use super::notes::Blame;
+use super::notes::{Blame, Trial};
 use super::settings::RolloutRules;
 use super::state::{RolloutPhase, RolloutState};
 use crate::object::{Key, Version};
@@ -66,7 +66,9 @@ impl RolloutRules {
 
     pub(super) fn roles(&self, state: &RolloutState, is_canary: bool) -> Vec<Role> {
         let trial = &state.notes.trial;
-        let is_returning = self.is_automatic && state.has_left(self.revision());
+        let has_moved = state.target != state.completed || trial.blame == Blame::Withdrawn;
+        let left_revisions = [state.notes.before.as_deref(), has_moved.then_some(&*state.completed)];
+        let is_returning = self.is_automatic && left_revisions.contains(&Some(self.revision()));
         let Some(blame) = self.blame(state) else { return Vec::from_iter(is_returning.then_some(Role::Returning)) };
         let is_holder = self.is_holder(state);
         let is_progressing = state.phase == RolloutPhase::Progressing;
@@ -92,8 +94,10 @@ impl RolloutRules {
     /// True if a parent in this state has the role [`Role::Holder`].
     pub(super) fn is_holder(&self, state: &RolloutState) -> bool {
         let Some(blame) = self.blame(state) else { return false };
-        // One that reverts from `Repairing` was unready before the withdrawn revision, and may never recover.
-        let has_earlier_fault = blame == Blame::Withdrawn && state.notes.trial.seems_reverting();
+        // A parent that goes back from `Repairing` gets no new admission, which would set these flags. It was unready
+        // before the withdrawn revision reached it, and may never recover.
+        let Trial { counts_as_success, was_running, .. } = state.notes.trial;
+        let has_earlier_fault = blame == Blame::Withdrawn && !counts_as_success && !was_running;
         state.phase == RolloutPhase::Progressing || (state.phase == RolloutPhase::Repairing && !has_earlier_fault)
     }
 

@@ -63,14 +63,6 @@ impl RolloutEnding {
         matches!(self, RolloutEnding::Complete { readiness, .. } if readiness.is_ready())
     }
 
-    pub(super) fn has_skipped(&self) -> bool {
-        matches!(self, RolloutEnding::Complete { has_skipped: true, .. })
-    }
-
-    pub(super) fn has_changed_nothing(&self) -> bool {
-        matches!(self, RolloutEnding::Complete { is_untouched: true, .. })
-    }
-
     pub(super) fn is_failed(&self) -> bool {
         matches!(self, RolloutEnding::Complete { readiness, .. } if readiness.is_failed())
             || matches!(self, RolloutEnding::Failed)
@@ -84,7 +76,7 @@ pub(crate) struct Decision {
     pub read_pods_of: Vec<Key>,
     /// The state to write first, unless the parent has it.
     pub write: Option<RolloutState>,
-    /// That write changes no later decision of this revision, so it may go with the reconcile's last write of the status.
+    /// That write changes no later decision of this revision, so it may go with the last write of the status.
     pub may_write_later: bool,
     /// That write takes a slot. [Reserve](super::Slots::reserve) it under the same lock as this decision.
     pub takes_slot: bool,

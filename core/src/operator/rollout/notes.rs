@@ -103,16 +103,6 @@ pub(super) enum Blame {
 }
 
 impl Trial {
-    /// The trial of a parent that goes back in the middle of its turn, without a new admission.
-    pub(super) fn reverting() -> Self {
-        Trial { blame: Blame::Withdrawn, ..Trial::default() }
-    }
-
-    /// True if it lacks the two flags that an admission sets, as after [`reverting`](Self::reverting).
-    pub(super) fn seems_reverting(&self) -> bool {
-        !self.counts_as_success && !self.was_running
-    }
-
     /// Something other than the revision, such as an edit or a pause, may break or fix the parent.
     pub(super) fn touch(&mut self) {
         self.counts_as_success = false;
@@ -134,7 +124,7 @@ impl From<Trial> for Notes {
 }
 
 impl Notes {
-    /// Reads the notes that were written for the revision `target`. Those of another one, or of an unknown format, are empty.
+    /// Reads the notes for the revision `target`. Those of another one, or of an unknown format, are empty.
     pub(super) fn parse(message: &str, target: &str) -> Self {
         let mut words = message.split(' ');
         let mut notes = Notes::default();

@@ -2,7 +2,7 @@
 //!
 //! Its reason is the phase. Its message is `v1 -> v2`, or `v2` when complete. A second condition has the [`Notes`].
 
-use super::notes::{Blame, Notes};
+use super::notes::Notes;
 use crate::object::Condition;
 use crate::operator::json::items;
 use crate::operator::view::{ConditionView, conditions, metadata};
@@ -114,12 +114,6 @@ impl RolloutState {
         })
     }
 
-    /// True if the parent has had `revision`, and then another one or a rollback.
-    pub(super) fn has_left(&self, revision: &str) -> bool {
-        let has_moved = self.target != revision || self.notes.trial.blame == Blame::Withdrawn;
-        self.notes.before.as_deref() == Some(revision) || (self.completed == revision && has_moved)
-    }
-
     /// The condition's message.
     pub fn message(&self) -> String {
         let RolloutState { phase, completed, target, .. } = self;
@@ -135,7 +129,6 @@ impl RolloutState {
     pub fn patch(&self, parent: &Value, condition_type: &str, now: u64) -> Value {
         let mut conditions = items(conditions(parent).0).to_vec();
         let index = conditions.iter().position(|one| ConditionView(one).has_type(condition_type));
-
         // The time stays while the status does, except that an admission to another revision restarts the timer.
         let is_same_target = RolloutState::read(parent, condition_type).is_some_and(|it| it.target == self.target);
         let keeps_time = is_same_target || !self.phase.is_changing();
@@ -152,7 +145,6 @@ impl RolloutState {
             notes["message"] = message.into();
             notes
         });
-
         match index {
             Some(index) => conditions[index] = condition,
             None => conditions.push(condition),

@@ -16,13 +16,9 @@
 //! limit. With a deleted PVC, the second row applies only to a parent that is new or at this revision.
 
 use super::baseline::Baseline;
-use super::position::Position;
-use super::{Case, SENTINELS};
+use super::{Blame, Case, ChildWrite, Decision, Noted, Notes, Position, Restarts, Role, RolloutEvent, RolloutPhase};
+use super::{SENTINELS, Slot, Trial};
 use crate::operator::children::Alteration;
-use crate::operator::rollout::census::Role;
-use crate::operator::rollout::notes::{Blame, Noted, Notes, Trial};
-use crate::operator::rollout::slots::Slot;
-use crate::operator::rollout::{ChildWrite, Decision, Restarts, RolloutEvent, RolloutPhase};
 
 enum Ruling {
     Harmless,
@@ -72,8 +68,8 @@ impl Case<'_> {
         if parent.is_held() {
             return Ruling::Held(notes);
         }
-
-        let is_edited = self.has_new_edit(&notes) || self.withheld_input(&notes, event).is_some();
+        let has_new_edit = parent.has_pending_edit() && !self.has_failed_edit(&notes);
+        let is_edited = has_new_edit || self.withheld_input(&notes, event).is_some();
         let baseline = self.baseline(&notes, is_edited);
         let may_have_crashed = self.is_rollback() && self.own_state().is_none() && !baseline.goes_back;
         if may_have_crashed && parent.restarts == Restarts::NotRead {
@@ -95,8 +91,7 @@ impl Case<'_> {
         }
     }
 
-    fn queue(&mut self, baseline: Baseline, notes: Notes, event: &RolloutEvent) -> Decision {
-        let Baseline { rank, phase, trial, .. } = baseline;
+    fn queue(&mut self, Baseline { rank, phase, trial, .. }: Baseline, notes: Notes, event: &RolloutEvent) -> Decision {
         let is_witness = trial.blame == Blame::Revision && self.parent.can_try_revision();
         let needs_restarts = self.rules.is_automatic && self.parent.restarts == Restarts::NotRead;
         match self.slots.request(self.census, self.key, rank, is_witness) {
@@ -126,7 +121,7 @@ impl Case<'_> {
     /// The trial of a parent that goes on in `phase` without a new slot.
     pub(super) fn continued_trial(&self, phase: RolloutPhase) -> Trial {
         if self.rules.is_automatic && matches!(self.position, Position::Reverting(_)) {
-            return Trial::reverting();
+            return Trial { blame: Blame::Withdrawn, ..Trial::default() };
         }
         self.own_state().filter(|state| state.phase == phase).map(|state| state.notes.trial).unwrap_or_default()
     }

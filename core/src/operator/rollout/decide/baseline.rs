@@ -1,9 +1,6 @@
 //! [`Baseline`]: how a parent is before its turn. That decides its place in the queue, and how a failure is judged.
 
-use super::Case;
-use crate::operator::rollout::notes::{Blame, Notes, Trial};
-use crate::operator::rollout::slots::Rank;
-use crate::operator::rollout::{Restarts, RolloutPhase};
+use super::{Blame, Case, Notes, Rank, Restarts, RolloutPhase, Trial};
 
 pub(super) struct Baseline {
     /// It has failed at the revision that is being withdrawn.

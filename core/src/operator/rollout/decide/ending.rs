@@ -11,22 +11,20 @@
 //! | has had every child applied, so that nothing needed a slot | It completes. |
 //! | is any other | It waits. |
 
-use super::Case;
-use super::position::Position;
-use crate::operator::rollout::notes::{Notes, Trial};
-use crate::operator::rollout::{Decision, Restarts, RolloutEnding, RolloutPhase};
+use super::{Case, Decision, Notes, Position, Restarts, RolloutEnding, RolloutPhase, Trial};
 
 impl Case<'_> {
     pub(super) fn end(&self, ending: &RolloutEnding) -> Decision {
         if self.rules.is_current(self.parent) {
             return self.end_at_revision(ending);
         }
+        let is_in_turn = self.parent.phase().is_some_and(RolloutPhase::is_changing);
         let go_on = |phase| self.end_in_turn(phase, self.continued_trial(phase), ending);
         // In the older form, a hold does not take away the slot that a parent has got for another revision.
         let keeps_slot = !self.rules.is_automatic && self.parent.phase() == Some(RolloutPhase::Progressing);
         match self.position {
             Position::Upgrading(phase) | Position::Reverting(phase) => go_on(phase),
-            Position::Released if self.parent.is_changing() => go_on(RolloutPhase::Released),
+            Position::Released if is_in_turn => go_on(RolloutPhase::Released),
             Position::Held if keeps_slot => go_on(RolloutPhase::Progressing),
             Position::AtRevision | Position::New => self.enter(RolloutPhase::Complete, Notes::default()),
             Position::Held | Position::Released | Position::Outdated => self.end_unchanged(ending),
@@ -36,8 +34,8 @@ impl Case<'_> {
     /// The parent waits for an administrator, and says nothing about the revision, so the others go on.
     pub(super) fn stop_for_deleted_pvc(&mut self) -> Decision {
         self.slots.forget(self.key);
-        let ending = RolloutEnding::Paused;
-        if self.parent.is_changing() { self.give_up_slot(&ending) } else { self.end(&ending) }
+        let is_in_turn = self.parent.phase().is_some_and(RolloutPhase::is_changing);
+        if is_in_turn { self.give_up_slot(&RolloutEnding::Paused) } else { self.end(&RolloutEnding::Paused) }
     }
 
     /// True if something other than the revision, such as an edit or a pause, may explain how the reconcile has ended.
@@ -47,7 +45,8 @@ impl Case<'_> {
             RolloutEnding::Waiting | RolloutEnding::Failed => !self.parent.changed_inputs.is_empty(),
             RolloutEnding::Paused => true,
         };
-        has_other_cause || self.parent.has_pending_edit() || self.parent.has_lost_child || self.is_released()
+        let is_released = self.parent.is_released_for(self.rules.revision());
+        has_other_cause || self.parent.has_pending_edit() || self.parent.has_lost_child || is_released
     }
 
     /// The parent has completed this revision.
@@ -61,7 +60,6 @@ impl Case<'_> {
         let was_ready = trial.counts_as_success || is_stored_as_ready;
         let has_failed = self.rules.is_automatic && was_ready && !is_touched && !ending.is_ready();
         let others_wait = || self.census.cache.count(RolloutPhase::Waiting.name()) > 0;
-
         if (has_failed && others_wait()) || self.slots.awaits_relapse(self.key, self.parent) {
             self.relapse(trial, ending)
         } else if matches!(ending, RolloutEnding::Complete { .. }) {
@@ -79,7 +77,6 @@ impl Case<'_> {
         }
         let has_applied_all = matches!(ending, RolloutEnding::Complete { has_skipped: false, .. });
         let is_paused = matches!(ending, RolloutEnding::Paused) && !self.parent.has_deleted_claim;
-
         if self.parent.is_held() {
             self.enter(RolloutPhase::Held, notes)
         } else if is_paused && self.own_trial().is_sentinel {
@@ -111,7 +108,6 @@ impl Case<'_> {
             return self.read_own_pods();
         }
         trial.crashed_at = self.last_crash(self.census.now.as_secs()).filter(|time| self.timeout_left(*time).is_some());
-
         // The revision is not blamed for a parent that has crashed before, whose Pods run, or whose turn is long past.
         let do_pods_run = self.parent.are_children_ready() && !ending.is_ready();
         let is_long_past = self.timeout_left(self.parent.state_since()).is_none() && !self.slots.is_wanted();

@@ -1,5 +1,4 @@
 //! [`Census::decide`]: what one event of a reconcile means for its parent.
-//!
 //! `admission` has the table of who gets a slot, and `ending` that for the end of a reconcile. Start with those.
 
 mod admission;
@@ -9,13 +8,14 @@ mod next_state;
 mod position;
 mod turn_end;
 mod waiting;
-mod waiting_notes;
 
 pub(crate) use waiting::HELD;
 
 use super::census::{Census, Role};
-use super::notes::{Notes, Trial};
-use super::{Candidate, Decision, RolloutEvent, RolloutRules, RolloutState, Slots};
+use super::notes::{Blame, Noted, Notes, Trial, UNKNOWN_HASH, can_store};
+use super::slots::{Rank, Slot, Slots};
+use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
+use super::{Candidate, ChildWrite, Decision, Restarts, RolloutEnding, RolloutEvent, RolloutRules, StoredChild};
 use crate::object::Key;
 use crate::time::Duration;
 use position::Position;
@@ -59,10 +59,6 @@ impl Case<'_> {
             None if self.parent.completed().is_some_and(|completed| self.rules.is_newer_than(completed)) => false,
             None => self.census.count(Role::Returning) > 0,
         }
-    }
-
-    fn is_released(&self) -> bool {
-        self.parent.is_released_for(self.rules.revision())
     }
 
     /// The stored state, if this revision has written it.

@@ -8,10 +8,7 @@
 //! | `Progressing`, `Repairing`, `Released` | `v1 -> v3`, because v2 has never worked for it | None |
 //! | `Complete` | `v3` | v1 |
 
-use super::Case;
-use crate::operator::rollout::notes::{Blame, Notes, Trial};
-use crate::operator::rollout::state::UNKNOWN_REVISION;
-use crate::operator::rollout::{Decision, RolloutPhase, RolloutState};
+use super::{Blame, Case, Decision, Notes, RolloutPhase, RolloutState, Trial, UNKNOWN_REVISION};
 
 impl Case<'_> {
     pub(super) fn enter(&self, phase: RolloutPhase, notes: Notes) -> Decision {
@@ -43,7 +40,7 @@ impl Case<'_> {
             Some(state) => (&*state.completed, state.notes.before.as_deref()),
             None => (self.parent.completed().filter(|_| !self.parent.is_new()).unwrap_or(UNKNOWN_REVISION), None),
         };
-        let has_latest_worked = !self.parent.is_changing()
+        let has_latest_worked = !self.parent.phase().is_some_and(RolloutPhase::is_changing)
             && latest != UNKNOWN_REVISION
             && !notes.trial.has_relapsed
             && notes.trial.blame != Blame::Withdrawn
@@ -53,14 +50,12 @@ impl Case<'_> {
             Some(previous) if phase.is_changing() && !has_latest_worked => previous,
             Some(_) | None => latest,
         };
-
         notes.before = match previous {
             _ if phase.is_changing() || !self.rules.is_automatic => None,
             Some(previous) if previous != completed && previous != UNKNOWN_REVISION => Some(previous.into()),
             // It remembers that it follows the others back, because they show that only until they have arrived.
             Some(_) | None => (phase.is_waiting() && self.is_rollback()).then(|| revision.into()),
         };
-
         let is_edit_withheld = phase.is_waiting() && !self.has_failed_edit(&notes);
         let generation = if is_edit_withheld { self.admitted_generation() } else { self.parent.generation };
         let since = self.parent.state_since();

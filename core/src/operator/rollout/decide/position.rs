@@ -24,11 +24,10 @@ impl Position {
     pub(super) fn of(parent: &Candidate, rules: &RolloutRules) -> Self {
         let revision = rules.revision();
         let has_completed_revision = parent.completed() == Some(revision);
-        let is_released = parent.is_released_for(revision);
         let failed_in_earlier_slot = parent.notes().is_some_and(|notes| notes.failed_in_earlier_slot);
         let keeps_slots = !rules.is_automatic;
         match parent.state.as_ref().filter(|state| state.phase.is_changing()) {
-            Some(_) if is_released => Position::Released,
+            Some(_) if parent.is_released_for(revision) => Position::Released,
             Some(turn) if turn.target == revision => Position::Upgrading(turn.phase),
             Some(turn) if has_completed_revision => Position::Reverting(turn.phase),
             Some(_) if parent.is_held() => Position::Held,
@@ -36,7 +35,7 @@ impl Position {
             None if has_completed_revision && !failed_in_earlier_slot => Position::AtRevision,
             None if parent.is_held() => Position::Held,
             None if parent.is_new() => Position::New,
-            None if is_released => Position::Released,
+            None if parent.is_released_for(revision) => Position::Released,
             Some(_) | None => Position::Outdated,
         }
     }

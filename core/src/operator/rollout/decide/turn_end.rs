@@ -1,92 +1,64 @@
 //! Decides whether a parent's turn is over when a reconcile ends. The first row that applies decides:
 //!
-//! | The parent | [`Progress`] | Result |
-//! |---|---|---|
-//! | is not ready | `Unready` | It keeps its slot. |
-//! | had Pods, and has none to show whether the revision works | `WithoutPods` | It keeps its slot, and says so. |
-//! | has relapsed, and has crashed lately or not been ready for long | `Recovering` | It keeps its slot for that time. |
-//! | has relapsed, and its restarts are not read | `NeedsRestarts` | Its Pods are read first. |
-//! | is paused, or skips a child | `Partial` | It gives up its slot, and waits. |
-//! | is any other | `Done` | It completes. |
+//! | The parent | Result |
+//! |---|---|
+//! | is not ready | It keeps its slot. |
+//! | had Pods, and has none to show whether the revision works | It keeps its slot, and says so. |
+//! | has relapsed, and has crashed lately or has not been ready for long | It keeps its slot for that time. |
+//! | is paused, or skips a child | It gives up its slot, and waits. |
+//! | is any other | It completes. |
 
-use super::{Case, SENTINELS};
+use super::{Blame, Case, Decision, Notes, Restarts, Role, RolloutEnding, RolloutPhase, SENTINELS, Trial};
+use super::{Duration, UNKNOWN_REVISION};
 use crate::operator::readiness::Readiness;
-use crate::operator::rollout::census::Role;
-use crate::operator::rollout::notes::{Blame, Notes, Trial};
-use crate::operator::rollout::state::UNKNOWN_REVISION;
-use crate::operator::rollout::{Decision, Restarts, RolloutEnding, RolloutPhase};
-use crate::time::Duration;
 use alloc::format;
 
 /// How long a parent that has relapsed must be ready again if no container has restarted, as after an eviction.
 const RELAPSE_TIME: Duration = Duration::from_secs(30);
-
-enum Progress {
-    Unready,
-    WithoutPods,
-    Recovering { trial: Trial, left: Duration },
-    NeedsRestarts,
-    Partial,
-    Done,
-}
 
 impl Case<'_> {
     pub(super) fn end_in_turn(&self, phase: RolloutPhase, mut trial: Trial, ending: &RolloutEnding) -> Decision {
         if self.is_touched(ending) {
             trial.touch();
         }
-        trial.counts_as_success &= !ending.has_changed_nothing();
         // The failure of a relapse lasts until the parent completes, and any other only until the next reconcile.
         trial.has_failed = ending.is_failed() || (trial.has_failed && trial.has_relapsed);
+        let has_changed_nothing = matches!(ending, RolloutEnding::Complete { is_untouched: true, .. });
+        trial.counts_as_success &= !has_changed_nothing;
 
-        match self.progress(trial, ending) {
-            Progress::Unready => self.keep_slot(phase, trial, None),
-            Progress::WithoutPods => {
-                let command = self.rules.release_command(&self.parent.kubectl_name);
-                let message = format!(
-                    "it has no Pods to show whether the revision works, so it keeps its slot; to release it: {command}"
-                );
-                let obstacle = Some(Readiness::in_progress("RolloutStopped", message));
-                Decision { obstacle, ..self.keep_slot(phase, trial, Some(self.rules.recheck_interval())) }
-            }
-            Progress::Recovering { trial, left } => self.keep_slot(phase, trial, Some(left)),
-            Progress::NeedsRestarts => self.read_own_pods(),
-            Progress::Partial => self.give_up_slot(ending),
-            Progress::Done => self.complete(trial),
-        }
-    }
-
-    fn progress(&self, trial: Trial, ending: &RolloutEnding) -> Progress {
         let parent = self.parent;
         let is_ready = match ending {
-            RolloutEnding::Complete { .. } => ending.is_ready() || ending.has_changed_nothing(),
+            RolloutEnding::Complete { .. } => ending.is_ready() || has_changed_nothing,
             RolloutEnding::Paused => parent.are_children_ready() && !parent.lacks_workload(),
             RolloutEnding::Waiting | RolloutEnding::Failed => false,
         };
         if !is_ready {
-            return Progress::Unready;
+            return self.keep_slot(phase, trial, None);
         }
-        let is_partial = ending.has_skipped() || matches!(ending, RolloutEnding::Paused);
+        let has_applied_all = matches!(ending, RolloutEnding::Complete { has_skipped: false, .. });
         // The cache may still have a workload that was just pruned.
-        let has_pods = if is_partial { parent.has_pods() } else { parent.has_applied_pods() };
+        let has_pods = if has_applied_all { parent.has_applied_pods() } else { parent.has_pods() };
         // Its user may have stopped the Pods, which frees the slot once another parent has proven the revision.
         if trial.was_running && !has_pods && (trial.counts_as_success || !self.census.is_proven()) {
-            return Progress::WithoutPods;
+            let command = self.rules.release_command(&parent.kubectl_name);
+            let message = format!(
+                "it has no Pods to show whether the revision works, so it keeps its slot; to release it: {command}"
+            );
+            let obstacle = Some(Readiness::in_progress("RolloutStopped", message));
+            return Decision { obstacle, ..self.keep_slot(phase, trial, Some(self.rules.recheck_interval())) };
         }
         if trial.has_relapsed {
             // `Ready` is older than the relapse if its write has failed, or the restart was short.
             let ready_since = parent.not_unready_since().unwrap_or(self.census.now.as_secs()).max(parent.state_since());
             let crashed_at = trial.crashed_at.max(self.last_crash(ready_since));
             let after_crash = crashed_at.and_then(|time| self.timeout_left(time));
-            let after_recovery = self.time_left(ready_since, self.relapse_time());
-            if let Some(left) = after_crash.max(after_recovery) {
-                return Progress::Recovering { trial: Trial { crashed_at, ..trial }, left };
-            }
-            if parent.restarts == Restarts::NotRead {
-                return Progress::NeedsRestarts;
+            match after_crash.max(self.time_left(ready_since, self.relapse_time())) {
+                Some(left) => return self.keep_slot(phase, Trial { crashed_at, ..trial }, Some(left)),
+                None if parent.restarts == Restarts::NotRead => return self.read_own_pods(),
+                None => {}
             }
         }
-        if is_partial { Progress::Partial } else { Progress::Done }
+        if has_applied_all { self.complete(trial) } else { self.give_up_slot(ending) }
     }
 
     fn keep_slot(&self, phase: RolloutPhase, trial: Trial, recheck: Option<Duration>) -> Decision {
@@ -111,12 +83,13 @@ impl Case<'_> {
 
     /// Lets the parent wait again. Its children may be of any revision, so it has completed none.
     pub(super) fn give_up_slot(&self, ending: &RolloutEnding) -> Decision {
-        let has_skipped = ending.has_skipped();
+        let has_skipped = matches!(ending, RolloutEnding::Complete { has_skipped: true, .. });
         let Notes { children, fields, workloads, unready_since, .. } = self.waiting_notes(None);
         let mut notes = Notes { has_skipped, children, fields, workloads, unready_since, ..Notes::default() };
         // The Pods of a paused parent run the revision, so they are checked for restarts.
         let is_paused = !has_skipped && !self.parent.has_deleted_claim && !self.parent.is_held();
-        if self.rules.is_automatic && is_paused && self.own_state().is_some() && !self.is_released() {
+        let is_released = self.parent.is_released_for(self.rules.revision());
+        if self.rules.is_automatic && is_paused && self.own_state().is_some() && !is_released {
             notes.trial = Trial { is_sentinel: true, is_spare: self.own_trial().is_spare, ..Trial::default() };
         }
         let mut state = self.state_in(self.waiting_phase(), notes);

@@ -1,4 +1,4 @@
-//! [`Capacity`]: how many slots there are, and which of them are free. It only counts.
+//! [`Capacity`]: how many slots there are, and which of them are free for which [`Rank`]. It only counts.
 //!
 //! A *holder*, which is a parent in its turn, occupies a slot for the repair timeout. If it occupies the slot for
 //! longer, it is *overdue*. Whether it does depends on what its failure is blamed on:
@@ -9,24 +9,35 @@
 //! | a disruption, or nothing yet | keeps it, unless the revision is proven or the next parent has nothing to lose |
 //! | an earlier fault, or a withdrawn revision | occupies no slot |
 
-use super::queue::Rank;
 use super::reservations::Reservations;
-use crate::object::Key;
-use crate::operator::rollout::RolloutPhase;
-use crate::operator::rollout::census::{Census, Role};
+use super::{Census, Key, Role, RolloutPhase};
 use alloc::collections::BTreeSet;
 
 /// The default limit is at most this part of the parents.
 const LARGEST_SHARE: usize = 10;
 
+/// The order in which waiting parents get a slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::operator::rollout) enum Rank {
+    Canary,
+    /// It has failed at an earlier revision, of which this one may be the correction.
+    FailedEarlier,
+    Edited,
+    Ready,
+    /// It has become unready recently, or its reconciles have failed, so its result says little about the revision.
+    Unready,
+    /// It has nothing to lose.
+    Broken,
+    /// In the older form, its children are ready but its reconciles have failed. It may keep its slot for ever.
+    Failing,
+}
+
 pub(super) struct Capacity<'a> {
     pub(super) census: Census<'a>,
     pub(super) reservations: &'a Reservations,
-    /// The rank of the first waiting parent.
     pub(super) next_rank: Option<Rank>,
 }
 
-/// The slots that waiting parents can take.
 pub(super) enum Vacancy {
     /// This many are free, and a canary waits.
     ForCanaries(usize),
@@ -58,7 +69,6 @@ impl Capacity<'_> {
         let free = limit.saturating_sub(occupied);
         let awaits_canary = || self.recent(Role::Canary) > 0 || (overdue > 0 && self.census.count(Role::Canary) > 0);
         let are_all_in_doubt = || !self.census.is_proven() && self.census.old(Role::Doubtful) == occupied;
-
         if free > 0 && self.next_rank == Some(Rank::Canary) {
             Vacancy::ForCanaries(free)
         } else if free > 0 && !awaits_canary() {

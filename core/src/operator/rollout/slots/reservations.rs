@@ -3,9 +3,8 @@
 //! A slot is reserved before the write that records it. That write has the parent's version as a precondition, so any
 //! later version shows whether it has happened. Until the cache has one, the reservation counts, even after a timeout.
 
+use super::{Candidate, ParentCache, Role};
 use crate::object::{Key, Version};
-use crate::operator::rollout::Candidate;
-use crate::operator::rollout::census::{ParentCache, Role};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -13,14 +12,13 @@ use alloc::vec::Vec;
 #[derive(Default)]
 pub(super) struct Reservations(BTreeMap<Key, Reservation>);
 
-struct Reservation {
+pub(super) struct Reservation {
     uid: String,
     /// The precondition of the write.
-    version: Version,
+    pub(super) version: Version,
     /// Writes with that precondition that may still be applied.
     writes: u32,
-    /// The roles that the write gives the parent.
-    roles: Vec<Role>,
+    pub(super) roles: Vec<Role>,
 }
 
 impl Reservations {
@@ -31,7 +29,6 @@ impl Reservations {
         self.0.insert(key.clone(), Reservation { uid: parent.uid.clone(), version, writes, roles });
     }
 
-    /// The server has rejected one write.
     pub(super) fn cancel(&mut self, key: &Key) {
         let Some(reservation) = self.0.get_mut(key) else { return };
         reservation.writes -= 1;
@@ -48,12 +45,8 @@ impl Reservations {
         });
     }
 
-    pub(super) fn roles(&self, key: &Key) -> Option<&[Role]> {
-        self.0.get(key).map(|reservation| &*reservation.roles)
-    }
-
-    pub(super) fn is_for_version(&self, key: &Key, version: &str) -> bool {
-        self.0.get(key).is_some_and(|reservation| reservation.version.as_str() == version)
+    pub(super) fn get(&self, key: &Key) -> Option<&Reservation> {
+        self.0.get(key)
     }
 
     pub(super) fn count(&self, role: Role) -> usize {

@@ -5,7 +5,6 @@ mod blame;
 mod creation;
 mod ending;
 mod format;
-mod frozen;
 mod inheritance;
 mod restoration;
 mod settings;

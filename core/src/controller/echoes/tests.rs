@@ -85,29 +85,40 @@ fn echo_runs_the_key_only_after_a_success_whenever_it_arrives() {
     }
 }
 
+/// Pairs of a replaced version and its successor.
+type Versions = &'static [(u32, u32)];
+
+/// True if the key runs at once after a failed run that has made `writes`, and during which `updates` have arrived.
+fn runs_after_failure(writes: Versions, updates: Versions) -> bool {
+    let mut world = World::new();
+    for (replaced, result) in writes {
+        world.write(*replaced, *result);
+    }
+    for (old, new) in updates {
+        world.update(*old, *new);
+    }
+    world.end(failure());
+    world.starts()
+}
+
 #[test]
 fn update_that_includes_a_change_of_another_client_runs_the_key() {
-    type Versions = &'static [(u32, u32)];
-    let cases: [(Versions, Versions, bool); 7] = [
-        (&[(1, 2), (2, 3)], &[(1, 3)], false),
-        (&[(1, 2), (2, 2), (2, 3)], &[(1, 2), (2, 3)], false),
-        (&[(2, 3)], &[(1, 3)], true),
-        (&[(1, 2)], &[(1, 3)], true),
-        (&[(1, 2)], &[(1, 2), (2, 3)], true),
-        (&[(1, 2), (3, 4)], &[(1, 4)], true),
-        (&[(2, 2)], &[(1, 2)], true),
+    let cases: [(&str, Versions, Versions); 5] = [
+        ("before the write", &[(2, 3)], &[(1, 3)]),
+        ("after the write", &[(1, 2)], &[(1, 3)]),
+        ("in an update of its own", &[(1, 2)], &[(1, 2), (2, 3)]),
+        ("between two writes", &[(1, 2), (3, 4)], &[(1, 4)]),
+        ("before a write without effect", &[(2, 2)], &[(1, 2)]),
     ];
-    for (writes, updates, runs) in cases {
-        let mut world = World::new();
-        for (replaced, result) in writes {
-            world.write(*replaced, *result);
-        }
-        for (old, new) in updates {
-            world.update(*old, *new);
-        }
-        world.end(failure());
-        assert_eq!(world.starts(), runs, "{writes:?} {updates:?}");
+    for (place, writes, updates) in cases {
+        assert!(runs_after_failure(writes, updates), "the other client's change is {place}");
     }
+}
+
+#[test]
+fn update_that_has_only_the_writes_of_a_failed_run_is_dropped() {
+    assert!(!runs_after_failure(&[(1, 2), (2, 3)], &[(1, 3)]), "one update stands for two writes");
+    assert!(!runs_after_failure(&[(1, 2), (2, 2), (2, 3)], &[(1, 2), (2, 3)]), "one write had no effect");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! [`Dependencies`]: which keys have read what from one cache.
 //!
-//! Each query is filed under a hash, its *topic*. An event computes the topics that it may concern from the object's key, its
-//! index values and its labels, so its cost does not depend on the number of keys.
+//! Each query is filed under its hash. An event computes the hashes of the queries that it may concern from the
+//! object's key, its index values and its labels, so its cost does not depend on the number of keys.
 
 mod selectors;
 
@@ -32,7 +32,7 @@ pub enum Query {
 }
 
 impl Query {
-    fn topic(&self, hasher: &FixedState) -> u64 {
+    fn hash_with(&self, hasher: &FixedState) -> u64 {
         match self {
             Query::Key(key) => hasher.hash_one(key.as_str()),
             Query::Index(name, value) => hasher.hash_one((name, value)),
@@ -63,12 +63,18 @@ pub fn index_values<T>(indexers: &Indexers<T>, name: &str, object: &Obj<T>, foun
 
 /// One query, and the keys whose reconciles have made it.
 struct Readers {
-    topic: u64,
+    hash: u64,
     query: Arc<Query>,
     /// Where a selector is in the [`SelectorIndex`].
     path: Box<[Link]>,
-    /// True if the key's current reconcile has made the read.
-    keys: HashMap<Key, bool, FixedState>,
+    keys: HashMap<Key, ReadBy, FixedState>,
+}
+
+/// Which reconcile of a key has last made a read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ReadBy {
+    CurrentRun,
+    EarlierRun,
 }
 
 /// The reads of one cache by one controller.
@@ -78,6 +84,7 @@ pub struct Dependencies {
     /// How many queries read each index.
     indexes: BTreeMap<String, usize>,
     selectors: SelectorIndex,
+    /// The queries of each key.
     by_key: HashMap<Key, SmallVec<[Arc<Query>; 2]>, FixedState>,
 }
 
@@ -96,25 +103,26 @@ impl Dependencies {
 
     /// Records a read. Call it before reading, so that no change falls between the two.
     pub fn register(&mut self, reader: &Key, query: Query) {
-        let topic = query.topic(&self.hasher);
+        let hash = query.hash_with(&self.hasher);
         let mut entry =
-            self.readers.entry(topic, |known| *known.query == query, |known| known.topic).or_insert_with(|| {
+            self.readers.entry(hash, |known| *known.query == query, |known| known.hash).or_insert_with(|| {
                 let mut path = Box::default();
                 match &query {
                     Query::Key(_) => {}
                     Query::Index(name, _) => *self.indexes.entry(name.clone()).or_default() += 1,
-                    Query::Selector(namespace, selector) => path = self.selectors.insert(namespace, selector, topic),
+                    Query::Selector(namespace, selector) => path = self.selectors.insert(namespace, selector, hash),
                 }
-                Readers { topic, query: Arc::new(query), path, keys: HashMap::with_hasher(self.hasher.clone()) }
+                Readers { hash, query: Arc::new(query), path, keys: HashMap::with_hasher(self.hasher.clone()) }
             });
-        if entry.get_mut().keys.insert(reader.clone(), true).is_none() {
+        let is_new_reader = entry.get_mut().keys.insert(reader.clone(), ReadBy::CurrentRun).is_none();
+        if is_new_reader {
             self.by_key.entry(reader.clone()).or_default().push(Arc::clone(&entry.get().query));
         }
     }
 
     /// Ends a reconcile. A failed one may have stopped before some reads, so it keeps the earlier ones too.
     pub fn finish(&mut self, reader: &Key, succeeded: bool) {
-        self.retain(reader, |was_read| was_read || !succeeded);
+        self.retain(reader, |read_by| read_by == ReadBy::CurrentRun || !succeeded);
     }
 
     /// Removes all reads of a key.
@@ -122,20 +130,24 @@ impl Dependencies {
         self.retain(reader, |_| false);
     }
 
-    /// Forgets the reads of `reader` that `keep` rejects. `keep` receives true if the current reconcile has made the
-    /// read, and that flag is reset. A query without readers is removed.
-    fn retain(&mut self, reader: &Key, keep: impl Fn(bool) -> bool) {
+    /// Forgets the reads of `reader` that `keep` rejects. The others count as those of an earlier run from now on. A
+    /// query without readers is removed.
+    fn retain(&mut self, reader: &Key, keep: impl Fn(ReadBy) -> bool) {
         let Some(queries) = self.by_key.get_mut(reader) else { return };
         queries.retain(|query| {
             let Ok(mut entry) =
-                self.readers.find_entry(query.topic(&self.hasher), |known| Arc::ptr_eq(&known.query, query))
+                self.readers.find_entry(query.hash_with(&self.hasher), |known| Arc::ptr_eq(&known.query, query))
             else {
                 return false;
             };
             let keys = &mut entry.get_mut().keys;
-            if keep(keys.get_mut(reader).is_some_and(core::mem::take)) {
+            if let Some(read_by) = keys.get_mut(reader)
+                && keep(*read_by)
+            {
+                *read_by = ReadBy::EarlierRun;
                 return true;
             }
+
             keys.remove(reader);
             if keys.is_empty() {
                 let (removed, _) = entry.remove();
@@ -143,7 +155,9 @@ impl Dependencies {
                     Query::Key(_) => {}
                     Query::Index(name, _) => {
                         let (name, count) = self.indexes.remove_entry(name).expect("every query is counted");
-                        self.indexes.extend((count > 1).then_some((name, count - 1)));
+                        if count > 1 {
+                            self.indexes.insert(name, count - 1);
+                        }
                     }
                     Query::Selector(..) => self.selectors.remove(&removed.path),
                 }
@@ -157,7 +171,7 @@ impl Dependencies {
 
     /// True if any key has made this read.
     pub fn is_read(&self, query: &Query) -> bool {
-        self.readers.find(query.topic(&self.hasher), |known| *known.query == *query).is_some()
+        self.readers.find(query.hash_with(&self.hasher), |known| *known.query == *query).is_some()
     }
 
     /// The reads of a key.
@@ -174,23 +188,28 @@ impl Dependencies {
         index_values: impl Fn(&str, &mut dyn FnMut(&str)),
         keys: &mut Vec<Key>,
     ) {
-        let mut topics = SmallVec::<[u64; 4]>::new();
-        topics.push(self.hasher.hash_one(object.as_str()));
+        let mut hashes = SmallVec::<[u64; 4]>::new();
+        hashes.push(self.hasher.hash_one(object.as_str()));
         for name in self.indexes.keys() {
-            index_values(name, &mut |value| topics.push(self.hasher.hash_one((name, value))));
+            index_values(name, &mut |value| hashes.push(self.hasher.hash_one((name, value))));
         }
         if !self.selectors.is_empty() {
             for node in states.clone().flat_map(|state| self.selectors.reached(object.namespace(), state)) {
-                topics.extend(self.selectors.topics(node));
+                hashes.extend(self.selectors.query_hashes(node));
             }
         }
-        topics.sort_unstable();
-        topics.dedup();
-        for topic in topics {
+        hashes.sort_unstable();
+        hashes.dedup();
+
+        for hash in hashes {
             // A collision of all 64 bits costs one needless reconcile.
-            for readers in self.readers.iter_hash(topic).filter(|readers| readers.topic == topic) {
-                if !matches!(&*readers.query, Query::Selector(_, selector) if !states.clone().any(|state| selector.matches(state)))
-                {
+            for readers in self.readers.iter_hash(hash).filter(|readers| readers.hash == hash) {
+                let is_affected = match &*readers.query {
+                    Query::Key(_) | Query::Index(..) => true,
+                    // The index of selectors does not check every requirement.
+                    Query::Selector(_, selector) => states.clone().any(|state| selector.matches(state)),
+                };
+                if is_affected {
                     keys.extend(readers.keys.keys().cloned());
                 }
             }
@@ -289,7 +308,7 @@ mod tests {
         dependencies.affected(Key::new("x", "o").borrowed(), [&object].into_iter(), |_, _| {}, &mut affected);
         assert_eq!(affected, [Key::new("x", "7")], "{selector}");
         let nodes = dependencies.selectors.reached("x", &object);
-        nodes.len() + nodes.iter().flat_map(|node| dependencies.selectors.topics(*node)).count()
+        nodes.len() + nodes.iter().flat_map(|node| dependencies.selectors.query_hashes(*node)).count()
     }
 
     #[test]

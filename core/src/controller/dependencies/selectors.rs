@@ -3,6 +3,16 @@
 //! It is a trie of hashes with one root for each namespace. A selector is a path with one node for each requirement that
 //! needs a label to be present, and an `in` list has one edge to its node for each value. An event visits only the nodes whose
 //! requirements the object meets. `!=`, `notin`, `!` and the bounds of `<` and `>` are left to the caller.
+//!
+//! For example, `app=web,tier in (a,b),!canary` in the namespace `shop` is this path:
+//!
+//! ```text
+//! root of shop ── app=web ──► node ─┬─ tier=a ─┬─► node ── End ──► the hash of the query
+//!                                   └─ tier=b ─┘
+//! ```
+//!
+//! A node is not stored. It is the hash of the node before it and of its requirement, so selectors that begin alike
+//! share their nodes.
 
 use crate::object::Meta;
 use crate::selector::{LabelSelector, LabelTest, Requirement};
@@ -13,6 +23,9 @@ use foldhash::quality::FixedState;
 use hashbrown::HashMap;
 use smallvec::SmallVec;
 
+/// The target of an [`Edge::Branch`].
+const NOWHERE: u64 = 0;
+
 /// The meaning of an edge.
 #[derive(Hash)]
 enum Edge<'a> {
@@ -22,7 +35,7 @@ enum Edge<'a> {
     Present(&'a str),
     /// A path goes on from here. It leads nowhere, and saves looking up every label at the other nodes.
     Branch,
-    /// A path ends here. The edge leads to the topic of its selector.
+    /// A path ends here. The edge leads to the hash of the selector's query.
     End,
 }
 
@@ -48,20 +61,22 @@ impl SelectorIndex {
         self.edges.is_empty()
     }
 
-    /// Files a selector under `topic`. Pass the result to [`remove`](Self::remove).
-    pub(super) fn insert(&mut self, namespace: &str, selector: &LabelSelector, topic: u64) -> Box<[Link]> {
+    /// Adds the path of a selector, which ends at `query_hash`. Pass the result to [`remove`](Self::remove).
+    pub(super) fn insert(&mut self, namespace: &str, selector: &LabelSelector, query_hash: u64) -> Box<[Link]> {
         let mut remaining: Vec<_> = selector.requirements().filter(|needed| !edges_of(needed).is_empty()).collect();
         let mut node = self.hasher.hash_one(namespace);
         let mut path = Vec::new();
-        // Lists that overlap with others come last, where few events reach them.
+        // The requirement with the least overlap is next. So `in` lists that share values with other selectors' come
+        // last, where few events reach them.
         while let Some(next) = (0..remaining.len()).min_by_key(|index| self.overlap(node, remaining[*index])) {
             let requirement = remaining.remove(next);
             let target = self.target(node, requirement);
             path.extend(edges_of(requirement).into_iter().map(|edge| Link { edge: self.edge(node, edge), target }));
-            path.push(Link { edge: self.edge(node, Edge::Branch), target: 0 });
+            path.push(Link { edge: self.edge(node, Edge::Branch), target: NOWHERE });
             node = target;
         }
-        path.push(Link { edge: self.edge(node, Edge::End), target: topic });
+        path.push(Link { edge: self.edge(node, Edge::End), target: query_hash });
+
         for link in &path {
             let targets = self.edges.entry(link.edge).or_insert_with(|| HashMap::with_hasher(self.hasher.clone()));
             *targets.entry(link.target).or_default() += 1;
@@ -85,6 +100,7 @@ impl SelectorIndex {
 
     /// The nodes whose requirements an object meets.
     pub(super) fn reached(&self, namespace: &str, object: &impl Meta) -> SmallVec<[u64; 8]> {
+        // A breadth-first search from two roots: that of all namespaces, and that of the object's.
         let mut nodes = SmallVec::new();
         nodes.push(self.hasher.hash_one(""));
         if !namespace.is_empty() {
@@ -104,8 +120,8 @@ impl SelectorIndex {
         nodes
     }
 
-    /// The topics of the selectors whose paths end at `node`.
-    pub(super) fn topics(&self, node: u64) -> impl Iterator<Item = u64> {
+    /// The query hashes of the selectors whose paths end at `node`.
+    pub(super) fn query_hashes(&self, node: u64) -> impl Iterator<Item = u64> {
         self.targets(node, Edge::End)
     }
 
@@ -120,10 +136,12 @@ impl SelectorIndex {
         existing.map(|targets| targets.len() - usize::from(targets.contains_key(&own))).sum()
     }
 
+    /// The key in `edges` of an edge that leaves `node`.
     fn edge(&self, node: u64, edge: Edge<'_>) -> u64 {
         self.hasher.hash_one((node, edge))
     }
 
+    /// The node to which `requirement` leads from `node`.
     fn target(&self, node: u64, requirement: &Requirement) -> u64 {
         self.hasher.hash_one((node, edges_of(requirement)))
     }

@@ -1,4 +1,10 @@
 //! [`Backoff`]: how long a key waits after a failed reconcile.
+//!
+//! The key waits for the longest of these:
+//!
+//! - the rate limiter's delay, which grows with the failures in a row;
+//! - the `Retry-After` of the reconcile's last response, up to [`Limiter::CAP`];
+//! - the delay in a [`Verdict::RetryAfter`], which the controller applies itself.
 
 use super::dispatch::Run;
 use super::outcome::Verdict;
@@ -16,16 +22,18 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// Sets the shortest delay before `run` is retried. `limiter` receives the key and its earlier failures in a row. If it
-    /// returns `None`, the default limiter decides.
+    /// Sets the shortest delay before `run` is retried. `limiter` receives the key and its earlier failures in a row.
+    /// If it returns `None`, the default limiter decides.
     pub fn apply(self, run: &mut Run, verdict: &Verdict, limiter: impl FnOnce(&Key, u32) -> Option<Duration>) {
-        if matches!(verdict, Verdict::Done | Verdict::RequeueAfter(_) | Verdict::GiveUp(_)) {
-            return;
-        }
-        if !(self.keeps_requested_delay && matches!(verdict, Verdict::RetryAfter(..))) {
-            let failures = run.attempt() - 1;
-            let delay = limiter(run.key(), failures).unwrap_or_else(|| Limiter::default().backoff(failures));
-            run.delay_retry(delay);
+        let asks_limiter = match verdict {
+            Verdict::Done | Verdict::RequeueAfter(_) | Verdict::GiveUp(_) => return,
+            Verdict::RetryAfter(..) => !self.keeps_requested_delay,
+            Verdict::Retry(_) | Verdict::Panicked(_) | Verdict::Unanswered | Verdict::CutShort(_) => true,
+        };
+        if asks_limiter {
+            let earlier_failures = run.attempt() - 1;
+            let delay = limiter(run.key(), earlier_failures);
+            run.delay_retry(delay.unwrap_or_else(|| Limiter::default().backoff(earlier_failures)));
         }
         run.delay_retry(self.retry_after.unwrap_or_default().min(Limiter::CAP));
     }

@@ -1,12 +1,18 @@
 //! [`Conclusion`]: what the library does when a reconciler that returns an [`End`] has ended.
 //!
-//! ```text
-//! error, panic, timeout, or a failed call ─┬─ the namespace, or a child in a cleanup, is being deleted ─► Waiting
-//!                                          ├─ a recent conflict or lost response ─► Retrying     Ready stays
-//!                                          └─► Failed
-//! the rollout has no slot for the parent ─► AwaitingRollout
-//! End ─► Complete, Waiting or Paused                                       only Complete prunes
-//! ```
+//! The first row that applies decides. A *retryable failure* is an error that asks for a plain retry, or a failed call
+//! that the reconciler has ignored.
+//!
+//! | The reconcile | Conclusion |
+//! |---|---|
+//! | Returned an `End`, and no call has failed | As the `End` says; `AwaitingRollout` if it lacks a slot and is not paused |
+//! | Failed, but did not time out, after only the rollout had refused a call | `AwaitingRollout` |
+//! | Had a retryable failure, and its namespace is being deleted | `Waiting` |
+//! | Had a retryable failure, and `delete_children` waits for a child | `Waiting` |
+//! | Had a retryable failure that is transient, and has failed for under 5 s | `Retrying`, so `Ready` stays |
+//! | Failed in any other way | `Failed` |
+//!
+//! Only `Complete` prunes.
 
 mod end;
 #[cfg(test)]
@@ -26,7 +32,7 @@ use end::EndKind;
 /// How long conflicts and lost responses are retried before `Ready` shows them. The default backoff makes ten attempts in it.
 const TRANSIENT_FAILURE_TIME: Duration = Duration::from_secs(5);
 
-/// A reconciler may wait for something outside the cluster, of which no event tells.
+/// A reconciler may wait for something outside the cluster, which causes no event.
 pub(crate) const WAITING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// How long one process tries a cleanup at least. The deadline may have passed while the operator was down.
@@ -70,30 +76,38 @@ pub(crate) enum Conclusion {
 }
 
 impl Conclusion {
-    /// Decides how a reconcile ends.
+    /// Decides how a reconcile ends, by the table of the [module](self).
     pub(crate) fn of(facts: ReconcileFacts) -> Self {
-        let end = match (facts.returned, facts.failed_call) {
-            (Ok(end), None) => end,
+        let waiting =
+            |reason, message: &str| Conclusion::Waiting(Readiness::in_progress(reason, message), WAITING_INTERVAL);
+        match (facts.returned, facts.failed_call) {
+            (Ok(end), None) => Conclusion::of_end(end, facts.awaits_rollout),
             (Err(verdict), None) if facts.was_refused_a_slot && !matches!(verdict, Verdict::CutShort(_)) => {
-                return Conclusion::AwaitingRollout(None);
+                Conclusion::AwaitingRollout(None)
             }
+
+            // The retryable failures.
             (Err(Verdict::Retry(_)), _) | (Ok(_), Some(_)) if facts.is_namespace_terminating => {
-                let message = "no child can be created while its namespace is being deleted";
-                return Conclusion::Waiting(Readiness::in_progress("NamespaceTerminating", message), WAITING_INTERVAL);
+                waiting("NamespaceTerminating", "no child can be created while its namespace is being deleted")
             }
             (Err(Verdict::Retry(_)) | Ok(_), Some(message)) if facts.awaits_deletion => {
-                return Conclusion::Waiting(Readiness::in_progress("Terminating", message), WAITING_INTERVAL);
+                waiting("Terminating", &message)
             }
             (Err(Verdict::Retry(error)), _) | (Ok(_), Some(error)) => {
                 let is_tolerated = facts.is_transient && facts.failing_for < TRANSIENT_FAILURE_TIME;
                 let verdict = Verdict::Retry(error);
-                return if is_tolerated { Conclusion::Retrying(verdict) } else { Conclusion::Failed(verdict) };
+                if is_tolerated { Conclusion::Retrying(verdict) } else { Conclusion::Failed(verdict) }
             }
-            (Err(verdict), _) => return Conclusion::Failed(verdict),
-        };
+
+            (Err(verdict), _) => Conclusion::Failed(verdict),
+        }
+    }
+
+    /// The conclusion of a reconcile in which nothing has failed.
+    fn of_end(end: End, awaits_rollout: bool) -> Self {
         match end.kind {
             EndKind::Paused => Conclusion::Paused(end.requeue),
-            EndKind::Complete | EndKind::Waiting(_) if facts.awaits_rollout => Conclusion::AwaitingRollout(end.requeue),
+            EndKind::Complete | EndKind::Waiting(_) if awaits_rollout => Conclusion::AwaitingRollout(end.requeue),
             EndKind::Complete => Conclusion::Complete(end.requeue),
             EndKind::Waiting(readiness) => Conclusion::Waiting(readiness, end.requeue.unwrap_or(WAITING_INTERVAL)),
         }
@@ -132,6 +146,9 @@ impl Conclusion {
 
     /// Decides about the finalizer after a cleanup. The parent's deletion began `deleted_for` ago, and this process first ran
     /// the cleanup `tried_for` ago.
+    ///
+    /// For example, with a deadline of 10 min, an operator that starts an hour after the deletion still tries for a
+    /// minute.
     pub(crate) fn after_cleanup(
         &self,
         deadline: Option<Duration>,
@@ -145,7 +162,9 @@ impl Conclusion {
             Conclusion::Retrying(verdict) | Conclusion::Failed(verdict) => failure_cause(verdict),
         };
         let Some(deadline) = deadline else { return AfterCleanup::Wait(None) };
-        let left = deadline.saturating_sub(deleted_for).max(deadline.min(MIN_CLEANUP_TIME).saturating_sub(tried_for));
+        let until_deadline = deadline.saturating_sub(deleted_for);
+        let until_tried_enough = deadline.min(MIN_CLEANUP_TIME).saturating_sub(tried_for);
+        let left = until_deadline.max(until_tried_enough);
         if left.is_zero() {
             AfterCleanup::GiveUp(format!(
                 "gave up the cleanup after {deadline:?}, so resources may be left: {obstacle}"

@@ -19,6 +19,28 @@
 //! reconciles, reports each with [`finished`](Controller::finished), and calls again at
 //! [`next_deadline`](Controller::next_deadline). The [module documentation](super) has a complete example.
 //!
+//! # How a key gets into the queue
+//!
+//! | Cause | Call | The key is ready | Priority |
+//! |---|---|---|---|
+//! | An event | [`enqueue`](Controller::enqueue), `enqueue_event` | After the debounce | Normal |
+//! | A list or a resync | `enqueue_event` | At once | Low |
+//! | An event that was deferred during a run | `enqueue_event_since` | After the rest of its debounce | Normal |
+//! | The end of a hold | `return_held` | At once | Normal, or low if demoted |
+//! | A retry or a requeue | [`finished`](Controller::finished), [`enqueue_after`] | After a delay | Normal, or low if demoted |
+//! | Work of the library alone | [`follow_up_after`] | After a delay | Normal |
+//!
+//! - The *backlog* is the keys of low priority. A key is *demoted* when its next run has to wait with them, because it
+//!   has failed after a long wait for the server. An event of normal priority ends that.
+//! - A key is *held* if the caller of `next_if` has refused it. It leaves the queue until the caller returns it.
+//! - A *follow-up* is a run that does not call the reconciler, for example to write delayed progress to the status.
+//! - A *trigger* is the number that says what has queued a key. It is 0 for a retry or requeue, [`FOLLOW_UP_SOURCE`]
+//!   for a follow-up, and otherwise the driver's choice. The queue stores it as an [`Origin`].
+//!
+//! The queue has one timer for each key. The debounce, the retry and the requeue share it, and the earliest wins.
+//!
+//! # Deadlines
+//!
 //! If reconciles have a deadline, the driver cancels a run at its [`Run::deadline`] and reports that with
 //! [`cut_short`](Controller::cut_short). [`overdue`](Controller::overdue) returns the runs that it could not cancel:
 //!
@@ -62,8 +84,8 @@ pub struct Run {
     key: Key,
     attempt: u32,
     ticket: Ticket,
-    /// Identifies the run to the tracker of deadlines.
-    number: u64,
+    /// Identifies the run to the [`RunTracker`].
+    tracker_id: u64,
     /// How many runs the controller had started, this one included.
     pub(super) serial: u64,
     /// The priority with which the key has waited.
@@ -74,12 +96,12 @@ pub struct Run {
     origin: Origin,
     pub(super) queued_at: Time,
     started: Time,
+    /// See [`delay_retry`](Self::delay_retry).
     min_retry_delay: Duration,
 }
 
 impl Run {
-    /// The index of the source whose event queued the key, as given to [`Controller::enqueue_from`]; 0 for a retry or
-    /// requeue.
+    /// The trigger that has queued the key, as given to [`Controller::enqueue_from`]; 0 for a retry or requeue.
     #[doc(hidden)]
     pub fn source(&self) -> u16 {
         self.origin.number()
@@ -131,9 +153,10 @@ pub struct Controller {
     workers: usize,
     phase: DispatchPhase,
     counts: Counts,
+    /// The deadlines of the running reconciles.
     tracker: RunTracker,
     debounce: Duration,
-    /// The keys that are waiting out the debounce, with the source of their first event.
+    /// The keys that are waiting out the debounce, with the trigger of their first event.
     debounced: BTreeMap<Key, Origin>,
     /// The timers of [`follow_up_after`]. They are apart from the queue's, which keeps only a key's earliest one.
     follow_ups: WorkQueue<Key>,
@@ -172,36 +195,39 @@ impl Controller {
         self.enqueue_event(now, key, Priority::Normal, Origin::UNNAMED.number())
     }
 
-    /// Like [`enqueue`](Self::enqueue), with a priority and the index of the event's source, which [`Run::source`]
-    /// returns. Low-priority keys are not debounced.
+    /// Like [`enqueue`](Self::enqueue), with a priority, and a trigger for [`Run::source`]. Low-priority keys are not
+    /// debounced.
     #[doc(hidden)]
-    pub fn enqueue_event(&mut self, now: Time, key: Key, priority: Priority, source: u16) -> bool {
-        self.enqueue_past_event(now, now, key, priority, source)
+    pub fn enqueue_event(&mut self, now: Time, key: Key, priority: Priority, trigger: u16) -> bool {
+        self.enqueue_event_since(now, now, key, priority, trigger)
     }
 
-    /// Like [`enqueue_event`](Self::enqueue_event), for an event whose debounce has begun at `at`.
-    pub(super) fn enqueue_past_event(
+    /// Like [`enqueue_event`](Self::enqueue_event), for an event whose debounce began when it `arrived`.
+    pub(super) fn enqueue_event_since(
         &mut self,
         now: Time,
-        at: Time,
+        arrived: Time,
         key: Key,
         priority: Priority,
-        source: u16,
+        trigger: u16,
     ) -> bool {
-        let debounce = self.debounce.saturating_sub(now.since(at));
+        let debounce = self.debounce.saturating_sub(now.since(arrived));
         if debounce.is_zero() || priority == Priority::Low {
-            return self.enqueue_from(now, key, priority, source);
+            return self.enqueue_from(now, key, priority, trigger);
         }
+
+        // A run that is queued and has not started yet will see this event too, so the event needs no timer.
         let now = self.clock.advance(now);
         self.queue.advance(now);
-        // A run that has not started yet will see this event too.
         if self.queue.state(&key).is_some_and(|state| matches!(state.place, Place::Ready | Place::ProcessingAgain)) {
-            return self.enqueue_from(now, key, priority, source);
+            return self.enqueue_from(now, key, priority, trigger);
         }
+
+        // The key's timer would queue a demoted key with the backlog, and knows no trigger.
         self.queue.end_demotion(&key);
         let added = self.queue.add_after(now, key.clone(), debounce);
         if added {
-            self.debounced.entry(key).or_insert(Origin::from_number(source));
+            self.debounced.entry(key).or_insert(Origin::from_number(trigger));
         }
         self.check_step();
         added
@@ -209,8 +235,8 @@ impl Controller {
 
     /// Like [`enqueue_event`](Self::enqueue_event), without the debounce.
     #[doc(hidden)]
-    pub fn enqueue_from(&mut self, now: Time, key: Key, priority: Priority, source: u16) -> bool {
-        let added = self.queue.add_from(self.clock.advance(now), key, priority, Origin::from_number(source));
+    pub fn enqueue_from(&mut self, now: Time, key: Key, priority: Priority, trigger: u16) -> bool {
+        let added = self.queue.add_from(self.clock.advance(now), key, priority, Origin::from_number(trigger));
         self.check_step();
         added
     }
@@ -237,7 +263,7 @@ impl Controller {
         self.next_if(now, |_, _| true)
     }
 
-    /// Like [`next`](Self::next), but removes the keys for which `may_run(key, source)` is false from the queue,
+    /// Like [`next`](Self::next), but removes the keys for which `may_run(key, trigger)` is false from the queue,
     /// without counting a reconcile or resetting their backoff. The caller must enqueue them again later.
     #[doc(hidden)]
     pub fn next_if(&mut self, now: Time, may_run: impl FnMut(&Key, u16) -> bool) -> Option<Run> {
@@ -277,13 +303,13 @@ impl Controller {
         self.queue.end_demotion(&key);
         let attempt = self.queue.retries(&key).saturating_add(1);
         self.counts.reconciles += 1;
-        let (number, deadline) = self.tracker.start(now, &key, attempt);
+        let (tracker_id, deadline) = self.tracker.start(now, &key, attempt);
         self.check_step();
         Run {
             key,
             attempt,
             ticket,
-            number,
+            tracker_id,
             serial: self.counts.reconciles,
             priority,
             was_demoted,
@@ -295,13 +321,13 @@ impl Controller {
         }
     }
 
-    /// Returns a key that [`next_if`](Self::next_if) removed to the queue. A demoted key returns to the backlog.
-    pub(super) fn release(&mut self, now: Time, key: Key, source: u16) -> bool {
+    /// Returns a held key to the queue. A demoted key returns to the backlog.
+    pub(super) fn return_held(&mut self, now: Time, key: Key, trigger: u16) -> bool {
         let priority = self.queue.returning_priority(&key);
-        self.enqueue_from(now, key, priority, source)
+        self.enqueue_from(now, key, priority, trigger)
     }
 
-    /// Makes the next run of this key wait with the backlog, unless a live event enqueues the key after this call.
+    /// Makes the next run of this key wait with the backlog, unless an event of normal priority follows this call.
     pub(super) fn demote(&mut self, run: &Run) {
         self.queue.demote(&run.ticket);
     }
@@ -329,14 +355,14 @@ impl Controller {
     /// If another controller started the run.
     pub fn finished(&mut self, now: Time, run: Run, verdict: Verdict) -> Finished {
         let now = self.clock.advance(now);
-        let Run { key, attempt, ticket, number, queued_at, started, min_retry_delay, .. } = run;
+        let Run { key, attempt, ticket, tracker_id, queued_at, started, min_retry_delay, .. } = run;
         self.counts.record(&verdict);
         let due = self.schedule_next_run(now, &key, &verdict, min_retry_delay);
         if !verdict.is_success() {
             self.replace_follow_up_with_reconcile(now, &key);
         }
         self.queue.done(now, ticket);
-        self.tracker.end(number);
+        self.tracker.end(tracker_id);
         self.check_step();
         let queued_for = started.since(queued_at);
         let duration = now.since(started);
@@ -371,7 +397,8 @@ impl Controller {
         is_scheduled.then(|| self.queue.state(key).and_then(|state| state.due).unwrap_or(now))
     }
 
-    /// Gives the time of a failing key's follow-up to a reconcile. The follow-up would succeed, and reset the backoff.
+    /// Turns the pending follow-up of a failing key into a reconcile at the same time. The follow-up would succeed, and
+    /// so reset the backoff.
     fn replace_follow_up_with_reconcile(&mut self, now: Time, key: &Key) {
         let Some(due) = self.follow_ups.state(key).and_then(|state| state.due) else { return };
         self.follow_ups.cancel_delay_of(key);
@@ -512,14 +539,14 @@ impl Controller {
 
     fn check_counts(&self) {
         assert!(self.queue.processing() <= self.workers, "more runs than workers");
-        let ending = matches!(self.phase, DispatchPhase::Draining | DispatchPhase::Stopping);
-        assert_eq!(ending, self.queue.is_shutting_down(), "the queue shuts down with its controller");
+        let is_stopping = matches!(self.phase, DispatchPhase::Draining | DispatchPhase::Stopping);
+        assert_eq!(is_stopping, self.queue.is_shutting_down(), "the queue shuts down with its controller");
         let Counts { reconciles, done, requeued, failures, given_up, panics, unanswered, cut_short, overdue: _ } =
             self.counts;
         let ended = done + requeued + failures + given_up + panics + unanswered + cut_short;
         assert_eq!(reconciles, ended + self.queue.processing() as u64, "a run was lost");
-        let watched = if self.tracker.deadline().is_some() { self.queue.processing() } else { 0 };
-        assert_eq!(self.tracker.len(), watched, "the deadline of each running reconcile is tracked");
+        let tracked = if self.tracker.deadline().is_some() { self.queue.processing() } else { 0 };
+        assert_eq!(self.tracker.len(), tracked, "the deadline of each running reconcile is tracked");
     }
 }
 
@@ -531,7 +558,7 @@ pub fn enqueue_after(controller: &mut Controller, now: Time, key: Key, delay: Du
     controller.check_step();
 }
 
-/// The [`Run::source`] of a follow-up.
+/// The trigger of a follow-up, as [`Run::source`] returns it.
 pub const FOLLOW_UP_SOURCE: u16 = Origin::FOLLOW_UP.number();
 
 /// Schedules a run of `key` that does not call the reconciler. Any run that starts earlier cancels it, and any other
@@ -570,6 +597,7 @@ pub fn cancel_delay(controller: &mut Controller, run: &Run) {
 /// Cancels the retry or requeue of a key, and resets its failures. An event that is queued or being debounced still
 /// runs.
 pub fn forget_key(controller: &mut Controller, key: &Key) {
+    // The timer of a debounced key stands for its event.
     if !controller.debounced.contains_key(key) {
         controller.queue.cancel_delay_of(key);
     }

@@ -202,7 +202,7 @@ impl<W> Admission<W> {
                     // A whole namespace is a backlog, like an initial list.
                     controller.enqueue_from(now, key.clone(), Priority::Low, *trigger);
                 } else {
-                    controller.release(now, key.clone(), *trigger);
+                    controller.return_held(now, key.clone(), *trigger);
                 }
                 false
             });
@@ -273,7 +273,7 @@ impl<W> Admission<W> {
     /// Like [`recheck`](Self::recheck), for one key.
     pub fn recheck_key(&mut self, now: Time, controller: &mut Controller, key: &Key, reason: HoldReason) -> bool {
         let trigger = self.held.get_mut(&reason).and_then(|keys| keys.remove(key));
-        trigger.is_some_and(|trigger| controller.release(now, key.clone(), trigger))
+        trigger.is_some_and(|trigger| controller.return_held(now, key.clone(), trigger))
     }
 
     /// A write on behalf of `key` is about to be sent. It may outlast the reconcile.

@@ -1,83 +1,48 @@
-//! [`Echoes`]: keeps a failed reconcile's own writes to its parent from cutting its backoff short.
+//! [`Echoes`]: decides whether an update of a parent runs its key, when the reconciler may have caused that update.
 //!
-//! The *echo* of a write is its watch event. A reconciler that writes an error with a varying text to its status would otherwise
-//! run again at once, for ever. The echo of a reconcile that has succeeded does run the key, at the [`StatusPace`].
+//! The *echo* of a write is its watch event. Without this, a reconciler that writes an error with a varying text to its
+//! status would skip its backoff, and run again at once, for ever.
 //!
-//! ```text
-//! update ─► key is running ─► kept until the run ends ─► succeeded ─► enqueue
-//!    │                                  │ failed
-//!    └─► its last run has failed ───────┴─► only its own writes? ─► yes: drop; no: enqueue
-//! ```
+//! What an update does depends on how the key's [last run](LastRun) has ended, and on whether the update is
+//! [attributed](Attribution) to the key's own writes:
 //!
-//! An update is kept because it can arrive before the response to its write. It is compared by both of its versions, because it
-//! can stand for several writes. It arrives once from each source of the parents' kind.
+//! | The last run | Proven echo | Likely echo | Any other update |
+//! |---|---|---|---|
+//! | Succeeded, and changed the status | Enqueue after the delay of the [`LoopThrottle`] | Enqueue | Enqueue |
+//! | Succeeded otherwise | Enqueue | Enqueue | Enqueue |
+//! | Failed, and will be retried | Drop | Drop | Enqueue |
+//! | Gave up | Drop | Enqueue after 16 s | Enqueue |
+//!
+//! An update that arrives during a run is *deferred* until the run ends, because it can arrive before the response to
+//! its write. Each update arrives once from each source of the parents' kind.
 
-mod pace;
 mod peers;
+mod throttle;
+mod writes;
 
-pub use pace::StatusChange;
+pub use throttle::StatusChange;
+pub use writes::{ParentUpdate, ParentWrite};
 
-use super::dispatch::{Controller, Run};
+use super::dispatch::{Controller, Run, enqueue_after};
 use super::outcome::Verdict;
-use crate::object::{Key, Version};
+use crate::object::Key;
 use crate::queue::Priority;
 use crate::time::{Duration, Time};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem;
-use pace::StatusPace;
 use peers::PeerLoop;
-use serde::Deserialize;
-use xxhash_rust::xxh64::xxh64;
+use throttle::LoopThrottle;
+use writes::{Attribution, RecentWrites};
 
-/// How many writes and updates are kept for one run. Any further update enqueues the key.
-const MAX_PER_RUN: usize = 16;
+/// How many updates are deferred during one run. Any further update enqueues the key.
+const MAX_DEFERRED: usize = 16;
 
-/// The shortest delay after the first, second and later failures in a row that have each changed the parent. The default backoff
-/// alone would store 11 versions of the parent in 10 s, and send each to all of its watchers.
+/// The shortest delay after the first, second and later failures in a row that have each changed the parent. The
+/// default backoff alone would store 11 versions of the parent in 10 s, and send each to all of its watchers.
 const DELAYS: [Duration; 4] = [Duration::ZERO, Duration::from_secs(1), Duration::from_secs(4), LONGEST_DELAY];
 const LONGEST_DELAY: Duration = Duration::from_secs(16);
-
-/// A watch event that replaces one version of a parent with another.
-#[derive(Clone)]
-pub struct ParentUpdate {
-    /// The version that the controller has received before.
-    pub old: Version,
-    /// The version in the event.
-    pub new: Version,
-    /// `metadata.generation` differs between them.
-    pub changes_generation: bool,
-    /// The number of the source, for [`Run::source`].
-    pub source: u16,
-}
-
-/// A successful write of a reconcile to its parent.
-pub struct ParentWrite {
-    precondition: Option<Version>,
-    body_hash: u64,
-    result: Version,
-    /// Whether it has created `result`. A write without effect returns the current version, which may be another client's.
-    authorship: Authorship,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Authorship {
-    /// It had no effect, or nothing shows that it had.
-    Unknown,
-    /// It had no precondition, but differs from what the previous run has written.
-    Likely,
-    /// Its precondition shows which version it has replaced.
-    Proven,
-}
-
-impl ParentWrite {
-    /// Describes the write that has sent `body`, and received the version `result`.
-    pub fn new(body: &[u8], result: Version) -> Self {
-        let precondition = precondition(body).filter(|version| !version.is_empty()).map(|text| Version::new(&text));
-        ParentWrite { precondition, body_hash: xxh64(body, 0), result, authorship: Authorship::Unknown }
-    }
-}
 
 /// A part of the status, named for people, that keeps a parent from coming to rest.
 #[derive(Debug, PartialEq, Eq)]
@@ -88,61 +53,79 @@ pub enum StatusLoop {
     WithPeers(String),
 }
 
-/// The keys that are running, or whose last run has changed the status, or has failed after a write to the parent.
+/// The keys that are running, or that have writes whose echoes are to be dropped or delayed.
 #[derive(Default)]
 pub struct Echoes(BTreeMap<Key, History>);
 
+/// What is known about the recent runs of one key.
 #[derive(Default)]
 struct History {
-    /// The updates during the current run, with their times. `None` if the key is not running.
-    kept: Option<Vec<(Time, ParentUpdate)>>,
-    /// Of the current or last run.
-    writes: Vec<ParentWrite>,
-    /// Of the run before it. A retry can start before their echoes arrive.
-    earlier_writes: Vec<ParentWrite>,
-    /// The failed runs in a row that have changed the parent.
+    activity: Activity,
+    last_run: LastRun,
+    writes: RecentWrites,
+    /// What has changed in the status since the last run ended.
+    status_change: Option<StatusChange>,
+    /// The failed runs in a row that have changed the parent, as an index into [`DELAYS`].
     changing_failures: usize,
-    has_given_up: bool,
-    pace: StatusPace,
+    throttle: LoopThrottle,
     peers: PeerLoop,
+}
+
+#[derive(Default)]
+enum Activity {
+    #[default]
+    Idle,
+    /// With the updates that have arrived during the run, and the time of each.
+    Running { deferred: Vec<(Time, ParentUpdate)> },
+}
+
+/// How the key's last finished run has ended.
+#[derive(Clone, Copy, Default)]
+enum LastRun {
+    /// It has succeeded without changing the status, or nothing is known of it.
+    #[default]
+    Succeeded,
+    /// It has succeeded and changed the status. Its echo runs the key after `delay`.
+    ChangedStatus { delay: Duration },
+    /// It has failed, and is retried.
+    Failed,
+    /// It has failed, and is not retried.
+    GaveUp,
 }
 
 impl Echoes {
     /// A run of `key` starts.
     pub fn run_started(&mut self, key: &Key) {
         let history = self.0.entry(key.clone()).or_default();
-        history.earlier_writes = mem::take(&mut history.writes);
-        history.kept = Some(Vec::new());
+        history.writes.run_started();
+        history.activity = Activity::Running { deferred: Vec::new() };
     }
 
     /// The current run of `key` has received the response to a write.
-    pub fn written(&mut self, key: &Key, mut write: ParentWrite) {
-        let Some(history) = self.0.get_mut(key).filter(|history| history.writes.len() < MAX_PER_RUN) else { return };
-        let earlier = &history.earlier_writes;
-        let is_retry = !earlier.is_empty() && history.pace.delay.is_none();
-        let is_new = is_retry && earlier.iter().all(|earlier| earlier.body_hash != write.body_hash);
-        write.authorship = match &write.precondition {
-            Some(version) if *version != write.result => Authorship::Proven,
-            None if is_new => Authorship::Likely,
-            Some(_) | None => Authorship::Unknown,
-        };
-        history.writes.push(write);
+    pub fn written(&mut self, key: &Key, write: ParentWrite) {
+        if let Some(history) = self.0.get_mut(key) {
+            let is_retry = matches!(history.last_run, LastRun::Failed | LastRun::GaveUp);
+            history.writes.record(write, is_retry);
+        }
     }
 
     /// The current run of `key` has changed its parent's status.
     pub fn status_changed(&mut self, key: &Key, change: StatusChange) {
         if let Some(history) = self.0.get_mut(key) {
-            history.pace.change = Some(change);
+            history.status_change = Some(change);
         }
     }
 
-    /// Enqueues `key` for an update of its parent, now or when its run ends, unless that is the echo of a failed run.
+    /// Handles an update of the parent `key`, now or when its run ends.
     pub fn updated(&mut self, now: Time, controller: &mut Controller, key: Key, update: ParentUpdate) {
-        match self.0.get_mut(&key) {
-            Some(History { kept: Some(kept), .. }) if kept.len() < MAX_PER_RUN => kept.push((now, update)),
-            Some(history @ History { kept: None, .. }) => history.dispatch(now, now, controller, key, &update),
-            Some(_) | None => _ = controller.enqueue_event(now, key, Priority::Normal, update.source),
+        if let Some(history) = self.0.get_mut(&key) {
+            match &mut history.activity {
+                Activity::Idle => return history.handle_update(now, now, controller, key, &update),
+                Activity::Running { deferred } if deferred.len() < MAX_DEFERRED => return deferred.push((now, update)),
+                Activity::Running { .. } => {}
+            }
         }
+        controller.enqueue_event(now, key, Priority::Normal, update.source);
     }
 
     /// An update of the parent `peer` enqueues the other parents `keys`.
@@ -166,103 +149,96 @@ impl Echoes {
         verdict: &Verdict,
     ) -> Option<StatusLoop> {
         let (key, mut history) = self.0.remove_entry(run.key())?;
-        let has_failed = !verdict.is_success();
-        if has_failed && history.pace.delay.is_some() {
-            history.earlier_writes.clear();
+        let status_loop = history.record_end(run.started(), verdict);
+        history.delay_changing_failure(run, verdict);
+        if let Activity::Running { deferred } = mem::take(&mut history.activity) {
+            for (arrived, update) in deferred {
+                history.handle_update(now, arrived, controller, key.clone(), &update);
+            }
         }
-        let peer_loop = history.peers.run_ended(history.pace.change.as_ref()).map(StatusLoop::WithPeers);
-        let own_loop = history.pace.run_ended(run.started(), verdict).map(StatusLoop::Own);
-        if !has_failed && history.pace.delay.is_none() {
-            history.writes.clear();
-            history.earlier_writes.clear();
-        }
-        history.has_given_up = matches!(verdict, Verdict::GiveUp(_));
-        if has_failed && history.writes.iter().any(|write| write.authorship != Authorship::Unknown) {
-            run.delay_retry(DELAYS[history.changing_failures]);
-            history.changing_failures = (history.changing_failures + 1).min(DELAYS.len() - 1);
-        } else {
-            history.changing_failures = 0;
-        }
-        for (at, update) in history.kept.take().unwrap_or_default() {
-            history.dispatch(now, at, controller, key.clone(), &update);
-        }
-        if !history.writes.is_empty() || !history.earlier_writes.is_empty() {
+        if !history.writes.is_empty() {
             self.0.insert(key, history);
         }
-        own_loop.or(peer_loop)
+        status_loop
     }
 
-    /// Forgets the writes of `key`. Call it when its parent is deleted or was listed again, because a restored server reuses
-    /// versions, and when the key leaves the controller.
+    /// Forgets the writes of `key`, but not its deferred updates. Call it when its parent is deleted or was listed
+    /// again, because a restored server reuses versions, and when the key leaves the controller.
     pub fn forget(&mut self, key: &Key) {
-        if let Some(kept) = self.0.remove(key).and_then(|history| history.kept) {
-            self.0.insert(key.clone(), History { kept: Some(kept), ..History::default() });
+        if let Some(History { activity: activity @ Activity::Running { .. }, .. }) = self.0.remove(key) {
+            self.0.insert(key.clone(), History { activity, ..History::default() });
         }
     }
 }
 
 impl History {
-    /// Enqueues or drops an update that has arrived at `at`.
-    fn dispatch(&mut self, now: Time, at: Time, controller: &mut Controller, key: Key, update: &ParentUpdate) {
-        let mut authorship = self.authorship(update);
-        if update.changes_generation {
-            self.pace.runs = 0;
-        }
-        if let Some(delay) = self.pace.delay {
-            if authorship == Authorship::Proven {
-                // The queue keeps the earliest timer, too.
-                self.pace.due.get_or_insert(now + delay);
-                if !delay.is_zero() {
-                    return super::dispatch::enqueue_after(controller, now, key, delay);
+    /// Makes the run that began at `started` the last run. Returns a status loop when it is time to report it.
+    fn record_end(&mut self, started: Time, verdict: &Verdict) -> Option<StatusLoop> {
+        let change = self.status_change.take();
+        let peer_loop = self.peers.run_ended(change.as_ref()).map(StatusLoop::WithPeers);
+        let mut own_loop = None;
+        match (verdict.is_success(), change) {
+            (true, Some(change)) => {
+                own_loop = self.throttle.count_run(started, change).map(StatusLoop::Own);
+                self.last_run = LastRun::ChangedStatus { delay: self.throttle.delay(verdict) };
+            }
+            (true, None) => {
+                self.writes.clear();
+                self.throttle = LoopThrottle::default();
+                self.last_run = LastRun::Succeeded;
+            }
+            (false, _) => {
+                // The late echo of a successful run has to run the key, although this run has failed.
+                if matches!(self.last_run, LastRun::ChangedStatus { .. }) {
+                    self.writes.forget_earlier_run();
                 }
+                self.throttle = LoopThrottle::default();
+                self.last_run = if matches!(verdict, Verdict::GiveUp(_)) { LastRun::GaveUp } else { LastRun::Failed };
             }
-            // The run has succeeded, so no retry would see the update.
-            authorship = Authorship::Unknown;
         }
-        match authorship {
-            Authorship::Unknown => _ = controller.enqueue_past_event(now, at, key, Priority::Normal, update.source),
+        own_loop.or(peer_loop)
+    }
+
+    /// Delays the retry of a failed run that has changed the parent, by the next of the [`DELAYS`].
+    fn delay_changing_failure(&mut self, run: &mut Run, verdict: &Verdict) {
+        if !verdict.is_success() && self.writes.has_changed_parent() {
+            run.delay_retry(DELAYS[self.changing_failures]);
+            self.changing_failures = (self.changing_failures + 1).min(DELAYS.len() - 1);
+        } else {
+            self.changing_failures = 0;
+        }
+    }
+
+    /// Enqueues, delays or drops an update, by the table of the [module](self).
+    fn handle_update(
+        &mut self,
+        now: Time,
+        arrived: Time,
+        controller: &mut Controller,
+        key: Key,
+        update: &ParentUpdate,
+    ) {
+        if update.changes_generation {
+            self.throttle.spec_changed();
+        }
+        let delay = match (self.last_run, self.writes.attribute(update)) {
+            (LastRun::ChangedStatus { delay }, Attribution::Proven) => {
+                self.throttle.echo_arrived(now + delay);
+                delay
+            }
+            (LastRun::ChangedStatus { .. } | LastRun::Succeeded, _) | (_, Attribution::Unknown) => Duration::ZERO,
             // No retry would see the change, should it be another client's after all.
-            Authorship::Likely if self.has_given_up => {
-                super::dispatch::enqueue_after(controller, now, key, LONGEST_DELAY)
+            (LastRun::GaveUp, Attribution::Likely) => LONGEST_DELAY,
+            (LastRun::GaveUp, Attribution::Proven) | (LastRun::Failed, Attribution::Likely | Attribution::Proven) => {
+                return;
             }
-            Authorship::Likely | Authorship::Proven => {}
+        };
+        if delay.is_zero() {
+            controller.enqueue_event_since(now, arrived, key, Priority::Normal, update.source);
+        } else {
+            enqueue_after(controller, now, key, delay);
         }
     }
-
-    /// Whether the writes of the last two runs account for all of `update`.
-    fn authorship(&self, update: &ParentUpdate) -> Authorship {
-        let mut version = &update.new;
-        for write in self.earlier_writes.iter().chain(&self.writes).rev() {
-            match (write.authorship, &write.precondition) {
-                _ if write.result != *version => {}
-                (Authorship::Proven, Some(replaced)) if *replaced == update.old => return Authorship::Proven,
-                (Authorship::Proven, Some(replaced)) => version = replaced,
-                (Authorship::Likely, _) if !update.changes_generation => return Authorship::Likely,
-                (Authorship::Proven | Authorship::Likely | Authorship::Unknown, _) => {}
-            }
-        }
-        Authorship::Unknown
-    }
-}
-
-/// The `resourceVersion` that an object, a merge patch or a JSON Patch requires.
-fn precondition(body: &[u8]) -> Option<String> {
-    #[derive(Deserialize)]
-    struct Object {
-        metadata: Metadata,
-    }
-    #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct Metadata {
-        resource_version: String,
-    }
-
-    if !body.trim_ascii_start().starts_with(b"[") {
-        return serde_json::from_slice::<Object>(body).ok().map(|object| object.metadata.resource_version);
-    }
-    let operations: Vec<serde_json::Value> = serde_json::from_slice(body).ok()?;
-    let guard = operations.iter().find(|operation| operation["path"] == "/metadata/resourceVersion")?;
-    guard["value"].as_str().map(String::from)
 }
 
 #[cfg(test)]

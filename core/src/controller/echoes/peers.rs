@@ -5,9 +5,8 @@
 //! Two parents that read each other therefore count up together. One that only follows a busy peer stops one round
 //! ahead of it.
 
-use super::pace::{REPORTED_RUN, StatusChange};
+use super::throttle::{REPORTED_SCORE, StatusChange};
 use alloc::string::String;
-use core::mem;
 
 #[derive(Default)]
 pub(super) struct PeerLoop {
@@ -27,9 +26,15 @@ impl PeerLoop {
 
     /// Returns the changing field when it is time to report it.
     pub(super) fn run_ended(&mut self, change: Option<&StatusChange>) -> Option<String> {
-        let last = mem::take(self);
-        let change = change?;
-        self.rounds = last.rounds.saturating_add(last.has_round_begun.into());
-        (last.has_round_begun && self.rounds == REPORTED_RUN).then(|| change.field.clone())
+        let Some(change) = change else {
+            *self = PeerLoop::default();
+            return None;
+        };
+        if !self.has_round_begun {
+            return None;
+        }
+        self.has_round_begun = false;
+        self.rounds = self.rounds.saturating_add(1);
+        (self.rounds == REPORTED_SCORE).then(|| change.field.clone())
     }
 }

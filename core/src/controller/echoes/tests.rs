@@ -1,6 +1,7 @@
 use super::*;
 use crate::controller::ControllerConfig;
 use crate::controller::backoff::Backoff;
+use crate::object::Version;
 use alloc::format;
 use alloc::string::ToString;
 
@@ -184,7 +185,7 @@ fn failures_that_each_change_the_parent_run_four_times_in_ten_seconds() {
 }
 
 #[test]
-fn forgotten_writes_have_no_echo_and_kept_updates_stay() {
+fn forgotten_writes_have_no_echo_and_deferred_updates_stay() {
     let mut world = World::new();
     world.write(1, 2);
     world.update(1, 2);
@@ -194,7 +195,7 @@ fn forgotten_writes_have_no_echo_and_kept_updates_stay() {
 }
 
 #[test]
-fn debounce_of_a_kept_update_begins_at_its_arrival() {
+fn debounce_of_a_deferred_update_begins_at_its_arrival() {
     let mut config = ControllerConfig::new(1);
     config.debounce = Duration::from_secs(5);
     let mut world = World::with(config);

@@ -42,7 +42,7 @@ pub mod acked {
 /// Admission of keys, backoff, echoes and tracked reads.
 pub mod controller {
     pub use crate::controller::admission::{
-        Admission, Caches, Conditions, EarlyRuns, Evidence, HoldReason, KeyEvent, Rerun,
+        Admission, Caches, Conditions, EarlyRuns, ExpectedEvent, HoldReason, KeyEvent, Rerun,
     };
     pub use crate::controller::backoff::Backoff;
     pub use crate::controller::concurrency::{Concurrency, MANY_RUNS, QueueWait, Room, RunId};

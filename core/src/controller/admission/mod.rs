@@ -15,7 +15,7 @@ mod model;
 mod writes;
 
 pub use early_runs::{EarlyRuns, Rerun};
-pub use writes::Evidence;
+pub use writes::ExpectedEvent;
 
 use super::dispatch::{Controller, Run, is_queued};
 use crate::object::Key;
@@ -142,12 +142,14 @@ enum Decision {
 
 /// The held keys of one controller, and the writes that they wait for.
 pub struct Admission<W> {
-    /// The held keys by reason, each with the source that triggered it. A key has one reason at a time.
+    /// The held keys by reason, each with the trigger that first queued it. A key has one reason at a time.
     held: BTreeMap<HoldReason, BTreeMap<Key, u16>>,
+    /// The reasons that may have ended for some keys.
     to_recheck: BTreeSet<HoldReason>,
     writes: OwnWrites<W>,
     /// A cache has changed, or a write has timed out, since the keys that wait for their writes were checked.
     has_unchecked_change: bool,
+    /// The earliest time for that check.
     next_write_check: Time,
     events: Vec<(Key, KeyEvent)>,
 }
@@ -181,6 +183,26 @@ impl<W> Admission<W> {
         if conditions.hold_reason().is_some() {
             return None;
         }
+        self.schedule_write_check(now, caches);
+
+        let known_events = self.events.len();
+        while let Some(reason) = self.to_recheck.pop_first() {
+            self.release_keys(now, controller, reason, caches);
+        }
+        let run = controller.next_at_least(now, lowest, |key, trigger| self.admit(now, key, trigger, caches));
+
+        // Unlike a held key, a dropped one does not keep its backoff.
+        for (key, event) in &self.events[known_events..] {
+            if matches!(event, KeyEvent::Dropped(_)) {
+                controller.forget(key);
+            }
+        }
+        run
+    }
+
+    /// Has the keys that wait for their writes checked again, if something has changed and the last check is long
+    /// enough ago. For example, 32 such keys are checked after every change, and 1,032 at most every 50 ms.
+    fn schedule_write_check(&mut self, now: Time, caches: &impl Caches<Write = W>) {
         if self.writes.tick(now, caches) {
             self.cache_changed();
         }
@@ -190,40 +212,42 @@ impl<W> Admission<W> {
             self.next_write_check = now + CHECK_DELAY_PER_KEY * u32::try_from(further_keys).unwrap_or(u32::MAX);
             self.recheck(HoldReason::OwnWrites);
         }
-        let known_events = self.events.len();
-        while let Some(reason) = self.to_recheck.pop_first() {
-            let mut keys = self.held.remove(&reason).unwrap_or_default();
-            keys.retain(|key, trigger| {
-                let stays = matches!(self.decide(now, key, caches), Decision::Hold(new) if new == reason);
-                if stays {
-                    return true;
-                }
-                if reason == HoldReason::Namespace {
-                    // A whole namespace is a backlog, like an initial list.
-                    controller.enqueue_from(now, key.clone(), Priority::Low, *trigger);
-                } else {
-                    controller.return_held(now, key.clone(), *trigger);
-                }
-                false
-            });
-            self.held.insert(reason, keys);
-        }
-        let run = controller.next_at_least(now, lowest, |key, trigger| self.admit(now, key, trigger, caches));
-        for (key, event) in &self.events[known_events..] {
-            if matches!(event, KeyEvent::Dropped(_)) {
-                controller.forget(key);
-            }
-        }
-        run
     }
 
+    /// Returns the keys to the queue for which `reason` has ended. They are decided again when they have their turn.
+    fn release_keys(
+        &mut self,
+        now: Time,
+        controller: &mut Controller,
+        reason: HoldReason,
+        caches: &mut impl Caches<Write = W>,
+    ) {
+        let mut keys = self.held.remove(&reason).unwrap_or_default();
+        keys.retain(|key, trigger| {
+            let stays = matches!(self.decide(now, key, caches), Decision::Hold(new) if new == reason);
+            if stays {
+                return true;
+            }
+            if reason == HoldReason::Namespace {
+                // A whole namespace is a backlog, like an initial list.
+                controller.enqueue_from(now, key.clone(), Priority::Low, *trigger);
+            } else {
+                controller.return_held(now, key.clone(), *trigger);
+            }
+            false
+        });
+        self.held.insert(reason, keys);
+    }
+
+    /// Returns true if the key, whose turn it is, may run. Otherwise holds or drops it.
     fn admit(&mut self, now: Time, key: &Key, trigger: u16, caches: &mut impl Caches<Write = W>) -> bool {
-        let before = self.held.iter_mut().find_map(|(reason, keys)| Some((*reason, keys.remove(key)?)));
+        // An event queues a key even while it is held.
+        let (earlier_reason, first_trigger) = self.remove_held(key).unzip();
         match self.decide(now, key, caches) {
             Decision::Run => return true,
             Decision::Hold(reason) => {
-                self.held.entry(reason).or_default().insert(key.clone(), before.map_or(trigger, |(_, first)| first));
-                if before.is_none_or(|(old, _)| old != reason) {
+                self.held.entry(reason).or_default().insert(key.clone(), first_trigger.unwrap_or(trigger));
+                if earlier_reason != Some(reason) {
                     self.events.push((key.clone(), KeyEvent::Held(reason)));
                 }
             }
@@ -232,6 +256,12 @@ impl<W> Admission<W> {
         false
     }
 
+    /// Returns the key's reason and trigger, if it was held.
+    fn remove_held(&mut self, key: &Key) -> Option<(HoldReason, u16)> {
+        self.held.iter_mut().find_map(|(reason, keys)| Some((*reason, keys.remove(key)?)))
+    }
+
+    /// Follows the diagram of the [module](self). It also advances the key's waits for its writes.
     fn decide(&mut self, now: Time, key: &Key, caches: &mut impl Caches<Write = W>) -> Decision {
         if caches.is_outside_shard(key) {
             Decision::Drop(DropReason::OtherShard)
@@ -240,7 +270,7 @@ impl<W> Admission<W> {
                 true => Decision::Hold(HoldReason::Namespace),
                 false => Decision::Drop(DropReason::NamespaceNotWatched),
             }
-        } else if self.writes.holds(now, key, caches, &mut self.events) {
+        } else if self.writes.poll(now, key, caches, &mut self.events) {
             Decision::Hold(HoldReason::OwnWrites)
         } else if caches.is_undecodable(key) {
             Decision::Hold(HoldReason::Undecodable)
@@ -258,7 +288,7 @@ impl<W> Admission<W> {
         any
     }
 
-    /// A cache has changed, so it may have received a write. Unlike [`recheck`](Self::recheck), this is paced.
+    /// A cache has changed, so it may have received a write. Unlike [`recheck`](Self::recheck), this is throttled.
     pub fn cache_changed(&mut self) {
         if self.held(HoldReason::OwnWrites).len() > 0 {
             self.has_unchecked_change = true;
@@ -282,7 +312,7 @@ impl<W> Admission<W> {
     }
 
     /// A started write has ended, and these caches should receive it. Follow it with [`recheck_key`](Self::recheck_key).
-    pub fn write_ended(&mut self, now: Time, key: &Key, expected: impl IntoIterator<Item = (W, Evidence)>) {
+    pub fn write_ended(&mut self, now: Time, key: &Key, expected: impl IntoIterator<Item = (W, ExpectedEvent)>) {
         self.writes.ended(now, key, expected);
     }
 

@@ -8,7 +8,12 @@ use core::cell::{Cell, RefCell};
 const TIMEOUT: Duration = Duration::from_secs(5);
 const OPEN: Conditions = Conditions { synced: true, leading: true, fresh: true };
 const PER_KEY: [HoldReason; 3] = [HoldReason::Namespace, HoldReason::OwnWrites, HoldReason::Undecodable];
-const EVIDENCE: [Evidence; 4] = [Evidence::Event, Evidence::MaybeFiltered, Evidence::Applied, Evidence::Unknown];
+const EXPECTED_EVENTS: [ExpectedEvent; 4] = [
+    ExpectedEvent::Recognisable,
+    ExpectedEvent::MaybeFiltered,
+    ExpectedEvent::Unrecognisable,
+    ExpectedEvent::Uncertain,
+];
 
 #[derive(Default)]
 struct World {
@@ -93,9 +98,9 @@ impl Model {
         self.world.in_flight.push(key);
     }
 
-    fn end_write(&mut self, id: u64, evidence: Evidence) {
+    fn end_write(&mut self, id: u64, event: ExpectedEvent) {
         let Some(key) = self.world.in_flight.pop() else { return };
-        self.admission.write_ended(self.now, &key, [(id, evidence)]);
+        self.admission.write_ended(self.now, &key, [(id, event)]);
         self.admission.recheck_key(self.now, &mut self.controller, &key, HoldReason::OwnWrites);
         self.world.missing.insert(id, key);
     }
@@ -171,7 +176,7 @@ fn admission_runs_holds_or_drops_every_key_for_a_true_reason() {
                     model.admission.recheck_key(model.now, &mut model.controller, &key, HoldReason::Undecodable);
                 }
                 5 => model.start_write(key),
-                6 | 7 => model.end_write(step, EVIDENCE[rng.below(4) as usize]),
+                6 | 7 => model.end_write(step, EXPECTED_EVENTS[rng.below(4) as usize]),
                 8 => model.catch_up(),
                 9 => model.now = model.now + rng.span(2 * TIMEOUT),
                 10..=12 => model.finish(if fails { Verdict::Retry("failed".into()) } else { Verdict::Done }),
@@ -181,7 +186,7 @@ fn admission_runs_holds_or_drops_every_key_for_a_true_reason() {
         }
 
         // The faults end, but a write still arrives only if its cache is asked to catch up.
-        (300..600).for_each(|id| model.end_write(id, Evidence::Event));
+        (300..600).for_each(|id| model.end_write(id, ExpectedEvent::Recognisable));
         let World { missing, asked, .. } = mem::take(&mut model.world);
         model.world = World { missing, asked, ..World::default() };
         model.conditions = OPEN;
@@ -200,11 +205,11 @@ fn admission_runs_holds_or_drops_every_key_for_a_true_reason() {
 
 #[test]
 fn own_write_evidence_sets_when_the_cache_is_asked_to_catch_up() {
-    for (evidence, millis) in EVIDENCE.into_iter().zip([5_000, 250, 0, 5_000]) {
+    for (event, millis) in EXPECTED_EVENTS.into_iter().zip([5_000, 250, 0, 5_000]) {
         let mut model = Model::new(1);
         let key = Key::new("ns", "a");
         model.start_write(key.clone());
-        model.end_write(1, evidence);
+        model.end_write(1, event);
         model.enqueue(key);
         model.dispatch_and_check();
         if model.world.asked.borrow().is_empty() {
@@ -242,7 +247,7 @@ fn keys_of_a_namespace_that_became_ready_run_after_other_released_keys() {
     let written = Key::new("ns", "b");
     model.world.unready.insert(backlog.clone());
     model.start_write(written.clone());
-    model.end_write(1, Evidence::Event);
+    model.end_write(1, ExpectedEvent::Recognisable);
     [&backlog, &written].into_iter().for_each(|key| model.enqueue(key.clone()));
     model.dispatch_and_check();
 
@@ -259,7 +264,7 @@ fn forgotten_writes_hold_no_key_but_those_in_flight_do() {
     let ended = Key::new("ns", "a");
     let in_flight = Key::new("ns", "b");
     [&in_flight, &ended].into_iter().for_each(|key| model.start_write(key.clone()));
-    model.end_write(1, Evidence::Event);
+    model.end_write(1, ExpectedEvent::Recognisable);
     [&ended, &in_flight].into_iter().for_each(|key| model.enqueue(key.clone()));
     model.dispatch_and_check();
 
@@ -275,7 +280,7 @@ fn cache_changes_check_many_held_keys_at_a_bounded_rate() {
     for id in 0..keys {
         let key = Key::new("ns", &alloc::format!("{id}"));
         model.start_write(key.clone());
-        model.end_write(id, Evidence::Event);
+        model.end_write(id, ExpectedEvent::Recognisable);
         model.enqueue(key);
     }
     let next = |model: &mut Model| {

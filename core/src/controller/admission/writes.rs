@@ -1,4 +1,14 @@
-//! The writes of each key that the caches may still lack. Time alone removes one only if its cache is marked as behind.
+//! [`OwnWrites`]: the writes of each key that the caches may still lack.
+//!
+//! A key waits for each write in each cache, until that cache contains it. The [`Wait`] has these stages:
+//!
+//! ```text
+//!            its event is overdue:                  only in a member cluster, after the timeout:
+//!            ask the cache to catch up              mark the cache as behind
+//! ForEvent ───────────────────────────► ForCatchUp ─────────────────────────────► Abandoned
+//! ```
+//!
+//! So time alone ends a wait only if the cache is marked as behind, which keeps reconciles from acting on it.
 
 use super::{Caches, KeyEvent};
 use crate::object::Key;
@@ -17,26 +27,36 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
 /// What a write's response says about the event that a cache will receive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Evidence {
+pub enum ExpectedEvent {
     /// The event will arrive and can be recognised.
-    Event,
+    Recognisable,
     /// The event can be recognised, but a selector may filter it out.
     MaybeFiltered,
     /// The write was applied, but its events cannot be recognised.
-    Applied,
+    Unrecognisable,
     /// The write may have been applied, or may still be.
-    Unknown,
+    Uncertain,
 }
 
 /// A finished write that a cache is expected to show.
 struct Expected<W> {
     write: W,
-    /// When to ask the cache to catch up; `None` once it was asked.
-    due: Option<Time>,
-    /// When the key stops waiting, if the cache [may fall behind](Caches::may_fall_behind).
-    expires: Time,
-    has_expired: bool,
-    evidence: Evidence,
+    event: ExpectedEvent,
+    /// The end of the timeout, counted from the write's response.
+    timeout_at: Time,
+    wait: Wait,
+}
+
+/// How a key waits for one write in one cache.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Wait {
+    /// The watch may still deliver the write.
+    ForEvent { until: Time },
+    /// The cache was asked to catch up. The wait has an end only if the cache [may fall
+    /// behind](Caches::may_fall_behind).
+    ForCatchUp { until: Option<Time> },
+    /// The key goes on without the write.
+    Abandoned,
 }
 
 /// The writes of one key that are in flight or expected in a cache.
@@ -63,21 +83,21 @@ impl<W> OwnWrites<W> {
         self.keys.entry(key.clone()).or_insert(KeyWrites { in_flight: 0, expected: Vec::new() }).in_flight += 1;
     }
 
-    pub(super) fn ended(&mut self, now: Time, key: &Key, expected: impl IntoIterator<Item = (W, Evidence)>) {
+    pub(super) fn ended(&mut self, now: Time, key: &Key, expected: impl IntoIterator<Item = (W, ExpectedEvent)>) {
         let Some(writes) = self.keys.get_mut(key) else { return };
         writes.in_flight -= 1;
-        writes.expected.extend(expected.into_iter().map(|(write, evidence)| {
-            let delay = match evidence {
-                Evidence::Event | Evidence::Unknown => self.timeout,
-                Evidence::MaybeFiltered => self.timeout.min(FILTERED_DELAY),
-                Evidence::Applied => Duration::ZERO,
+        writes.expected.extend(expected.into_iter().map(|(write, event)| {
+            let delay = match event {
+                ExpectedEvent::Recognisable | ExpectedEvent::Uncertain => self.timeout,
+                ExpectedEvent::MaybeFiltered => self.timeout.min(FILTERED_DELAY),
+                ExpectedEvent::Unrecognisable => Duration::ZERO,
             };
-            Expected { write, due: Some(now + delay), expires: now + self.timeout, has_expired: false, evidence }
+            Expected { write, event, timeout_at: now + self.timeout, wait: Wait::ForEvent { until: now + delay } }
         }));
     }
 
-    /// Returns true if a cache may lack a write of the key.
-    pub(super) fn holds(
+    /// Advances the waits of the key, which may ask caches to catch up. Returns true if the key still has to wait.
+    pub(super) fn poll(
         &mut self,
         now: Time,
         key: &Key,
@@ -85,33 +105,33 @@ impl<W> OwnWrites<W> {
         events: &mut Vec<(Key, KeyEvent)>,
     ) -> bool {
         let Some(writes) = self.keys.get_mut(key) else { return false };
-        let check = writes.check(now, caches);
-        if check.timed_out {
+        let progress = writes.poll(now, caches);
+        if progress.has_timed_out {
             events.push((key.clone(), KeyEvent::WritesTimedOut));
         }
-        self.deadline = self.deadline.into_iter().chain(check.due).min();
-        if !check.is_missing {
+        self.deadline = earlier(self.deadline, progress.poll_at);
+        if !progress.is_waiting {
             self.keys.remove(key);
         }
-        check.is_missing
+        progress.is_waiting
     }
 
-    /// Returns true if the held keys have to be checked again.
+    /// Returns true if the held keys have to be polled again, because the deadline has passed or a sweep has run.
     pub(super) fn tick(&mut self, now: Time, caches: &impl Caches<Write = W>) -> bool {
         if self.deadline.take_if(|deadline| *deadline <= now).is_some() {
             return true;
         }
-        let sweeps = now >= self.next_sweep;
-        if sweeps {
+        let is_sweep_due = now >= self.next_sweep;
+        if is_sweep_due {
             self.next_sweep = now + SWEEP_INTERVAL;
-            self.keys.retain(|_, writes| writes.check(now, caches).is_missing);
+            self.keys.retain(|_, writes| writes.poll(now, caches).is_waiting);
         }
-        sweeps
+        is_sweep_due
     }
 
     pub(super) fn expected(&self, key: &Key) -> impl Iterator<Item = &W> {
         let all = self.keys.get(key).into_iter().flat_map(|writes| &writes.expected);
-        all.filter(|expected| !expected.has_expired).map(|expected| &expected.write)
+        all.filter(|expected| expected.wait != Wait::Abandoned).map(|expected| &expected.write)
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
@@ -131,38 +151,59 @@ impl<W> OwnWrites<W> {
 }
 
 /// The result of comparing one key's writes with the caches.
-struct Check {
-    is_missing: bool,
-    timed_out: bool,
-    due: Option<Time>,
+struct Progress {
+    /// A write is in flight, or a cache lacks one.
+    is_waiting: bool,
+    /// A wait for an event has just used up the whole timeout, outside a member cluster.
+    has_timed_out: bool,
+    /// When the first wait reaches its next stage.
+    poll_at: Option<Time>,
 }
 
 impl<W> KeyWrites<W> {
-    /// Checks whether the caches contain this key's writes, and asks each cache that is overdue to catch up.
-    fn check(&mut self, now: Time, caches: &impl Caches<Write = W>) -> Check {
-        let mut check = Check { is_missing: self.in_flight > 0, timed_out: false, due: None };
+    fn poll(&mut self, now: Time, caches: &impl Caches<Write = W>) -> Progress {
+        let mut progress = Progress { is_waiting: self.in_flight > 0, has_timed_out: false, poll_at: None };
         for expected in &mut self.expected {
-            if expected.has_expired || caches.contains(&expected.write) {
-                continue;
-            }
-            let may_expire = caches.may_fall_behind(&expected.write);
-            if expected.due.take_if(|due| *due <= now).is_some() {
-                check.timed_out |= !may_expire && matches!(expected.evidence, Evidence::Event | Evidence::Unknown);
-                expected.expires = expected.expires.max(now + CATCH_UP_GRACE);
-                caches.catch_up(&mut expected.write);
-                if caches.contains(&expected.write) {
-                    continue;
-                }
-            }
-            if may_expire && expected.expires <= now {
-                caches.mark_behind(&expected.write);
-                expected.has_expired = true;
-                continue;
-            }
-            check.is_missing = true;
-            let due = expected.due.or(may_expire.then_some(expected.expires));
-            check.due = check.due.into_iter().chain(due).min();
+            expected.poll(now, caches, &mut progress);
         }
-        check
+        progress
     }
+}
+
+impl<W> Expected<W> {
+    /// Moves the wait to its next stage if that is due, and adds what remains of it to `progress`.
+    fn poll(&mut self, now: Time, caches: &impl Caches<Write = W>, progress: &mut Progress) {
+        if self.wait == Wait::Abandoned || caches.contains(&self.write) {
+            return;
+        }
+
+        let may_fall_behind = caches.may_fall_behind(&self.write);
+        if matches!(self.wait, Wait::ForEvent { until } if until <= now) {
+            let had_whole_timeout = matches!(self.event, ExpectedEvent::Recognisable | ExpectedEvent::Uncertain);
+            progress.has_timed_out |= had_whole_timeout && !may_fall_behind;
+            let until = self.timeout_at.max(now + CATCH_UP_GRACE);
+            self.wait = Wait::ForCatchUp { until: may_fall_behind.then_some(until) };
+            caches.catch_up(&mut self.write);
+            if caches.contains(&self.write) {
+                return;
+            }
+        }
+
+        let poll_at = match self.wait {
+            Wait::ForEvent { until } => Some(until),
+            Wait::ForCatchUp { until: Some(until) } if until <= now => {
+                caches.mark_behind(&self.write);
+                self.wait = Wait::Abandoned;
+                return;
+            }
+            Wait::ForCatchUp { until } => until,
+            Wait::Abandoned => return,
+        };
+        progress.is_waiting = true;
+        progress.poll_at = earlier(progress.poll_at, poll_at);
+    }
+}
+
+fn earlier(one: Option<Time>, other: Option<Time>) -> Option<Time> {
+    one.into_iter().chain(other).min()
 }

@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 pub(super) struct SourceCaches {
     /// The primary cache comes first. Empty once the controller has stopped.
     pub(super) all: Vec<Arc<dyn AnyCache>>,
+    /// The namespaces of each source that watches several.
     namespaces: Vec<Arc<NamespaceSet>>,
     /// The sum of their generations at the last check.
     generation: u64,
@@ -21,6 +22,7 @@ pub(super) struct SourceCaches {
     /// The namespaces that were reported as missing from a source.
     reported: BTreeSet<String>,
     reconcile_undecodable: bool,
+    /// Wakes the workers when a cache changes for which a key or the controller waits.
     pub(super) listener: Arc<ChangeListener>,
     /// The members' caches that were marked as behind, and are not reported yet.
     pub(super) newly_behind: RefCell<Vec<Arc<dyn AnyCache>>>,
@@ -30,7 +32,9 @@ impl SourceCaches {
     /// Tracks the caches `all`. `workers` is notified when a held key may have become ready.
     pub(super) fn new(all: Vec<Arc<dyn AnyCache>>, reconcile_undecodable: bool, workers: &Arc<Signal>) -> Self {
         let namespaces: Vec<_> = all.iter().filter_map(|cache| cache.namespaces().cloned()).collect();
-        namespaces.iter().for_each(|set| set.subscribe(workers));
+        for set in &namespaces {
+            set.subscribe(workers);
+        }
         SourceCaches {
             all,
             namespaces,
@@ -43,7 +47,7 @@ impl SourceCaches {
         }
     }
 
-    /// Reports the changes since the last call. Returns true if namespaces have changed.
+    /// Reports the changes since the last call to `admission`. Returns true if namespaces have changed.
     pub(super) fn report_changes(&mut self, admission: &mut Admission<ExpectedWrite>) -> bool {
         if self.listener.take_change() {
             admission.cache_changed();
@@ -52,6 +56,7 @@ impl SourceCaches {
         let changed = std::mem::replace(&mut self.generation, generation) != generation;
         if changed {
             admission.recheck(HoldReason::Namespace);
+            // A namespace that is complete again is reported anew if a source loses it.
             let mut reported = std::mem::take(&mut self.reported);
             reported.retain(|namespace| self.source_without(namespace).is_some());
             self.reported = reported;
@@ -61,26 +66,36 @@ impl SourceCaches {
 
     /// True if the manager went on without a source, and that has not caught up since. The workers are notified when it has.
     pub(super) fn has_skipped_source(&self) -> bool {
-        self.all.iter().map(|cache| &cache.status().freshness).any(|freshness| {
-            freshness.is_skipped() && {
+        for cache in &self.all {
+            let freshness = &cache.status().freshness;
+            if freshness.is_skipped() {
+                // It may catch up before the listener is in place, so it is checked again.
                 freshness.listen(&self.listener);
-                freshness.is_skipped()
+                if freshness.is_skipped() {
+                    return true;
+                }
             }
-        })
+        }
+        false
     }
 
     /// The name of a source that lacks the key's namespace, unless that was returned before.
     pub(super) fn newly_unwatched(&mut self, key: &Key) -> Option<String> {
-        let namespace = Some(key.namespace()).filter(|name| !name.is_empty() && !self.reported.contains(*name))?;
+        let namespace = key.namespace();
+        if namespace.is_empty() || self.reported.contains(namespace) {
+            return None;
+        }
         let source = self.source_without(namespace)?.subject().to_string();
         self.reported.insert(namespace.into());
         Some(source)
     }
 
+    /// The namespaces of the first source that lacks `namespace`, although the parents are wanted there.
     fn source_without(&self, namespace: &str) -> Option<&Arc<NamespaceSet>> {
+        let source = self.namespaces.iter().find(|set| !set.contains(namespace))?;
         // A source that follows the primary can complete a removal first.
-        let is_wanted = || self.primary_namespaces().is_none_or(|set| set.wants(namespace));
-        self.namespaces.iter().find(|set| !set.contains(namespace)).filter(|_| is_wanted())
+        let is_wanted = self.primary_namespaces().is_none_or(|set| set.wants(namespace));
+        is_wanted.then_some(source)
     }
 
     fn primary_namespaces(&self) -> Option<&Arc<NamespaceSet>> {
@@ -98,13 +113,16 @@ impl Caches for SourceCaches {
 
     fn is_outside_shard(&self, key: &Key) -> bool {
         let Some(primary) = self.all.first() else { return false };
-        // With shards by UID, only a cached object proves that the key is ours.
-        let is_cached = || primary.has_object(key, None);
-        primary
-            .shard()
-            .is_some_and(|shard| !shard.contains(key.namespace(), key.name(), None).unwrap_or_else(is_cached))
+        let Some(shard) = primary.shard() else { return false };
+        match shard.contains(key.namespace(), key.name(), None) {
+            Some(is_inside) => !is_inside,
+            // With shards by UID, only a cached object proves that the key is ours.
+            None => !primary.has_object(key, None),
+        }
     }
 
+    /// Also takes the [`guards`](SourceCaches::guards) of the namespace, which the key's run keeps.
+    ///
     /// A cluster-scoped key may depend on objects anywhere, so it needs all namespaces.
     fn is_namespace_ready(&mut self, key: &Key) -> bool {
         self.guards.clear();
@@ -121,7 +139,7 @@ impl Caches for SourceCaches {
     }
 
     fn contains(&self, write: &ExpectedWrite) -> bool {
-        write.has_arrived(&self.listener)
+        write.is_settled(&self.listener)
     }
 
     fn catch_up(&self, write: &mut ExpectedWrite) {

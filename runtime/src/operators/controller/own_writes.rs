@@ -1,11 +1,20 @@
 //! [`ExpectedWrite`]: how to recognise a reconciler's write in one cache.
+//!
+//! A key is held until each cache that should show its writes does. Any one of these proves that a write has arrived:
+//!
+//! - the cache has reached the version in the response;
+//! - the cache lacks an object that the write has deleted, or has taken out of the cache's selectors;
+//! - the cache has caught up with a [`Round`] that began after the write, so it was compared with the server.
+//!
+//! The key also stops waiting if the write cannot arrive. The core's `Admission` decides when to ask a cache to catch
+//! up.
 
 use crate::api::{WriteOutcome, WriteTarget, Written};
 use crate::error::Lagging;
 use crate::informer::{AnyCache, ChangeListener, Ending, Round};
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Weak};
-use informer_core::__private::controller::Evidence;
+use informer_core::__private::controller::ExpectedEvent;
 use informer_core::selector::{FieldSelector, LabelSelector};
 use informer_core::{Key, Uid, Version};
 
@@ -19,9 +28,9 @@ pub(super) struct Sources {
 /// What a cache is to a controller.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Role {
-    /// A source or a declared read, apart from the next two.
+    /// A source or a declared read, unless it is a `Member` or of an `OtherFactory`.
     Source,
-    /// An added source of a member cluster.
+    /// An added source of a member cluster. After a timeout, the key goes on without it.
     Member,
     /// An added source of another factory, which is not declared as a member.
     OtherFactory,
@@ -56,12 +65,28 @@ pub(super) struct ExpectedWrite {
     role: Role,
     /// The write may not have been applied, so it may have no event.
     is_outcome_unknown: bool,
-    /// Has an empty name if the write was not to one known object.
-    key: Key,
-    /// Each of the following proves the arrival on its own.
-    version: Option<Version>,
-    absence: Option<Option<Uid>>,
+    changed: Changed,
+    /// The cache has the write once it has caught up with this. If it is `None`, [`catch_up`](Self::catch_up) sets it.
     round: Option<Round>,
+}
+
+/// What a write has changed, as far as its response shows.
+enum Changed {
+    /// Any objects in this namespace.
+    Namespace(String),
+    Object {
+        key: Key,
+        /// The version that the cache will reach.
+        version: Option<Version>,
+        /// Set if the object will leave the cache.
+        removal: Option<Removal>,
+    },
+}
+
+/// An object is deleted, or no longer matches a cache's selectors.
+struct Removal {
+    /// If it is known, another object with the same key does not count.
+    uid: Option<Uid>,
 }
 
 /// A cache that lacks a write.
@@ -81,7 +106,7 @@ impl ExpectedWrite {
         sources: &Sources,
         target: &WriteTarget,
         outcome: &WriteOutcome,
-    ) -> Option<(Self, Evidence)> {
+    ) -> Option<(Self, ExpectedEvent)> {
         let resource = &cache.scope().resource;
         let status = cache.status();
         let is_affected = (&*resource.group, &*resource.plural) == (&*target.group, &*target.plural)
@@ -93,64 +118,61 @@ impl ExpectedWrite {
         }
         // A manually populated cache has caught up with every round, so it gets none before the timeout.
         let round = (!status.is_manual).then(Round::now);
-        let key = Key::new(&target.namespace, "");
-        let is_outcome_unknown = matches!(outcome, WriteOutcome::Unknown);
-        let expected = ExpectedWrite {
-            cache: Arc::downgrade(cache),
-            role: sources.role_of(cache),
-            is_outcome_unknown,
-            key,
-            version: None,
-            absence: None,
-            round,
-        };
-        let written = match outcome {
+        let role = sources.role_of(cache);
+        let some_objects = || Changed::Namespace(target.namespace.clone());
+        let (changed, event) = match outcome {
             WriteOutcome::NotApplied => return None,
-            WriteOutcome::Unknown => return Some((ExpectedWrite { round: None, ..expected }, Evidence::Unknown)),
-            WriteOutcome::Applied(None) => return Some((expected, Evidence::Applied)),
-            WriteOutcome::Applied(Some(written)) => written,
+            WriteOutcome::Unknown => (some_objects(), ExpectedEvent::Uncertain),
+            WriteOutcome::Applied(None) => (some_objects(), ExpectedEvent::Unrecognisable),
+            WriteOutcome::Applied(Some(written)) => Changed::written(&**cache, written)?,
         };
-        let key = written.key.clone();
-        let uid = written.uid.as_ref().map(ToString::to_string);
-        if cache.shard().and_then(|shard| shard.contains(key.namespace(), key.name(), uid.as_deref())) == Some(false) {
-            return None;
-        }
-        // The response to a delete may carry the version from before it.
-        let version = written.version.clone().filter(|version| !written.is_gone && version.is_decimal());
-        let selected = selects(&**cache, written);
-        let absence = (written.is_gone || selected == Some(false)).then(|| written.uid.clone());
-        let evidence = match (&absence, &version, selected) {
-            (Some(_), ..) | (None, Some(_), Some(_)) => Evidence::Event,
-            (None, Some(_), None) => Evidence::MaybeFiltered,
-            (None, None, _) => Evidence::Applied,
-        };
-        Some((ExpectedWrite { key, version, absence, ..expected }, evidence))
+        // Such a write may still be applied after a round that begins now.
+        let is_outcome_unknown = matches!(outcome, WriteOutcome::Unknown);
+        let round = if is_outcome_unknown { None } else { round };
+        Some((ExpectedWrite { cache: Arc::downgrade(cache), role, is_outcome_unknown, changed, round }, event))
     }
 
-    /// True if the cache shows the write, or is gone. Otherwise `listener` is notified when that may have changed.
-    pub(super) fn has_arrived(&self, listener: &Arc<ChangeListener>) -> bool {
+    /// True if the key need not wait for this write any longer. Otherwise `listener` is notified when that may have
+    /// changed.
+    pub(super) fn is_settled(&self, listener: &Arc<ChangeListener>) -> bool {
         let Some(cache) = self.cache.upgrade() else { return true };
-        self.is_in(&cache) || {
-            cache.status().freshness.listen(listener);
-            self.is_in(&cache)
+        if !self.is_awaited_in(&*cache) {
+            return true;
         }
+        // The cache may change before the listener is in place, so it is checked again.
+        cache.status().freshness.listen(listener);
+        !self.is_awaited_in(&*cache)
     }
 
-    fn is_in(&self, cache: &Arc<dyn AnyCache>) -> bool {
-        let namespace = self.key.namespace();
-        self.version.as_ref().is_some_and(|version| cache.has_version(&self.key, version))
-            || self.absence.as_ref().is_some_and(|uid| !cache.has_object(&self.key, uid.as_ref()))
-            || self.round.is_some_and(|round| cache.has_caught_up_in(namespace, round))
-            || !cache.covers(namespace)
-            || cache.status().cannot_sync()
-            || cache.status().was_never_authenticated()
-            || (self.role == Role::Unrelated && cache.status().is_unserved())
-            || cache.status().ending() == Some(Ending::Requested)
+    fn is_awaited_in(&self, cache: &(dyn AnyCache + 'static)) -> bool {
+        !self.has_arrived(cache) && !self.cannot_arrive(cache)
+    }
+
+    fn has_arrived(&self, cache: &(dyn AnyCache + 'static)) -> bool {
+        let shows_object = match &self.changed {
+            Changed::Namespace(_) => false,
+            Changed::Object { key, version, removal } => {
+                version.as_ref().is_some_and(|version| cache.has_version(key, version))
+                    || removal.as_ref().is_some_and(|removal| !cache.has_object(key, removal.uid.as_ref()))
+            }
+        };
+        shows_object || self.round.is_some_and(|round| cache.has_caught_up_in(self.changed.namespace(), round))
+    }
+
+    /// True if the cache no longer watches the namespace, has never listed because of a 401, 403 or 404, or was
+    /// stopped. For an unrelated cache, a 404 after its first list counts too.
+    fn cannot_arrive(&self, cache: &(dyn AnyCache + 'static)) -> bool {
+        let status = cache.status();
+        !cache.covers(self.changed.namespace())
+            || status.cannot_sync()
+            || status.was_never_authenticated()
+            || (self.role == Role::Unrelated && status.is_unserved())
+            || status.ending() == Some(Ending::Requested)
     }
 
     /// Describes the cache, if it lacks the write.
     pub(super) fn lagging_cache(&self) -> Option<LaggingCache> {
-        self.cache.upgrade().filter(|cache| !self.is_in(cache)).map(|cache| LaggingCache {
+        self.cache.upgrade().filter(|cache| self.is_awaited_in(&**cache)).map(|cache| LaggingCache {
             api_version: cache.scope().resource.api_version().to_string(),
             lag: cache.status().describe_lag(),
             is_outcome_unknown: self.is_outcome_unknown,
@@ -171,9 +193,42 @@ impl ExpectedWrite {
         (!was_behind).then_some(cache)
     }
 
+    /// Asks the cache to compare itself with the server.
     pub(super) fn catch_up(&mut self) {
         if let Some(cache) = self.cache.upgrade() {
-            cache.request_catch_up_in(self.key.namespace(), *self.round.get_or_insert_with(Round::now));
+            cache.request_catch_up_in(self.changed.namespace(), *self.round.get_or_insert_with(Round::now));
+        }
+    }
+}
+
+impl Changed {
+    /// How the object in a response will show in `cache`. `None` if it belongs to another shard.
+    fn written(cache: &dyn AnyCache, written: &Written) -> Option<(Self, ExpectedEvent)> {
+        let key = written.key.clone();
+        let uid = written.uid.as_ref().map(ToString::to_string);
+        if cache.shard().and_then(|shard| shard.contains(key.namespace(), key.name(), uid.as_deref())) == Some(false) {
+            return None;
+        }
+        // The response to a delete may carry the version from before it.
+        let version = written.version.clone().filter(|version| !written.is_gone && version.is_decimal());
+        let selected = selects(cache, written);
+        let removal = (written.is_gone || selected == Some(false)).then(|| Removal { uid: written.uid.clone() });
+        let event = if removal.is_some() {
+            ExpectedEvent::Recognisable
+        } else if version.is_none() {
+            ExpectedEvent::Unrecognisable
+        } else if selected.is_none() {
+            ExpectedEvent::MaybeFiltered
+        } else {
+            ExpectedEvent::Recognisable
+        };
+        Some((Changed::Object { key, version, removal }, event))
+    }
+
+    fn namespace(&self) -> &str {
+        match self {
+            Changed::Namespace(namespace) => namespace,
+            Changed::Object { key, .. } => key.namespace(),
         }
     }
 }

@@ -1,16 +1,17 @@
 //! [`Concurrency`]: when a `Reconciler` without `workers` starts another reconcile.
 //!
 //! A fixed number of workers would let a few hung calls to an outside system stop all parents, so a slow reconcile is
-//! replaced. But replacing one that waits for the API server would send a server more requests the slower it gets. So there are
-//! three limits:
+//! replaced. But replacing one that waits for the API server would send a server more requests the slower it gets. So
+//! the first of these limits that is reached decides:
 //!
-//! ```text
-//!  8 reconciles are new, which is under 0.5 s old       ─► none starts
-//! 16 wait for a response from their own API server      ─► none starts
-//! 12 from the backlog wait for a response, or are new   ─► only live changes start
-//! ```
+//! | Limit | Counts the reconciles that | Then |
+//! |---|---|---|
+//! | 16 waiting | Wait for their own API server, or are under 50 ms old; at most 12 from the backlog | None starts |
+//! | 8 new | Are under 0.5 s old | None starts |
+//! | 12 from the backlog | Have low priority, and wait for that server or are under 0.5 s old | Only keys of normal priority start |
 //!
-//! The backlog's new reconciles count because they may be about to send requests.
+//! The backlog is the keys of low priority, such as those of the initial list. Young reconciles count as waiting
+//! because they may be about to send requests.
 //!
 //! The limits are fixed. A slow response does not show whether our own load has caused it.
 
@@ -35,7 +36,7 @@ const MAX_NEW: usize = 8;
 /// A webhook that admits two requests a second clears this many within its default timeout of 10 s.
 const MAX_WAITING: usize = 16;
 
-/// The backlog's share of [`MAX_WAITING`]. The rest is room for live changes.
+/// The backlog's share of [`MAX_WAITING`]. The rest is for keys of normal priority.
 const MAX_WAITING_FROM_BACKLOG: usize = 12;
 
 /// More reconciles than this at once cause a warning, because they may overload an outside system.
@@ -65,16 +66,16 @@ impl RunId {
 }
 
 /// Which keys may start now.
-pub struct Room {
+pub struct Capacity {
     /// The lowest priority that may start, or `None` if no key may.
     pub lowest: Option<Priority>,
-    /// When time alone may make more room.
+    /// When time alone may let more keys start.
     pub recheck_at: Option<Time>,
 }
 
-impl Room {
+impl Capacity {
     /// Any key may start.
-    pub const ANY: Room = Room { lowest: Some(Priority::Low), recheck_at: None };
+    pub const ANY: Capacity = Capacity { lowest: Some(Priority::Low), recheck_at: None };
 }
 
 /// The wait of one run for a worker.
@@ -97,6 +98,7 @@ pub struct Concurrency {
     /// The total time in which over [`MAX_NEW`] reconciles waited for the server, up to `measured_until`.
     server_slow_for: Duration,
     measured_until: Time,
+    /// When each of the three messages may next be logged.
     next_warning: Time,
     next_overload_warning: Time,
     next_report: Time,
@@ -113,11 +115,22 @@ struct Running {
     waiting_since: Time,
     /// How long it had waited for that server before.
     earlier_waits: Duration,
-    /// See [`Concurrency::keep_live`].
-    stays_live: bool,
+    /// See [`Concurrency::keep_priority`].
+    keeps_priority: bool,
+}
+
+/// The counts that the limits apply to; see the [module](self).
+struct Load {
+    waiting: usize,
+    new: usize,
+    from_backlog: usize,
 }
 
 impl Running {
+    fn is_younger(&self, now: Time, age: Duration) -> bool {
+        now < self.started + age
+    }
+
     /// How long it has had a request without a response.
     fn waited_for_server(&self, now: Time) -> Duration {
         if self.requests > 0 { self.earlier_waits + now.since(self.waiting_since) } else { self.earlier_waits }
@@ -126,29 +139,32 @@ impl Running {
 
 impl Concurrency {
     /// Decides which keys may start.
-    pub fn room(&mut self, now: Time) -> Room {
-        let is_younger = |run: &Running, age: Duration| now < run.started + age;
-        let new = self.runs.iter().filter(|run| is_younger(run, NEW_FOR)).count();
+    pub fn capacity(&mut self, now: Time) -> Capacity {
+        let load = self.load(now);
+        if load.waiting >= MAX_WAITING {
+            self.has_blocked_worker = true;
+            Capacity { lowest: None, recheck_at: self.next_to_reach(now, STARTING_FOR) }
+        } else if load.new >= MAX_NEW {
+            Capacity { lowest: None, recheck_at: self.next_to_reach(now, NEW_FOR) }
+        } else if load.from_backlog >= MAX_WAITING_FROM_BACKLOG {
+            self.has_blocked_worker = true;
+            Capacity { lowest: Some(Priority::Normal), recheck_at: self.next_to_reach(now, NEW_FOR) }
+        } else {
+            Capacity::ANY
+        }
+    }
+
+    fn load(&self, now: Time) -> Load {
         let waiting_or_younger = |priority: Priority, age: Duration| {
             let runs = self.runs.iter().filter(|run| run.priority == priority);
-            runs.filter(|run| run.requests > 0 || is_younger(run, age)).count()
+            runs.filter(|run| run.requests > 0 || run.is_younger(now, age)).count()
         };
-        let from_backlog = waiting_or_younger(Priority::Low, NEW_FOR);
-
-        // The backlog can exceed its share if its reconciles send their requests late. Live changes keep their room.
-        let share = waiting_or_younger(Priority::Low, STARTING_FOR).min(MAX_WAITING_FROM_BACKLOG);
-        let waiting = share + waiting_or_younger(Priority::Normal, STARTING_FOR);
-
-        if waiting >= MAX_WAITING {
-            self.has_blocked_worker = true;
-            Room { lowest: None, recheck_at: self.next_to_reach(now, STARTING_FOR) }
-        } else if new >= MAX_NEW {
-            Room { lowest: None, recheck_at: self.next_to_reach(now, NEW_FOR) }
-        } else if from_backlog >= MAX_WAITING_FROM_BACKLOG {
-            self.has_blocked_worker = true;
-            Room { lowest: Some(Priority::Normal), recheck_at: self.next_to_reach(now, NEW_FOR) }
-        } else {
-            Room::ANY
+        // The backlog can exceed its share if its reconciles send their requests late. The other keys keep theirs.
+        let backlog_share = waiting_or_younger(Priority::Low, STARTING_FOR).min(MAX_WAITING_FROM_BACKLOG);
+        Load {
+            waiting: backlog_share + waiting_or_younger(Priority::Normal, STARTING_FOR),
+            new: self.runs.iter().filter(|run| run.is_younger(now, NEW_FOR)).count(),
+            from_backlog: waiting_or_younger(Priority::Low, NEW_FOR),
         }
     }
 
@@ -167,7 +183,7 @@ impl Concurrency {
             requests: 0,
             waiting_since: run.started(),
             earlier_waits: Duration::ZERO,
-            stays_live: false,
+            keeps_priority: false,
         });
     }
 
@@ -195,11 +211,11 @@ impl Concurrency {
         self.runs.iter().filter(|run| run.requests > 0).count()
     }
 
-    /// Keeps `key` out of the backlog if its current run fails. Call it for a live event, but not for one of a child, which the
-    /// run's own writes cause.
-    pub fn keep_live(&mut self, key: &Key) {
+    /// Keeps `key` out of the backlog if its current run fails. Call it for an event of normal priority, but not for
+    /// one of a child, which the run's own writes cause.
+    pub fn keep_priority(&mut self, key: &Key) {
         if let Some(run) = self.runs.iter_mut().find(|run| run.key == *key) {
-            run.stays_live = true;
+            run.keeps_priority = true;
         }
     }
 
@@ -257,7 +273,7 @@ impl Concurrency {
     /// Records the end of `run`. Returns true if the workers have to be woken.
     ///
     /// A run that fails after a long wait for its server is retried with the backlog, or a few parents that hang would
-    /// keep taking all the room. A run that waits for anything else is replaced after half a second.
+    /// keep taking all the capacity. A run that waits for anything else is replaced after half a second.
     ///
     /// Call this before `Echoes::run_ended`, which enqueues the edits of the parent, and so promotes the key again.
     pub fn run_ended(&mut self, now: Time, controller: &mut Controller, run: &Run, verdict: &Verdict) -> bool {
@@ -265,7 +281,7 @@ impl Concurrency {
         let Some(position) = self.runs.iter().position(|it| it.id == RunId::of(run)) else { return false };
         let ended = self.runs.swap_remove(position);
         let is_retried = !verdict.is_success() && !matches!(verdict, Verdict::GiveUp(_));
-        if is_retried && ended.waited_for_server(now) > NEW_FOR && !ended.stays_live {
+        if is_retried && ended.waited_for_server(now) > NEW_FOR && !ended.keeps_priority {
             controller.demote(run);
         }
         mem::take(&mut self.has_blocked_worker)

@@ -28,7 +28,7 @@ use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
 use crate::workqueue::stats::Durations;
 use informer_core::__private::controller::{
-    Admission, Backoff, Concurrency, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate, Room,
+    Admission, Backoff, Capacity, Concurrency, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate,
     StatusChange, StatusLoop, cancel_delay, enqueue_after, follow_up_after, forget_key, next_timer, pending_follow_ups,
     retain_queued,
 };
@@ -346,7 +346,7 @@ impl ControllerCore {
     pub(super) fn enqueue_from(&self, keys: impl IntoIterator<Item = Key>, priority: Priority, trigger: u16) {
         self.enqueue_with(keys, |state, now, key| {
             if let (Some(concurrency), Priority::Normal) = (&mut state.concurrency, priority) {
-                concurrency.keep_live(&key);
+                concurrency.keep_priority(&key);
             }
             state.machine.enqueue_event(now, key, priority, trigger);
         });
@@ -442,7 +442,7 @@ impl ControllerCore {
             if conditions.hold_reason() == Some(HoldReason::NotLeader) {
                 state.sweep_queue();
             }
-            let room = state.concurrency.as_mut().map_or(Room::ANY, |concurrency| concurrency.room(now));
+            let room = state.concurrency.as_mut().map_or(Capacity::ANY, |concurrency| concurrency.capacity(now));
             if let Some(lowest) = room.lowest
                 && let Some(run) = state.next(now, conditions, lowest, &mut reports)
             {
@@ -722,7 +722,7 @@ impl Host for ControllerCore {
 
     fn keep_live(&self, key: &Key) {
         if let Some(concurrency) = &mut self.state.lock().concurrency {
-            concurrency.keep_live(key);
+            concurrency.keep_priority(key);
         }
     }
 

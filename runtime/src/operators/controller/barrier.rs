@@ -1,57 +1,50 @@
 //! [`Barrier`]: holds a managed factory's controllers until the caches contain every write from before a Lease was acquired.
+//!
+//! It asks each cache to catch up with one [`Round`], and normally waits for all. But one broken cache should not stop
+//! every controller, so some are *skipped*. Only the controllers that have a skipped cache as a source go on waiting
+//! for it. Any other reconcile that reads it fails, except where the table says that it reads as empty.
+//!
+//! | A cache that is behind | Is skipped | In a plan |
+//! |---|---|---|
+//! | Is of another cluster | After the grace period | Is not skipped for that |
+//! | Has synced, and now gets 403 or 404 | After the grace period, with `holds_controllers` | The same |
+//! | Has synced, now gets 404, and is no source | After the grace period | The same |
+//! | Has synced, now gets 503, and is no source | After the grace period, once no other cache is awaited | Is not skipped |
+//! | Has never synced, and gets 403 or 404 | At once, and reads as empty | If its CRD or permission is missing; reads fail |
+//! | Has never synced, and fails otherwise | Once it has failed for the grace period | The same |
+//!
+//! The grace period is [`skip_after`]. A cache whose informer has not started is not awaited.
 
 use super::running::ControllerCore;
 use super::startup::GATE_PATIENCE;
+use super::unsynced::{SyncLimits, missing_kind_code, skip_after};
 use crate::error::Lagging;
 use crate::factory::FactoryCore;
 use crate::informer::{AnyCache, Round};
-use crate::observe::{Awaited, Observed};
+use crate::observe::Observed;
 use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Weak};
-use informer_core::reflector::Phase;
 use informer_core::time::{Duration, Time};
-
-/// What a manager does about caches that do not sync or catch up.
-#[derive(Clone, Copy)]
-pub(crate) struct SyncLimits {
-    pub(crate) timeout: Duration,
-    /// Only the controllers of such a cache wait, and the manager does not fail after the timeout.
-    pub(crate) holds_controllers: bool,
-}
-
-impl SyncLimits {
-    /// True if a shard fails whose sources have not synced after this long.
-    pub(crate) fn is_late(self, waited: Duration) -> bool {
-        !self.holds_controllers && waited >= self.timeout
-    }
-
-    /// True if each of the factory's controllers has a source that has never synced, and keeps failing.
-    pub(crate) fn is_every_controller_blocked(self, factory: &FactoryCore) -> bool {
-        factory.controllers().iter().all(|controller| {
-            let mut sources = Vec::new();
-            controller.add_source_caches(&mut sources);
-            sources.iter().any(|cache| cache.fails_to_sync(skip_after(self.timeout)))
-        })
-    }
-}
-
-fn is_source(cache: &Arc<dyn AnyCache>, controllers: &[Arc<ControllerCore>]) -> bool {
-    let mut sources = Vec::new();
-    for controller in controllers {
-        controller.add_source_caches(&mut sources);
-    }
-    sources.iter().any(|source| Arc::ptr_eq(source, cache))
-}
 
 /// A wait for all caches of a factory to confirm one round of catching up.
 pub(crate) struct Barrier {
     round: Round,
     since: Time,
+    /// The observer has received the caches that are behind.
     reported: bool,
     /// The caches of the factory's own cluster that were skipped for a 503.
     unavailable: Vec<Weak<dyn AnyCache>>,
     /// The caches that the leader tasks wait for, from the first call of `holds_tasks` on.
     awaited_by_tasks: Option<Vec<Weak<dyn AnyCache>>>,
+}
+
+/// What to do about a cache that has started and is behind, judging by its first list.
+enum Wait {
+    Continue,
+    /// Go on without it, and let reconciles read it as empty.
+    Skip,
+    /// Go on without it, and fail the reconciles that read it.
+    SkipAndFailReaders,
 }
 
 impl Barrier {
@@ -80,35 +73,27 @@ impl Barrier {
         }
         let controllers = factory.controllers();
         let mut caches = factory.registry().caches();
-        controllers.iter().for_each(|controller| controller.add_source_caches(&mut caches));
+        for controller in &controllers {
+            controller.add_source_caches(&mut caches);
+        }
+
         let waited = factory.clock().now().since(self.since);
         // A starting server briefly refuses requests too.
         if waited >= skip_after(limits.timeout) {
             let is_plan = factory.plan.get().is_some();
-            let may_skip = |cache: &Arc<dyn AnyCache>| {
-                let status = cache.status();
-                let is_refused = status.synced.load(Ordering::Acquire) && status.is_refused();
-                let is_unrelated = || status.is_unserved() && !is_source(cache, &controllers);
+            caches.retain(|cache| {
                 // Neither a restart nor another replica brings back a cluster that is down.
                 let is_remote = cache.shared().is_remote_from(factory.shared()) && !is_plan;
-                is_remote || (is_refused && (limits.holds_controllers || is_unrelated()))
-            };
-            caches.retain(|cache| !(may_skip(cache) && self.skip_if_behind(cache, factory)));
-            let is_down = |cache: &Arc<dyn AnyCache>| {
-                let status = cache.status();
-                status.synced.load(Ordering::Acquire) && status.is_unavailable() && !is_source(cache, &controllers)
-            };
-            // While other caches are behind too, the 503 may be for the whole server, and not for one aggregated API.
-            if !is_plan
-                && caches.iter().all(|cache| is_down(cache) || self.lag(cache, factory, limits.timeout).is_none())
-            {
-                let (skipped, others): (Vec<_>, Vec<_>) =
-                    caches.into_iter().partition(|cache| is_down(cache) && self.skip_if_behind(cache, factory));
-                self.unavailable = skipped.iter().map(Arc::downgrade).collect();
-                caches = others;
+                let may_skip = is_remote || may_skip_refused(cache, &controllers, limits);
+                !(may_skip && self.skip_if_behind(cache, factory))
+            });
+            if !is_plan {
+                caches = self.skip_unavailable(caches, &controllers, factory, limits.timeout);
             }
         }
-        let behind: Vec<_> = caches.iter().filter_map(|cache| self.lag(cache, factory, limits.timeout)).collect();
+
+        let behind: Vec<_> =
+            caches.iter().filter_map(|cache| self.await_or_skip(cache, factory, limits.timeout)).collect();
         if behind.is_empty() {
             factory.fresh.store(true, Ordering::SeqCst);
             factory.wake_controllers();
@@ -121,6 +106,28 @@ impl Barrier {
             self.suggest_member_option(&caches, factory);
         }
         Ok(())
+    }
+
+    /// Skips the caches that get 503 and are no source, if nothing else is awaited. Returns the other caches.
+    fn skip_unavailable(
+        &mut self,
+        caches: Vec<Arc<dyn AnyCache>>,
+        controllers: &[Arc<ControllerCore>],
+        factory: &FactoryCore,
+        timeout: Duration,
+    ) -> Vec<Arc<dyn AnyCache>> {
+        let is_down = |cache: &Arc<dyn AnyCache>| {
+            let status = cache.status();
+            status.synced.load(Ordering::Acquire) && status.is_unavailable() && !is_source(cache, controllers)
+        };
+        // While other caches are behind too, the 503 may be for the whole server, and not for one aggregated API.
+        if caches.iter().any(|cache| !is_down(cache) && self.await_or_skip(cache, factory, timeout).is_some()) {
+            return caches;
+        }
+        let (skipped, others): (Vec<_>, Vec<_>) =
+            caches.into_iter().partition(|cache| is_down(cache) && self.skip_if_behind(cache, factory));
+        self.unavailable = skipped.iter().map(Arc::downgrade).collect();
+        others
     }
 
     /// Warns about each of `caches` that is awaited only because its factory has the manager's URL.
@@ -140,23 +147,20 @@ impl Barrier {
         }
     }
 
-    /// True while a skipped cache of another cluster is only slow, or one that was skipped for a 503 is behind. Unlike a
-    /// reconcile, a task that reads it too early is not cancelled. Call it once the factory is fresh.
+    /// True while the manager's leader tasks have to wait, for `timeout` at most. Call it once the factory is fresh.
+    ///
+    /// Unlike a reconcile, a task that reads a skipped cache is not cancelled. So the tasks wait for the skipped caches
+    /// that are likely to catch up.
     pub(crate) fn holds_tasks(&mut self, factory: &FactoryCore, timeout: Duration) -> bool {
         if self.awaited_by_tasks.as_ref().is_some_and(Vec::is_empty) {
             return false;
         }
-        let mut slow = Vec::new();
-        for controller in factory.controllers() {
-            controller.add_source_caches(&mut slow);
-        }
-        slow.retain(|cache| cache.shared().is_remote_from(factory.shared()) && is_slow(&**cache, timeout));
-        let unavailable = self.unavailable.iter().filter_map(Weak::upgrade);
-        slow.extend(unavailable.filter(|cache| may_catch_up(&**cache) && !cache.status().is_unserved()));
-        // A failing cache looks slow again during each retry.
+        let mut slow = self.likely_to_catch_up(factory, timeout);
+        // A failing cache looks slow again during each retry, so none is added after the first call.
         if let Some(earlier) = &self.awaited_by_tasks {
             slow.retain(|cache| earlier.iter().any(|it| it.ptr_eq(&Arc::downgrade(cache))));
         }
+
         let warn = |finding: &str| {
             for cache in &slow {
                 let lag = cache.status().describe_lag();
@@ -171,6 +175,19 @@ impl Barrier {
         }
         self.awaited_by_tasks = Some(slow.iter().map(Arc::downgrade).collect());
         !slow.is_empty()
+    }
+
+    /// The skipped sources in other clusters that are only slow, and the caches that were skipped for a 503 and have
+    /// not got a 404 since.
+    fn likely_to_catch_up(&self, factory: &FactoryCore, timeout: Duration) -> Vec<Arc<dyn AnyCache>> {
+        let mut caches = Vec::new();
+        for controller in factory.controllers() {
+            controller.add_source_caches(&mut caches);
+        }
+        caches.retain(|cache| cache.shared().is_remote_from(factory.shared()) && is_slow(&**cache, timeout));
+        let unavailable = self.unavailable.iter().filter_map(Weak::upgrade);
+        caches.extend(unavailable.filter(|cache| may_catch_up(&**cache) && !cache.status().is_unserved()));
+        caches
     }
 
     /// Goes on without a cache that has not caught up. Returns true if it is skipped.
@@ -190,25 +207,54 @@ impl Barrier {
         true
     }
 
-    /// An informer that has never synced and keeps failing is skipped. Only the controllers that have it as a source wait for it.
-    fn lag(&self, cache: &Arc<dyn AnyCache>, factory: &FactoryCore, timeout: Duration) -> Option<Lagging> {
+    /// Asks the cache to catch up, and returns its lag if it is still awaited. Skips it if its first list keeps
+    /// failing.
+    fn await_or_skip(&self, cache: &Arc<dyn AnyCache>, factory: &FactoryCore, timeout: Duration) -> Option<Lagging> {
         let lag = cache.poll_catch_up(self.round).filter(|lag| lag.started)?;
-        if !cache.fails_to_sync(skip_after(timeout)) {
-            return Some(lag);
-        }
-        let is_plan = factory.plan.get().is_some();
-        let is_refused = cache.status().cannot_sync();
-        if is_plan && is_refused && missing_kind_code(&**cache).is_none() {
-            return Some(lag);
-        }
-        // After a 403 or 404, a reconciler may rely on an empty lister for a kind that it treats as optional. A plan would list
-        // changes that do not happen once the kind can be read.
-        if is_plan || !is_refused {
-            cache.fail_early_readers();
+        match Wait::of(cache, factory, timeout) {
+            Wait::Continue => return Some(lag),
+            Wait::Skip => {}
+            Wait::SkipAndFailReaders => cache.fail_early_readers(),
         }
         cache.skip(self.round);
         None
     }
+}
+
+impl Wait {
+    /// The last two rows of the table of the [module](self).
+    fn of(cache: &Arc<dyn AnyCache>, factory: &FactoryCore, timeout: Duration) -> Self {
+        if !cache.fails_to_sync(skip_after(timeout)) {
+            return Wait::Continue;
+        }
+        let is_plan = factory.plan.get().is_some();
+        let gets_403_or_404 = cache.status().cannot_sync();
+        match (gets_403_or_404, is_plan) {
+            // A reconciler may rely on an empty lister for a kind that it treats as optional.
+            (true, false) => Wait::Skip,
+            // The informer may still sync.
+            (true, true) if missing_kind_code(&**cache).is_none() => Wait::Continue,
+            // A plan would list changes that do not happen once the kind can be read.
+            (true, true) => Wait::SkipAndFailReaders,
+            (false, _) => Wait::SkipAndFailReaders,
+        }
+    }
+}
+
+/// True if the cache has synced, now gets 403 or 404, and may be skipped for that.
+fn may_skip_refused(cache: &Arc<dyn AnyCache>, controllers: &[Arc<ControllerCore>], limits: SyncLimits) -> bool {
+    let status = cache.status();
+    let gets_403_or_404 = status.synced.load(Ordering::Acquire) && status.is_refused();
+    let is_removed_and_unused = || status.is_unserved() && !is_source(cache, controllers);
+    gets_403_or_404 && (limits.holds_controllers || is_removed_and_unused())
+}
+
+fn is_source(cache: &Arc<dyn AnyCache>, controllers: &[Arc<ControllerCore>]) -> bool {
+    let mut sources = Vec::new();
+    for controller in controllers {
+        controller.add_source_caches(&mut sources);
+    }
+    sources.iter().any(|source| Arc::ptr_eq(source, cache))
 }
 
 /// True if a skipped cache is likely to catch up. One that keeps failing is not, and a task may be there to remove its cluster.
@@ -222,58 +268,4 @@ fn may_catch_up(cache: &dyn AnyCache) -> bool {
     let status = cache.status();
     let is_running = status.started.load(Ordering::Acquire) && !status.stopped.load(Ordering::Acquire);
     status.freshness.is_skipped() && is_running
-}
-
-/// The code with which the cache's first list has failed, if that means that its CRD (404) or its permission (403) is missing.
-pub(crate) fn missing_kind_code(cache: &dyn AnyCache) -> Option<u16> {
-    let failure = cache.status().lagging()?.failure?;
-    // A paged list follows at once, which needs no permission to watch.
-    let falls_back =
-        failure.phase == Phase::Streaming && failure.retry_in == Some(Duration::ZERO) && failure.repeats == 0;
-    // A multi-namespace informer syncs without its forbidden namespaces.
-    let is_missing = failure.code == 404 || (failure.code == 403 && cache.namespaces().is_none());
-    (is_missing && !falls_back).then_some(failure.code)
-}
-
-/// How long an informer must have been failing to be skipped. One failed list is no reason.
-fn skip_after(sync_timeout: Duration) -> Duration {
-    GATE_PATIENCE.min(sync_timeout / 2)
-}
-
-/// Skips the informers that have not synced, if they keep failing and some controller can run without them. Returns true if
-/// it did.
-///
-/// An informer that is no controller's source is there to be read through a lister, and any controller may do so. The sources of
-/// sharded controllers are not known before they start.
-pub(crate) fn start_without_failing_informers(
-    factory: &FactoryCore,
-    has_shards: bool,
-    round: Round,
-    sync_timeout: Duration,
-) -> bool {
-    let mut unsynced = factory.registry().caches();
-    unsynced.retain(|cache| !cache.status().synced.load(Ordering::Acquire));
-    let controllers = factory.controllers();
-    let mut sources = Vec::new();
-    for controller in &controllers {
-        controller.add_source_caches(&mut sources);
-    }
-    let is_source = |cache: &Arc<dyn AnyCache>| sources.iter().any(|source| Arc::ptr_eq(source, cache));
-    let can_skip =
-        |cache: &Arc<dyn AnyCache>| cache.fails_to_sync(skip_after(sync_timeout)) && (has_shards || is_source(cache));
-    let has_work = has_shards || controllers.iter().any(|controller| controller.unsynced_sources().is_empty());
-    if !has_work || !unsynced.iter().all(can_skip) {
-        return false;
-    }
-    for cache in &unsynced {
-        cache.fail_early_readers();
-        cache.skip(round);
-    }
-    for controller in &controllers {
-        let sources: Vec<_> = controller.unsynced_sources().into_iter().map(Awaited::Informer).collect();
-        if !sources.is_empty() {
-            factory.observe(&Observed::ControllerWaits { controller: controller.name(), sources: &sources });
-        }
-    }
-    true
 }

@@ -42,13 +42,14 @@ mod testing;
 pub(crate) mod traced;
 mod trigger;
 mod unreadable;
+mod unsynced;
 mod watchdog;
 mod workers;
 
 pub use crate::observe::Awaited;
 pub use crate::reconcile::AppliedChild;
 pub use added::SourceHandle;
-pub(crate) use barrier::{Barrier, SyncLimits, missing_kind_code, start_without_failing_informers};
+pub(crate) use barrier::Barrier;
 #[doc(hidden)]
 pub use builder::ControllerBuilder;
 pub use context::Context;
@@ -58,3 +59,4 @@ pub use running::{ControllerCore, Work};
 pub use startup::GATE_PATIENCE;
 #[doc(hidden)]
 pub use status::{ControllerStatus, KeyProblem};
+pub(crate) use unsynced::{SyncLimits, missing_kind_code, start_without_failing_informers};

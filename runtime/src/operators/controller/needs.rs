@@ -1,7 +1,7 @@
 //! Describes a factory's controllers and informers to the core's [`Needs`].
 
-use super::barrier::missing_kind_code;
 use super::running::ControllerCore;
+use super::unsynced::missing_kind_code;
 use crate::factory::FactoryCore;
 use crate::informer::AnyCache;
 use crate::sync::Arc;

@@ -1,9 +1,9 @@
 //! A controller's part in a plan: it reconciles each parent once, and reports those that it could not.
 
-use super::barrier::missing_kind_code;
 use super::running::ControllerCore;
 use super::scope::ReconcileScope;
 use super::trigger::PRIMARY;
+use super::unsynced::missing_kind_code;
 use crate::api::plan_log::{PlanEntry, PlanLog};
 use crate::informer::{AnyCache, InformerHandle};
 use crate::sync::Arc;

@@ -85,13 +85,14 @@ impl<T: Object> ControllerBuilder<T> {
 
     fn owned_source<U: Object>(mut self, informer: &InformerHandle<U>, predicates: Predicates<U>) -> Self {
         let owners = Arc::clone(&self.primary.0);
-        self.settings.add_source(informer, |informer, sink| source::owned(informer, sink, predicates, owners));
+        self.settings.add_source(informer, |informer, context| source::owned(informer, context, predicates, owners));
         self
     }
 
     /// When an object in `informer` changes, enqueues the keys that `mapper` returns.
     pub fn watches<U: Object>(mut self, informer: &InformerHandle<U>, mapper: impl Mapper<U>) -> Self {
-        self.settings.add_source(informer, |informer, sink| source::secondary(informer, sink, Vec::new(), mapper));
+        self.settings
+            .add_source(informer, |informer, context| source::secondary(informer, context, Vec::new(), mapper));
         self
     }
 
@@ -103,7 +104,8 @@ impl<T: Object> ControllerBuilder<T> {
         mapper: impl Mapper<U>,
     ) -> Self {
         let predicates: Predicates<U> = vec![Quiet::new(Box::new(predicate))];
-        self.settings.add_source(informer, |informer, sink| source::secondary(informer, sink, predicates, mapper));
+        self.settings
+            .add_source(informer, |informer, context| source::secondary(informer, context, predicates, mapper));
         self
     }
 
@@ -270,11 +272,12 @@ impl<T: Object> ControllerBuilder<T> {
         self
     }
 
-    /// Makes the library end each reconcile, and turns on what has not been set.
+    /// Makes this the controller of a `Reconciler`: the library ends each reconcile, and other defaults apply.
     pub(crate) fn with_policy(mut self, mut policy: Policy) -> Self
     where
         T: Serialize,
     {
+        // A parent that the controller no longer sees would keep its finalizer.
         let hides_parents = !self.predicates.iter().all(|predicate| predicate.only_filters_updates());
         let has_filter = matches!(*self.primary.0.status.demand.lock(), Demand::Filtered);
         let has_selector = self.primary.0.scope().label_selector.is_some();
@@ -285,18 +288,23 @@ impl<T: Object> ControllerBuilder<T> {
                 self.settings.name
             );
         }
-        // A predicate such as `generation_changed` would hide that a parent has joined or left.
+
+        // A predicate such as `generation_changed` would hide that a parent has started or ceased to pass `only`. So a
+        // second source on the same informer enqueues the parent then.
         if let Some(only) = self.only.clone().filter(|_| !hides_parents && !self.predicates.is_empty()) {
             let flips = move |event: &Notification<T>| event.old().is_some_and(|old| only(old) != only(event.object()));
             let primary = self.primary.clone();
             self = self.watches_when(&primary, flips, itself());
         }
+
         policy.owns_condition |= self.settings.has_own_kind;
         self.settings.own_writes_timeout.get_or_insert(OWN_WRITES_TIMEOUT);
         self.settings.deadline.get_or_insert(RECONCILER_DEADLINE);
-        // Its status has to say why it is not reconciled.
+        // The status of a parent that does not decode has to say why it is not reconciled.
         self.settings.reconcile_undecodable = true;
         self.settings.skips_deletions = true;
+
+        // The informer learns how to decode a parent whose status does not fit its type.
         if policy.misfits != Misfits::default() {
             self.primary.0.misfits.get_or_init(|| policy.misfits);
         }
@@ -326,11 +334,12 @@ impl<T: Object> ControllerBuilder<T> {
             let rules = RolloutRules::new(rollout.settings, settings.policy.is_some());
             fleet = Some((rollout.new_fleet)(&informer, rules, only));
         }
+
         let predicates = Arc::new(predicates);
         let reconcile_undecodable = settings.reconcile_undecodable;
         let selection = source::selection(&informer, &predicates, reconcile_undecodable);
-        let source = PlannedSource::new(&informer, move |informer, sink| {
-            source::primary(informer, sink, predicates, reconcile_undecodable)
+        let source = PlannedSource::new(&informer, move |informer, context| {
+            source::primary(informer, context, predicates, reconcile_undecodable)
         });
         settings.build(factory, Primary { resource: informer.resource(), source, selection, fleet })
     }

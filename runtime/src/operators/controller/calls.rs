@@ -1,4 +1,7 @@
 //! The calls of a reconciler about its children and status. They are thin generic shells around [`crate::reconcile`].
+//!
+//! A call that sends requests opens a [`Session`] for the parent, and returns a future that drives one procedure of the
+//! core. The `report` calls send nothing: they edit the run's [`StatusReport`], which the library writes at the end.
 
 use super::context::Context;
 use super::scope::ReconcileScope;
@@ -32,7 +35,9 @@ pub fn apply_child<T: Object>(
 ) -> Pending<'static, AppliedChild> {
     cx.block_pruning();
     let is_alive = |latest: Obj<T>| latest.uid() == parent.uid() && !latest.metadata().is_terminating();
-    start_apply(session_at_any_time(cx, parent, client), child, cx.get(&parent.key()).is_some_and(is_alive))
+    let session = session_at_any_time(cx, parent, client);
+    let is_parent_alive = cx.get(&parent.key()).is_some_and(is_alive);
+    start_apply(session, child, is_parent_alive)
 }
 
 /// Implements `ContextExt::may_roll_out`. Nothing can be pruned until it succeeds.
@@ -71,6 +76,7 @@ pub fn set_status<T: Object + Serialize>(
     conditions: Vec<Condition>,
     client: Arc<dyn SendRequest>,
 ) -> Pending<'static, bool> {
+    // The write compares with the newest known state of the parent.
     let newer = cx
         .get(&parent.key())
         .filter(|cached| cached.uid() == parent.uid() && parent.version().is_before(&cached.version()));
@@ -79,16 +85,18 @@ pub fn set_status<T: Object + Serialize>(
     start_set_status(session(cx, parent, client), &fields, conditions, cached)
 }
 
+/// Fails if `parent` is not the reconciled object, or the reconcile has ended.
 fn session<T: Object>(cx: &Context<T>, parent: &Obj<T>, client: Arc<dyn SendRequest>) -> Result<Session, Error> {
     session_at_any_time(cx, parent, client)?.in_time()
 }
 
+/// Like [`session`], but also after the reconcile has ended.
 fn session_at_any_time<T: Object>(
     cx: &Context<T>,
     parent: &Obj<T>,
     client: Arc<dyn SendRequest>,
 ) -> Result<Session, Error> {
-    match cx.reconcile() {
+    match cx.scope() {
         Some(scope) if parent.key() == scope.run.key.borrowed() => {
             Session::new(scope.state(), &scope.run, parent, client)
         }
@@ -140,7 +148,8 @@ fn start_set_status(
     })
 }
 
-fn report<R>(
+/// Calls `access` with the run's report, under the lock of its machine.
+fn with_report<R>(
     scope: Option<&ReconcileScope>,
     access: impl FnOnce(&mut StatusReport) -> Result<R, String>,
 ) -> Result<R, Error> {
@@ -149,6 +158,7 @@ fn report<R>(
     Ok(scope.run.machine.lock().report(state.as_deref().map(|state| state as _), access)?)
 }
 
+/// Returns the status fields that an edit starts from, and then `defaults` as JSON.
 fn reported_fields(
     scope: Option<&ReconcileScope>,
     parent: &dyn Cached,
@@ -156,12 +166,13 @@ fn reported_fields(
 ) -> Result<(Value, Value), Error> {
     let parent = parent.masked(READINESS_FIELDS)?;
     let defaults = serde_json::to_value(defaults);
-    report(scope, |report| {
+    with_report(scope, |report| {
         let defaults = defaults.map_err(|error| error.to_string())?;
         Ok((report.fields(&parent["status"], defaults.clone()), defaults))
     })
 }
 
+/// Adds the difference between the fields `before` and `after` an edit to the report, without the values of Secrets.
 fn report_edit(
     scope: Option<&ReconcileScope>,
     before: serde_json::Result<Vec<u8>>,
@@ -170,7 +181,7 @@ fn report_edit(
     // Through text, which keeps the digits of an `f32`.
     let parse = |json: serde_json::Result<Vec<u8>>| parse_value(json?);
     let states = parse(before).and_then(|before| Ok((before, parse(serde_json::to_vec(after))?)));
-    report(scope, |report| {
+    with_report(scope, |report| {
         let (before, mut after) = states.map_err(|error| error.to_string())?;
         if let Some(scope) = scope {
             scope.run.traffic.lock().secrets.redact_edit(&before, &mut after);
@@ -187,22 +198,25 @@ fn round_trip<T: Object + Serialize>(json: &[u8]) -> Result<Value, String> {
     serde_json::to_value(&parent as &dyn erased_serde::Serialize).map_err(|error| error.to_string())
 }
 
-/// A field that later reconciles cannot read back would make each of them repeat what it records.
+/// Fails if the parent's type drops a reported field. Later reconciles could not read that field back, so each would
+/// repeat what it records.
 fn check_readable(scope: Option<&ReconcileScope>, parent: &dyn Cached, round_trip: RoundTrip) -> Result<(), Error> {
-    let reported = report(scope, |report| Ok(report.has_unsaved_fields().then(|| report.clone())))?;
+    let reported = with_report(scope, |report| Ok(report.has_unsaved_fields().then(|| report.clone())))?;
     let Some(reported) = reported else { return Ok(()) };
     let mut parent = parent.to_json()?;
     reported.restore_unsaved(&mut parent["status"]);
     // A type of the user's may require fields that are reported later.
     let decoded = round_trip(parent.to_string().as_bytes()).ok();
     match decoded.and_then(|decoded| reported.unreadable_field(&decoded["status"])) {
-        Some(name) => report(scope, |_| Err(format!("the parent's type has no field status.{name}"))),
+        Some(name) => with_report(scope, |_| Err(format!("the parent's type has no field status.{name}"))),
         None => Ok(()),
     }
 }
 
-/// A report writes defaults for the fields that it does not see, and replaces whole lists. So a projection must keep all of the
-/// status, which it shows by keeping a field that no type names.
+/// Fails if the parent's type is a projection that drops a part of the status. A report writes defaults for the fields
+/// that it does not see, and replaces whole lists, so it would erase that part.
+///
+/// The test adds a field that no type names to the status. A type that keeps it through a round trip keeps all.
 fn check_whole_status(parent: &dyn Cached, round_trip: RoundTrip) -> Result<(), Error> {
     const UNNAMED: &str = "informer:unnamed";
     let mut parent = parent.to_json()?;
@@ -230,7 +244,7 @@ impl<T> Context<T> {
     /// or `prune_children` was already called.
     pub fn skip_child(&self, resource: &Resource, child: &Key) -> Result<(), Error> {
         let refused = || Error::Context(format!("cannot skip {resource} {child}: {NO_CONTROLLER}"));
-        let scope = self.reconcile().ok_or_else(refused)?;
+        let scope = self.scope().ok_or_else(refused)?;
         let state = scope.state();
         Ok(scope.run.machine.lock().skip_child(state.as_deref().map(|state| state as _), resource, child)?)
     }
@@ -256,7 +270,8 @@ impl<T> Context<T> {
         condition
     }
 
-    fn reconcile(&self) -> Option<&ReconcileScope> {
+    /// `None` in a unit test's context.
+    fn scope(&self) -> Option<&ReconcileScope> {
         self.scope.as_deref()
     }
 }
@@ -297,16 +312,17 @@ impl<T: Object> Context<T> {
         if const { T::PROJECTION.is_some() } {
             check_whole_status(parent, round_trip::<T>)?;
         }
-        let (stored, defaults) = reported_fields(self.reconcile(), parent, &F::default())?;
-        let scope = self.reconcile().filter(|_| !parent.metadata().is_terminating());
+        let (stored, defaults) = reported_fields(self.scope(), parent, &F::default())?;
+        // A stored value that does not fit must not block the cleanup of a parent that is being deleted.
+        let scope = self.scope().filter(|_| !parent.metadata().is_terminating());
         let misfits = scope.map_or(Misfits::Ignore, ReconcileScope::misfits);
-        let mut fields: F = report(self.reconcile(), |_| {
+        let mut fields: F = with_report(self.scope(), |_| {
             decode_status_fields(&stored, &defaults, misfits).map_err(|error| error.to_string())
         })?;
         let before = serde_json::to_vec(&fields as &dyn erased_serde::Serialize);
         edit(&mut fields);
-        report_edit(self.reconcile(), before, &fields)?;
-        if T::DYNAMIC { Ok(()) } else { check_readable(self.reconcile(), parent, round_trip::<T>) }
+        report_edit(self.scope(), before, &fields)?;
+        if T::DYNAMIC { Ok(()) } else { check_readable(self.scope(), parent, round_trip::<T>) }
     }
 
     /// Sets a condition of the parent, or removes an [absent](Condition::absent) one. The library writes it when the reconcile
@@ -318,7 +334,7 @@ impl<T: Object> Context<T> {
     ///
     /// If the controller was not started with `Controller::reconcile`.
     pub fn report_condition(&self, condition: Condition) -> Result<(), Error> {
-        report(self.reconcile(), |report| {
+        with_report(self.scope(), |report| {
             report.add_condition(self.redacted(condition));
             Ok(())
         })
@@ -334,7 +350,7 @@ impl<T: Object> Context<T> {
     ///
     /// If a child's informer caches only metadata and its kind has a status, or the context has no controller.
     pub fn readiness(&self) -> Result<Readiness, Error> {
-        let Some((scope, state)) = self.reconcile().and_then(|scope| Some((scope, scope.state()?))) else {
+        let Some((scope, state)) = self.scope().and_then(|scope| Some((scope, scope.state()?))) else {
             return Err(Error::Context(
                 "cannot tell what is ready: the context has no controller with children".into(),
             ));

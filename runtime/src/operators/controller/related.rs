@@ -24,10 +24,12 @@ enum Extent<'a> {
     Default,
     /// One namespace, or all if it is empty.
     Single(&'a str),
+    /// A set that never changes.
     Fixed(&'a BTreeSet<String>),
     /// All namespaces, or those of the parents if that is forbidden.
     Fallback {
         parents: &'a NamespaceSet,
+        /// The namespace in the parents' scope, or empty.
         name: &'a str,
     },
 }
@@ -60,16 +62,26 @@ impl Related<'_> {
 
     /// The result covers every namespace that the parents are watched in, even if their spec has one outside the operator's set.
     /// Otherwise their children would look deleted.
+    ///
+    /// | The parents are watched in | Related objects are watched in |
+    /// |---|---|
+    /// | A fixed set of namespaces | That set |
+    /// | A set that can change | All namespaces, or else that set |
+    /// | One of the operator's namespaces | The operator's namespaces |
+    /// | Another namespace, or all | The same |
+    /// | The cluster scope | The operator's namespaces, or else the default |
     fn extent(&self) -> Extent<'_> {
         let scope = self.primary.scope();
         let name = scope.namespace.as_deref().unwrap_or_default();
         if let Some(parents) = self.primary.namespaces() {
             return parents.fixed().map_or(Extent::Fallback { parents, name }, Extent::Fixed);
         }
+        if !scope.resource.namespaced {
+            return self.namespaces.map_or(Extent::Default, Extent::Fixed);
+        }
         match self.namespaces {
-            Some(namespaces) if !scope.resource.namespaced || namespaces.contains(name) => Extent::Fixed(namespaces),
-            Some(_) | None if scope.resource.namespaced => Extent::Single(name),
-            Some(_) | None => Extent::Default,
+            Some(namespaces) if namespaces.contains(name) => Extent::Fixed(namespaces),
+            Some(_) | None => Extent::Single(name),
         }
     }
 }
@@ -85,8 +97,10 @@ fn or_panic<T>(informer: Result<T, Error>) -> T {
 /// Limits `spec` to a set of valid namespaces that never changes. Requests for the same set share an informer, and an empty set
 /// watches nothing. A spec that has its own namespace, or a cluster-scoped resource, stays as it is.
 pub fn confine<T: 'static>(spec: InformerSpec<T>, namespaces: &BTreeSet<String>) -> InformerSpec<T> {
+    if !spec.lacks_namespace() {
+        return spec;
+    }
     match namespaces.first() {
-        _ if !spec.lacks_namespace() => spec,
         Some(namespace) if namespaces.len() == 1 => spec.namespace(namespace),
         Some(_) | None => spec.in_set(SetKind::Fixed(namespaces.clone())),
     }

@@ -1,9 +1,10 @@
 //! Sources that are added to a running controller, and [`SourceHandle`].
 
 use super::running::ControllerCore;
-use super::source::{self, Attached, Sink};
+use super::source::{self, Attached};
+use super::source_context::SourceContext;
 use super::startup::{AddedSource, SourceHandler};
-use super::trigger::ADDED;
+use super::trigger::Trigger;
 use crate::error::Error;
 use crate::factory::Lease;
 use crate::handler::HandlerLoop;
@@ -33,7 +34,7 @@ impl SourceHandle {
     /// The informer's other handlers stay. A leased informer stops if this was its last user.
     pub fn remove(&self) {
         let Some(core) = self.controller.upgrade() else { return };
-        let removed = core.gate.lock().added.remove(&self.id);
+        let removed = core.sources.lock().added.remove(&self.id);
         core.state.lock().early_runs.take(self.id);
         drop(removed);
     }
@@ -52,19 +53,19 @@ impl ControllerCore {
     /// Implements `RunningController::owns`.
     pub fn add_owned<U: Object>(self: &Arc<Self>, informer: &InformerHandle<U>) -> Added {
         let primary = self.primary().ok_or(Error::Stopped)?;
-        self.add_source(informer, |sink| source::owned(informer, sink, Vec::new(), primary))
+        self.add_source(informer, |context| source::owned(informer, context, Vec::new(), primary))
     }
 
     /// Implements `RunningController::watches`.
     pub fn add_watched<U: Object>(self: &Arc<Self>, informer: &InformerHandle<U>, mapper: impl Mapper<U>) -> Added {
-        self.add_source(informer, |sink| source::secondary(informer, sink, Vec::new(), mapper))
+        self.add_source(informer, |context| source::secondary(informer, context, Vec::new(), mapper))
     }
 
     /// Adds an informer as a source of a running controller. `attach` registers the handler that enqueues its keys.
     fn add_source<U: Object>(
         self: &Arc<Self>,
         informer: &InformerHandle<U>,
-        attach: impl FnOnce(Sink) -> Attached,
+        attach: impl FnOnce(SourceContext) -> Attached,
     ) -> Added {
         static NEXT_ID: StaticU64 = StaticU64::new(0);
         let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
@@ -75,22 +76,22 @@ impl ControllerCore {
         if status.ending().is_some() && !self.is_stopping() {
             return Err(refused("the informer has stopped"));
         }
-        let (registration, handler) = attach(Sink { added: Some(id), ..Sink::new(self, ADDED, &*informer.0) });
+        let (registration, handler) = attach(SourceContext::added(self, id, &*informer.0));
         registration.add_listener(Arc::clone(&self.signal));
         let source = SourceHandler::new(informer, registration);
         let added = AddedSource { source, waiting_since: Some(self.clock.now()), _lease: lease };
-        let mut gate = self.gate.lock();
+        let mut monitor = self.sources.lock();
         // A stop sets its flag before it takes the sources.
         if self.is_stopping() {
             return Err(Error::Stopped);
         }
-        if gate.added.len() >= MAX_ADDED_SOURCES {
+        if monitor.added.len() >= MAX_ADDED_SOURCES {
             return Err(refused(&format!(
                 "it has {MAX_ADDED_SOURCES} added sources; add each once, and remove unused ones"
             )));
         }
-        gate.added.insert(id, added);
-        drop(gate);
+        monitor.added.insert(id, added);
+        drop(monitor);
         self.confirm_member(&*informer.0);
         // The handler's loop has not begun, so `added_source_synced` comes after this.
         let mut state = self.state.lock();
@@ -138,8 +139,8 @@ impl ControllerCore {
     pub(super) fn added_source_synced(&self, id: u64) {
         let rerun = self.state.lock().early_runs.take(id);
         match rerun {
-            Some(Rerun::Keys(keys)) => self.enqueue_from(keys, Priority::Normal, ADDED),
-            Some(Rerun::All) => self.enqueue_selected(ADDED),
+            Some(Rerun::Keys(keys)) => self.enqueue_from(keys, Priority::Normal, Trigger::Added),
+            Some(Rerun::All) => self.enqueue_selected(Trigger::Added),
             None => {}
         }
     }

@@ -1,6 +1,6 @@
 //! The last error of each failing key, for the status page and the metrics.
 
-use super::trigger::TIMER;
+use super::trigger::Trigger;
 use informer_core::Key;
 use informer_core::controller::{Finished, Verdict};
 use informer_core::time::Time;
@@ -14,13 +14,16 @@ const MAX_MESSAGE_CHARS: usize = 1_000;
 
 /// The last failed reconcile of a key.
 pub(super) struct Failure {
-    pub(super) trigger: u16,
+    /// What has enqueued the key, ignoring retries.
+    pub(super) trigger: Trigger,
     pub(super) attempts: u32,
     pub(super) message: String,
     pub(super) panicked: bool,
+    /// When it is retried.
     pub(super) due: Option<Time>,
     /// The first failure since the key's last success. `None` if the key has not run in this term of the Lease.
     pub(super) since: Option<Time>,
+    /// When this reconcile has ended.
     at: Time,
 }
 
@@ -35,13 +38,14 @@ pub(super) struct Failures {
 impl Failures {
     /// Records a failed reconcile, or forgets the key after a successful one. At the limit, the oldest failure is
     /// evicted.
-    pub(super) fn record(&mut self, finished: &Finished, trigger: u16) {
+    pub(super) fn record(&mut self, finished: &Finished, trigger: Trigger) {
         let previous = self.by_key.remove(&finished.key);
         let line;
         let message: &str = match &finished.verdict {
             Verdict::Done | Verdict::RequeueAfter(_) => return,
             Verdict::Retry(message) | Verdict::RetryAfter(message, _) | Verdict::GiveUp(message) => message,
             Verdict::Panicked(_) | Verdict::Unanswered | Verdict::CutShort(_) | _ => {
+                // These have no error of their own, so the message is the log line without its key.
                 line = finished.to_string();
                 line.strip_prefix(&format!("{}: ", finished.key)).unwrap_or(&line)
             }
@@ -49,9 +53,14 @@ impl Failures {
         if self.by_key.len() == MAX_KEYS {
             self.evict();
         }
+        let since = previous.as_ref().and_then(|previous| previous.since).unwrap_or(finished.at);
+        let trigger = match previous {
+            Some(previous) if trigger == Trigger::Timer => previous.trigger,
+            Some(_) | None => trigger,
+        };
         let failure = Failure {
-            since: previous.as_ref().and_then(|previous| previous.since).or(Some(finished.at)),
-            trigger: previous.filter(|_| trigger == TIMER).map_or(trigger, |previous| previous.trigger),
+            since: Some(since),
+            trigger,
             attempts: finished.attempt,
             message: message.chars().take(MAX_MESSAGE_CHARS).collect(),
             panicked: matches!(finished.verdict, Verdict::Panicked(_)),
@@ -61,17 +70,24 @@ impl Failures {
         self.by_key.insert(finished.key.clone(), failure);
     }
 
-    /// The key that has failed for longest stays. Otherwise keys that fail in turn would evict each other, and none would age.
+    /// Removes the key whose last failure is the oldest.
+    ///
+    /// The key that has failed for longest stays. Otherwise keys that fail in turn would evict each other, and the
+    /// metric of the oldest failure would never grow.
     fn evict(&mut self) {
         let still_fails = |(since, key): &(Time, Key)| self.by_key.get(key).is_some_and(|it| it.since == Some(*since));
         if !self.longest.as_ref().is_some_and(still_fails) {
             self.longest = self.iter().filter_map(|(key, failure)| Some((failure.since?, key.clone()))).min();
         }
+
+        // That key is taken out during the search.
         let spared = self.longest.as_ref().and_then(|(_, key)| self.by_key.remove_entry(key));
         if let Some(oldest) = self.iter().min_by_key(|(_, failure)| failure.at).map(|(key, _)| key.clone()) {
             self.by_key.remove(&oldest);
         }
-        self.by_key.extend(spared);
+        if let Some((key, failure)) = spared {
+            self.by_key.insert(key, failure);
+        }
     }
 
     /// Forgets since when the keys have failed, because another leader may reconcile them successfully.

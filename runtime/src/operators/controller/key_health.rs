@@ -18,7 +18,7 @@ pub(crate) struct KeyHealth {
 impl ControllerCore {
     pub(crate) fn key_health(&self) -> KeyHealth {
         let mut health = KeyHealth { oldest_failure: self.oldest_failure(), ..KeyHealth::default() };
-        let Some(operator) = self.scope.operator.upgrade() else { return health };
+        let Some(operator) = self.shared.operator.upgrade() else { return health };
         health.rewriting_keys = operator.rewriting_keys(usize::MAX, self.clock.now()).len();
         health.abandoned_cleanups = operator.abandoned_cleanups.load(Ordering::Relaxed);
         if let Some(parents) = &operator.parent_health {
@@ -29,7 +29,7 @@ impl ControllerCore {
 
     /// Zero on a standby, which retries nothing.
     fn oldest_failure(&self) -> Duration {
-        if self.scope.is_cancelled() {
+        if self.shared.is_cancelled() {
             return Duration::ZERO;
         }
         let state = self.state.lock();

@@ -43,22 +43,19 @@ impl FactoryCore {
 impl ControllerCore {
     /// The sources that this controller waits for because of a 403.
     pub(crate) fn forbidden_sources(&self) -> Vec<KindUse> {
-        let is_forbidden = |cache: &&Arc<dyn AnyCache>| {
-            let status = cache.status();
-            let has_lost_access = || status.failure.lock().as_ref().is_some_and(|failure| failure.code == 403);
-            missing_kind_code(&***cache) == Some(403) || (status.freshness.is_skipped() && has_lost_access())
-        };
         let sources = self.state.lock().caches.all.clone();
-        sources.iter().filter(is_forbidden).filter_map(|cache| cache.kind_use()).collect()
+        sources.iter().filter(|cache| is_forbidden(&***cache)).filter_map(|cache| cache.kind_use()).collect()
     }
 
     /// Adds what its parents show about the permissions.
     pub(crate) fn add_usage(&self, usage: &mut Usage) {
-        if let Some(state) = self.scope.operator.upgrade() {
+        if let Some(state) = self.shared.operator.upgrade() {
             crate::reconcile::usage::add_usage(&state, usage);
         }
     }
 
+    /// Adds what the controller reads and writes, and the needs that its builder has stated.
+    ///
     /// A source that is not among `own_caches` may belong to another cluster or account, so it is left out.
     fn add_needs(&self, needs: &mut Needs, own_caches: &[Arc<dyn AnyCache>]) {
         let mut sources = Vec::new();
@@ -70,16 +67,20 @@ impl ControllerCore {
             sources: sources.iter().filter_map(|source| source.kind_use()).collect(),
             ..ControllerUse::default()
         };
-        if let Some(state) = self.scope.operator.upgrade() {
+        if let Some(state) = self.shared.operator.upgrade() {
             controller.children = state.kinds.iter().filter_map(|kind| kind.cache.kind_use()).collect();
             let fetched = state.reads.iter().filter(|source| source.fetched.is_some());
             controller.fetched = fetched.filter_map(|source| source.cache.kind_use()).collect();
             controller.has_rollout = state.fleet.is_some();
+
             if state.fleet.as_ref().is_some_and(|fleet| fleet.rules.replaces_stuck_pods()) {
                 let namespaces = self.declared.related_namespaces(controller.parents.clone());
                 let why = format!("the controller {} replaces stuck Pods", controller.name);
                 needs.add_stated(&Need::new(PODS, &["list", "delete"]), &namespaces, &why);
             }
+
+            // The library writes the status for a `Reconciler`. A reconciler of an older form can call `set_status`, if
+            // it has a field manager.
             let rules = &state.rules;
             controller.status = match rules.policy.ready_type {
                 Some(_) if rules.writes_ready() => StatusUse::Always,
@@ -95,6 +96,7 @@ impl ControllerCore {
             controller.has_cleanup_deadline = rules.policy.cleanup_deadline.is_some();
         }
         needs.add_controller(&controller);
+
         let namespaces = self.declared.related_namespaces(controller.parents);
         for need in &self.declared.stated {
             needs.add_stated(need, &namespaces, &format!("the controller {} states that need", controller.name));
@@ -102,8 +104,16 @@ impl ControllerCore {
     }
 }
 
+/// True if the cache gets 403, and has either never synced, or was skipped by a new leader.
+fn is_forbidden(cache: &dyn AnyCache) -> bool {
+    let status = cache.status();
+    let has_lost_access = || status.failure.lock().as_ref().is_some_and(|failure| failure.code == 403);
+    missing_kind_code(cache) == Some(403) || (status.freshness.is_skipped() && has_lost_access())
+}
+
 impl Declared {
-    /// Where the controller's related objects are. One empty name means the whole cluster.
+    /// Where the controller's related objects are: in the operator's namespaces if those include the parents', and
+    /// otherwise where the parents are. One empty name means the whole cluster.
     fn related_namespaces(&self, parents: Option<KindUse>) -> Vec<String> {
         let parents = parents.filter(|parents| parents.resource.namespaced).map(|parents| parents.namespaces);
         match (&self.namespaces, parents) {

@@ -2,7 +2,7 @@
 
 use super::running::ControllerCore;
 use super::scope::ReconcileScope;
-use super::trigger::PRIMARY;
+use super::trigger::Trigger;
 use super::unsynced::missing_kind_code;
 use crate::api::plan_log::{PlanEntry, PlanLog};
 use crate::informer::{AnyCache, InformerHandle};
@@ -40,7 +40,7 @@ impl ControllerCore {
     pub(super) fn record_in_plan(&self, scope: &ReconcileScope, verdict: &Verdict) {
         let Some(PlanEntry { log, parent: Some(parent) }) = &scope.run.plan else { return };
         // A `Reconciler` has said why it did not prune.
-        let concludes = self.scope.operator.upgrade().is_some_and(|state| state.rules.form.is_reconciler());
+        let concludes = self.shared.operator.upgrade().is_some_and(|state| state.rules.form.is_reconciler());
         let has_skipped_prune = self.has_children && !concludes && !scope.run.machine.lock().has_pruned();
         let failure = describe_failure(verdict);
         let ending = Ending { controller: &self.declared.name, failure: failure.as_deref(), has_skipped_prune };
@@ -59,7 +59,7 @@ impl ControllerCore {
             let keys = (self.selection)();
             self.plan_progress.lock().expected = Some(keys.clone());
             // An object that is in the cache may not have reached the queue yet.
-            self.enqueue_from(keys, Priority::Low, PRIMARY);
+            self.enqueue_from(keys, Priority::Low, Trigger::PRIMARY);
         }
         self.is_idle()
     }

@@ -4,7 +4,8 @@ use crate::cache::lister::{Index, Lister};
 use crate::cache::store::SharedStore;
 use crate::controller::Context;
 use crate::controller::scope::record_failure;
-use crate::controller::source::{self, Attached, Sink};
+use crate::controller::source::{self, Attached};
+use crate::controller::source_context::{SourceContext, no_indexes};
 use crate::error::Error;
 use crate::informer::{ForAdapters, InformerHandle};
 use crate::reconcile::read_source::ReadSource;
@@ -32,7 +33,7 @@ impl<T> Context<T> {
     #[doc(alias = "Fetch", alias = "Track")]
     pub fn read<K>(&self, lister: &Lister<K>, key: &Key) -> Result<Option<Obj<K>>, Error> {
         self.try_read(lister, key)
-            .inspect(|object| self.returns(object.as_slice()))
+            .inspect(|object| self.record_inputs(object.as_slice()))
             .inspect_err(|error| self.failed(error))
     }
 
@@ -64,7 +65,7 @@ impl<T> Context<T> {
                 Some(object) => Err(undecodable(object)),
                 None => sorted(&objects, &bad),
             });
-        objects.inspect(|objects| self.returns(objects)).inspect_err(|error| self.failed(error))
+        objects.inspect(|objects| self.record_inputs(objects)).inspect_err(|error| self.failed(error))
     }
 
     /// Like [`read`](Self::read), for the objects that have `value` in `index`, sorted by key. An object that has never decoded
@@ -77,10 +78,11 @@ impl<T> Context<T> {
         let query = Query::Index(index.name().into(), V::to_text(value).into());
         let read = self.tracked(&index.store, "", query, || (index.store.undecodable(), index.try_get(value)));
         let objects = read.and_then(|(bad, objects)| sorted(&objects?, &bad));
-        objects.inspect(|objects| self.returns(objects)).inspect_err(|error| self.failed(error))
+        objects.inspect(|objects| self.record_inputs(objects)).inspect_err(|error| self.failed(error))
     }
 
-    fn returns<K>(&self, objects: &[Obj<K>]) {
+    /// Records the versions of the objects that the reconciler receives.
+    fn record_inputs<K>(&self, objects: &[Obj<K>]) {
         let Some(scope) = &self.scope else { return };
         let Some(memory) = scope.state().and_then(|state| state.known_memory(&scope.run.key)) else { return };
         let mut run = scope.run.machine.lock();
@@ -90,6 +92,7 @@ impl<T> Context<T> {
         }
     }
 
+    /// Makes a `Reconciler`'s reconcile fail, even if its function ignores `error`.
     fn failed(&self, error: &Error) {
         record_failure(self.scope.as_deref(), error);
     }
@@ -103,31 +106,43 @@ impl<T> Context<T> {
         read: impl FnOnce() -> R,
     ) -> Result<R, Error> {
         let Some(scope) = &self.scope else { return Ok(read()) };
-        let (state, address) = (scope.state(), Arc::as_ptr(store).addr());
+        let state = scope.state();
+        let address = Arc::as_ptr(store).addr();
         let refused =
             |query: &Query, why: &str| Error::Context(format!("cannot read {query} of {}: {why}", store.name()));
         let Some(source) = state.iter().flat_map(|state| &state.reads).find(|source| source.store == address) else {
             return Err(refused(&query, "pass the informer to Controller::reads"));
         };
+
         let guard = source.cache.namespaces().map(|set| set.guard(namespace));
-        let problem = if source.cache.shard().is_some() {
+        let is_namespace_unready = matches!(guard, Some(None));
+        let obstacle = if source.cache.shard().is_some() {
             Some("the informer has only one shard")
-        } else if matches!(guard, Some(None)) || !(namespace.is_empty() || source.cache.covers(namespace)) {
+        } else if is_namespace_unready || !(namespace.is_empty() || source.cache.covers(namespace)) {
             Some("a namespace is forbidden, not synced or not watched")
         } else {
             None
         };
-        let error = problem.map(|why| refused(&query, why));
+
+        // A refused read is registered too, so that the key runs again when the object becomes readable.
         if !scope.run.has_ended() {
             source.dependencies.lock().register(&scope.run.key, query.clone());
         }
-        if let (Query::Key(key), None) = (&query, &error)
+        if let Some(why) = obstacle {
+            return Err(refused(&query, why));
+        }
+
+        // A rollout needs the versions of the reconcile's inputs.
+        if let Query::Key(key) = &query
             && state.as_ref().is_some_and(|state| state.fleet.is_some())
             && let Some(version) = (source.input_version)(key)
         {
             scope.run.machine.lock().read_input(&source.cache.scope().resource, key, version);
         }
-        let (was_absent, result) = (source.cache.status().is_absent(), error.map_or_else(|| Ok(read()), Err)?);
+
+        // An optional resource can be installed or removed during the read.
+        let was_absent = source.cache.status().is_absent();
+        let result = read();
         if was_absent || source.cache.status().is_absent() {
             return Err(Error::NotInstalled(source.cache.scope().resource.to_string()));
         }
@@ -135,6 +150,8 @@ impl<T> Context<T> {
     }
 }
 
+/// Sorts by key, and fails if one of `objects` no longer decodes, and so is among `bad`.
+///
 /// The order of a cache differs between processes, and would change a child that is computed from the result.
 fn sorted<K>(objects: &Objects<K>, bad: &[Undecodable<K>]) -> Result<Vec<Obj<K>>, Error> {
     let mut objects: Vec<Obj<K>> = objects.iter().cloned().collect();
@@ -151,17 +168,21 @@ fn undecodable<K>(object: &Undecodable<K>) -> Error {
 }
 
 impl ReadSource {
-    pub(super) fn attach<K: Object>(self: Arc<Self>, informer: &InformerHandle<K>, sink: Sink) -> Attached {
-        let (mut options, source, store) =
-            (source::options(informer, &sink), Arc::downgrade(&self), Arc::clone(&informer.0.store));
-        options.on_quarantine = source::on_quarantine(&sink, move |sink, change| {
-            let (Some(source), mut keys) = (source.upgrade(), Vec::new()) else { return };
+    /// Adds the handler that enqueues the keys whose reads an event affects.
+    pub(super) fn attach<K: Object>(self: Arc<Self>, informer: &InformerHandle<K>, context: SourceContext) -> Attached {
+        let mut options = source::options(informer, &context);
+        let source = Arc::downgrade(&self);
+        let store = Arc::clone(&informer.0.store);
+        options.on_quarantine = source::on_quarantine(&context, move |context, change| {
+            let Some(source) = source.upgrade() else { return };
+            let mut keys = Vec::new();
             let states = change.before().into_iter().chain(change.after());
-            source.dependencies.lock().affected(change.key().borrowed(), states, |_, _| {}, &mut keys);
+            source.dependencies.lock().affected(change.key().borrowed(), states, no_indexes, &mut keys);
+            // The indexes still have the object's last state that decoded.
             if let Some(last_good) = store.get(change.key()) {
                 keys.extend(source.affected(&store, None, &last_good));
             }
-            sink.enqueue(keys, Priority::Normal);
+            context.enqueue(keys, Priority::Normal);
         });
         let store = Arc::clone(&informer.0.store);
         informer.handler(options, move |event: &Notification<K>| {
@@ -169,15 +190,17 @@ impl ReadSource {
                 return;
             }
             let keys = self.affected(&store, event.old(), event.object());
-            match sink.parent_update(event) {
-                Some(update) => sink.enqueue_for_update(event.key().to_key(), &update, keys),
-                None => sink.enqueue(keys, Priority::Normal),
+            match context.parent_update(event) {
+                Some(update) => context.enqueue_for_update(event.key().to_key(), &update, keys),
+                None => context.enqueue(keys, Priority::Normal),
             }
         })
     }
 
+    /// The keys that have a read whose result contains the old or the new state of an object.
     fn affected<K: Object>(&self, store: &SharedStore<K>, old: Option<&Obj<K>>, new: &Obj<K>) -> Vec<Key> {
-        let (states, mut keys) = (old.into_iter().chain([new]), Vec::new());
+        let states = old.into_iter().chain([new]);
+        let mut keys = Vec::new();
         let values = |name: &str, found: &mut dyn FnMut(&str)| {
             let indexers = store.inspect(Store::indexers);
             states.clone().for_each(|state| index_values(&indexers, name, state, found));

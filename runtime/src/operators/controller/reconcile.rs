@@ -1,9 +1,18 @@
 //! Calls a reconciler for one key.
+//!
+//! The blocking and the async form take the same steps:
+//!
+//! 1. `begin` creates the reconcile's scope and the user's context.
+//! 2. The reconciler runs, and its result becomes a verdict.
+//! 3. `conclude` lets the library prune and write the status, if it has a part in that. Its verdict replaces the first.
+//! 4. `record` ends the run.
+//!
+//! After the second and the third step, the scope may override the verdict, for example if the Lease was lost.
 
 use super::context::Context;
 use super::running::ControllerCore;
 use super::scope::ReconcileScope;
-use super::trigger::FOLLOW_UP;
+use super::trigger::Trigger;
 use crate::api::{RequestScope, with_scope};
 use crate::guard;
 use crate::informer::{AnyCache, InformerHandle};
@@ -32,16 +41,16 @@ impl ControllerCore {
         reconciler: impl FnOnce(Key, Context<T>) -> Result<Outcome, ReconcileError>,
     ) {
         if !self.may_reconcile(primary, run.key()) {
-            self.end(run, Verdict::Done, None);
+            self.end_run(run, Verdict::Done, None);
             return;
         }
-        let (scope, context) = self.begin(primary, &run);
-        let result = scope.run(|| guard::call(|| reconciler(run.key().clone(), context)));
-        let mut verdict = scope.scope.override_verdict(result.map_or_else(Verdict::Panicked, Verdict::from));
-        if let Some(conclusion) = self.conclude(&scope.scope, &verdict) {
-            verdict = scope.scope.override_verdict(scope.run(|| run_blocking(conclusion)));
+        let (environment, context) = self.begin(primary, &run);
+        let result = environment.enter(|| guard::call(|| reconciler(run.key().clone(), context)));
+        let mut verdict = environment.scope.override_verdict(verdict_of(result));
+        if let Some(conclusion) = self.conclude(&environment.scope, &verdict) {
+            verdict = environment.scope.override_verdict(environment.enter(|| run_blocking(conclusion)));
         }
-        self.record(&primary.0.shared().trace, run, scope, verdict);
+        self.record(&primary.0.shared().trace, run, environment, verdict);
     }
 
     /// Runs an async reconciler and records its result. Its future is dropped on cancellation, or when `timeout` completes.
@@ -54,43 +63,46 @@ impl ControllerCore {
         timeout: Option<impl Future>,
     ) {
         if !self.may_reconcile(primary, run.key()) {
-            self.end(run, Verdict::Done, None);
+            self.end_run(run, Verdict::Done, None);
             return;
         }
-        let (scope, context) = self.begin(primary, &run);
-        let verdict = match self.run_timed(&scope, || guard::call(|| reconciler(run.key().clone(), context))) {
+        let (environment, context) = self.begin(primary, &run);
+        let verdict = match self.run_timed(&environment, || guard::call(|| reconciler(run.key().clone(), context))) {
             Err(panic) => Verdict::Panicked(panic),
             // The future is dropped at the end of this block, before its key can run again.
             Ok(future) => {
                 let future = pin!(guard::guarded(future));
-                let result = self.drive(&scope, future, pin!(timeout).as_pin_mut()).await;
-                result.map_or_else(|verdict| verdict, |result| result.map_or_else(Verdict::Panicked, Verdict::from))
+                let result = self.drive(&environment, future, pin!(timeout).as_pin_mut()).await;
+                match result {
+                    Ok(returned) => verdict_of(returned),
+                    Err(interrupted) => interrupted,
+                }
             }
         };
-        let mut verdict = scope.scope.override_verdict(verdict);
-        if let Some(mut conclusion) = self.conclude(&scope.scope, &verdict) {
+        let mut verdict = environment.scope.override_verdict(verdict);
+        if let Some(mut conclusion) = self.conclude(&environment.scope, &verdict) {
             let no_timeout = None::<Pin<&mut std::future::Pending<()>>>;
-            let result = self.drive(&scope, conclusion.as_mut(), no_timeout).await;
-            verdict = scope.scope.override_verdict(result.unwrap_or_else(|verdict| verdict));
+            let result = self.drive(&environment, conclusion.as_mut(), no_timeout).await;
+            verdict = environment.scope.override_verdict(result.unwrap_or_else(|interrupted| interrupted));
         }
-        self.record(&primary.0.shared().trace, run, scope, verdict);
+        self.record(&primary.0.shared().trace, run, environment, verdict);
     }
 
     /// Polls `future` in the reconcile's scope. Returns a verdict instead on cancellation, or when `timeout` completes.
     #[cfg(feature = "async")]
     async fn drive<R>(
         &self,
-        scope: &Entered,
+        environment: &Environment,
         mut future: Pin<&mut (impl Future<Output = R> + ?Sized)>,
         mut timeout: Option<Pin<&mut impl Future>>,
     ) -> Result<R, Verdict> {
-        let mut aborted = pin!(self.scope.on_abort.past(scope.scope.term));
+        let mut aborted = pin!(self.shared.on_abort.past(environment.scope.term));
         let cancelled = || Poll::Ready(Err(Verdict::Retry(super::scope::CANCELLED.into())));
         std::future::poll_fn(|cx| {
-            if scope.scope.is_cancelled() {
+            if environment.scope.is_cancelled() {
                 return cancelled();
             }
-            if let Poll::Ready(result) = self.run_timed(scope, || future.as_mut().poll(cx)) {
+            if let Poll::Ready(result) = self.run_timed(environment, || future.as_mut().poll(cx)) {
                 return Poll::Ready(Ok(result));
             }
             if timeout.as_mut().is_some_and(|timeout| timeout.as_mut().poll(cx).is_ready()) {
@@ -103,10 +115,10 @@ impl ControllerCore {
 
     /// Runs a part of an async reconcile in its scope, and warns if that keeps the thread for long.
     #[cfg(feature = "async")]
-    fn run_timed<R>(&self, entered: &Entered, work: impl FnOnce() -> R) -> R {
+    fn run_timed<R>(&self, environment: &Environment, work: impl FnOnce() -> R) -> R {
         let started = self.clock.now();
-        let result = entered.run(work);
-        self.check_poll(&entered.scope.run.key, started);
+        let result = environment.enter(work);
+        self.check_poll(&environment.scope.run.key, started);
         result
     }
 
@@ -115,16 +127,16 @@ impl ControllerCore {
         self.begin(informer, run).1
     }
 
-    fn begin<T: Send + Sync + 'static>(&self, informer: &InformerHandle<T>, run: &Run) -> (Entered, Context<T>) {
-        let state = self.scope.operator.upgrade();
+    fn begin<T: Send + Sync + 'static>(&self, informer: &InformerHandle<T>, run: &Run) -> (Environment, Context<T>) {
+        let state = self.shared.operator.upgrade();
         let plan = self.plan_entry(informer, run.key());
         let scope = Arc::new(ReconcileScope {
-            shared: Arc::clone(&self.scope),
+            shared: Arc::clone(&self.shared),
             controller: self.this.clone(),
             id: RunId::of(run),
-            term: self.scope.term.load(Ordering::SeqCst),
-            is_follow_up: run.source() == FOLLOW_UP,
-            early_read: OnceLock::new(),
+            term: self.shared.term.load(Ordering::SeqCst),
+            is_follow_up: Trigger::of(run) == Trigger::FollowUp,
+            stale_read: OnceLock::new(),
             retry_after: Mutex::default(),
             run: Arc::new(RunState::new(run.key().clone(), state.as_deref().map(|state| state as _), plan)),
         });
@@ -142,33 +154,38 @@ impl ControllerCore {
             scope: Some(Arc::clone(&scope)),
             ..Context::new(informer.lister())
         };
-        let span = Span::reconcile(self.name(), run, self.trigger(run.source()));
+        let span = Span::reconcile(self.name(), run, self.trigger_name(Trigger::of(run)));
         let lookups = informer.0.shared().trace.is_enabled().then(Lookups::default);
-        (Entered { scope, span, lookups }, context)
+        (Environment { scope, span, lookups }, context)
     }
 
     /// Records the verdict in the rollout, the plan and the trace, and then ends the run.
-    fn record(&self, trace: &Trace, run: Run, entered: Entered, verdict: Verdict) {
-        self.record_in_rollout(&entered.scope);
-        self.record_in_plan(&entered.scope, &verdict);
-        if let Some(lookups) = &entered.lookups {
-            trace.record(self.summarize(&entered.scope, lookups.take(), &verdict));
+    fn record(&self, trace: &Trace, run: Run, environment: Environment, verdict: Verdict) {
+        self.record_in_rollout(&environment.scope);
+        self.record_in_plan(&environment.scope, &verdict);
+        if let Some(lookups) = &environment.lookups {
+            trace.record(self.summarize(&environment.scope, lookups.take(), &verdict));
         }
-        self.end(run, verdict, entered.end());
+        self.end_run(run, verdict, environment.end());
     }
 }
 
+/// The verdict of a reconciler that has returned, or has panicked with this message.
+fn verdict_of(result: Result<Result<Outcome, ReconcileError>, String>) -> Verdict {
+    result.map_or_else(Verdict::Panicked, Verdict::from)
+}
+
 /// What is current on the thread while the reconciler runs.
-struct Entered {
+struct Environment {
     scope: Arc<ReconcileScope>,
     span: Span,
     /// Present if the test kit traces the factory.
     lookups: Option<Lookups>,
 }
 
-impl Entered {
-    /// Runs the reconciler, or one poll of it.
-    fn run<R>(&self, work: impl FnOnce() -> R) -> R {
+impl Environment {
+    /// Runs the reconciler, or one poll of it, with all of this current.
+    fn enter<R>(&self, work: impl FnOnce() -> R) -> R {
         let work = || match &self.lookups {
             Some(lookups) => lookups.collect(work),
             None => work(),
@@ -176,7 +193,7 @@ impl Entered {
         self.span.in_scope(|| with_scope(&(Arc::clone(&self.scope) as Arc<dyn RequestScope>), work))
     }
 
-    /// Returns the `Retry-After` of the last response.
+    /// Marks the reconcile as ended. Returns the `Retry-After` of its last response.
     fn end(self) -> Option<Duration> {
         self.scope.run.end();
         *self.scope.retry_after.lock()

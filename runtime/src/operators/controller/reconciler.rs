@@ -1,4 +1,21 @@
 //! The generic shell of a reconciler that returns an [`End`].
+//!
+//! The library has to prune and write `Ready` however the user's function ends, even if it panics, or if its future is
+//! dropped on timeout. So a reconcile has two futures, and they communicate through the run's state:
+//!
+//! 1. The worker runs [`Functions::reconcile`] like any reconciler. That registers the run as the parent's
+//!    [`ActiveRun`], calls the user's function, and stores its `End` in the run's machine. Its own result is the
+//!    function's error, or else a placeholder.
+//! 2. The worker then runs [`ControllerCore::conclude`], which takes the `ActiveRun` and returns the real verdict. If
+//!    no run was registered, the result of the first future stands.
+//!
+//! | The parent | The first future | Is concluded |
+//! |---|---|---|
+//! | Is gone | Does nothing | No |
+//! | Decodes | Calls the reconciler or the cleanup, if one is due | Yes |
+//! | Decodes, and the run is a follow-up | Does the library's delayed work | No |
+//! | Does not decode | Gives up with the decode error | If it is [ours](Responsibility) |
+//! | Does not decode, and the run is a follow-up | Does nothing | No |
 
 use super::builder::ControllerBuilder;
 use super::context::Context;
@@ -10,6 +27,7 @@ use crate::guard;
 use crate::reconcile::SendRequest;
 use crate::reconcile::run::{ActiveRun, AnyParent, Membership};
 use crate::reconcile::session::Session;
+use crate::reconcile::state::OperatorState;
 use crate::sync::Arc;
 use informer_core::__private::decode::{Misfits, Variants, approximate_parent, check_parent, decode_parent};
 use informer_core::__private::reconcile::{
@@ -33,6 +51,7 @@ pub type UserFunction<T> = Box<dyn Fn(Obj<T>, Context<T>) -> UserFuture<End> + S
 pub struct Functions<T> {
     /// The resource of the parents.
     pub resource: Resource,
+    /// The test of `Controller::only`. A parent that passes it is *selected*.
     only: Option<Membership<T>>,
     /// Runs for a parent that is not being deleted.
     pub reconciler: UserFunction<T>,
@@ -47,12 +66,23 @@ pub(super) type Concluding = Pin<Box<dyn Future<Output = Verdict> + Send>>;
 type Invoke = Box<dyn FnOnce(Begun) -> UserFuture<End> + Send>;
 
 /// Applies `Controller::only` to a parent that does not decode. It returns `None` if too little of the parent fits.
-type TestMembership = Box<dyn FnOnce(&Obj<DynamicObject>) -> Option<Guess> + Send>;
+type GuessSelection = Box<dyn FnOnce(&Obj<DynamicObject>) -> Option<Guess> + Send>;
 
-/// The result of a [`TestMembership`].
+/// The result of a [`GuessSelection`].
 struct Guess {
-    is_member: bool,
+    is_selected: bool,
+    /// Whether the test has seen enum variants that the parent does not have.
     variants: Variants,
+}
+
+/// Whether this controller reports the error of a parent that does not decode.
+enum Responsibility {
+    /// The error goes into the parent's status.
+    Ours,
+    /// The parent is selected only with guessed values. It gets a warning, and its status stays.
+    Uncertain,
+    /// The parent may belong to another installation, and is left alone.
+    Foreign,
 }
 
 /// The function `check_parent` of the parents' type.
@@ -72,7 +102,8 @@ impl<T: Object + Serialize> Functions<T> {
             Lookup::Gone => return done(),
             Lookup::Undecodable(_) if scope.is_follow_up => return done(),
             Lookup::Undecodable(object) => {
-                let test = self.membership_test().filter(|_| !has_finalizer(&scope, &object.metadata().finalizers));
+                // A parent with our finalizer is ours, whatever `only` says.
+                let test = self.selection_guess().filter(|_| !has_finalizer(&scope, &object.metadata().finalizers));
                 return fail_undecodable(scope, client, object.error().into(), test);
             }
         };
@@ -81,20 +112,22 @@ impl<T: Object + Serialize> Functions<T> {
             return follow_up(scope, client, cached);
         }
         let functions = Arc::clone(self);
-        let is_member = self.only.as_ref().is_none_or(|only| only(&parent));
+        let is_selected = self.only.as_ref().is_none_or(|only| only(&parent));
         let invoke = Box::new(move |begun| functions.invoke(begun, parent, cx));
-        reconcile(scope, client, cached, is_member, check_parent::<T>, invoke)
+        reconcile(scope, client, cached, is_selected, check_parent::<T>, invoke)
     }
 
-    fn membership_test(&self) -> Option<TestMembership> {
+    /// `None` if the controller has no `only`.
+    fn selection_guess(&self) -> Option<GuessSelection> {
         let only = self.only.clone()?;
         let resource = self.resource.clone();
         Some(Box::new(move |stored| {
             let (parent, variants) = approximate_parent(stored.json().as_bytes(), &resource)?;
-            Some(Guess { is_member: only(&Obj::of(parent)?), variants })
+            Some(Guess { is_selected: only(&Obj::of(parent)?), variants })
         }))
     }
 
+    /// Calls the function that `begun` names. If the library has just written the parent, it gets that newer state.
     fn invoke(&self, begun: Begun, cached: Obj<T>, cx: Context<T>) -> UserFuture<End> {
         let misfits = cx.scope.as_deref().map(ReconcileScope::misfits).unwrap_or_default();
         let parent = match begun.newer.map(|newer| self.decode(&newer, misfits)) {
@@ -121,7 +154,7 @@ fn has_finalizer(scope: &ReconcileScope, present: &[String]) -> bool {
     scope.state().is_some_and(|state| state.rules.policy.finalizers().any(|own| present.contains(own)))
 }
 
-/// Makes the controller conclude this reconcile, however its function ends.
+/// Registers the [`ActiveRun`], so that the controller concludes this reconcile however its function ends.
 fn activate(
     scope: &ReconcileScope,
     client: Arc<dyn SendRequest>,
@@ -129,6 +162,7 @@ fn activate(
 ) -> Result<Session, Error> {
     let active = ActiveRun { run: Arc::clone(&scope.run), client, parent };
     let session = Session::of(&scope.state().ok_or(Error::Stopped)?, &active)?;
+    // If the parent is a Secret, this keeps its values out of messages.
     scope.run.hands_out(&session.state.rules.parents, || {
         Some(active.parent.to_json().ok()?.to_string().into_bytes().into())
     });
@@ -136,17 +170,19 @@ fn activate(
     Ok(session)
 }
 
+/// The first future for a parent that decodes. It is not generic, so that it is compiled once.
 fn reconcile(
     scope: Arc<ReconcileScope>,
     client: Arc<dyn SendRequest>,
     parent: Arc<dyn AnyParent>,
-    is_member: bool,
+    is_selected: bool,
     check: CheckParent,
     invoke: Invoke,
 ) -> UserFuture<Outcome> {
     Box::pin(async move {
         let session = activate(&scope, client, parent.clone())?;
-        if let Some(begun) = session.drive(|machine| Begin::start(machine, &*parent, is_member)).await? {
+        if let Some(begun) = session.drive(|machine| Begin::start(machine, &*parent, is_selected)).await? {
+            // The cleanup runs even if a status value does not fit its type, but after a warning.
             if let (Function::Cleanup, Some(stored)) = (begun.function, &begun.newer)
                 && let Err(error) = check(stored.json().as_bytes(), &session.state.rules.parents)
             {
@@ -161,7 +197,7 @@ fn reconcile(
     })
 }
 
-/// Nothing concludes this run, because it is not activated.
+/// The only future of a follow-up. It registers no [`ActiveRun`], so nothing concludes it.
 fn follow_up(
     scope: Arc<ReconcileScope>,
     client: Arc<dyn SendRequest>,
@@ -174,37 +210,60 @@ fn follow_up(
     })
 }
 
-/// Shows `error` on the parent. With a `test`, it leaves a parent that may be someone else's.
+/// The first future for a parent that does not decode. The conclusion shows `error` in its status. Without a `test`,
+/// the parent is known to be ours.
 fn fail_undecodable(
     scope: Arc<ReconcileScope>,
     client: Arc<dyn SendRequest>,
     error: String,
-    test: Option<TestMembership>,
+    test: Option<GuessSelection>,
 ) -> UserFuture<Outcome> {
     Box::pin(async move {
         let state = scope.state().ok_or(Error::Stopped)?;
         let resource = state.rules.parents.clone();
         let get = Verbs::new(resource.clone(), "").get::<DynamicObject>(scope.run.key.borrowed(), None)?;
         let parent = Arc::new(dynamic(&client.send_request(get.undecoded()).await?, &resource).map_err(Error::from)?);
-        if let Some(test) = test {
-            let stored = parent.to_json().map_err(Error::from)?;
-            // A former member cannot be released until it decodes.
-            let was_member = has_own_status(&stored, state.manager());
-            let guess = if was_member { None } else { test(&parent) };
-            let is_member = was_member || guess.as_ref().map_or(state.rules.policy.owns_condition, |it| it.is_member);
-            // The value that does not fit may be the one that assigns the parent to another installation.
-            if !is_member || has_foreign_ready(&stored, state.manager()) {
-                return Ok(Outcome::done());
-            }
-            if guess.is_some_and(|it| it.variants == Variants::Invented) {
+        let responsibility = match test {
+            Some(test) => Responsibility::of(&state, &parent, test)?,
+            None => Responsibility::Ours,
+        };
+        match responsibility {
+            Responsibility::Ours => {}
+            Responsibility::Uncertain => {
                 let session = Session::new(Some(state), &scope.run, &*parent, client)?;
                 session.drive(|machine| Ok(WarnOfMisfit::undecodable(machine, undecodable(&error)))).await?;
                 return Ok(Outcome::done());
             }
+            Responsibility::Foreign => return Ok(Outcome::done()),
         }
         activate(&scope, client, parent.clone())?.drive(|machine| Ok(Begin::undecodable(machine, &*parent))).await?;
         Err(ReconcileError::give_up(undecodable(&error)))
     })
+}
+
+impl Responsibility {
+    /// Decides for a controller with `only`. For example, `only` selects by `spec.class`, and `spec.replicas` is a
+    /// string. The class still decodes, so the installation that it names reports the error.
+    fn of(state: &OperatorState, parent: &Obj<DynamicObject>, test: GuessSelection) -> Result<Self, Error> {
+        let stored = parent.to_json().map_err(Error::from)?;
+        // A parent whose status we have written stays ours, because it cannot be released until it decodes.
+        let was_selected = has_own_status(&stored, state.manager());
+        let guess = if was_selected { None } else { test(parent) };
+        let is_selected = match &guess {
+            Some(guess) => guess.is_selected,
+            // If too little of it fits for a guess, it is ours only if its `Ready` is certainly ours to write.
+            None => was_selected || state.rules.policy.owns_condition,
+        };
+
+        // The value that does not fit may be the one that assigns the parent to another installation.
+        Ok(if !is_selected || has_foreign_ready(&stored, state.manager()) {
+            Responsibility::Foreign
+        } else if guess.is_some_and(|guess| guess.variants == Variants::Invented) {
+            Responsibility::Uncertain
+        } else {
+            Responsibility::Ours
+        })
+    }
 }
 
 fn undecodable(error: &dyn std::fmt::Display) -> String {
@@ -220,22 +279,23 @@ fn failed(error: Error) -> UserFuture<End> {
 }
 
 impl ControllerCore {
-    /// Ends the reconcile, if the library has a part in that. `verdict` is that of the user's function.
+    /// Returns the second future of a reconcile. `verdict` is the result of the first, and stands if this returns
+    /// `None`.
     pub(super) fn conclude(&self, scope: &Arc<ReconcileScope>, verdict: &Verdict) -> Option<Concluding> {
         let state = scope.state()?;
         if !state.rules.form.is_reconciler() {
             return self.conclude_rollout(scope, state.fleet.as_ref()?, verdict);
         }
         let active = state.records.lock().get_mut(&scope.run.key)?.active.take()?;
-        let ending = Ending { session: Session::of(&state, &active).ok()?, parent: active.parent };
+        let conclusion = Conclusion { session: Session::of(&state, &active).ok()?, parent: active.parent };
         let verdict = verdict.clone();
         Some(Box::pin(async move {
-            match guard::guarded(ending.conclude(verdict)).await {
+            match guard::guarded(conclusion.run(verdict)).await {
                 Ok(verdict) => verdict,
-                // A readiness rule is user code too.
+                // A readiness rule is user code too. The second attempt reports its panic on the parent.
                 Err(panic) => {
                     let verdict = Verdict::Panicked(panic);
-                    guard::guarded(ending.conclude(verdict.clone())).await.unwrap_or(verdict)
+                    guard::guarded(conclusion.run(verdict.clone())).await.unwrap_or(verdict)
                 }
             }
         }))
@@ -243,7 +303,7 @@ impl ControllerCore {
 
     /// Reports in the status that a run is past its deadline. It cannot be cancelled, so it ends later.
     pub(super) fn write_overdue_status(&self, overdue: &Overdue) {
-        let Some(state) = self.scope.operator.upgrade() else { return };
+        let Some(state) = self.shared.operator.upgrade() else { return };
         let Some(active) = state.records.lock().get(&overdue.key).and_then(|record| record.active.clone()) else {
             return;
         };
@@ -255,20 +315,21 @@ impl ControllerCore {
     }
 }
 
-/// The end of a reconcile. It keeps what was not written, also if it is cancelled.
-struct Ending {
+/// The library's part at the end of a reconcile. When it is dropped, also on cancellation, it keeps the part of the
+/// status report that was not written, for the next reconcile.
+struct Conclusion {
     session: Session,
     parent: Arc<dyn AnyParent>,
 }
 
-impl Ending {
-    async fn conclude(&self, verdict: Verdict) -> Verdict {
+impl Conclusion {
+    async fn run(&self, verdict: Verdict) -> Verdict {
         let result = self.session.drive(|machine| Ok(Conclude::start(machine, &*self.parent, verdict))).await;
         result.unwrap_or_else(|error| Verdict::Retry(error.to_string()))
     }
 }
 
-impl Drop for Ending {
+impl Drop for Conclusion {
     fn drop(&mut self) {
         _ = self.session.step(|machine| machine.keep_unsaved_report());
     }

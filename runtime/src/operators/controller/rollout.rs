@@ -1,9 +1,12 @@
 //! How a running controller acts on its rollout, and reports it.
+//!
+//! A rollout limits how many parents change at once. A parent needs a *slot* for that, and waits while none is free.
+//! The [`Fleet`] has the slots and the parents' states. This file enqueues the parents whose turn has come.
 
 use super::context::Context;
 use super::reconciler::Concluding;
 use super::scope::ReconcileScope;
-use super::trigger::PRIMARY;
+use super::trigger::Trigger;
 use crate::cache::lister::Lister;
 use crate::clock::system_wall_clock;
 use crate::controller::ControllerCore;
@@ -43,20 +46,23 @@ impl Fleet {
     pub(super) fn parent_changed<T: Object>(&self, controller: &ControllerCore, event: &Notification<T>) {
         let key = event.key().to_key();
         let metadata = event.object().metadata();
-        let is_marked = event.old().map(|old| old.metadata()).is_some_and(|old| {
+        // The annotation holds or releases one parent, and the label marks a canary. A predicate may drop their change.
+        let has_instruction_changed = event.old().map(|old| old.metadata()).is_some_and(|old| {
             old.annotation(ROLLOUT_ANNOTATION) != metadata.annotation(ROLLOUT_ANNOTATION)
                 || old.label(ROLLOUT_ANNOTATION) != metadata.label(ROLLOUT_ANNOTATION)
         });
-        let is_selected = || {
-            let memory = controller.scope.operator.upgrade().and_then(|state| state.known_memory(&key));
+        let takes_part = || {
+            let memory = controller.shared.operator.upgrade().and_then(|state| state.known_memory(&key));
             memory.is_some_and(|memory| memory.lock().is_in_rollout())
                 || self.state(&key).is_some_and(|state| state.phase.is_changing())
         };
+
         if matches!(event, Notification::Deleted { .. }) || metadata.is_terminating() {
             self.slots.lock().forget(&key);
-        } else if is_marked && is_selected() {
-            controller.enqueue_from([key], Priority::Normal, PRIMARY);
-        } else if controller.scope.is_cancelled() {
+        } else if has_instruction_changed && takes_part() {
+            controller.enqueue_from([key], Priority::Normal, Trigger::PRIMARY);
+        } else if controller.shared.is_cancelled() {
+            // This is a standby, or was aborted. It reconciles nothing, so only events show what the leader rolls out.
             self.watch_revision(&key);
         }
         controller.fill_rollout_slots(self);
@@ -69,7 +75,7 @@ impl ControllerCore {
         self.wait_for_queued_parents(fleet);
         let keys = fleet.slots.lock().wake(fleet.census());
         if !keys.is_empty() {
-            self.enqueue_from(keys, Priority::Normal, PRIMARY);
+            self.enqueue_from(keys, Priority::Normal, Trigger::PRIMARY);
         }
     }
 
@@ -77,37 +83,53 @@ impl ControllerCore {
     pub(super) fn wait_for_queued_parents(&self, fleet: &Fleet) {
         fleet.slots.lock().wait_for_queued(system_wall_clock(), |key| {
             let state = self.state.lock();
-            state.admission.awaits_worker(&state.machine, key)
+            state.admission.awaits_worker(&state.dispatcher, key)
         });
     }
 
-    /// Tells the rollout that a reconcile has ended. Call it before the key can run again.
+    /// Records in the rollout that a reconcile has ended. Call it before the key can run again.
     pub(super) fn record_in_rollout(&self, scope: &ReconcileScope) {
-        let Some(state) = self.scope.operator.upgrade() else { return };
+        let Some(state) = self.shared.operator.upgrade() else { return };
         let Some(fleet) = state.fleet.as_ref().filter(|_| !scope.is_follow_up) else { return };
         let is_waiting = scope.run.machine.lock().awaits_rollout();
         fleet.slots.lock().reconciled(system_wall_clock(), &scope.run.key, is_waiting);
     }
 
-    /// Ends the reconcile of a reconciler that calls `may_roll_out` itself.
+    /// Ends the reconcile of a reconciler that calls `may_roll_out` itself. `None` means that `verdict` stands.
+    ///
+    /// | The reconciler | The library |
+    /// |---|---|
+    /// | Has failed after a call was refused for want of a slot | Counts the run as done, because the parent only waits |
+    /// | Has succeeded without asking for a slot, while its parent is changing | Records a pause on the parent |
+    /// | Has done anything else | Does nothing |
     pub(super) fn conclude_rollout(
         &self,
         scope: &Arc<ReconcileScope>,
         fleet: &Fleet,
         verdict: &Verdict,
     ) -> Option<Concluding> {
+        let is_changing = || fleet.state(&scope.run.key).is_some_and(|state| state.phase.is_changing());
         let end = scope.run.machine.lock().manual_end(verdict);
         match end {
-            ManualEnd::Waiting => return Some(Box::pin(std::future::ready(Verdict::Done))),
-            ManualEnd::Paused if fleet.state(&scope.run.key)?.phase.is_changing() => {}
-            ManualEnd::Paused | ManualEnd::AsReturned => return None,
+            ManualEnd::Waiting => Some(Box::pin(std::future::ready(Verdict::Done))),
+            ManualEnd::Paused if is_changing() => self.record_pause(scope, fleet, verdict),
+            ManualEnd::Paused | ManualEnd::AsReturned => None,
         }
+    }
+
+    /// Records that the parent's rollout is paused, and then ends with `verdict` unless that has failed. `None` if the
+    /// parent has left the cache, or the adapter has given no client.
+    fn record_pause(&self, scope: &Arc<ReconcileScope>, fleet: &Fleet, verdict: &Verdict) -> Option<Concluding> {
+        // The adapter makes its client from a context, and needs only the scope of that.
         let cx = Context { scope: Some(Arc::clone(scope)), ..Context::new(Lister::of([])) };
         let session = Session::new(scope.state(), &scope.run, &*fleet.parent(&scope.run.key)?, self.connect?(&cx));
         let verdict = verdict.clone();
         let conclusion = crate::guard::guarded(async move {
             let pause = async { session?.drive(|machine| AskRollout::end(machine, RolloutEnding::Paused)).await };
-            pause.await.map_or_else(|error| Verdict::Retry(error.to_string()), |_| verdict)
+            match pause.await {
+                Ok(_) => verdict,
+                Err(error) => Verdict::Retry(error.to_string()),
+            }
         });
         Some(Box::pin(async move { conclusion.await.unwrap_or_else(Verdict::Panicked) }))
     }
@@ -115,7 +137,7 @@ impl ControllerCore {
     /// `None` if the controller has no rollout.
     #[cfg(feature = "metrics")]
     pub(crate) fn rollout_status(&self) -> Option<RolloutStatus> {
-        let state = self.scope.operator.upgrade()?;
+        let state = self.shared.operator.upgrade()?;
         let fleet = state.fleet.as_ref()?;
         let now = system_wall_clock();
         let phases = RolloutPhase::ALL.into_iter().filter(|phase| phase.is_changing());

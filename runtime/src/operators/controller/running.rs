@@ -1,15 +1,25 @@
-//! [`ControllerCore`]: hands keys to workers and records the results.
+//! [`ControllerCore`]: a running controller, which hands keys to workers and records the results.
+//!
+//! ```text
+//! sources ── enqueue ──► ControllerState ── next ──► worker ─► reconciler ─► end_run ─► ControllerState, observer
+//! ```
+//!
+//! The scheduling state is in one [`ControllerState`], behind one lock. The methods here change it under that lock, and
+//! only afterwards wake workers and call the observer, which is user code.
+//!
+//! A key is enqueued in one of three ways. They differ in what they do to a key that is running:
+//!
+//! | Method | For | If the key is running |
+//! |---|---|---|
+//! | `enqueue_owners` | An event of an owned object | Nothing more, because that run may have caused the event |
+//! | `enqueue_update` | A watch event that updates the key's own object | `Echoes` decides when that run ends |
+//! | `enqueue_from` | Anything else | With normal priority, the key stays out of the backlog should that run fail |
 
-use super::caches::SourceCaches;
-use super::failures::Failures;
-use super::held_log::HeldLog;
-use super::own_writes::{ExpectedWrite, LaggingCache};
-use super::relists::Relists;
 use super::rollout::Connect;
-use super::shared::ControllerScope;
-use super::startup::{Ended, Gate, GateCheck};
-use super::trigger::{ADDED, EXTERNAL, FOLLOW_UP, PRIMARY, TIMER};
-use super::unreadable::Unreadable;
+use super::shared::ControllerShared;
+use super::startup::{EndedSource, SourceCheck, SourceMonitor};
+use super::state::{ControllerState, Report, RunEnd, WorkerStep};
+use super::trigger::Trigger;
 use crate::api::plan_log::PlanLog;
 use crate::clock::Clock;
 use crate::factory::Stoppable;
@@ -18,126 +28,92 @@ use crate::factory::registry::InformerRegistry;
 use crate::guard::{self, Quiet, drop_catching_panic};
 use crate::handler::Registration;
 use crate::informer::AnyCache;
-use crate::informer::namespaces::NamespaceGuard;
 use crate::observe::panics::{PanicLog, PanicSite};
 use crate::observe::{Observed, Observer, notify_observer, notify_observer_without_warning};
 use crate::reconcile::host::Host;
-use crate::reconcile::state::OperatorState;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Arc, Lives, Mutex, OnceLock, Signal, Weak};
 use crate::workqueue::RateLimiter;
-use crate::workqueue::stats::Durations;
 use informer_core::__private::controller::{
-    Admission, Backoff, Capacity, Concurrency, Conditions, EarlyRuns, Echoes, HoldReason, KeyEvent, ParentUpdate,
-    StatusChange, StatusLoop, cancel_delay, enqueue_after, follow_up_after, forget_key, next_timer, pending_follow_ups,
-    retain_queued,
+    Backoff, Conditions, HoldReason, ParentUpdate, StatusChange, StatusLoop, cancel_delay, enqueue_after,
+    follow_up_after, next_timer,
 };
 use informer_core::Key;
-use informer_core::controller::{Controller, Counts, Finished, Run, Verdict};
+use informer_core::controller::{Counts, Finished, Run, Verdict};
 use informer_core::queue::Priority;
 use informer_core::selector::Shard;
-use informer_core::store::BadItem;
 use informer_core::time::{Duration, Time};
 use std::any::Any;
 use std::collections::BTreeSet;
 use std::time::Instant;
-
-/// A running reconcile is logged after this long, and again each time its age has doubled.
-pub(super) const SLOW_RECONCILE: Duration = Duration::from_secs(30);
-
-/// A standby sweeps its queue at this length, or at twice the length after the last sweep if that is more.
-const MIN_SWEEP_LENGTH: usize = 64;
 
 /// Returns the keys that the controller would reconcile if it started now.
 pub(super) type Selection = Box<dyn Fn() -> Vec<Key> + Send + Sync>;
 
 /// A running controller, without its workers.
 pub struct ControllerCore {
-    /// For its reconciles, which must not keep it alive.
-    pub(super) this: Weak<ControllerCore>,
-    pub(super) state: Mutex<ControllerState>,
-    /// The primary resource is cluster-scoped.
-    pub(super) cluster_scoped: bool,
-    pub(crate) shard: Option<Shard>,
-    pub(super) signal: Arc<Signal>,
-    pub(super) clock: Clock,
-    pub(super) observer: Option<Observer>,
+    // What it reconciles.
+    /// The name in logs and metrics, with its shard.
+    pub(super) name: Arc<str>,
     /// The primary resource, as in `deployments.apps`.
     pub(super) resource: String,
-    pub(super) panics: Arc<PanicLog>,
-    pub(super) name: Arc<str>,
-    pub(super) declared: super::needs::Declared,
-    pub(super) source_names: Vec<String>,
-    pub(super) selection: Selection,
-    /// The adapter's factory and the wait group of the workers, from which a context makes a `RunningController`.
-    pub(super) adapter: OnceLock<(Weak<dyn Any + Send + Sync>, Arc<Lives>)>,
-    pub(super) limiter: Quiet<RateLimiter<Key>>,
-    /// As in kube-runtime, a run cancels the key's earlier delay, the backoff does not apply to a `Verdict::RetryAfter`, and
-    /// `owns` follows every owner.
-    pub(super) is_for_kube: bool,
-    pub(super) scope: Arc<ControllerScope>,
-    /// The factory's caches have caught up since the Lease was acquired.
-    pub(super) fresh: Arc<AtomicBool>,
-    pub(super) gate: Mutex<Gate>,
-    /// True once the controller was asked to stop, or a source has ended.
-    pub(super) ending: AtomicBool,
-    pub(super) expectation: Arc<Expectation>,
-    pub(super) halted: Arc<HaltedControllers>,
-    /// The registry of the controller's factory.
-    pub(super) registry: Weak<InformerRegistry>,
-    pub(super) lives: Arc<Lives>,
-    pub(super) workers: usize,
+    /// The primary resource is cluster-scoped.
+    pub(super) cluster_scoped: bool,
     /// The URL of the API server that has the primary resource.
     pub(super) server: Arc<str>,
+    pub(crate) shard: Option<Shard>,
+    /// The name of each [`Trigger::Source`].
+    pub(super) source_names: Vec<String>,
+
+    // Its settings.
+    pub(super) workers: usize,
     pub(super) deadline: Option<Duration>,
-    /// Wakes the watchdog when the controller stops.
-    pub(super) watch: Signal,
+    /// As in kube-runtime, a run cancels the key's earlier delay, the backoff does not apply to a
+    /// `Verdict::RetryAfter`, and `owns` follows every owner.
+    pub(super) is_for_kube: bool,
     pub(super) has_children: bool,
     /// Set if the controller has a rollout.
     pub(super) connect: Option<Connect>,
     pub(super) supports_plan: bool,
+    pub(super) declared: super::needs::Declared,
+
+    // Its scheduling.
+    /// For its reconciles, which must not keep it alive.
+    pub(super) this: Weak<ControllerCore>,
+    pub(super) state: Mutex<ControllerState>,
+    /// Wakes the workers.
+    pub(super) signal: Arc<Signal>,
+    pub(super) clock: Clock,
+
+    // The user's code, and the adapter that runs it.
+    pub(super) observer: Option<Observer>,
+    pub(super) panics: Arc<PanicLog>,
+    pub(super) selection: Selection,
+    /// The adapter's factory and the wait group of the workers, from which a context makes a `RunningController`.
+    pub(super) adapter: OnceLock<(Weak<dyn Any + Send + Sync>, Arc<Lives>)>,
+    pub(super) limiter: Quiet<RateLimiter<Key>>,
+    pub(super) shared: Arc<ControllerShared>,
+
+    // Its start and stop.
+    /// The factory's caches have caught up since the Lease was acquired.
+    pub(super) fresh: Arc<AtomicBool>,
+    pub(super) sources: Mutex<SourceMonitor>,
+    /// True once the controller was asked to stop, or a source has ended.
+    pub(super) stopping: AtomicBool,
+    /// Says that the program expects this controller to run, until it asks for a stop.
+    pub(super) expectation: Arc<Expectation>,
+    /// The factory's list of controllers that have stopped although they are expected to run.
+    pub(super) halted: Arc<HaltedControllers>,
+    /// The registry of the controller's factory.
+    pub(super) registry: Weak<InformerRegistry>,
+    /// The wait group for which a stop of the factory waits.
+    pub(super) lives: Arc<Lives>,
+    /// Wakes the watchdog when the controller stops.
+    pub(super) watchdog: Signal,
+
     /// Set if its manager makes a plan.
     pub(super) plan: Arc<OnceLock<Arc<PlanLog>>>,
     pub(super) plan_progress: Mutex<PlanProgress>,
-}
-
-pub(super) struct ControllerState {
-    pub(super) machine: Controller,
-    pub(super) admission: Admission<ExpectedWrite>,
-    /// Set for a `Reconciler` without `workers`.
-    pub(super) concurrency: Option<Concurrency>,
-    /// Read under this lock, so that no release of a held key is missed.
-    pub(super) caches: SourceCaches,
-    relists: Relists,
-    /// Dropped when the last reconcile after a stop has ended, because it keeps caches alive.
-    operator: Option<Arc<OperatorState>>,
-    pub(super) failing: Failures,
-    pub(super) held_log: HeldLog,
-    #[cfg(feature = "async")]
-    pub(super) next_poll_warning: Time,
-    pub(super) early_runs: EarlyRuns,
-    pub(super) unreadable: Unreadable,
-    pub(super) echoes: Echoes,
-    pub(super) running: Vec<Running>,
-    /// How long keys have waited for a worker, and how long their reconciles took.
-    pub(super) waited: Durations,
-    pub(super) worked: Durations,
-    pub(super) started: bool,
-    /// The workers that were added to the permanent ones.
-    pub(super) extra_workers: usize,
-    /// A worker was sent to wait, and the signal has not been notified for it.
-    parked: bool,
-    /// The length of the queue at which a standby sweeps it next.
-    sweep_length: usize,
-}
-
-/// A reconcile in progress.
-pub(super) struct Running {
-    pub(super) key: Key,
-    pub(super) since: Time,
-    /// When to report it as slow.
-    pub(super) report_at: Time,
-    _namespaces: Vec<NamespaceGuard>,
 }
 
 /// How far a controller has come with a plan.
@@ -147,135 +123,6 @@ pub(super) struct PlanProgress {
     pub(super) expected: Option<Vec<Key>>,
     /// The keys that have had their turn.
     pub(super) taken: BTreeSet<Key>,
-}
-
-/// Something to pass to the observer after the lock is released.
-enum Report {
-    ManyRuns,
-    MemberBehind(Arc<dyn AnyCache>),
-    Undecodable(BadItem),
-    WritesTimedOut { key: Key, cache: Option<LaggingCache> },
-    Unwatched { source: String, key: Key },
-}
-
-impl ControllerState {
-    pub(super) fn new(
-        machine: Controller,
-        admission: Admission<ExpectedWrite>,
-        caches: SourceCaches,
-        relists: Relists,
-        operator: Option<Arc<OperatorState>>,
-        concurrency: Option<Concurrency>,
-    ) -> Self {
-        ControllerState {
-            machine,
-            admission,
-            concurrency,
-            caches,
-            relists,
-            operator,
-            failing: Failures::default(),
-            held_log: HeldLog::default(),
-            #[cfg(feature = "async")]
-            next_poll_warning: Time::ZERO,
-            early_runs: EarlyRuns::default(),
-            unreadable: Unreadable::default(),
-            echoes: Echoes::default(),
-            running: Vec::new(),
-            waited: Durations::default(),
-            worked: Durations::default(),
-            started: false,
-            extra_workers: 0,
-            parked: false,
-            sweep_length: MIN_SWEEP_LENGTH,
-        }
-    }
-
-    fn next(&mut self, now: Time, conditions: Conditions, lowest: Priority, reports: &mut Vec<Report>) -> Option<Run> {
-        let ControllerState { machine, admission, caches, .. } = self;
-        let namespaces_changed = caches.report_changes(admission);
-        for key in self.unreadable.take_ready(&caches.listener) {
-            machine.enqueue_event(now, key, Priority::Low, ADDED);
-        }
-        let run = admission.next(now, machine, conditions, lowest, caches);
-        reports.extend(caches.newly_behind.take().into_iter().map(Report::MemberBehind));
-        let _namespaces = std::mem::take(&mut caches.guards);
-        if let Some(run) = &run {
-            if run.source() != FOLLOW_UP {
-                self.early_runs.run_started(run.key());
-                self.echoes.run_started(run.key());
-            }
-            if let Some(concurrency) = &mut self.concurrency {
-                concurrency.run_started(run);
-                if concurrency.take_warning(now) {
-                    reports.push(Report::ManyRuns);
-                }
-            }
-            self.running.push(Running {
-                key: run.key().clone(),
-                since: now,
-                report_at: now + SLOW_RECONCILE,
-                _namespaces,
-            });
-        }
-        let unwatched = |caches: &mut SourceCaches, key: &Key| {
-            caches.newly_unwatched(key).map(|source| Report::Unwatched { source, key: key.clone() })
-        };
-        for (key, event) in admission.take_events() {
-            match event {
-                KeyEvent::Dropped(_) => {
-                    self.failing.forget(&key);
-                    self.echoes.forget(&key);
-                }
-                KeyEvent::WritesTimedOut => {
-                    let cache = admission.expected_writes(&key).find_map(ExpectedWrite::lagging_cache);
-                    reports.push(Report::WritesTimedOut { key, cache });
-                }
-                KeyEvent::Held(HoldReason::Namespace) => reports.extend(unwatched(caches, &key)),
-                KeyEvent::Held(HoldReason::Undecodable) => {
-                    reports.extend(
-                        caches.blocking_cache().and_then(|cache| cache.undecodable(&key)).map(Report::Undecodable),
-                    );
-                }
-                KeyEvent::Held(_) => {}
-            }
-        }
-        if namespaces_changed {
-            reports.extend(admission.held(HoldReason::Namespace).filter_map(|(key, _)| unwatched(caches, key)));
-        }
-        run
-    }
-
-    /// Removes the timer and the failures of a `Reconciler`'s parent that is gone, for which it would not be called.
-    /// Any other controller may have work left for such a key.
-    pub(super) fn forget_if_gone(&mut self, key: &Key) {
-        if self.is_reconciler() && self.caches.all.first().is_some_and(|primary| !primary.has_object(key, None)) {
-            forget_key(&mut self.machine, key);
-            self.failing.forget(key);
-        }
-    }
-
-    /// Drops the queued keys of a `Reconciler`'s parents that are gone. On a standby, no worker takes them.
-    fn sweep_queue(&mut self) {
-        let is_due = self.is_reconciler() && self.machine.queue().len() >= self.sweep_length;
-        if is_due && let Some(primary) = self.caches.all.first() {
-            retain_queued(&mut self.machine, |key| primary.has_object(key, None));
-            self.sweep_length = MIN_SWEEP_LENGTH.max(2 * self.machine.queue().len());
-        }
-    }
-
-    fn is_reconciler(&self) -> bool {
-        self.operator.as_ref().is_some_and(|operator| operator.rules.form.is_reconciler())
-    }
-
-    /// How many timers of keys are set.
-    pub(super) fn delayed(&self) -> usize {
-        self.machine.queue().delayed() + pending_follow_ups(&self.machine)
-    }
-
-    pub(super) fn awaits_writes(&self) -> bool {
-        self.admission.held(HoldReason::OwnWrites).len() > 0
-    }
 }
 
 /// A worker's next step.
@@ -304,13 +151,13 @@ impl ControllerCore {
         &self.name
     }
 
-    pub(super) fn trigger(&self, trigger: u16) -> &str {
+    pub(super) fn trigger_name(&self, trigger: Trigger) -> &str {
         match trigger {
-            TIMER => "requeue",
-            EXTERNAL => "external",
-            ADDED => "added source",
-            FOLLOW_UP => "follow-up",
-            source => &self.source_names[usize::from(source - PRIMARY)],
+            Trigger::Timer => "requeue",
+            Trigger::External => "external",
+            Trigger::Added => "added source",
+            Trigger::FollowUp => "follow-up",
+            Trigger::Source(index) => &self.source_names[usize::from(index)],
         }
     }
 
@@ -320,16 +167,20 @@ impl ControllerCore {
 
     /// Enqueues a key from outside.
     pub fn enqueue(&self, key: Key) {
-        self.enqueue_from([key], Priority::Normal, EXTERNAL);
+        self.enqueue_from([key], Priority::Normal, Trigger::External);
     }
 
     /// Enqueues every key of the primary cache.
     pub fn enqueue_all(&self) {
-        self.enqueue_from(self.primary().map(|primary| primary.keys()).unwrap_or_default(), Priority::Low, EXTERNAL);
+        self.enqueue_from(
+            self.primary().map(|primary| primary.keys()).unwrap_or_default(),
+            Priority::Low,
+            Trigger::External,
+        );
     }
 
     /// Enqueues the primary objects that pass the predicates.
-    pub(super) fn enqueue_selected(&self, trigger: u16) {
+    pub(super) fn enqueue_selected(&self, trigger: Trigger) {
         self.enqueue_from((self.selection)(), Priority::Low, trigger);
     }
 
@@ -343,25 +194,31 @@ impl ControllerCore {
         _ = self.adapter.set((Arc::<F>::downgrade(factory), Arc::clone(workers)));
     }
 
-    pub(super) fn enqueue_from(&self, keys: impl IntoIterator<Item = Key>, priority: Priority, trigger: u16) {
+    /// Enqueues keys for any cause that has no method of its own; see the [module](self).
+    pub(super) fn enqueue_from(&self, keys: impl IntoIterator<Item = Key>, priority: Priority, trigger: Trigger) {
         self.enqueue_with(keys, |state, now, key| {
             if let (Some(concurrency), Priority::Normal) = (&mut state.concurrency, priority) {
                 concurrency.keep_priority(&key);
             }
-            state.machine.enqueue_event(now, key, priority, trigger);
+            state.dispatcher.enqueue_event(now, key, priority, trigger.number());
         });
     }
 
     /// Enqueues keys for an event of their children, which a running reconcile may have caused.
-    pub(super) fn enqueue_owners(&self, keys: impl IntoIterator<Item = Key>, priority: Priority, trigger: u16) {
-        self.enqueue_with(keys, |state, now, key| _ = state.machine.enqueue_event(now, key, priority, trigger));
+    pub(super) fn enqueue_owners(&self, keys: impl IntoIterator<Item = Key>, priority: Priority, trigger: Trigger) {
+        self.enqueue_with(keys, |state, now, key| {
+            state.dispatcher.enqueue_event(now, key, priority, trigger.number());
+        });
     }
 
     /// Enqueues the key of a primary object that a watch event has updated, unless that is the echo of a failed reconcile.
     pub(super) fn enqueue_update(&self, key: Key, update: &ParentUpdate) {
-        self.enqueue_with([key], |state, now, key| state.echoes.updated(now, &mut state.machine, key, update.clone()));
+        self.enqueue_with([key], |state, now, key| {
+            state.echoes.updated(now, &mut state.dispatcher, key, update.clone())
+        });
     }
 
+    /// Calls `enqueue` under the lock for each of `keys` that may belong to this controller.
     fn enqueue_with(&self, keys: impl IntoIterator<Item = Key>, enqueue: impl Fn(&mut ControllerState, Time, Key)) {
         self.schedule(|state, now| {
             for key in keys {
@@ -369,7 +226,8 @@ impl ControllerCore {
                 let key =
                     if self.cluster_scoped && !key.namespace().is_empty() { Key::new("", key.name()) } else { key };
                 // Admission would drop the keys of other shards too, but only after they have filled the queue.
-                if self.shard.and_then(|shard| shard.contains(key.namespace(), key.name(), None)) != Some(false) {
+                let in_shard = self.shard.and_then(|shard| shard.contains(key.namespace(), key.name(), None));
+                if in_shard != Some(false) {
                     enqueue(state, now, key);
                 }
             }
@@ -380,22 +238,22 @@ impl ControllerCore {
     fn schedule(&self, change: impl FnOnce(&mut ControllerState, Time)) {
         let now = self.clock.now();
         self.update(|state| {
-            let before = next_timer(&state.machine);
+            let before = next_timer(&state.dispatcher);
             change(state, now);
-            !state.machine.queue().is_empty() || before != next_timer(&state.machine)
+            !state.dispatcher.queue().is_empty() || before != next_timer(&state.dispatcher)
         });
     }
 
     /// Enqueues a key if it was held because its object did not decode.
-    pub(super) fn release(&self, key: &Key) {
-        self.update(|ControllerState { admission, machine, .. }| {
-            admission.recheck_key(self.clock.now(), machine, key, HoldReason::Undecodable)
+    pub(super) fn release_undecodable(&self, key: &Key) {
+        self.update(|ControllerState { admission, dispatcher, .. }| {
+            admission.recheck_key(self.clock.now(), dispatcher, key, HoldReason::Undecodable)
         });
     }
 
     /// Adds the caches of the sources, unless they are there. A source may belong to another factory.
     pub(super) fn add_source_caches(&self, caches: &mut Vec<Arc<dyn AnyCache>>) {
-        let added = self.gate.lock().added_caches();
+        let added = self.sources.lock().added_caches();
         for source in self.state.lock().caches.all.iter().chain(&added) {
             if !caches.iter().any(|known| Arc::ptr_eq(known, source)) {
                 caches.push(Arc::clone(source));
@@ -403,6 +261,7 @@ impl ControllerCore {
         }
     }
 
+    /// The conditions that hold all keys at once, if one is not met.
     pub(super) fn conditions(&self, state: &ControllerState, leading: bool) -> Conditions {
         let fresh = self.fresh.load(Ordering::SeqCst)
             && !state.caches.has_skipped_source()
@@ -413,7 +272,7 @@ impl ControllerCore {
     /// Changes the state, and wakes the waiting workers if `change` returns true.
     pub(super) fn update(&self, change: impl FnOnce(&mut ControllerState) -> bool) {
         let mut state = self.state.lock();
-        if change(&mut state) && std::mem::take(&mut state.parked) {
+        if change(&mut state) && state.take_waiting_workers() {
             drop(state);
             self.signal.notify();
         }
@@ -421,58 +280,56 @@ impl ControllerCore {
 
     /// The next thing for a worker to do.
     pub fn next(&self) -> Work {
-        let seen = self.signal.generation();
+        // This is read first, so that any change from here on ends the worker's wait.
+        let generation = self.signal.generation();
         self.report_overdue();
         let now = self.clock.now();
-        let next_check = self.check_sources(now, Gate::check);
-        let leading = !self.scope.is_cancelled();
-        let mut work = Work::Stop;
-        let mut reports = Vec::new();
-        let mut rollbacks = None;
-        self.update(|state| {
-            if state.machine.is_stopped() {
-                return false;
-            }
-            rollbacks = state.relists.unhandled();
-            if rollbacks.is_some() {
-                return false;
-            }
-            state.relists.tick(now);
-            let conditions = self.conditions(state, leading);
-            if conditions.hold_reason() == Some(HoldReason::NotLeader) {
-                state.sweep_queue();
-            }
-            let room = state.concurrency.as_mut().map_or(Capacity::ANY, |concurrency| concurrency.capacity(now));
-            if let Some(lowest) = room.lowest
-                && let Some(run) = state.next(now, conditions, lowest, &mut reports)
-            {
-                if self.is_for_kube {
-                    cancel_delay(&mut state.machine, &run);
-                }
-                work = Work::Run(run);
-                // This worker is busy now, so another one takes over released keys and the timeout of held ones.
-                return !state.machine.queue().is_empty() || state.awaits_writes();
-            }
-            let timers = match conditions.hold_reason() {
-                _ if room.lowest.is_none() => [None, None],
-                Some(_) => [state.relists.deadline(), None],
-                None => [state.machine.next_deadline().map(|deadline| deadline.at), state.admission.deadline()],
-            };
-            state.parked = true;
-            let wake_at = timers.into_iter().chain([room.recheck_at, next_check]).flatten().min();
-            work = Work::Wait(seen, wake_at.and_then(|at| self.clock.at(at)));
-            false
-        });
-        if let Some(count) = rollbacks {
-            // Not under the lock, because this may drop the last reference to the registry.
-            let others = self.registry.upgrade().map(|registry| registry.readable_statuses()).unwrap_or_default();
-            self.state.lock().relists.begin(now, count, others);
+        let check_sources_at = self.check_sources(now, SourceMonitor::check);
+        let leading = !self.shared.is_cancelled();
+
+        let mut state = self.state.lock();
+        if state.dispatcher.is_stopped() {
+            return Work::Stop;
+        }
+        if let Some(rollbacks) = state.relists.unhandled() {
+            drop(state);
+            self.await_relists(now, rollbacks);
             return self.next();
+        }
+
+        state.relists.tick(now);
+        let conditions = self.conditions(&state, leading);
+        let mut reports = Vec::new();
+        let (work, wakes_workers) = match state.next_step(now, conditions, &mut reports) {
+            WorkerStep::Run(run) => {
+                if self.is_for_kube {
+                    cancel_delay(&mut state.dispatcher, &run);
+                }
+                // This worker is busy now, so another one takes over released keys and the timeout of held ones.
+                let has_more_work = !state.dispatcher.queue().is_empty() || state.awaits_writes();
+                (Work::Run(run), has_more_work && state.take_waiting_workers())
+            }
+            WorkerStep::Wait { until } => {
+                let wake_at = until.into_iter().chain(check_sources_at).min();
+                (Work::Wait(generation, wake_at.and_then(|at| self.clock.at(at))), false)
+            }
+        };
+        drop(state);
+
+        if wakes_workers {
+            self.signal.notify();
         }
         for report in &reports {
             self.report(report);
         }
         work
+    }
+
+    /// Holds all keys until the factory's informers have listed again, because the server was restored.
+    fn await_relists(&self, now: Time, rollbacks: u64) {
+        // Not under the lock, because this may drop the last reference to the registry.
+        let others = self.registry.upgrade().map(|registry| registry.readable_statuses()).unwrap_or_default();
+        self.state.lock().relists.begin(now, rollbacks, others);
     }
 
     fn report(&self, report: &Report) {
@@ -495,42 +352,42 @@ impl ControllerCore {
         // A stop waits for the observer call below, but not for the caller's sleep between checks.
         let _life = self.lives.enter();
         let seen = self.signal.generation();
-        let again = self.check_sources(self.clock.now(), Gate::check_before_start)?;
+        let again = self.check_sources(self.clock.now(), SourceMonitor::check_before_start)?;
         Some((seen, self.clock.at(again)?))
     }
 
     /// Opens the controller when its sources are ready, and stops it when one of them has ended. Returns when to check again.
-    fn check_sources(&self, now: Time, check: impl FnOnce(&mut Gate, Time) -> GateCheck) -> Option<Time> {
-        if self.ending.load(Ordering::Acquire) {
+    fn check_sources(&self, now: Time, check: impl FnOnce(&mut SourceMonitor, Time) -> SourceCheck) -> Option<Time> {
+        if self.stopping.load(Ordering::Acquire) {
             return None;
         }
-        let state = check(&mut self.gate.lock(), now);
-        match state {
-            GateCheck::Unchanged(again) => return again,
-            GateCheck::Opened => {
+        let finding = check(&mut self.sources.lock(), now);
+        match finding {
+            SourceCheck::Unchanged(again) => return again,
+            SourceCheck::Synced => {
                 self.state.lock().started = true;
                 self.signal.notify();
             }
-            GateCheck::Stalled(sources) => {
+            SourceCheck::Stalled(sources) => {
                 let controller = &self.name;
                 self.observe(&Observed::ControllerWaits { controller, sources: &sources });
             }
-            GateCheck::Late(source) => {
+            SourceCheck::Late(source) => {
                 self.observe(&Observed::Ignored(&format!(
                     "controller {} runs without an added source: {source}",
                     self.name
                 )));
                 return Some(now);
             }
-            GateCheck::Ended(source) => self.stop_for_ended_source(&source),
+            SourceCheck::Ended(source) => self.stop_for_ended_source(&source),
         }
         None
     }
 
     /// Stops the controller because a source has ended, and reports that once. A stop of the controller or its factory also
     /// ends the sources, but sets its flag first and is not reported.
-    fn stop_for_ended_source(&self, source: &Ended) {
-        if self.ending.swap(true, Ordering::AcqRel) {
+    fn stop_for_ended_source(&self, source: &EndedSource) {
+        if self.stopping.swap(true, Ordering::AcqRel) {
             return;
         }
         let factory_is_stopping = self.registry.upgrade().is_none_or(|registry| registry.is_closed());
@@ -549,7 +406,7 @@ impl ControllerCore {
 
     /// Records the outcome of a run and reports it to the observer.
     pub fn finished(&self, run: Run, verdict: Verdict) -> Finished {
-        self.end(run, verdict, None)
+        self.end_run(run, verdict, None)
     }
 
     /// Records that a run was cancelled at its [deadline](Self::until), and reports it to the observer. Drop the reconcile's
@@ -566,7 +423,10 @@ impl ControllerCore {
         Verdict::CutShort(self.deadline.expect("only a controller with a deadline cancels runs on timeout"))
     }
 
-    pub(super) fn end(&self, mut run: Run, verdict: Verdict, retry_after: Option<Duration>) -> Finished {
+    /// Ends a run. `retry_after` is the `Retry-After` of its last response.
+    pub(super) fn end_run(&self, mut run: Run, verdict: Verdict, retry_after: Option<Duration>) -> Finished {
+        // First comes what has to be done before the key can run again. The rate limiter is user code, so no lock of
+        // the controller is held.
         if let Verdict::Panicked(text) = &verdict {
             let resource = self.resource.clone();
             self.panics.record(PanicSite { resource, key: Some(run.key().clone()), handler: None }, text);
@@ -574,55 +434,46 @@ impl ControllerCore {
         let backoff = Backoff { retry_after, keeps_requested_delay: self.is_for_kube };
         let now = self.clock.now();
         backoff.apply(&mut run, &verdict, |key, failures| self.retry_delay(now, key, failures));
-        let trigger = run.source();
+        let trigger = Trigger::of(&run);
         // A follow-up leaves what the last reconcile has read, written and used.
-        let is_reconcile = trigger != FOLLOW_UP;
-        let operator = self.scope.operator.upgrade();
-        if let Some(operator) = operator.as_ref().filter(|_| is_reconcile) {
+        let is_reconcile = trigger != Trigger::FollowUp;
+        let operator = self.shared.operator.upgrade();
+        if is_reconcile && let Some(operator) = &operator {
             operator.finish_requests(run.key(), &verdict);
         }
-        let mut state = self.state.lock();
-        if let Some(position) = state.running.iter().position(|running| running.key == *run.key()) {
-            state.running.remove(position);
-        }
-        let ControllerState { echoes, machine, concurrency, .. } = &mut *state;
-        let has_made_room = concurrency.as_mut().is_some_and(|limit| limit.run_ended(now, machine, &run, &verdict));
-        let timer = next_timer(machine);
-        let status_loop = if is_reconcile { echoes.run_ended(now, machine, &mut run, &verdict) } else { None };
-        let has_new_timer = timer != next_timer(machine);
-        let mut finished = machine.finished(now, run, verdict);
-        state.failing.record(&finished, trigger);
-        state.waited.record(finished.queued_for);
-        state.worked.record(finished.duration);
-        state.forget_if_gone(&finished.key);
-        let stopped = state.machine.is_stopped();
-        state.operator.take_if(|_| stopped);
-        let has_work = has_made_room || finished.due.is_some() || has_new_timer || !state.machine.queue().is_empty();
-        let wake = stopped || (has_work && std::mem::take(&mut state.parked));
-        drop(state);
-        if wake {
+
+        // From here on, another worker can run the key.
+        let RunEnd { mut finished, status_loop, wakes_workers, has_stopped } =
+            self.state.lock().run_ended(now, run, verdict);
+        if wakes_workers {
             self.signal.notify();
         }
-        if stopped {
-            self.watch.notify();
+        if has_stopped {
+            self.watchdog.notify();
         }
+
         if let Some(operator) = operator {
-            operator.finished(&finished, trigger, is_reconcile);
+            operator.finished(&finished, trigger.number(), is_reconcile);
             if let Some(fleet) = &operator.fleet {
                 self.fill_rollout_slots(fleet);
             }
         }
+
         if let Some(status_loop) = status_loop {
             self.warn_of_loop(&finished.key, &status_loop);
         }
         finished.controller = Arc::clone(&self.name);
-        // The loss of the Lease fails every running reconcile, and has one warning of its own.
-        if matches!(finished.verdict, Verdict::Retry(_)) && self.scope.lacks_lease() {
-            notify_observer_without_warning(self.observer.as_ref(), &Observed::Reconcile(&finished));
-        } else {
-            self.observe(&Observed::Reconcile(&finished));
-        }
+        self.report_finished(&finished);
         finished
+    }
+
+    fn report_finished(&self, finished: &Finished) {
+        // The loss of the Lease fails every running reconcile, and has one warning of its own.
+        if matches!(finished.verdict, Verdict::Retry(_)) && self.shared.lacks_lease() {
+            notify_observer_without_warning(self.observer.as_ref(), &Observed::Reconcile(finished));
+        } else {
+            self.observe(&Observed::Reconcile(finished));
+        }
     }
 
     fn warn_of_loop(&self, key: &Key, status_loop: &StatusLoop) {
@@ -640,11 +491,14 @@ impl ControllerCore {
         self.observe(&Observed::Ignored(&message));
     }
 
-    /// The events of its children run an operator's parent at any rate. A plain controller counts every failure, as in client-go.
-    /// So does a key without an object, because its memory is dropped after each run.
+    /// Asks the user's rate limiter for the delay after a failure. `None` if it panics.
+    ///
+    /// The events of its children can run an operator's parent at any rate, so the parent's memory decides which
+    /// failures count. A plain controller counts every failure, as in client-go. So does a key without an object,
+    /// because its memory is dropped after each run.
     fn retry_delay(&self, now: Time, key: &Key, failures: u32) -> Option<Duration> {
         let backoff = |failures| guard::call(|| self.limiter.backoff(key, failures)).ok();
-        match self.scope.operator.upgrade().filter(|state| state.rules.form.is_reconciler() || self.has_children) {
+        match self.shared.operator.upgrade().filter(|state| state.rules.form.is_reconciler() || self.has_children) {
             Some(state) if state.is_cached(key) => state.memory(key).lock().retry_delay(now, failures, backoff),
             Some(_) | None => backoff(failures),
         }
@@ -662,48 +516,47 @@ impl ControllerCore {
     }
 
     fn shut_down(&self) {
-        self.ending.store(true, Ordering::Release);
-        let mut state = self.state.lock();
-        state.machine.stop();
-        let caches = std::mem::take(&mut state.caches.all);
-        let operator = if state.machine.is_stopped() { state.operator.take() } else { None };
-        drop(state);
-        drop_catching_panic((caches, operator)); // may have the last handle of a cache
-        // Removing a handler drops its pending objects, which may run user code, so no lock is held.
-        let sources = self.gate.lock().registrations();
-        sources.iter().for_each(Registration::remove);
-        let added = std::mem::take(&mut self.gate.lock().added);
+        self.stopping.store(true, Ordering::Release);
+        let released = self.state.lock().stop();
+
+        // Each of these drops may run user code, so no lock is held. The first may have the last handle of a cache, and
+        // removing a handler drops its pending objects.
+        drop_catching_panic(released);
+        let registrations = self.sources.lock().registrations();
+        registrations.iter().for_each(Registration::remove);
+        let added = std::mem::take(&mut self.sources.lock().added);
         drop(added);
+
         self.signal.notify();
-        self.watch.notify();
+        self.watchdog.notify();
     }
 
     /// Stops, cancels the running reconciles, and refuses their further writes.
     pub fn abort(&self) {
-        self.scope.abort();
+        self.shared.abort();
         self.stop();
     }
 
     /// True once the controller was asked to stop. [`watch_signal`](Self::watch_signal) is notified then.
     pub fn is_stopping(&self) -> bool {
-        self.ending.load(Ordering::Acquire)
+        self.stopping.load(Ordering::Acquire)
     }
 
     /// True once the controller was stopped and its last reconcile has ended.
     pub fn is_stopped(&self) -> bool {
-        self.state.lock().machine.is_stopped()
+        self.state.lock().dispatcher.is_stopped()
     }
 
     /// What the controller has done so far.
     pub fn counts(&self) -> Counts {
-        self.state.lock().machine.counts()
+        self.state.lock().dispatcher.counts()
     }
 
     /// True if the controller has started and no key is running or ready to run; delayed keys may exist. It has started once
     /// all sources have synced and enqueued the keys of their initial state. After a stop, true if no key is running.
     pub fn is_idle(&self) -> bool {
         let state = self.state.lock();
-        state.machine.is_idle() && (self.is_stopping() || !state.awaits_writes())
+        state.dispatcher.is_idle() && (self.is_stopping() || !state.awaits_writes())
     }
 }
 
@@ -731,11 +584,11 @@ impl Host for ControllerCore {
     }
 
     fn enqueue_after(&self, key: Key, delay: Duration) {
-        self.schedule(|state, now| enqueue_after(&mut state.machine, now, key, delay));
+        self.schedule(|state, now| enqueue_after(&mut state.dispatcher, now, key, delay));
     }
 
     fn follow_up_after(&self, key: Key, delay: Duration) {
-        self.schedule(|state, now| follow_up_after(&mut state.machine, now, key, delay));
+        self.schedule(|state, now| follow_up_after(&mut state.dispatcher, now, key, delay));
     }
 }
 

@@ -126,7 +126,7 @@ fn detects_notify_before_enqueue() {
     assert_finds_bug(|| {
         race_enqueue_with_worker(|core, key| {
             core.signal.notify();
-            _ = core.state.lock().machine.enqueue(core.clock.now(), key);
+            _ = core.state.lock().dispatcher.enqueue(core.clock.now(), key);
         });
     });
 }

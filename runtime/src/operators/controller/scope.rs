@@ -11,8 +11,9 @@
 //! - every write, under `read_own_writes`, so that the key does not run again before the caches contain it.
 
 use super::own_writes::{ExpectedWrite, Sources};
-use super::running::{ControllerCore, ControllerState};
-use super::shared::ControllerScope;
+use super::running::ControllerCore;
+use super::shared::ControllerShared;
+use super::state::ControllerState;
 use crate::api::plan_log::PlanEntry;
 use crate::api::server_wait::ServerWait;
 use crate::api::{RequestReport, RequestScope, WriteCallback, WriteOutcome, WriteTarget, Written};
@@ -34,16 +35,16 @@ pub(super) const CANCELLED: &str = "cancelled by an abort or the loss of leaders
 
 /// The state of one run of a reconciler. A context can keep it after the run has ended.
 pub(super) struct ReconcileScope {
-    pub(super) shared: Arc<ControllerScope>,
+    pub(super) shared: Arc<ControllerShared>,
     pub(super) controller: Weak<ControllerCore>,
     pub(super) id: RunId,
-    /// The value of [`ControllerScope::term`] when the reconcile began.
+    /// The value of [`ControllerShared::term`] when the reconcile began.
     pub(super) term: u64,
     /// The run is for a timer of the library, and does not call the reconciler.
     pub(super) is_follow_up: bool,
     /// Describes the first cache that this reconcile read while it was unsynced or behind. Once it is set, writes are
     /// refused and the reconcile is retried.
-    pub(super) early_read: OnceLock<String>,
+    pub(super) stale_read: OnceLock<String>,
     /// The `Retry-After` of the last response.
     pub(super) retry_after: Mutex<Option<Duration>>,
     /// What the reconcile has done to its parent and children so far.
@@ -57,7 +58,12 @@ impl RefUnwindSafe for ReconcileScope {}
 impl ReconcileScope {
     /// True if the controller was aborted or may not run, the Lease of this term was lost, or an unsynced cache was read.
     pub(super) fn is_cancelled(&self) -> bool {
-        self.shared.is_cancelled() || self.has_ended() || self.early_read.get().is_some()
+        self.shared.is_cancelled() || self.has_term_ended() || self.stale_read.get().is_some()
+    }
+
+    /// True if the Lease was lost since the reconcile began. That differs from `run.has_ended()`, its own end.
+    fn has_term_ended(&self) -> bool {
+        self.shared.term.load(Ordering::SeqCst) != self.term
     }
 
     /// `None` if the controller keeps no such state, or has stopped.
@@ -84,6 +90,31 @@ impl ReconcileScope {
             report.code.is_none_or(|code| matches!(code, 409 | 429 | 500..));
     }
 
+    /// Notes the permissions that a refused request lacks.
+    fn record_refusal(&self, report: &RequestReport) {
+        if matches!(report.code, Some(401 | 403))
+            && !self.run.has_ended()
+            && let Some(state) = self.state()
+        {
+            for request in report.permissions() {
+                state.request_refused(&self.run.key, request);
+            }
+        }
+    }
+
+    /// Keeps the newest known version of the parent. The saved response is dropped if the request may have outdated it;
+    /// `report_body` saves that of a write to the parent.
+    fn record_parent_version(&self, report: &RequestReport) {
+        if let Some(written) = report.written.as_ref().filter(|written| self.is_parent(written)) {
+            self.run.traffic.lock().parent_version.clone_from(&written.version);
+            *self.run.parent_response.lock() = None;
+        } else if report.code.is_none_or(|code| code >= 400) {
+            // Any failed request invalidates the saved response: a conflict, or a write with an unknown outcome, may
+            // mean that the parent has changed.
+            *self.run.parent_response.lock() = None;
+        }
+    }
+
     /// Replaces the verdict with a retry if the reconcile read an unsynced cache, or was cancelled in a controller that
     /// can lead again. Its writes were refused, so its result cannot be trusted. A panic is kept.
     ///
@@ -94,7 +125,7 @@ impl ReconcileScope {
         }
         if matches!(verdict, Verdict::Panicked(_)) {
             verdict
-        } else if let Some(cache) = self.early_read.get() {
+        } else if let Some(cache) = self.stale_read.get() {
             Verdict::Retry(format!(
                 "it read the cache of {cache}, so its writes were refused; check is_readable() first, or declare that \
                  informer as a source before the controller starts"
@@ -117,7 +148,7 @@ impl RequestScope for ReconcileScope {
     }
 
     fn has_ended(&self) -> bool {
-        self.shared.term.load(Ordering::SeqCst) != self.term
+        self.has_term_ended()
     }
 
     fn skips_deletion_of(&self, resource: &Resource, key: KeyRef<'_>) -> bool {
@@ -126,13 +157,14 @@ impl RequestScope for ReconcileScope {
     }
 
     fn read_too_early(&self, subject: &str) {
-        self.early_read.get_or_init(|| format!("{subject}, which has not synced"));
+        self.stale_read.get_or_init(|| format!("{subject}, which has not synced"));
     }
 
     fn read_behind(&self, subject: &str, server: &str) {
-        self.early_read.get_or_init(|| format!("{subject}, which is behind its server {server}"));
+        self.stale_read.get_or_init(|| format!("{subject}, which is behind its server {server}"));
     }
 
+    /// `is_readable` has returned false, so the key runs again when the informer is readable. A plan cannot wait.
     fn found_unreadable(&self, informer: &dyn Any) {
         let Some(controller) = self.controller.upgrade() else { return };
         let Some(informer) = informer.downcast_ref::<Arc<Status>>() else { return };
@@ -144,7 +176,7 @@ impl RequestScope for ReconcileScope {
     }
 
     fn refusal(&self) -> Option<String> {
-        let cache = self.early_read.get()?;
+        let cache = self.stale_read.get()?;
         Some(format!("writes are disabled: this reconcile has read the cache of {cache}; check is_readable() first"))
     }
 
@@ -158,22 +190,8 @@ impl RequestScope for ReconcileScope {
 
     fn report(&self, report: &RequestReport) {
         self.record_for_retry(report);
-        if matches!(report.code, Some(401 | 403))
-            && !self.run.has_ended()
-            && let Some(state) = self.state()
-        {
-            for request in report.permissions() {
-                state.request_refused(&self.run.key, request);
-            }
-        }
-        if let Some(written) = report.written.as_ref().filter(|written| self.is_parent(written)) {
-            self.run.traffic.lock().parent_version.clone_from(&written.version);
-            *self.run.parent_response.lock() = None;
-        } else if report.code.is_none_or(|code| code >= 400) {
-            // Any failed request invalidates the saved response: a conflict, or a write with an unknown outcome, may mean
-            // that the parent has changed.
-            *self.run.parent_response.lock() = None;
-        }
+        self.record_refusal(report);
+        self.record_parent_version(report);
     }
 
     fn report_body(&self, written: &Written, body: &[u8]) {
@@ -182,6 +200,7 @@ impl RequestScope for ReconcileScope {
         }
     }
 
+    /// Records a write to the parent, so that its echo is recognised.
     fn report_request(&self, written: &Written, body: &[u8]) {
         if written.is_delete || written.key != self.run.key || self.run.has_ended() {
             return;
@@ -205,6 +224,7 @@ impl RequestScope for ReconcileScope {
         self.controller.upgrade()?.track_wait(self.id, server)
     }
 
+    /// Under `read_own_writes`, holds the key from the start of a write. The callback receives its outcome.
     fn track_write(&self) -> Option<WriteCallback> {
         let controller = self.controller.upgrade().filter(|_| self.shared.tracks_writes)?;
         let key = self.run.key.clone();
@@ -230,15 +250,15 @@ impl ControllerCore {
         // A reconciler can read any informer of the factory through a lister.
         let mut caches = self.registry.upgrade().map(|registry| registry.caches()).unwrap_or_default();
         self.add_source_caches(&mut caches);
-        let added = self.gate.lock().added_caches();
+        let added = self.sources.lock().added_caches();
         let declared = self.state.lock().caches.all.clone();
         let sources = Sources { declared, added };
         let expected: Vec<_> =
             caches.iter().filter_map(|cache| ExpectedWrite::new(cache, &sources, target, outcome)).collect();
         let now = self.clock.now();
-        self.update(|ControllerState { admission, machine, .. }| {
+        self.update(|ControllerState { admission, dispatcher, .. }| {
             admission.write_ended(now, key, expected);
-            admission.recheck_key(now, machine, key, HoldReason::OwnWrites)
+            admission.recheck_key(now, dispatcher, key, HoldReason::OwnWrites)
         });
     }
 }

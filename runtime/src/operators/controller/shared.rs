@@ -1,4 +1,4 @@
-//! [`ControllerScope`]: what a controller shares with its reconciles.
+//! [`ControllerShared`]: what a controller shares with its reconciles.
 
 use crate::factory::{AnyClient, RunCondition};
 use crate::reconcile::state::OperatorState;
@@ -7,7 +7,7 @@ use crate::sync::{Arc, OnceLock, Signal, Weak};
 use informer_core::Resource;
 
 /// What all reconciles of a controller share. A context can keep it after the controller has ended.
-pub(super) struct ControllerScope {
+pub(super) struct ControllerShared {
     pub(super) client: Option<AnyClient>,
     pub(super) operator: Weak<OperatorState>,
     pub(super) tracks_writes: bool,
@@ -27,7 +27,7 @@ pub(super) struct ControllerScope {
     pub(super) events: OnceLock<AnyClient>,
 }
 
-impl ControllerScope {
+impl ControllerShared {
     pub(super) fn abort(&self) {
         self.aborted.store(true, Ordering::Release);
         self.on_abort.notify();

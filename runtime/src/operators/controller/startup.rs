@@ -1,9 +1,9 @@
-//! [`Gate`]: the startup barrier that holds a controller until every source has delivered its initial state, so that a
-//! reconciler does not mistake an unsynced cache for missing objects. It also detects a source that has ended.
+//! [`SourceMonitor`]: holds a controller until every source has delivered its initial state, so that a reconciler does
+//! not mistake an unsynced cache for missing objects. It also detects a source that has ended.
 //!
 //! ```text
-//! closed ── all sources delivered ──► open
-//!   └── stalled for GATE_PATIENCE ──► reported once, with the pending sources
+//! syncing ── all sources delivered ──► synced
+//!    └── stalled for GATE_PATIENCE ──► reported once, with the pending sources, and still syncing
 //! either ── a source has ended ──► ended
 //! ```
 
@@ -44,37 +44,39 @@ impl Drop for AddedSource {
 }
 
 /// A source that has ended.
-pub(super) struct Ended {
+pub(super) struct EndedSource {
     pub(super) subject: Arc<str>,
     /// Neither the informer nor its factory was asked to stop.
     pub(super) died: bool,
 }
 
-/// The result of [`Gate::check`].
-pub(super) enum GateCheck {
+/// The result of [`SourceMonitor::check`].
+pub(super) enum SourceCheck {
     /// Nothing to do. Check again when woken, or at this time.
     Unchanged(Option<Time>),
     /// All sources are ready. Returned once.
-    Opened,
+    Synced,
     /// Startup has stalled on these sources. Returned once.
     Stalled(Vec<Awaited>),
     /// This added source has not synced in time. Returned once per source.
     Late(Awaited),
     /// A source has ended. Returned on every check from then on.
-    Ended(Ended),
+    Ended(EndedSource),
 }
 
 /// All sources of one controller, its own informer first.
 #[derive(Default)]
-pub(super) struct Gate {
+pub(super) struct SourceMonitor {
     sources: Vec<SourceHandler>,
     /// Sources that were added to the running controller. They do not delay the start.
     pub(super) added: BTreeMap<u64, AddedSource>,
     /// The handlers on auxiliary informers. They neither delay the start nor end the controller.
-    pub(super) auxiliary: Vec<Registration>,
-    opened: bool,
-    reported: bool,
-    /// When a check first found it [stalled](Gate::is_stalled).
+    auxiliary: Vec<Registration>,
+    /// [`SourceCheck::Synced`] was returned.
+    has_synced: bool,
+    /// [`SourceCheck::Stalled`] was returned.
+    has_reported_stall: bool,
+    /// When a check first found it [stalled](SourceMonitor::is_stalled).
     stalled_since: Option<Time>,
 }
 
@@ -88,11 +90,12 @@ impl SourceHandler {
         self.status.ending() == Some(Ending::Requested) || self.registration.is_finished()
     }
 
-    fn ended(&self) -> Ended {
+    fn ended(&self) -> EndedSource {
         // The handler also ends if its own async runtime shuts down, while the informer runs on another.
-        Ended { subject: Arc::clone(&self.status.subject), died: self.status.ending() != Some(Ending::Requested) }
+        EndedSource { subject: Arc::clone(&self.status.subject), died: self.status.ending() != Some(Ending::Requested) }
     }
 
+    /// What the controller still waits for: the list of the informer, or the handler that processes it.
     fn awaited(&self) -> Option<Awaited> {
         if self.registration.has_synced() {
             return None;
@@ -102,9 +105,9 @@ impl SourceHandler {
     }
 }
 
-impl Gate {
-    pub(super) fn new(sources: Vec<SourceHandler>) -> Self {
-        Gate { sources, ..Gate::default() }
+impl SourceMonitor {
+    pub(super) fn new(sources: Vec<SourceHandler>, auxiliary: Vec<Registration>) -> Self {
+        SourceMonitor { sources, auxiliary, ..SourceMonitor::default() }
     }
 
     pub(super) fn registrations(&self) -> Vec<Registration> {
@@ -115,69 +118,74 @@ impl Gate {
         self.added.values().filter_map(|added| added.source.cache.upgrade()).collect()
     }
 
-    pub(super) fn check(&mut self, now: Time) -> GateCheck {
+    pub(super) fn check(&mut self, now: Time) -> SourceCheck {
         if let Some(ended) = self.ended() {
-            return GateCheck::Ended(ended);
+            return SourceCheck::Ended(ended);
         }
-        if self.opened {
+        if self.has_synced {
             return self.check_added(now);
         }
         let awaited: Vec<_> = self.sources.iter().filter_map(SourceHandler::awaited).collect();
         if awaited.is_empty() {
-            self.opened = true;
-            return GateCheck::Opened;
+            self.has_synced = true;
+            return SourceCheck::Synced;
         }
-        self.wait(now, awaited)
+        self.check_stall(now, awaited)
     }
 
-    fn check_added(&mut self, now: Time) -> GateCheck {
+    /// Finds an added source that has not synced in time.
+    fn check_added(&mut self, now: Time) -> SourceCheck {
         for added in self.added.values_mut() {
-            let is_over = |since: &mut Time| added.source.registration.has_synced() || now >= *since + GATE_PATIENCE;
-            if let Some(awaited) = added.waiting_since.take_if(is_over).and_then(|_| added.source.awaited()) {
-                return GateCheck::Late(awaited);
+            let Some(since) = added.waiting_since else { continue };
+            if added.source.registration.has_synced() || now >= since + GATE_PATIENCE {
+                added.waiting_since = None;
+                if let Some(awaited) = added.source.awaited() {
+                    return SourceCheck::Late(awaited);
+                }
             }
         }
-        GateCheck::Unchanged(
-            self.added.values().filter_map(|added| added.waiting_since).min().map(|since| since + GATE_PATIENCE),
-        )
+        let longest_wait_since = self.added.values().filter_map(|added| added.waiting_since).min();
+        SourceCheck::Unchanged(longest_wait_since.map(|since| since + GATE_PATIENCE))
     }
 
     /// Like [`check`](Self::check), for a controller whose tasks wait for the factory's start. After the start, it only detects
     /// ended sources.
-    pub(super) fn check_before_start(&mut self, now: Time) -> GateCheck {
+    pub(super) fn check_before_start(&mut self, now: Time) -> SourceCheck {
         if let Some(ended) = self.ended() {
-            return GateCheck::Ended(ended);
+            return SourceCheck::Ended(ended);
         }
-        let Some(own) = self.sources.first().filter(|own| !own.status.started.load(Ordering::Acquire)) else {
-            return GateCheck::Unchanged(None);
+        let Some(primary) = self.sources.first().filter(|primary| !primary.status.started.load(Ordering::Acquire))
+        else {
+            return SourceCheck::Unchanged(None);
         };
         // No handler runs before the start, so an undelivered initial state is not reported as a reason.
         let lagging = self.sources.iter().filter_map(|source| source.status.lagging().map(Awaited::Informer));
-        let awaited = lagging.chain(own.status.is_manual.then_some(Awaited::Start)).collect();
-        self.wait(now, awaited)
+        let awaited = lagging.chain(primary.status.is_manual.then_some(Awaited::Start)).collect();
+        self.check_stall(now, awaited)
     }
 
     /// Finds a source that has ended. Its cache is stale from then on, so the controller must not continue.
-    fn ended(&self) -> Option<Ended> {
+    fn ended(&self) -> Option<EndedSource> {
         let added = self.added.values().map(|added| &added.source);
         self.sources.iter().chain(added).find(|source| source.has_ended()).map(SourceHandler::ended)
     }
 
-    fn wait(&mut self, now: Time, awaited: Vec<Awaited>) -> GateCheck {
-        if self.reported {
-            return GateCheck::Unchanged(None);
+    /// Returns `Stalled` once the startup has been stalled for [`GATE_PATIENCE`], and until then when to check again.
+    fn check_stall(&mut self, now: Time, awaited: Vec<Awaited>) -> SourceCheck {
+        if self.has_reported_stall {
+            return SourceCheck::Unchanged(None);
         }
         if !self.is_stalled(&awaited) {
             // All sources are listing. That may take long, and the informers report their own failures.
             self.stalled_since = None;
-            return GateCheck::Unchanged(Some(now + GATE_PATIENCE));
+            return SourceCheck::Unchanged(Some(now + GATE_PATIENCE));
         }
         let due = *self.stalled_since.get_or_insert(now) + GATE_PATIENCE;
         if now < due {
-            return GateCheck::Unchanged(Some(due));
+            return SourceCheck::Unchanged(Some(due));
         }
-        self.reported = true;
-        GateCheck::Stalled(awaited)
+        self.has_reported_stall = true;
+        SourceCheck::Stalled(awaited)
     }
 
     /// True if one source has synced while the controller still waits, or if a source cannot sync without the program's help.
@@ -214,30 +222,30 @@ mod tests {
                 (SourceHandler::new(informer, registration), deliveries)
             })
             .unzip();
-        let mut gate = Gate::new(sources);
+        let mut monitor = SourceMonitor::new(sources, Vec::new());
         let seconds = |seconds| Time::ZERO + Duration::from_secs(seconds);
         let next_check = |state| match state {
-            GateCheck::Unchanged(Some(at)) => at,
-            GateCheck::Unchanged(None)
-            | GateCheck::Opened
-            | GateCheck::Stalled(_)
-            | GateCheck::Late(_)
-            | GateCheck::Ended(_) => {
+            SourceCheck::Unchanged(Some(at)) => at,
+            SourceCheck::Unchanged(None)
+            | SourceCheck::Synced
+            | SourceCheck::Stalled(_)
+            | SourceCheck::Late(_)
+            | SourceCheck::Ended(_) => {
                 panic!("expected a time for the next check")
             }
         };
-        assert_eq!(next_check(gate.check(Time::ZERO)), seconds(10), "not started");
+        assert_eq!(next_check(monitor.check(Time::ZERO)), seconds(10), "not started");
         let _drives = factory.take_unstarted();
-        assert_eq!(next_check(gate.check(seconds(9))), seconds(19), "both are listing");
+        assert_eq!(next_check(monitor.check(seconds(9))), seconds(19), "both are listing");
         informers[0].0.status.synced.store(true, Ordering::Release);
-        assert_eq!(next_check(gate.check(seconds(18))), seconds(28), "one is ready");
-        assert_eq!(next_check(gate.check(seconds(27))), seconds(28));
-        let GateCheck::Stalled(sources) = gate.check(seconds(28)) else { panic!("expected a report") };
+        assert_eq!(next_check(monitor.check(seconds(18))), seconds(28), "one is ready");
+        assert_eq!(next_check(monitor.check(seconds(27))), seconds(28));
+        let SourceCheck::Stalled(sources) = monitor.check(seconds(28)) else { panic!("expected a report") };
         let lines: Vec<_> = sources.iter().map(Awaited::to_string).collect();
         assert_eq!(
             lines,
             ["pods: a predicate or mapper has not finished processing its initial state", "nodes: no response yet"]
         );
-        assert!(matches!(gate.check(seconds(1_000)), GateCheck::Unchanged(None)), "reported only once");
+        assert!(matches!(monitor.check(seconds(1_000)), SourceCheck::Unchanged(None)), "reported only once");
     }
 }

@@ -1,7 +1,7 @@
 //! A controller's state, for metrics and the status page.
 
 use super::running::ControllerCore;
-use super::trigger::PRIMARY;
+use super::trigger::Trigger;
 use crate::error::Lagging;
 use crate::factory::{Dependents, FactoryCore};
 use crate::sync::Arc;
@@ -62,16 +62,16 @@ pub struct KeyProblem {
 impl ControllerCore {
     /// The current numbers.
     pub fn status(&self) -> ControllerStatus {
-        let leading = !self.scope.is_cancelled();
+        let leading = !self.shared.is_cancelled();
         let unsynced_sources = self.unsynced_sources().into_iter().map(|source| source.subject).collect();
         let state = self.state.lock();
         let now = self.clock.now();
-        let queue = state.machine.queue();
+        let queue = state.dispatcher.queue();
         let running = || state.running.iter().map(|run| now.since(run.since));
         let reasons = [HoldReason::Namespace, HoldReason::OwnWrites, HoldReason::Undecodable];
         ControllerStatus {
             started: state.started,
-            counts: state.machine.counts(),
+            counts: state.dispatcher.counts(),
             workers: self.workers(),
             active: queue.processing(),
             depth: queue.len(),
@@ -91,10 +91,10 @@ impl ControllerCore {
     pub(crate) fn queue_stats(&self) -> crate::workqueue::stats::QueueStats {
         let state = self.state.lock();
         let now = self.clock.now();
-        let counts = state.machine.counts();
+        let counts = state.dispatcher.counts();
         crate::workqueue::stats::QueueStats {
-            depth: state.machine.queue().len(),
-            adds: state.machine.queue().adds(),
+            depth: state.dispatcher.queue().len(),
+            adds: state.dispatcher.queue().adds(),
             retries: counts.failures + counts.panics + counts.unanswered + counts.cut_short + counts.requeued,
             running: state.running.iter().map(|run| now.since(run.since)).collect(),
             waited: state.waited,
@@ -111,18 +111,19 @@ impl ControllerCore {
     /// What the status page shows about one key.
     #[cfg(feature = "http-server")]
     pub(crate) fn key_details(&self, key: &Key) -> crate::reconcile::details::KeyDetails {
-        let state = self.scope.operator.upgrade();
-        state.map(|state| state.key_details(key, self.clock.now(), |trigger| self.trigger(trigger))).unwrap_or_default()
+        let state = self.shared.operator.upgrade();
+        let trigger_name = |number| self.trigger_name(Trigger::from_number(number));
+        state.map(|state| state.key_details(key, self.clock.now(), trigger_name)).unwrap_or_default()
     }
 
     /// Up to `limit` keys that are undecodable, failing, rewriting a child, or held, in that order.
     pub fn problems(&self, limit: usize) -> Vec<KeyProblem> {
-        let rewriting = self.scope.operator.upgrade().map(|state| state.rewriting_keys(limit, self.clock.now()));
+        let rewriting = self.shared.operator.upgrade().map(|state| state.rewriting_keys(limit, self.clock.now()));
         let state = self.state.lock();
         let now = self.clock.now();
         let problem = |key: &Key, trigger, attempts, message: &str, retry_in| KeyProblem {
             key: key.clone(),
-            trigger: self.trigger(trigger).to_string(),
+            trigger: self.trigger_name(trigger).to_string(),
             attempts,
             message: message.to_string(),
             retry_in,
@@ -131,14 +132,18 @@ impl ControllerCore {
         // The decode error is left out, because it may quote the object.
         let message = &HoldReason::Undecodable.to_string();
         let undecodable =
-            undecodable.iter().flat_map(|bad| &bad.key).map(|key| problem(key, PRIMARY, 0, message, None));
+            undecodable.iter().flat_map(|bad| &bad.key).map(|key| problem(key, Trigger::PRIMARY, 0, message, None));
         let failing = state.failing.iter().map(|(key, failure)| {
             problem(key, failure.trigger, failure.attempts, &failure.message, failure.due.map(|due| due.since(now)))
         });
         let held = [HoldReason::OwnWrites, HoldReason::Namespace].into_iter().flat_map(|reason| {
-            state.admission.held(reason).map(move |(key, trigger)| problem(key, *trigger, 0, &reason.to_string(), None))
+            state
+                .admission
+                .held(reason)
+                .map(move |(key, trigger)| problem(key, Trigger::from_number(*trigger), 0, &reason.to_string(), None))
         });
-        let rewriting = rewriting.iter().flatten().map(|(key, message)| problem(key, PRIMARY, 0, message, None));
+        let rewriting =
+            rewriting.iter().flatten().map(|(key, message)| problem(key, Trigger::PRIMARY, 0, message, None));
         undecodable.chain(failing).chain(rewriting).chain(held).take(limit).collect()
     }
 }

@@ -1,6 +1,6 @@
 //! Cancels the reconciles of a lost Lease, and keeps the controllers' queues and caches for the next term.
 
-use super::trigger::PRIMARY;
+use super::trigger::Trigger;
 use crate::factory::FactoryCore;
 use crate::sync::Arc;
 use crate::sync::atomic::Ordering;
@@ -20,7 +20,7 @@ impl FactoryCore {
             self.fresh.store(false, Ordering::SeqCst);
         }
         for controller in self.controllers() {
-            controller.scope.cancel_term();
+            controller.shared.cancel_term();
         }
     }
 
@@ -39,11 +39,11 @@ impl FactoryCore {
     /// Call it once no reconcile is running.
     pub(crate) fn prepare_next_term(&self) {
         for controller in self.controllers() {
-            if let Some(operator) = controller.scope.operator.upgrade() {
+            if let Some(operator) = controller.shared.operator.upgrade() {
                 operator.records.lock().clear();
             }
             controller.state.lock().failing.end_term();
-            controller.enqueue_selected(PRIMARY);
+            controller.enqueue_selected(Trigger::PRIMARY);
         }
     }
 }

@@ -1,6 +1,7 @@
 //! What `informer-testkit` needs from a controller.
 
-use super::running::{ControllerCore, ControllerState};
+use super::running::ControllerCore;
+use super::state::ControllerState;
 use informer_core::__private::controller::skip_delays_until;
 use informer_core::time::Duration;
 
@@ -14,8 +15,8 @@ impl ControllerCore {
             || state.admission.has_unchecked_change()
             || state.admission.deadline().is_some_and(|at| at <= now);
         let is_due = is_due && !self.is_stopping();
-        let idle = state.machine.is_idle() && !(state.awaits_writes() && is_due);
-        idle.then(|| state.machine.counts().reconciles)
+        let idle = state.dispatcher.is_idle() && !(state.awaits_writes() && is_due);
+        idle.then(|| state.dispatcher.counts().reconciles)
     }
 
     /// True unless the controller has nothing to do, now or later.
@@ -31,18 +32,18 @@ impl ControllerCore {
 
     /// Like [`run_postponed_keys`](Self::run_postponed_keys), but keys that are due after `horizon` keep waiting.
     pub fn run_keys_due_within(&self, horizon: Option<Duration>, caches_current_after: Option<u64>) {
-        if let Some(operator) = self.scope.operator.upgrade() {
+        if let Some(operator) = self.shared.operator.upgrade() {
             operator.skip_delays();
         }
         let mut state = self.state.lock();
         let now = self.clock.now();
-        let ControllerState { machine, admission, .. } = &mut *state;
-        if caches_current_after == Some(machine.counts().reconciles) {
+        let ControllerState { dispatcher, admission, .. } = &mut *state;
+        if caches_current_after == Some(dispatcher.counts().reconciles) {
             admission.forget_writes();
         }
         match horizon {
-            Some(horizon) => skip_delays_until(machine, now, now + horizon),
-            None => machine.skip_delays(now),
+            Some(horizon) => skip_delays_until(dispatcher, now, now + horizon),
+            None => dispatcher.skip_delays(now),
         }
         drop(state);
         self.signal.notify();

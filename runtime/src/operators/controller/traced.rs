@@ -58,7 +58,7 @@ pub fn reconcile_again(factory: &FactoryCore, reconciled: &Reconciled) {
 pub fn subscription(factory: &FactoryCore, reconciled: &Reconciled, resource: &str) -> Subscription {
     let Some(controller) = controller_of(factory, reconciled) else { return Subscription::None };
     let sources = controller.source_names.iter().filter(|name| *name == resource).count();
-    let read_sources = controller.scope.operator.upgrade().map_or(0, |state| state.read_sources(resource));
+    let read_sources = controller.shared.operator.upgrade().map_or(0, |state| state.read_sources(resource));
     match sources {
         0 => Subscription::None,
         _ if sources == read_sources => Subscription::TrackedReads,

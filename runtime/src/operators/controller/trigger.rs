@@ -1,12 +1,54 @@
-//! The numbers that say what has enqueued a key.
+//! [`Trigger`]: what has enqueued a key.
 
-/// The trigger of a retry or requeue.
-pub(super) const TIMER: u16 = 0;
-/// The trigger of a key that the program enqueued.
-pub(super) const EXTERNAL: u16 = 1;
-/// The trigger of the primary informer. The other sources follow in order.
-pub(super) const PRIMARY: u16 = 2;
-/// The trigger of every source that was added to the running controller.
-pub(super) const ADDED: u16 = u16::MAX;
-/// The trigger of a run for one of the library's own timers, which does not call the reconciler.
-pub(super) const FOLLOW_UP: u16 = informer_core::__private::controller::FOLLOW_UP_SOURCE;
+use informer_core::__private::controller::FOLLOW_UP_SOURCE;
+use informer_core::controller::Run;
+
+/// What has enqueued a key. The core stores it as a [number](Self::number), which keeps the queue's entries small.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Trigger {
+    /// A retry or a requeue.
+    Timer,
+    /// A call of the program.
+    External,
+    /// The source with this index, among those that were declared before the start.
+    Source(u16),
+    /// Any source that was added to the running controller.
+    Added,
+    /// One of the library's own timers. Its run does not call the reconciler.
+    FollowUp,
+}
+
+/// The core chooses this number and `FOLLOW_UP_SOURCE`.
+const TIMER: u16 = 0;
+const EXTERNAL: u16 = 1;
+const FIRST_SOURCE: u16 = 2;
+const ADDED: u16 = u16::MAX;
+
+impl Trigger {
+    /// The informer of the reconciled objects.
+    pub(super) const PRIMARY: Trigger = Trigger::Source(0);
+
+    pub(super) fn of(run: &Run) -> Self {
+        Trigger::from_number(run.source())
+    }
+
+    pub(super) fn from_number(number: u16) -> Self {
+        match number {
+            TIMER => Trigger::Timer,
+            EXTERNAL => Trigger::External,
+            ADDED => Trigger::Added,
+            FOLLOW_UP_SOURCE => Trigger::FollowUp,
+            source => Trigger::Source(source - FIRST_SOURCE),
+        }
+    }
+
+    pub(super) fn number(self) -> u16 {
+        match self {
+            Trigger::Timer => TIMER,
+            Trigger::External => EXTERNAL,
+            Trigger::Source(index) => FIRST_SOURCE + index,
+            Trigger::Added => ADDED,
+            Trigger::FollowUp => FOLLOW_UP_SOURCE,
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! Reports reconciles that take long. It runs beside the workers, which may all be blocked.
 
-use super::running::{ControllerCore, SLOW_RECONCILE};
+use super::running::ControllerCore;
+use super::state::SLOW_RECONCILE;
 use crate::observe::Observed;
 use crate::observe::tracing::slow_server;
 use crate::sync::{Signal, deadline};
@@ -16,58 +17,63 @@ impl ControllerCore {
         self.deadline.is_some()
     }
 
-    /// Reports slow and overdue runs, and hands out slots that have timed out. Call it again past this generation of [`watch_signal`](Self::watch_signal), or at the
-    /// instant. Returns `None` once the controller has ended.
+    /// One check of the watchdog: reports slow and overdue runs, and hands out the rollout's slots that have timed out.
+    ///
+    /// Call it again past this generation of [`watch_signal`](Self::watch_signal), or at the instant. Returns `None`
+    /// once the controller has stopped.
     pub fn watch(&self) -> Option<(u64, Instant)> {
-        let seen = self.watch.generation();
+        let generation = self.watchdog.generation();
         self.report_overdue();
         self.report_slow();
         self.report_slow_server();
         self.summarize_held();
-        let operator = self.scope.operator.upgrade();
-        let fleet = operator.as_ref().and_then(|state| state.fleet.as_ref());
-        if let Some(fleet) = fleet {
-            self.fill_rollout_slots(fleet);
-        }
-        let recheck = fleet.map(|fleet| fleet.rules.recheck_interval());
-        drop(operator);
+        let rollout_interval = self.check_rollout();
+
         let state = self.state.lock();
-        if state.machine.is_stopped() {
+        if state.dispatcher.is_stopped() {
             return None;
         }
         // A run that starts later is not due within this interval, so starting one need not wake the watchdog.
-        let interval =
-            self.deadline.into_iter().chain(recheck).min().unwrap_or(Duration::MAX).clamp(MIN_INTERVAL, SLOW_RECONCILE);
-        let due = state
-            .running
-            .iter()
-            .map(|run| run.report_at)
-            .chain(state.machine.overdue_deadline().map(|due| due.at))
-            .chain(state.held_log.deadline());
-        Some((
-            seen,
-            due.filter_map(|at| self.clock.at(at)).fold(deadline(self.clock.instant_now(), interval), Instant::min),
-        ))
+        let shortest = self.deadline.into_iter().chain(rollout_interval).min();
+        let interval = shortest.map_or(SLOW_RECONCILE, |shortest| shortest.clamp(MIN_INTERVAL, SLOW_RECONCILE));
+        let slow_at = state.running.iter().map(|run| run.report_at);
+        let overdue_at = state.dispatcher.overdue_deadline().map(|due| due.at);
+        let due = slow_at.chain(overdue_at).chain(state.held_log.deadline());
+        let latest = deadline(self.clock.instant_now(), interval);
+        Some((generation, due.filter_map(|at| self.clock.at(at)).fold(latest, Instant::min)))
+    }
+
+    /// Fills the free slots of the rollout, if there is one. Returns how soon to do that again.
+    fn check_rollout(&self) -> Option<Duration> {
+        let operator = self.shared.operator.upgrade()?;
+        let fleet = operator.fleet.as_ref()?;
+        self.fill_rollout_slots(fleet);
+        Some(fleet.rules.recheck_interval())
     }
 
     /// What to wait on between two calls of [`watch`](Self::watch).
     pub fn watch_signal(&self) -> &Signal {
-        &self.watch
+        &self.watchdog
     }
 
     /// The runs that are past their deadline, oldest first.
     pub fn stuck(&self) -> Vec<Overdue> {
-        self.state.lock().machine.stuck(self.clock.now()).collect()
+        self.state.lock().dispatcher.stuck(self.clock.now()).collect()
     }
 
+    /// Reports each run that has passed its deadline, once.
     pub(super) fn report_overdue(&self) {
-        while self.has_deadline() {
-            let Some(overdue) = self.state.lock().machine.overdue(self.clock.now()) else { return };
+        if !self.has_deadline() {
+            return;
+        }
+        loop {
+            let Some(overdue) = self.state.lock().dispatcher.overdue(self.clock.now()) else { return };
             self.observe(&Observed::Overdue(&overdue));
             self.write_overdue_status(&overdue);
         }
     }
 
+    /// Reports each slow run, and again whenever its age has doubled.
     fn report_slow(&self) {
         let now = self.clock.now();
         let mut slow = Vec::new();
@@ -87,7 +93,7 @@ impl ControllerCore {
     /// Explains a queue that does not drain although most workers are free.
     fn report_slow_server(&self) {
         let mut state = self.state.lock();
-        let queued = state.machine.queue().len();
+        let queued = state.dispatcher.queue().len();
         let Some(concurrency) = state.concurrency.as_mut().filter(|_| queued > 0) else { return };
         let Some(waiting) = concurrency.take_report(self.clock.now()) else { return };
         drop(state);
@@ -99,6 +105,6 @@ impl ControllerCore {
         let state = self.state.lock();
         let is_slow = |since| self.clock.now().since(since) >= SLOW_RECONCILE;
         let is_blocked = state.running.len() >= self.workers && state.running.iter().all(|run| is_slow(run.since));
-        Some(state.machine.queue().len()).filter(|waiting| is_blocked && *waiting > 0)
+        Some(state.dispatcher.queue().len()).filter(|waiting| is_blocked && *waiting > 0)
     }
 }

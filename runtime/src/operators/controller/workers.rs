@@ -5,7 +5,8 @@
 //!
 //! For a `Reconciler` without `workers`, the core's `Concurrency` decides whether a free worker may take a key.
 
-use super::running::{ControllerCore, ControllerState, SLOW_RECONCILE};
+use super::running::ControllerCore;
+use super::state::{ControllerState, SLOW_RECONCILE};
 use crate::api::server_wait::ServerWait;
 use crate::observe::Observed;
 use crate::observe::tracing::log_warning;

@@ -6,11 +6,13 @@ use crate::controller::needs::Declared;
 use crate::controller::related::Related;
 use crate::controller::relists::Relists;
 use crate::controller::rollout::Connect;
-use crate::controller::running::{ControllerCore, ControllerState, Selection};
-use crate::controller::shared::ControllerScope;
-use crate::controller::source::{self, Attached, Sink};
-use crate::controller::startup::{Gate, SourceHandler};
-use crate::controller::trigger::PRIMARY;
+use crate::controller::running::{ControllerCore, Selection};
+use crate::controller::shared::ControllerShared;
+use crate::controller::source::{self, Attached};
+use crate::controller::source_context::SourceContext;
+use crate::controller::startup::{SourceHandler, SourceMonitor};
+use crate::controller::state::ControllerState;
+use crate::controller::trigger::Trigger;
 use crate::controller::workers::MAX_WORKERS;
 use crate::factory::{FactoryCore, Stoppable};
 use crate::guard::Quiet;
@@ -88,7 +90,7 @@ pub(super) struct PlannedSource {
     attach: Attach,
 }
 
-type Attach = Box<dyn FnOnce(Sink) -> (SourceHandler, Box<dyn HandlerLoop>) + Send>;
+type Attach = Box<dyn FnOnce(SourceContext) -> (SourceHandler, Box<dyn HandlerLoop>) + Send>;
 
 /// Panics for an informer with `InformerSpec::shard`.
 pub(super) fn refuse_chosen_shard(cache: &dyn AnyCache) {
@@ -110,7 +112,7 @@ impl Settings {
     pub(super) fn add_source<U: Object>(
         &mut self,
         informer: &InformerHandle<U>,
-        attach: impl FnOnce(&InformerHandle<U>, Sink) -> Attached + Send + 'static,
+        attach: impl FnOnce(&InformerHandle<U>, SourceContext) -> Attached + Send + 'static,
     ) {
         refuse_chosen_shard(&*informer.0);
         self.sources.push(PlannedSource::new(informer, attach));
@@ -123,11 +125,9 @@ impl Settings {
         primary: Arc<dyn AnyCache>,
     ) {
         let kind = child_kind(informer);
-        let waiting = Some(Arc::clone(&kind.waiting));
+        let waiting = Arc::clone(&kind.waiting);
         self.kinds.push(kind);
-        self.add_source(informer, |informer, sink| {
-            source::owned(informer, Sink { waiting, ..sink }, Vec::new(), primary)
-        });
+        self.add_source(informer, |informer, context| source::children(informer, context, waiting, primary));
     }
 
     /// Like [`add_children`](Self::add_children), with an informer that caches the JSON of what can be a child.
@@ -147,7 +147,7 @@ impl Settings {
     /// Adds a source for tracked reads.
     pub(super) fn add_reads<U: Object>(&mut self, informer: &InformerHandle<U>, reads: Arc<ReadSource>) {
         self.reads.push(Arc::clone(&reads));
-        self.add_source(informer, |informer, sink| reads.attach(informer, sink));
+        self.add_source(informer, |informer, context| reads.attach(informer, context));
     }
 
     /// Adds a kind whose objects are fetched when they are read. Without a `namespace`, it watches those of the controller.
@@ -187,24 +187,23 @@ impl Settings {
         let shard = source.cache.shard();
         self.resolve_timeouts();
         let has_children = !self.kinds.is_empty();
-        // It applies to a `Reconciler`, unless `workers` is set.
+        // A `Reconciler` without `workers` gets many, and `Concurrency` decides how many of them are busy.
         let replaces_slow_workers = self.workers.is_none() && self.policy.is_some();
         let default_workers = if replaces_slow_workers { MAX_WORKERS } else { ControllerConfig::WORKERS };
         let workers = self.workers.unwrap_or(default_workers);
         let event_source = Arc::clone(self.event_source.as_ref().or(self.field_manager.as_ref()).unwrap_or(&self.name));
         let operator = self.take_operator_state(factory, &source.cache, fleet, &event_source);
-        let scope = self.scope(factory, resource, operator.as_ref(), event_source);
+        let shared = self.shared(factory, resource, operator.as_ref(), event_source);
 
+        // The primary source comes first. The sources of volume claims come last, and are not among `caches`.
         let mut sources = std::mem::take(&mut self.sources);
         sources.insert(0, source);
         let signal = Arc::new(Signal::new());
         let caches = sources.iter().map(|source| Arc::clone(&source.cache)).collect();
-        for claims in operator.iter().flat_map(|state| &state.kinds).filter_map(|kind| kind.claims.as_ref()) {
-            let reads = Arc::clone(&claims.reads);
-            let source = PlannedSource::new(&claims.informer, |informer, sink| reads.attach(informer, sink));
-            // The name of its resource would say that the reconciler runs for the claims that it reads itself.
-            sources.push(PlannedSource { name: "claims".into(), ..source });
+        if let Some(operator) = &operator {
+            sources.extend(operator.kinds.iter().filter_map(|kind| kind.claims.as_ref()).map(claims_source));
         }
+
         let state = ControllerState::new(
             Controller::new(self.controller_config(workers)),
             Admission::new(self.own_writes_timeout.unwrap_or_default()),
@@ -236,10 +235,10 @@ impl Settings {
             adapter: OnceLock::new(),
             limiter: Quiet::new(self.limiter),
             is_for_kube: self.is_for_kube,
-            scope: Arc::new(scope),
+            shared: Arc::new(shared),
             fresh: Arc::clone(&factory.fresh),
-            gate: Mutex::new(Gate::default()),
-            ending: AtomicBool::new(false),
+            sources: Mutex::new(SourceMonitor::default()),
+            stopping: AtomicBool::new(false),
             expectation,
             halted: Arc::clone(&factory.halted),
             registry: Arc::downgrade(factory.registry()),
@@ -247,13 +246,14 @@ impl Settings {
             workers: workers.max(1),
             server: Arc::clone(&sources[0].cache.shared().server),
             deadline: self.deadline,
-            watch: Signal::new(),
+            watchdog: Signal::new(),
             has_children,
             connect: self.connect,
             supports_plan: self.supports_plan,
             plan: Arc::clone(&factory.plan),
             plan_progress: Mutex::default(),
         });
+
         if let Some(operator) = &operator {
             operator.attach(Arc::downgrade(&core) as _, &self.rules);
         }
@@ -285,14 +285,14 @@ impl Settings {
         config
     }
 
-    fn scope(
+    fn shared(
         &self,
         factory: &FactoryCore,
         resource: &Resource,
         operator: Option<&Arc<OperatorState>>,
         event_source: Arc<str>,
-    ) -> ControllerScope {
-        ControllerScope {
+    ) -> ControllerShared {
+        ControllerShared {
             operator: operator.map(Arc::downgrade).unwrap_or_default(),
             client: factory.client.clone(),
             tracks_writes: self.own_writes_timeout.is_some(),
@@ -323,9 +323,11 @@ impl Settings {
         for kind in self.kinds.iter_mut().filter(|kind| rules.watches_claims_of(&kind.resource)) {
             kind.claims = claims_beside(factory, &kind.cache);
         }
+
+        // Two controllers of one informer with one field manager would prune each other's children.
         let primary = Arc::downgrade(primary);
         let running = factory.controllers().into_iter().filter(|other| !other.is_stopping());
-        let mut others = running.filter_map(|other| other.scope.operator.upgrade());
+        let mut others = running.filter_map(|other| other.shared.operator.upgrade());
         let is_duplicate =
             others.any(|other| other.primary.ptr_eq(&primary) && other.field_manager == self.field_manager);
         Some(Arc::new(OperatorState {
@@ -354,21 +356,30 @@ impl Settings {
 impl PlannedSource {
     pub(super) fn new<T: Object>(
         informer: &InformerHandle<T>,
-        attach: impl FnOnce(&InformerHandle<T>, Sink) -> Attached + Send + 'static,
+        attach: impl FnOnce(&InformerHandle<T>, SourceContext) -> Attached + Send + 'static,
     ) -> Self {
         let informer = informer.clone();
         PlannedSource {
             name: informer.resource().to_string(),
             cache: informer.0.clone(),
-            attach: Box::new(move |sink| {
-                let (registration, handler) = attach(&informer, sink);
+            attach: Box::new(move |context| {
+                let (registration, handler) = attach(&informer, context);
                 (SourceHandler::new(&informer, registration), handler)
             }),
         }
     }
 }
 
-/// Watches the claims in the namespaces of `sets`. `None` unless those come from the server of `factory`.
+/// The source that enqueues the keys for which the library has read a PersistentVolumeClaim.
+fn claims_source(claims: &Claims) -> PlannedSource {
+    let reads = Arc::clone(&claims.reads);
+    let source = PlannedSource::new(&claims.informer, |informer, context| reads.attach(informer, context));
+    // The name of its resource would say that the reconciler runs for the claims that it reads itself.
+    PlannedSource { name: "claims".into(), ..source }
+}
+
+/// Watches the PersistentVolumeClaims in the namespaces of `sets`, a cache of StatefulSets. `None` unless
+/// those come from the server of `factory`.
 fn claims_beside(factory: &FactoryCore, sets: &Arc<dyn AnyCache>) -> Option<Claims> {
     if sets.kind_use().is_none() || !factory.registry().caches().iter().any(|own| Arc::ptr_eq(own, sets)) {
         return None;
@@ -384,9 +395,9 @@ fn attach_sources(core: &Arc<ControllerCore>, planned: Vec<PlannedSource>) -> Ve
     let mut sources = Vec::new();
     let mut auxiliary = Vec::new();
     let mut loops = Vec::new();
-    for (planned, trigger) in planned.into_iter().zip(PRIMARY..) {
-        let sink = Sink::new(core, trigger, &*planned.cache);
-        let (source, handler) = (planned.attach)(sink);
+    for (planned, index) in planned.into_iter().zip(0..) {
+        let context = SourceContext::new(core, Trigger::Source(index), &*planned.cache);
+        let (source, handler) = (planned.attach)(context);
         if planned.cache.status().is_auxiliary {
             auxiliary.push(source.registration.clone());
         } else {
@@ -397,8 +408,6 @@ fn attach_sources(core: &Arc<ControllerCore>, planned: Vec<PlannedSource>) -> Ve
     for source in &sources {
         source.registration.add_listener(Arc::clone(&core.signal));
     }
-    let mut gate = Gate::new(sources);
-    gate.auxiliary = auxiliary;
-    *core.gate.lock() = gate;
+    *core.sources.lock() = SourceMonitor::new(sources, auxiliary);
     loops
 }

@@ -1,10 +1,7 @@
 //! [`Backoff`]: how long a key waits after a failed reconcile.
 //!
-//! The key waits for the longest of these:
-//!
-//! - the rate limiter's delay, which grows with the failures in a row;
-//! - the `Retry-After` of the reconcile's last response, up to [`Limiter::CAP`];
-//! - the delay in a [`Verdict::RetryAfter`], which the controller applies itself.
+//! The key waits for the longest of the rate limiter's delay, the `Retry-After` of the reconcile's last response, and
+//! the delay in a [`Verdict::RetryAfter`]. The controller applies the last itself.
 
 use super::dispatch::Run;
 use super::outcome::Verdict;

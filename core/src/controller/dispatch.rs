@@ -96,7 +96,6 @@ pub struct Run {
     origin: Origin,
     pub(super) queued_at: Time,
     started: Time,
-    /// See [`delay_retry`](Self::delay_retry).
     min_retry_delay: Duration,
 }
 

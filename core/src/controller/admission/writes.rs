@@ -1,14 +1,12 @@
 //! [`OwnWrites`]: the writes of each key that the caches may still lack.
 //!
-//! A key waits for each write in each cache, until that cache contains it. The [`Wait`] has these stages:
+//! A key waits until each cache contains each write. Time alone ends a [`Wait`] only if the cache is marked as behind:
 //!
 //! ```text
 //!            its event is overdue:                  only in a member cluster, after the timeout:
 //!            ask the cache to catch up              mark the cache as behind
 //! ForEvent ───────────────────────────► ForCatchUp ─────────────────────────────► Abandoned
 //! ```
-//!
-//! So time alone ends a wait only if the cache is marked as behind, which keeps reconciles from acting on it.
 
 use super::{Caches, KeyEvent};
 use crate::object::Key;

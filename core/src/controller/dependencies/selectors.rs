@@ -23,9 +23,6 @@ use foldhash::quality::FixedState;
 use hashbrown::HashMap;
 use smallvec::SmallVec;
 
-/// The target of an [`Edge::Branch`].
-const NOWHERE: u64 = 0;
-
 /// The meaning of an edge.
 #[derive(Hash)]
 enum Edge<'a> {
@@ -72,7 +69,7 @@ impl SelectorIndex {
             let requirement = remaining.remove(next);
             let target = self.target(node, requirement);
             path.extend(edges_of(requirement).into_iter().map(|edge| Link { edge: self.edge(node, edge), target }));
-            path.push(Link { edge: self.edge(node, Edge::Branch), target: NOWHERE });
+            path.push(Link { edge: self.edge(node, Edge::Branch), target: 0 });
             node = target;
         }
         path.push(Link { edge: self.edge(node, Edge::End), target: query_hash });

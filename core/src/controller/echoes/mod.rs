@@ -86,8 +86,9 @@ enum LastRun {
     #[default]
     Succeeded,
     /// It has succeeded and changed the status. Its echo runs the key after `delay`.
-    ChangedStatus { delay: Duration },
-    /// It has failed, and is retried.
+    ChangedStatus {
+        delay: Duration,
+    },
     Failed,
     /// It has failed, and is not retried.
     GaveUp,

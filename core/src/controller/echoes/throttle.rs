@@ -9,14 +9,12 @@
 //! | Started before the last run's echo was due, so it had another cause | Nothing |
 //! | Was caused by that echo, and may only have written the time | [`CLOCK_COST`], until [`FREE_SCORE`] is reached |
 //! | Was caused by that echo otherwise | 1 |
-//!
-//! The delay begins at [`FREE_SCORE`], and each further point doubles it.
 
 use crate::controller::outcome::Verdict;
 use crate::time::{Duration, Time};
 use alloc::string::String;
 
-/// Below this score, runs follow each other without a delay.
+/// Below this score, runs follow each other without a delay. Each further point doubles the delay.
 const FREE_SCORE: u32 = 100;
 
 /// What a run adds to the score if it may only have written the current time.

@@ -11,8 +11,6 @@
 //! | Had a retryable failure, and `delete_children` waits for a child | `Waiting` |
 //! | Had a retryable failure that is transient, and has failed for under 5 s | `Retrying`, so `Ready` stays |
 //! | Failed in any other way | `Failed` |
-//!
-//! Only `Complete` prunes.
 
 mod end;
 #[cfg(test)]
@@ -61,7 +59,7 @@ pub(crate) struct ReconcileFacts {
 /// The decision about an ended reconcile. A duration is the delay of a requeue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Conclusion {
-    /// Prune, and report the readiness of the children.
+    /// Prune, and report the readiness of the children. No other conclusion prunes.
     Complete(Option<Duration>),
     /// Report the readiness of the stored children.
     AwaitingRollout(Option<Duration>),

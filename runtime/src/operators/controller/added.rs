@@ -76,7 +76,8 @@ impl ControllerCore {
         if status.ending().is_some() && !self.is_stopping() {
             return Err(refused("the informer has stopped"));
         }
-        let (registration, handler) = attach(SourceContext::added(self, id, &*informer.0));
+        let context = SourceContext { added: Some(id), ..SourceContext::new(self, Trigger::Added, &*informer.0) };
+        let (registration, handler) = attach(context);
         registration.add_listener(Arc::clone(&self.signal));
         let source = SourceHandler::new(informer, registration);
         let added = AddedSource { source, waiting_since: Some(self.clock.now()), _lease: lease };

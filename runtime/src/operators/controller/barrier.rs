@@ -234,9 +234,8 @@ impl Wait {
             (true, false) => Wait::Skip,
             // The informer may still sync.
             (true, true) if missing_kind_code(&**cache).is_none() => Wait::Continue,
-            // A plan would list changes that do not happen once the kind can be read.
-            (true, true) => Wait::SkipAndFailReaders,
-            (false, _) => Wait::SkipAndFailReaders,
+            // With an empty lister, a plan would list changes that do not happen once the kind can be read.
+            (true, true) | (false, _) => Wait::SkipAndFailReaders,
         }
     }
 }

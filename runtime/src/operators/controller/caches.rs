@@ -66,17 +66,13 @@ impl SourceCaches {
 
     /// True if the manager went on without a source, and that has not caught up since. The workers are notified when it has.
     pub(super) fn has_skipped_source(&self) -> bool {
-        for cache in &self.all {
-            let freshness = &cache.status().freshness;
-            if freshness.is_skipped() {
+        self.all.iter().map(|cache| &cache.status().freshness).any(|freshness| {
+            freshness.is_skipped() && {
                 // It may catch up before the listener is in place, so it is checked again.
                 freshness.listen(&self.listener);
-                if freshness.is_skipped() {
-                    return true;
-                }
+                freshness.is_skipped()
             }
-        }
-        false
+        })
     }
 
     /// The name of a source that lacks the key's namespace, unless that was returned before.

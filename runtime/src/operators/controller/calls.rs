@@ -76,7 +76,6 @@ pub fn set_status<T: Object + Serialize>(
     conditions: Vec<Condition>,
     client: Arc<dyn SendRequest>,
 ) -> Pending<'static, bool> {
-    // The write compares with the newest known state of the parent.
     let newer = cx
         .get(&parent.key())
         .filter(|cached| cached.uid() == parent.uid() && parent.version().is_before(&cached.version()));
@@ -270,7 +269,6 @@ impl<T> Context<T> {
         condition
     }
 
-    /// `None` in a unit test's context.
     fn scope(&self) -> Option<&ReconcileScope> {
         self.scope.as_deref()
     }

@@ -85,9 +85,7 @@ impl Failures {
         if let Some(oldest) = self.iter().min_by_key(|(_, failure)| failure.at).map(|(key, _)| key.clone()) {
             self.by_key.remove(&oldest);
         }
-        if let Some((key, failure)) = spared {
-            self.by_key.insert(key, failure);
-        }
+        self.by_key.extend(spared);
     }
 
     /// Forgets since when the keys have failed, because another leader may reconcile them successfully.

@@ -54,8 +54,6 @@ impl ControllerCore {
         }
     }
 
-    /// Adds what the controller reads and writes, and the needs that its builder has stated.
-    ///
     /// A source that is not among `own_caches` may belong to another cluster or account, so it is left out.
     fn add_needs(&self, needs: &mut Needs, own_caches: &[Arc<dyn AnyCache>]) {
         let mut sources = Vec::new();

@@ -1,13 +1,7 @@
 //! Calls a reconciler for one key.
 //!
-//! The blocking and the async form take the same steps:
-//!
-//! 1. `begin` creates the reconcile's scope and the user's context.
-//! 2. The reconciler runs, and its result becomes a verdict.
-//! 3. `conclude` lets the library prune and write the status, if it has a part in that. Its verdict replaces the first.
-//! 4. `record` ends the run.
-//!
-//! After the second and the third step, the scope may override the verdict, for example if the Lease was lost.
+//! The blocking and the async form take the same steps: `begin`, the reconciler, the library's conclusion if any,
+//! and `record`. The scope may override the verdict of either middle step, for example if the Lease was lost.
 
 use super::context::Context;
 use super::running::ControllerCore;

@@ -11,11 +11,10 @@
 //!
 //! | The parent | The first future | Is concluded |
 //! |---|---|---|
-//! | Is gone | Does nothing | No |
+//! | Is gone, or does not decode in a follow-up | Does nothing | No |
 //! | Decodes | Calls the reconciler or the cleanup, if one is due | Yes |
 //! | Decodes, and the run is a follow-up | Does the library's delayed work | No |
 //! | Does not decode | Gives up with the decode error | If it is [ours](Responsibility) |
-//! | Does not decode, and the run is a follow-up | Does nothing | No |
 
 use super::builder::ControllerBuilder;
 use super::context::Context;

@@ -101,7 +101,6 @@ impl ControllerCore {
     /// |---|---|
     /// | Has failed after a call was refused for want of a slot | Counts the run as done, because the parent only waits |
     /// | Has succeeded without asking for a slot, while its parent is changing | Records a pause on the parent |
-    /// | Has done anything else | Does nothing |
     pub(super) fn conclude_rollout(
         &self,
         scope: &Arc<ReconcileScope>,

@@ -1,9 +1,5 @@
 //! [`ControllerCore`]: a running controller, which hands keys to workers and records the results.
 //!
-//! ```text
-//! sources ── enqueue ──► ControllerState ── next ──► worker ─► reconciler ─► end_run ─► ControllerState, observer
-//! ```
-//!
 //! The scheduling state is in one [`ControllerState`], behind one lock. The methods here change it under that lock, and
 //! only afterwards wake workers and call the observer, which is user code.
 //!

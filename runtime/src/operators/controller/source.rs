@@ -179,8 +179,6 @@ fn selects<T: Object>(predicates: &Predicates<T>, metadata: &LossyObjectMeta) ->
     predicates.iter().all(|predicate| predicate.vote_on_metadata(metadata) != Vote::Drop)
 }
 
-/// The options that all sources share.
-///
 /// A source applies backpressure. Coalescing would hide intermediate states from predicates and mappers, and lose their keys.
 pub(super) fn options<T: Object>(informer: &InformerHandle<T>, context: &SourceContext) -> HandlerOptions {
     let limit = if informer.0.status.is_manual { FED_LIMIT } else { DEFAULT_LIMIT };

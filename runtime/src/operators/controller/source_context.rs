@@ -40,7 +40,7 @@ pub(super) struct SourceContext {
     pub(super) role: SourceRole,
     /// The source's objects are of the primary resource, in the same cluster. So whatever its role, it receives the
     /// watch events of the reconciler's writes to its parent, which are called echoes.
-    receives_echoes: bool,
+    pub(super) receives_echoes: bool,
 }
 
 impl SourceContext {
@@ -49,11 +49,6 @@ impl SourceContext {
         let receives_echoes = cache.shared().server == core.server
             && core.primary().is_some_and(|it| is_same_collection(&it.scope().resource, &cache.scope().resource));
         SourceContext { core: Arc::clone(core), trigger, added: None, role: SourceRole::Related, receives_echoes }
-    }
-
-    /// Like [`new`](Self::new), for a source that is added to the running controller.
-    pub(super) fn added(core: &Arc<ControllerCore>, id: u64, cache: &dyn AnyCache) -> Self {
-        SourceContext { added: Some(id), ..SourceContext::new(core, Trigger::Added, cache) }
     }
 
     pub(super) fn with_role(self, role: SourceRole) -> Self {

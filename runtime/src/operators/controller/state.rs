@@ -86,7 +86,6 @@ pub(super) struct Running {
     _namespaces: Vec<NamespaceGuard>,
 }
 
-/// What a worker does next.
 pub(super) enum WorkerStep {
     Run(Run),
     /// No key may start. Ask again when woken, or at this time.

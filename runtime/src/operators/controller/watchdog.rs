@@ -63,10 +63,7 @@ impl ControllerCore {
 
     /// Reports each run that has passed its deadline, once.
     pub(super) fn report_overdue(&self) {
-        if !self.has_deadline() {
-            return;
-        }
-        loop {
+        while self.has_deadline() {
             let Some(overdue) = self.state.lock().dispatcher.overdue(self.clock.now()) else { return };
             self.observe(&Observed::Overdue(&overdue));
             self.write_overdue_status(&overdue);

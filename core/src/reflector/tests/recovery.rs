@@ -20,23 +20,29 @@ impl World {
 
 #[test]
 fn every_restart_behind_a_proxy_converges_within_ten_seconds() {
-    for case in 0..96 {
+    for case in 0..192 {
         let [graceful, slow, starting, expires] = [1, 2, 4, 8].map(|bit| case & bit != 0);
+        let replaces_pod = case >= 96;
         let uptime = [0, 2_000, 20_000][case as usize / 16 % 3];
         let mut world = World::with(config(ListStrategy::Paged), case);
         world.input(Input::Start);
-        world.send_response(200, &list("5", &[]));
+        // The server has one Pod, which is named after the version of its creation.
+        let name = |created: u64| format!("pod-{created}");
+        let list_of =
+            |version: u64, created: u64| list(&version.to_string(), &[(&name(created), &created.to_string())]);
+        let mut created = 4;
+        world.send_response(200, &list_of(5, created));
         world.head(200);
         let next_request = |world: &mut World| {
             if world.phase() == Phase::Backoff {
                 assert!(world.wake() < Duration::from_millis(6_400), "case {case}");
             }
         };
-        for version in 10..20 {
+        for version in (10..30).step_by(2) {
             world.pass(uptime.min(1_000));
             if world.phase() == Phase::Listing {
                 // The probe after a long outage.
-                world.send_response(200, &list(&version.to_string(), &[]));
+                world.send_response(200, &list_of(version - 2, created));
                 world.head(200);
             }
             world.pass(uptime.saturating_sub(1_000));
@@ -44,6 +50,12 @@ fn every_restart_behind_a_proxy_converges_within_ten_seconds() {
                 world.close()
             } else {
                 world.broken()
+            }
+            let mut missed = Vec::new();
+            if replaces_pod {
+                missed.push((version - 1, event("DELETED", &name(created), &(version - 1).to_string())));
+                created = version;
+                missed.push((version, event("ADDED", &name(created), &version.to_string())));
             }
             // Three short watches in a row cause a list, which gets the same responses.
             for _ in 0..if slow { 8 } else { 0 } {
@@ -64,10 +76,15 @@ fn every_restart_behind_a_proxy_converges_within_ten_seconds() {
                 next_request(&mut world);
             }
             if world.phase() == Phase::Listing {
-                world.send_response(200, &list(&version.to_string(), &[]));
+                world.send_response(200, &list_of(version, created));
             }
+            let resumed_from: u64 = world.watch_version().parse().unwrap();
             world.head(200);
+            for (_, event) in missed.iter().filter(|(version, _)| *version > resumed_from) {
+                world.body(event);
+            }
             assert_eq!(world.phase(), Phase::Watching);
+            assert_eq!(world.stored(), [format!("ns/{}@{created}", name(created))], "case {case}");
             assert!(world.now.since(ready) < Duration::from_secs(10), "case {case}");
         }
     }

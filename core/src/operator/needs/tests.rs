@@ -293,3 +293,32 @@ fn denial_in_one_namespace_does_not_block_the_others() {
     assert_eq!(worst(|it| it.access.resource == "sites/status"), Severity::Blocking);
     assert_eq!(worst(|_| true), Severity::Blocking);
 }
+
+#[test]
+fn refused_verb_is_a_suspect_if_it_is_required_or_a_parent_needs_it() {
+    let permission = |namespace: &str, verb: &str| Permission {
+        namespace: namespace.into(),
+        access: Access { group: String::new(), resource: "pods".into(), name: String::new(), verb: verb.into() },
+    };
+    // Declares `create` in one place, and returns the other namespaces to review after a refused apply.
+    let elsewhere = |severity, declared_in: &str, refused_in: Option<&str>| {
+        let mut needs = Needs::new("own");
+        needs.add(permission(declared_in, "create"), &Reason { severity, declaration: "it is a test".into() });
+        let usage = Usage {
+            refused: refused_in.iter().map(|namespace| permission(namespace, "patch")).collect(),
+            succeeded: vec![permission("worked", "create"), permission("other-verb", "delete")],
+            parents: ["parent".into()].into(),
+            children: vec![(PODS, ["child".into()].into()), (SITES, ["other-kind".into()].into())],
+        };
+        let suspect = needs.suspects(&[permission("", "patch").access].into(), &usage).pop()?;
+        assert!(matches!(suspect.declared[..], [(_, Reason { severity: Severity::NotReady, .. })]));
+        Some(Vec::from_iter(suspect.elsewhere.into_iter().map(|it| it.namespace)).join(" "))
+    };
+    assert_eq!(elsewhere(Severity::Optional, "", Some("a")), None);
+    assert_eq!(elsewhere(Severity::Blocking, "", None).as_deref(), Some(""));
+    assert_eq!(elsewhere(Severity::Blocking, "", Some("a")).as_deref(), Some(""));
+    assert_eq!(elsewhere(Severity::Warning, "", None), None);
+    assert_eq!(elsewhere(Severity::Warning, "a", Some("a")).as_deref(), Some(""));
+    assert_eq!(elsewhere(Severity::Warning, "", Some("")).as_deref(), Some(""));
+    assert_eq!(elsewhere(Severity::Warning, "", Some("a")).as_deref(), Some("worked child parent"));
+}

@@ -1,13 +1,25 @@
-//! [`Generated`]: when the operator made up a Secret. It is a stored format; see `INTERNALS.md`.
+//! Finds out whether a generated Secret is newer than the data that it has to open.
 //!
-//! The request that creates the Secret stores it, so no crash can separate the two. A restore keeps it, unlike `creationTimestamp`.
+//! A database stores its password in its volume. If the operator generates another password for an old volume, the
+//! database rejects it. So the request that creates a create-only Secret also stores the annotation [`Generated`],
+//! and [`NewSecret::judge`] compares that with a PersistentVolumeClaim. The first row that applies decides:
+//!
+//! | The Secret | Finding |
+//! |---|---|
+//! | has no annotation, or is older than the claim | none |
+//! | is a password, and a predecessor is no longer required, as after a rename | `Replaces` |
+//! | is a password, and was generated again after a loss | `InheritsClaim` |
+//! | is a password, and the claim is older than the parent and has come without its old password | `InheritsClaim` |
+//! | was generated again after a loss, or more than a minute after the claim | `Added` |
+//! | is any other | none |
+//!
+//! A Secret counts as a password if it has no controlling owner, and so outlives its parent as the claim does.
 
 use super::claim::Claim;
 use crate::escape::ShellWord;
 use crate::object::Key;
 use crate::operator::Readiness;
 use crate::operator::field_mask::FieldMask;
-
 use crate::operator::view::{MetadataView, metadata};
 use crate::wire::{rfc3339, rfc3339_seconds};
 use alloc::format;
@@ -15,10 +27,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
 
-/// The annotation. Its prefix keeps it out of plans, and out of a child that copies the Secret.
+/// The name of the annotation. Its prefix keeps it out of plans, and out of a child that copies the Secret.
 pub(crate) const GENERATED: &str = "informer-note-generated";
 
-/// What the rules read of a Secret.
+/// The fields of a Secret that [`NewSecret::judge`] reads.
 pub(crate) const SECRET_FIELDS: FieldMask = FieldMask(&[(
     "metadata",
     FieldMask(&[
@@ -29,59 +41,68 @@ pub(crate) const SECRET_FIELDS: FieldMask = FieldMask(&[(
     ]),
 )]);
 
-/// A reconciler may apply its StatefulSet first, so a claim that is at most this much older was created along with the Secret.
+/// A claim that is at most this much older than a Secret was created along with it. A reconciler may apply its
+/// StatefulSet first.
 const SAME_CREATION_SECONDS: u64 = 60;
 
 const MAX_PREDECESSORS: usize = 16;
 
-/// The circumstances in which a create-only Secret was created. Times are seconds since the Unix epoch.
+/// When a create-only Secret was generated, in seconds since the Unix epoch. It is a stored format (see
+/// `INTERNALS.md`), because a restore from a backup resets `creationTimestamp`.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Generated {
     pub(crate) at: u64,
     pub(crate) parent_created: u64,
-    /// The create-only Secrets that the parent's StatefulSets required then, and its own name if it was renewed.
+    /// The Secrets that it may replace: the other create-only Secrets that the parent's StatefulSets required then.
+    /// Its own name is among them if it was generated again after a loss.
     pub(crate) predecessors: Vec<String>,
 }
 
 impl Generated {
+    /// The value of the annotation: `1 AT PARENT_CREATED PREDECESSOR…`.
     pub(crate) fn text(&self) -> String {
         let mut text = format!("1 {} {}", rfc3339(self.at), rfc3339(self.parent_created));
         text.extend(self.predecessors.iter().take(MAX_PREDECESSORS).map(|name| format!(" {name}")));
         text
     }
 
-    /// True if the Secret with this metadata was already in use, and was inherited along with `claim`.
-    fn was_added_beside(&self, other: MetadataView<'_>, claim: &Claim) -> bool {
-        // A Secret without the note is from an earlier release, or was accepted.
-        self.predecessors.iter().any(|name| other.has_name(name))
-            && Generated::read(other).is_none_or(|other| other.at <= claim.created || other.at < self.parent_created)
-    }
-
-    fn read(metadata: MetadataView<'_>) -> Option<Self> {
-        let mut words = metadata.annotation(GENERATED)?.strip_prefix("1 ")?.split(' ');
+    fn read(secret: MetadataView<'_>) -> Option<Self> {
+        let mut words = secret.annotation(GENERATED)?.strip_prefix("1 ")?.split(' ');
         Some(Generated {
             // The operator's clock may be ahead of the server's.
-            at: rfc3339_seconds(words.next()?)?.min(metadata.created().seconds()?),
+            at: rfc3339_seconds(words.next()?)?.min(secret.created().seconds()?),
             parent_created: rfc3339_seconds(words.next()?)?,
             predecessors: words.map(String::from).collect(),
         })
     }
+
+    fn has_predecessor(&self, secret: MetadataView<'_>) -> bool {
+        self.predecessors.iter().any(|name| secret.has_name(name))
+    }
+
+    /// True if the Secret `other` was in use before this one, and is old enough to be the password of `claim`.
+    fn follows_old_password(&self, other: MetadataView<'_>, claim: &Claim) -> bool {
+        let is_old = |other: Generated| other.at <= claim.created || other.at < self.parent_created;
+        // A Secret without the annotation predates that format, or a user has accepted it.
+        self.has_predecessor(other) && Generated::read(other).is_none_or(is_old)
+    }
 }
 
-/// Why a generated Secret may not fit the data of an older claim.
+/// Why a generated Secret may not open the data of an older claim. The most serious is first.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum NewSecret {
-    /// It outlives its parent, and has taken the place of this Secret.
+    /// It is a password, and has taken the place of the Secret of this name.
     Replaces(String),
-    /// It outlives its parent, and the claim has had another Secret: an earlier parent's, or one that was lost.
+    /// It is a password, and the claim has had another: an earlier parent's, or one that was lost.
     InheritsClaim,
     /// Nothing suggests that the data depends on it.
     Added,
 }
 
 impl NewSecret {
-    /// `is_required` says whether a StatefulSet of the parent still requires the Secret of a name.
-    /// `neighbours` are the generated Secrets that the claim's StatefulSet requires.
+    /// Follows the table of this module. `claim` is the oldest claim of a StatefulSet that requires `secret`.
+    /// `neighbours` are all create-only Secrets that this StatefulSet requires. `is_required` says whether any
+    /// StatefulSet of the parent still requires the Secret of a name.
     pub(crate) fn judge(
         secret: &Value,
         claim: &Claim,
@@ -90,19 +111,24 @@ impl NewSecret {
     ) -> Option<Self> {
         let secret = metadata(secret);
         let generated = Generated::read(secret)?;
-        let claim_age = generated.at.checked_sub(claim.created)?;
-        let outlives_parent = secret.controller().is_none();
-        let is_renewal = generated.predecessors.iter().any(|name| secret.has_name(name));
-        let has_old_password = neighbours.iter().any(|other| generated.was_added_beside(metadata(other), claim));
-        let is_inherited = is_renewal || (claim.created < generated.parent_created && !has_old_password);
-        match generated.predecessors.into_iter().find(|name| !is_required(name)) {
-            Some(old) if outlives_parent => Some(NewSecret::Replaces(old)),
-            None if outlives_parent && is_inherited => Some(NewSecret::InheritsClaim),
-            Some(_) | None => (is_renewal || claim_age > SAME_CREATION_SECONDS).then_some(NewSecret::Added),
+        let seconds_after_claim = generated.at.checked_sub(claim.created)?;
+
+        let is_password = secret.controller().is_none();
+        let was_lost = generated.has_predecessor(secret);
+        let is_claim_inherited = claim.created < generated.parent_created;
+        let has_old_password = neighbours.iter().any(|other| generated.follows_old_password(metadata(other), claim));
+        let replaced = generated.predecessors.into_iter().find(|name| !is_required(name));
+
+        match replaced {
+            Some(old) if is_password => Some(NewSecret::Replaces(old)),
+            None if is_password && was_lost => Some(NewSecret::InheritsClaim),
+            None if is_password && is_claim_inherited && !has_old_password => Some(NewSecret::InheritsClaim),
+            Some(_) | None if was_lost || seconds_after_claim > SAME_CREATION_SECONDS => Some(NewSecret::Added),
+            Some(_) | None => None,
         }
     }
 
-    /// The reason and the message, with the way back.
+    /// The reason and message for the parent's conditions. A user accepts the Secret by removing its annotation.
     pub(crate) fn describe(&self, set: &Key, secret: &str, claim: &Key) -> Readiness {
         let in_kubectl = |name: &str| format!("secret {} -n {}", ShellWord(name), ShellWord(set.namespace()));
         let accept = format!("`kubectl annotate {} {GENERATED}-`", in_kubectl(secret));
@@ -111,7 +137,7 @@ impl NewSecret {
             set.name(),
             claim.name()
         );
-        let way_back = match self {
+        let remedy = match self {
             NewSecret::Added => return Readiness::failed("NewSecret", format!("{fact}. To accept it, run {accept}")),
             NewSecret::InheritsClaim => {
                 "Put the old values into the Secret, or set the new ones in the database".into()
@@ -124,6 +150,6 @@ impl NewSecret {
             ),
         };
         let restart = "and restart the Pods if they need the changed values";
-        Readiness::failed("NewPassword", format!("{fact}. {way_back}, {restart}. Then run {accept}"))
+        Readiness::failed("NewPassword", format!("{fact}. {remedy}, {restart}. Then run {accept}"))
     }
 }

@@ -1,7 +1,12 @@
-//! [`ReadyNotes`]: the facts behind a parent's `Ready` that a later process needs. It is a stored format; see
-//! `INTERNALS.md`.
+//! [`ReadyNotes`]: the facts behind a parent's `Ready` that the operator needs after a restart.
 //!
-//! They are a condition, because a status outlasts the `kubectl replace` that removes an annotation.
+//! They are stored in a second condition, because a status outlasts the `kubectl replace` that removes an annotation.
+//! It has the status and reason of `Ready`. Its message is a stored format (see `INTERNALS.md`): the format's number,
+//! and then one word for each fact. Unknown words are ignored.
+//!
+//! ```text
+//! 1 waiting lost:informer-note-0a=renew read:secrets/shop/tls=17
+//! ```
 
 use crate::object::Condition;
 use crate::operator::view::{self, ConditionView, conditions};
@@ -15,7 +20,8 @@ const WAITING: &str = "waiting";
 const LOST: &str = "lost:";
 const READ: &str = "read:";
 
-/// Release 2aa2b9c looks for a note's name with this ending in every condition, so a loss outlasts a rollback.
+/// Before these notes, a loss was stored only as advice in a condition's message: `kubectl annotate … NAME=renew`.
+/// A release of that format looks for this ending in every condition, so a loss outlasts a downgrade.
 const LOST_ENDING: &str = "=renew";
 
 /// These two keep the message far below the 32 KiB that a standard condition may have.
@@ -24,58 +30,68 @@ const MAX_INPUTS: usize = 32;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ReadyNotes {
-    /// The reconciler itself says that the parent is not ready, whatever its children say.
+    /// Under a rollout: the reconciler itself says that the parent is not ready, whatever its children say.
     pub(crate) is_waiting: bool,
-    /// The children that have had data and are missing, by the names of their notes.
+    /// The children that have had data and are missing. Each is named by the parent's annotation that records its
+    /// creation, `informer-note-HASH`.
     pub(crate) lost: BTreeSet<String>,
-    /// Under a rollout, the version of each input that the children were last made from.
+    /// Under a rollout: the other objects that the children were last made from, each as `RESOURCE/KEY` with the
+    /// version that the reconciler has read.
     pub(crate) inputs: BTreeMap<String, String>,
 }
 
 impl ReadyNotes {
-    /// Reads the notes beside the condition `ready_type`. Those of an unknown format are empty.
+    /// Reads the notes of the condition `ready_type`. They are empty if they are missing or have an unknown format.
     pub(crate) fn read(parent: &Value, ready_type: &str) -> Self {
-        let notes = view::condition(parent, &ReadyNotes::condition_type(ready_type));
-        let mut read = ReadyNotes::parse(notes);
-        // An earlier release changes `Ready`, and leaves the notes.
-        read.is_waiting &= notes.0["reason"] == view::condition(parent, ready_type).0["reason"];
-        read
+        let stored = view::condition(parent, &ReadyNotes::condition_type(ready_type));
+        let ready = view::condition(parent, ready_type);
+        let mut notes = ReadyNotes::parse(stored);
+        // A release that does not know the notes changes `Ready` and leaves them, so `waiting` may be outdated.
+        notes.is_waiting &= stored.0["reason"] == ready.0["reason"];
+        notes
     }
 
-    /// True if any condition of `parent` records the loss of the child that has this note.
-    pub(crate) fn records_loss(parent: &Value, note: &str) -> bool {
+    /// True if any condition of `parent` says that a child is [lost](Self::lost), in either format.
+    pub(crate) fn records_loss(parent: &Value, annotation_name: &str) -> bool {
         conditions(parent).iter().any(|condition| {
-            // Release 2aa2b9c has stored only the command that allows a new child.
-            let has_command = || condition.message().contains(&format!(" {note}{LOST_ENDING}"));
-            ReadyNotes::parse(condition).lost.contains(note) || has_command()
+            let has_advice = || condition.message().contains(&format!(" {annotation_name}{LOST_ENDING}"));
+            ReadyNotes::parse(condition).lost.contains(annotation_name) || has_advice()
         })
     }
 
-    /// The condition to write with `ready`. It is absent if there is nothing to note.
+    /// The condition to write together with `ready`. Empty notes remove the stored condition.
     pub(crate) fn beside(&self, ready: &Condition) -> Condition {
         let condition_type = ReadyNotes::condition_type(&ready.type_);
         if *self == ReadyNotes::default() {
             return Condition::absent(&condition_type);
         }
         let mut message = if self.is_waiting { format!("{FORMAT} {WAITING}") } else { FORMAT.into() };
-        message.extend(self.lost.iter().take(MAX_LOST).map(|note| format!(" {LOST}{note}{LOST_ENDING}")));
+        message.extend(self.lost.iter().take(MAX_LOST).map(|name| format!(" {LOST}{name}{LOST_ENDING}")));
         message.extend(self.inputs.iter().take(MAX_INPUTS).map(|(id, version)| format!(" {READ}{id}={version}")));
         Condition { type_: condition_type, message, ..ready.clone() }
     }
 
+    /// The type of the condition with the notes. A controller may give `Ready` another type.
     pub(crate) fn condition_type(ready_type: &str) -> String {
         format!("{ready_type}Notes")
     }
 
     fn parse(condition: ConditionView<'_>) -> Self {
+        let mut notes = ReadyNotes::default();
         let mut words = condition.message().split(' ');
         if words.next() != Some(FORMAT) {
-            return ReadyNotes::default();
+            return notes;
         }
-        let lost = words.clone().filter_map(|word| word.strip_prefix(LOST)?.strip_suffix(LOST_ENDING));
-        let inputs = words.clone().filter_map(|word| word.strip_prefix(READ)?.rsplit_once('='));
-        let inputs = inputs.map(|(id, version)| (id.into(), version.into())).collect();
-        ReadyNotes { lost: lost.map(String::from).collect(), inputs, is_waiting: words.any(|word| word == WAITING) }
+        for word in words {
+            if word == WAITING {
+                notes.is_waiting = true;
+            } else if let Some(name) = word.strip_prefix(LOST).and_then(|rest| rest.strip_suffix(LOST_ENDING)) {
+                notes.lost.insert(name.into());
+            } else if let Some((id, version)) = word.strip_prefix(READ).and_then(|rest| rest.rsplit_once('=')) {
+                notes.inputs.insert(id.into(), version.into());
+            }
+        }
+        notes
     }
 }
 
@@ -101,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn loss_that_2aa2b9c_has_reported_counts() {
+    fn loss_that_is_stored_only_as_advice_counts() {
         let stored = parent("ReconcileFailed", "allow a new one with `kubectl annotate dbs a informer-note-0a=renew`");
         assert!(ReadyNotes::records_loss(&stored, "informer-note-0a"));
         assert!(!ReadyNotes::records_loss(&stored, "informer-note-0b"));

@@ -1,4 +1,14 @@
-//! [`Inquiry`]: what is known about the Pods of one unready workload, and when to look again.
+//! [`Inquiry`]: finds out why one workload is not ready, by polling its Pods and at times their Events.
+//!
+//! ```text
+//! unready ─► wait ─► list the Pods ─┬─ the cause has Events, and it is this workload's turn ─► list the Events
+//!             ▲                     │ otherwise                                                      │
+//!             └───── back off ◄─────┴────────────────────────────────────────────────────────────────┘
+//! ```
+//!
+//! The caller sends the requests. It calls [`delay`](Inquiry::delay) until that returns `None`, sends the list that
+//! [`events_of`](Inquiry::events_of) selects, and passes the items to [`listed`](Inquiry::listed). Then it calls
+//! [`limit_events`](Inquiry::limit_events), because lists of Events have a second, stricter rate limit.
 
 use super::cause::{Cause, Evidence};
 use super::event_turns::EventTicket;
@@ -21,32 +31,36 @@ use serde_json::Value;
 const FIRST_DELAY: Duration = Duration::from_secs(10);
 /// A new status may mean a new Pod. By then it is past the waits of an ordinary start.
 const DELAY_AFTER_CHANGE: Duration = Duration::from_secs(25);
-/// With the queue of 1,000 workloads, this is below five minutes.
+/// Even with 1,000 workloads in the queue of the rate limit, a new cause is found within five minutes.
 const MAX_DELAY_WITHOUT_CAUSE: Duration = Duration::from_secs(70);
-const MAX_DELAY: Duration = Duration::from_secs(240);
+const MAX_DELAY_WITH_CAUSE: Duration = Duration::from_secs(240);
 
 #[derive(Default)]
 pub(crate) struct Inquiry {
     /// The cause to report, or empty.
     pub(crate) message: String,
-    /// Hashes of the workload's uid and generation, and of its version.
-    spec: u64,
-    version: u64,
-    /// `None` while the workload is ready.
-    unready_since: Option<Time>,
-    due: Time,
-    /// `due` is a turn of the rate limit.
-    is_queued: bool,
-    /// The next request is for the Events about this.
-    open: Option<Box<Cause>>,
-    /// Set while the workload waits for its turn to list Events.
-    ticket: Option<EventTicket>,
-    /// The last list had a Pod that `replace_stuck_pods` deletes.
-    pub(crate) has_stuck_pod: bool,
     /// A list has changed `message`, and no reconcile has reported that.
     has_news: bool,
+    /// The last list had a Pod that `replace_stuck_pods` deletes.
+    pub(crate) has_stuck_pod: bool,
+
+    /// Of the workload's uid and generation. A change starts a new inquiry.
+    spec_hash: u64,
+    /// Of the workload's resource version.
+    version_hash: u64,
+    /// `None` while the workload is ready.
+    unready_since: Option<Time>,
+
+    /// The earliest time of the next request.
+    due: Time,
+    /// The rate limit has reserved the time `due` for this workload, so that time must not move.
+    is_queued: bool,
     /// The last reconcile has set a timer for the next request.
     is_scheduled: bool,
+    /// If set, the next request lists the Events about this cause, and not the Pods.
+    needs_events: Option<Box<Cause>>,
+    /// This workload's place in the line for a list of Events.
+    events_ticket: Option<EventTicket>,
 }
 
 impl Inquiry {
@@ -58,28 +72,28 @@ impl Inquiry {
 
     /// Records that the workload with this `metadata` is not ready.
     pub(crate) fn unready(&mut self, now: Time, metadata: MetadataView<'_>) {
-        let spec = FixedState::default().hash_one((metadata.uid(), metadata.generation()));
-        let version = FixedState::default().hash_one(metadata.resource_version());
-        if spec != self.spec {
-            *self = Inquiry { spec, due: now + FIRST_DELAY, ..Inquiry::default() };
-        } else if version != self.version && !self.is_queued {
+        let spec_hash = FixedState::default().hash_one((metadata.uid(), metadata.generation()));
+        let version_hash = FixedState::default().hash_one(metadata.resource_version());
+        if spec_hash != self.spec_hash {
+            *self = Inquiry { spec_hash, due: now + FIRST_DELAY, ..Inquiry::default() };
+        } else if version_hash != self.version_hash && !self.is_queued {
             self.due = self.due.min(now + DELAY_AFTER_CHANGE);
         }
-        self.version = version;
+        self.version_hash = version_hash;
         self.unready_since.get_or_insert(now);
     }
 
     /// True if this version of the workload was recorded as [unready](Self::unready).
     pub(crate) fn is_about(&self, version: Option<&str>) -> bool {
-        self.unready_since.is_some() && self.version == FixedState::default().hash_one(version)
+        self.unready_since.is_some() && self.version_hash == FixedState::default().hash_one(version)
     }
 
-    /// True if a follow-up has to send the next request.
+    /// True if a timer is set for the next request. When it fires, that request may be sent without a reconcile.
     pub(crate) fn is_scheduled(&self) -> bool {
         self.is_scheduled
     }
 
-    /// A reconcile ends, which may not come as far as this workload.
+    /// Forgets the timer as a reconcile ends. If that still polls this workload, it calls [`delay`](Self::delay) again.
     pub(crate) fn unschedule(&mut self) {
         self.is_scheduled = false;
     }
@@ -93,13 +107,15 @@ impl Inquiry {
         mem::take(&mut self.has_news)
     }
 
-    /// Records that it is ready. So is a Pod in a crash loop at times, so a relapse does not get the first delay again.
+    /// Records that the workload is ready, and forgets the cause.
     pub(crate) fn ready(&mut self) {
-        let due = if self.message.is_empty() || self.is_queued { self.due } else { Time::ZERO };
-        *self = Inquiry { spec: self.spec, due, is_queued: self.is_queued, ..Inquiry::default() };
+        // A Pod in a crash loop is ready at times too. So after a known cause, a relapse is listed at once.
+        let had_cause = !self.message.is_empty();
+        let due = if had_cause && !self.is_queued { Time::ZERO } else { self.due };
+        *self = Inquiry { spec_hash: self.spec_hash, due, is_queued: self.is_queued, ..Inquiry::default() };
     }
 
-    /// The delay until the next request, or `None` if that is to be sent now.
+    /// Returns the delay until the next request, for which the caller sets a timer. `None` means to send it now.
     pub(crate) fn delay(&mut self, now: Time, pace: &dyn SharedPace) -> Option<Duration> {
         self.is_scheduled = true;
         if now < self.due {
@@ -121,29 +137,29 @@ impl Inquiry {
 
     /// The uid of the object whose Events are listed next. `None` means the Pods.
     pub(crate) fn events_of(&self) -> Option<&str> {
-        Some(&self.open.as_ref()?.events.as_ref()?.uid)
+        Some(&self.needs_events.as_ref()?.events.as_ref()?.uid)
     }
 
-    /// Takes the items of that list, or `None` if the operator may not list them.
+    /// Reads the response to the list of Pods or Events. `items` is `None` if the operator may not list them.
     pub(crate) fn listed(&mut self, clocks: Clocks, workload: Workload<'_>, items: Option<&[Value]>) {
         let earlier = self.message.clone();
-        match (self.open.take(), items) {
+        match (self.needs_events.take(), items) {
             (Some(cause), events) => self.read_events(*cause, events.unwrap_or_default()),
             (None, Some(pods)) => self.read_pods(workload, pods, clocks.unix.as_secs()),
             (None, None) => self.message.clear(),
         }
         self.has_news |= self.message != earlier;
-        if self.open.is_none() {
+        if self.needs_events.is_none() {
             self.back_off(clocks.now);
         }
     }
 
-    /// Skips the list of Events that the [listed](Self::listed) Pods call for, unless it is this workload's turn. The known
-    /// cause stays, and the next list of Pods does not wait for that turn.
+    /// Skips the list of Events that the [listed](Self::listed) Pods call for, unless it is this workload's turn. The
+    /// known cause stays, and the Pods are polled meanwhile.
     pub(crate) fn limit_events(&mut self, now: Time, pace: &dyn SharedPace) {
-        if self.open.is_none() {
-            self.ticket = None;
-        } else if let Some(delay) = pace.request_events(self.ticket.get_or_insert_default()) {
+        if self.needs_events.is_none() {
+            self.events_ticket = None;
+        } else if let Some(delay) = pace.request_events(self.events_ticket.get_or_insert_default()) {
             self.back_off(now);
             // The turn begins with a list of Pods, because another Pod may be the cause by then.
             self.due = self.due.min(now + delay);
@@ -154,8 +170,9 @@ impl Inquiry {
     pub(crate) fn back_off(&mut self, now: Time) {
         let elapsed = now.since(self.unready_since.unwrap_or(now)).max(FIRST_DELAY);
         let has_cause = !self.message.is_empty();
-        self.due = now + if has_cause { MAX_DELAY.min(elapsed) } else { MAX_DELAY_WITHOUT_CAUSE.min(elapsed / 2) };
-        self.open = None;
+        self.due =
+            now + if has_cause { MAX_DELAY_WITH_CAUSE.min(elapsed) } else { MAX_DELAY_WITHOUT_CAUSE.min(elapsed / 2) };
+        self.needs_events = None;
     }
 
     /// True if the Pods of this version of the workload are being polled, and none was stuck.
@@ -164,22 +181,30 @@ impl Inquiry {
         is_polling && !self.has_stuck_pod && self.is_about(metadata.resource_version())
     }
 
-    fn read_pods(&mut self, workload: Workload<'_>, pods: &[Value], unix: u64) {
+    /// Chooses the cause. The reported one stays while the Pods show it, so that the message does not alternate.
+    fn read_pods(&mut self, workload: Workload<'_>, pods: &[Value], unix_seconds: u64) {
         self.has_stuck_pod = StuckPod::find(workload.object, pods).is_some();
-        let mut causes = causes(workload, pods, unix);
+
+        // The strongest evidence is first. A cause that is only suspected is not reported before an Event confirms it.
+        let causes = causes(workload, pods, unix_seconds);
         let reported = causes.iter().position(|cause| cause.is_reported(&cause.detail, &self.message));
         if reported.is_none() {
             let certain = causes.first().filter(|cause| cause.evidence == Evidence::Certain);
             self.message = certain.map(Cause::message).unwrap_or_default();
         }
-        let chosen = causes.drain(..).nth(reported.unwrap_or(0));
-        self.open = chosen.filter(|cause| cause.events.is_some() && cause.evidence != Evidence::Past).map(Box::new);
+
+        let chosen = causes.into_iter().nth(reported.unwrap_or(0));
+        let may_have_events = |cause: &Cause| cause.events.is_some() && cause.evidence != Evidence::Past;
+        self.needs_events = chosen.filter(may_have_events).map(Box::new);
     }
 
+    /// Reports `cause` with the words of its latest Event, unless the message already has those of one of its Events.
     fn read_events(&mut self, cause: Cause, events: &[Value]) {
         let details = cause.events.as_ref().map(|query| query.details(events)).unwrap_or_default();
+        if details.iter().any(|detail| cause.is_reported(detail, &self.message)) {
+            return;
+        }
         match details.first() {
-            _ if details.iter().any(|detail| cause.is_reported(detail, &self.message)) => {}
             Some(latest) => self.message = cause.with_detail(latest).message(),
             None if cause.evidence == Evidence::Suspected => self.message.clear(),
             None => {}

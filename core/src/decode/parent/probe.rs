@@ -1,7 +1,15 @@
-//! Finds the first value of a document that does not fit a type.
+//! [`probe`]: finds the first value of a JSON document that does not fit a type.
 //!
-//! An error of `serde_json` names a missing field or the expected variants only in its message. This deserializer accepts
-//! the same input, and its error keeps them.
+//! ```text
+//! struct Db { status: Status }    struct Status { phase: Phase }    enum Phase { Up, Down }
+//!
+//! {"status": {"phase": "Paused"}}    pointer /status/phase, unknown variant "Paused", variants Up and Down
+//! {"status": {}}                     pointer /status/phase
+//! ```
+//!
+//! An error of `serde_json` has such facts only in its message. So this file has a deserializer that accepts the same
+//! input, with [`Misfit`] as its error. A misfit starts at the failing value, with an empty pointer. As it is returned
+//! through each enclosing list and object, that container prepends its segment.
 
 use crate::object::number::PlainNumber;
 use alloc::format;
@@ -17,10 +25,11 @@ use serde_json::{Number, Value, json, map};
 
 type Names = &'static [&'static str];
 
-/// A string that a probe passes on as bytes, which even a `Value` rejects. It shows whether a place is read, and its errors kept.
+/// A string that a probe passes on as bytes, which even a `Value` rejects. A caller puts it into a document to test a
+/// place: if the probe still succeeds, the type ignores that place or swallows its errors.
 pub(crate) const MARKER: &str = "\0informer marker";
 
-/// The function `probe` of one type.
+/// [`probe`] for one type, so that its callers need not be generic.
 pub type Probe = fn(&Value) -> Result<(), Misfit>;
 
 /// Checks whether `document` fits `T`.
@@ -31,61 +40,65 @@ pub fn probe<T: DeserializeOwned>(document: &Value) -> Result<(), Misfit> {
 /// A value that does not fit its type, or is missing.
 #[derive(Debug, Default)]
 pub struct Misfit {
-    /// A JSON pointer to the value, or to a container that serde has buffered.
+    /// A JSON pointer to the value. serde copies a flattened struct, or an internally tagged or untagged enum, into a
+    /// buffer before it reads that, so for a misfit in there it points to the whole container.
     pub(crate) pointer: String,
     /// Makes an empty list or map, if the type has expected one in place of a `null`.
     pub(crate) empty_collection: Option<fn() -> Value>,
-    /// Bit n is set if segment n of the pointer is a key of a map, whose values all have one type.
+    /// Bit n is set if segment n of the pointer is a key of a map. All values of a map have one type, so the caller
+    /// can edit them all at once.
     pub(crate) map_keys: u64,
-    /// It depends on a key or on the tag of an enum, so it says nothing about the other entries of a map.
-    is_specific: bool,
+    /// The misfit depends on a key or on the tag of an enum, so it says nothing about the other entries of a map.
+    is_about_one_entry: bool,
     /// The value is a [`MARKER`].
     pub(crate) is_marker: bool,
+    /// The name in the document, if it is not a variant of its enum.
     pub(super) unknown_variant: Option<String>,
     /// What was expected in place of `unknown_variant`.
     pub(super) variants: Names,
-    /// The fields of the struct that has failed, until the error leaves its member.
-    fields: Option<Names>,
-    /// The fields of the document's `status`, if that is a struct and contains the misfit.
+    /// The field names of the struct that the misfit has just been returned from. Its container takes them.
+    struct_fields: Option<Names>,
+    /// The field names of the document's `status`, if that is a struct and contains the misfit.
     pub(super) status_fields: Option<Names>,
 }
 
 impl Misfit {
-    /// The pointer, or that of the member there which has the unknown variant.
+    /// The pointer to edit. If `pointer` ends at an object, and a member of that has the unknown variant as its value,
+    /// it is the pointer to that member.
     pub(super) fn locate(&self, document: &Value) -> String {
         let mut members = document.pointer(&self.pointer).and_then(Value::as_object).into_iter().flatten();
         let member = self.unknown_variant.as_ref().and_then(|variant| members.find(|(_, value)| *value == variant));
         self.pointer.clone() + &member.map(|(name, _)| segment(name)).unwrap_or_default()
     }
 
-    /// True if it is the value at this pointer, or a part of that.
+    /// True if the misfit is the value at the pointer `root`, or a part of that value.
     pub(crate) fn is_within(&self, root: &str) -> bool {
         self.pointer.strip_prefix(root).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
-    /// A struct with `flatten` or a hand-written visitor reads a map too, so only the type's name shows a real one.
-    fn of_map(mut self, value: &Value, type_name: &str) -> Self {
-        let name = type_name.split_once('<').and_then(|(path, _)| path.rsplit("::").next());
-        if matches!(name, Some("BTreeMap" | "HashMap" | "IndexMap")) && !self.pointer.is_empty() && !self.is_specific {
-            self.map_keys |= 1;
-        }
-        self.of_collection(value, || json!({}))
-    }
-
-    fn specific_if(mut self, is_specific: bool) -> Self {
-        self.is_specific |= is_specific;
-        self
-    }
-
-    fn of_collection(self, value: &Value, empty: fn() -> Value) -> Self {
-        if value.is_null() { Misfit { empty_collection: Some(empty), ..self } } else { self }
-    }
-
-    fn inside(mut self, name: &str) -> Self {
+    /// Moves the misfit from a member or element of this name to its container.
+    fn prepend(mut self, name: &str) -> Self {
         self.pointer.insert_str(0, &segment(name));
         self.map_keys <<= 1;
-        self.status_fields = self.fields.take().filter(|_| name == "status");
+        // Each container overwrites this, so only the document's own member `status` counts in the end.
+        self.status_fields = self.struct_fields.take().filter(|_| name == "status");
         self
+    }
+
+    /// Records that the type of this name has failed to read `value` as a map.
+    fn expected_map(mut self, value: &Value, type_name: &str) -> Self {
+        // A struct with `flatten` or a hand-written visitor reads a map too, so only the type's name shows a real one.
+        let name = type_name.split_once('<').and_then(|(path, _)| path.rsplit("::").next());
+        let is_real_map = matches!(name, Some("BTreeMap" | "HashMap" | "IndexMap"));
+        if is_real_map && !self.pointer.is_empty() && !self.is_about_one_entry {
+            self.map_keys |= 1;
+        }
+        self.expected_collection(value, || json!({}))
+    }
+
+    /// Records that a type has failed to read `value` as a list or a map. `empty` makes an empty one.
+    fn expected_collection(self, value: &Value, empty: fn() -> Value) -> Self {
+        if value.is_null() { Misfit { empty_collection: Some(empty), ..self } } else { self }
     }
 }
 
@@ -104,7 +117,7 @@ impl Error for Misfit {
     }
 
     fn missing_field(name: &'static str) -> Self {
-        Misfit::default().inside(name)
+        Misfit::default().prepend(name)
     }
 
     fn unknown_variant(variant: &str, variants: Names) -> Self {
@@ -120,6 +133,7 @@ impl fmt::Display for Misfit {
 
 impl core::error::Error for Misfit {}
 
+/// Deserializes one value of the document.
 struct Node<'de>(&'de Value);
 
 impl<'de> Deserializer<'de> for Node<'de> {
@@ -159,17 +173,18 @@ impl<'de> Deserializer<'de> for Node<'de> {
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
         let value = self.0;
-        self.deserialize_any(visitor).map_err(|misfit| misfit.of_collection(value, || json!([])))
+        self.deserialize_any(visitor).map_err(|misfit| misfit.expected_collection(value, || json!([])))
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
         let value = self.0;
-        self.deserialize_any(visitor).map_err(|misfit| misfit.of_map(value, type_name::<V::Value>()))
+        self.deserialize_any(visitor).map_err(|misfit| misfit.expected_map(value, type_name::<V::Value>()))
     }
 
     fn deserialize_struct<V: Visitor<'de>>(self, _: &str, fields: Names, visitor: V) -> Result<V::Value, Misfit> {
         let members = self.0.as_object().ok_or_else(Misfit::default)?;
-        visitor.visit_map(Members(members.iter().peekable())).map_err(|it| Misfit { fields: Some(fields), ..it })
+        let result = visitor.visit_map(Members(members.iter().peekable()));
+        result.map_err(|misfit| Misfit { struct_fields: Some(fields), ..misfit })
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Misfit> {
@@ -186,10 +201,10 @@ impl<'de> Deserializer<'de> for Node<'de> {
             Value::Object(members) if members.len() == 1 => {
                 visitor.visit_enum(MapAccessDeserializer::new(Members(members.iter().peekable())))
             }
-            // A merge patch leaves a newer variant beside the one that it writes.
+            // A merge patch leaves a newer release's variant beside the one that it writes. Report the unknown one.
             Value::Object(members) => {
                 let unknown = members.keys().find(|name| !variants.contains(&name.as_str()));
-                Err(unknown.map(|name| Misfit::default().inside(name)).unwrap_or_default())
+                Err(unknown.map(|name| Misfit::default().prepend(name)).unwrap_or_default())
             }
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) => Err(Misfit::default()),
         }
@@ -208,10 +223,11 @@ impl<'de> SeqAccess<'de> for Items<'de> {
 
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Misfit> {
         let Some((index, item)) = self.0.next() else { return Ok(None) };
-        seed.deserialize(Node(item)).map(Some).map_err(|misfit| misfit.inside(&index.to_string()))
+        seed.deserialize(Node(item)).map(Some).map_err(|misfit| misfit.prepend(&index.to_string()))
     }
 }
 
+/// The members of an object. Reading a name only peeks, and reading its value moves on.
 struct Members<'de>(iter::Peekable<map::Iter<'de>>);
 
 impl<'de> MapAccess<'de> for Members<'de> {
@@ -219,17 +235,22 @@ impl<'de> MapAccess<'de> for Members<'de> {
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Misfit> {
         let Some((name, _)) = self.0.peek() else { return Ok(None) };
-        seed.deserialize(Name(name)).map(Some).map_err(|_| Misfit::default().specific_if(true).inside(name))
+        let bad_key = |_| Misfit { is_about_one_entry: true, ..Misfit::default() }.prepend(name);
+        seed.deserialize(Name(name)).map(Some).map_err(bad_key)
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Misfit> {
         let (name, value) = self.0.next().ok_or_else(Misfit::default)?;
-        // A seed with state selects the type, as for the content of an adjacently tagged enum.
-        seed.deserialize(Node(value)).map_err(|misfit| misfit.specific_if(size_of::<S>() > 0).inside(name))
+        seed.deserialize(Node(value)).map_err(|mut misfit| {
+            // An ordinary seed has no size. One with state selects the type, as for the content of an adjacently
+            // tagged enum.
+            misfit.is_about_one_entry |= size_of::<S>() > 0;
+            misfit.prepend(name)
+        })
     }
 }
 
-/// The name of a member. As the key of a map, it may stand for a number.
+/// Deserializes the name of a member. As the key of a map, it may stand for a number, a boolean or a variant.
 struct Name<'de>(&'de str);
 
 macro_rules! parse_number {

@@ -1,22 +1,27 @@
-//! Confirms that the cache contains every write that was made before a request to catch up.
+//! [`CatchUp`]: confirms that the cache contains every write that was made before a given moment.
+//!
+//! A new leader needs that before it reconciles. The caller numbers its calls, and a number is called a *round*. Only a
+//! consistent read that was sent after a call can confirm it, so a read stands for the highest round at the time of
+//! sending. Later calls share the next read. There are two ways:
+//!
+//! - A small collection is listed again. A list is the most expensive request, so repeated rounds have a budget.
+//! - Otherwise a *probe*, which is a list of one object, returns the server's newest version. *Short watches*, which
+//!   each end with a bookmark, then move the cursor up to that version.
 //!
 //! ```text
-//! Idle ── small cache, within the budget ────────────────► Listing ── committed ──► Idle
+//! Idle ── small collection, within the budget ───────────► Listing ── committed ──► Idle
 //!   └── otherwise ────► Probing ──► Watching ── no progress ──┘
 //!                        ▲   │         └── at the probed version ──► Committing ──► Idle
-//!                      ProbeFailed
+//!                      ProbeAgain
 //! ```
 //!
-//! Requests are numbered, and a number is called a round. Only a consistent read that was sent after a request can
-//! confirm it, so a read carries the highest round at the time of sending. Later requests share the next read.
-//!
-//! A list is the most expensive request, so repeated rounds have a budget. Beyond it, they are paced and use the probe.
-//! A server that is overloaded or unreachable gets the same request again, never a list in its place.
+//! A server that is overloaded or unreachable gets the same request again, never a list in its place. After other
+//! failures the round repeats the request twice, and then lists.
 
 use super::cursor::Freshness;
 use super::failure::{Fault, reason};
 use super::restore_check::Attempt;
-use super::tuning::why;
+use super::tuning::{Tuning, why};
 use super::{Effect, ListStrategy, Reflector, State};
 use crate::object::Version;
 use crate::time::{Deadline, Duration, Time};
@@ -29,7 +34,8 @@ const SHORT_WATCH_SECONDS: u64 = 3;
 /// When to cancel a short watch that the server has not ended.
 const SHORT_WATCH_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How many rounds in a row may start at once and list: enough for a start, a takeover and one unrecognised write.
+/// How many rounds in a row may start at once and list: enough for the start of the process, a new leader's
+/// term, and one own write that a controller does not find in its cache.
 const BUDGET: u32 = 3;
 
 /// How long it takes to regain one round of the budget.
@@ -44,36 +50,49 @@ pub(super) struct CatchUp {
     requested: u64,
     /// The round that `step` will confirm.
     in_progress: u64,
+    /// The highest round whose writes are in the store.
     confirmed: u64,
-    step: RoundProgress,
+    step: Step,
+    /// How many requests of this round have failed for another reason than an outage.
+    retries: u32,
     /// The estimated size of a list.
-    bytes: u64,
+    list_bytes: u64,
     /// How many other reflectors catch up at the same time and share the size limit of a list.
     siblings: u64,
     /// When the whole budget is available again.
     refilled_at: Time,
-    /// The earliest start of the next round.
+    /// The earliest start of the next round. It is delayed if the last round has left no budget.
     not_before: Time,
-    retries: u32,
 }
 
 /// The progress of the current round.
 #[derive(Default)]
-enum RoundProgress {
+enum Step {
     #[default]
     Idle,
-    Listing {
-        attempt: u64,
-    },
+    /// The list with this number is in flight, or awaits its commit.
+    Listing { attempt: u64 },
+    /// A probe was sent. If it ends and the step is still this, it was of no use.
     Probing,
-    ProbeFailed,
-    /// `from` is where the last short watch started.
+    /// The probe has failed, and is to be repeated.
+    ProbeAgain,
+    /// Short watches move the cursor to `target`, the probed version.
     Watching {
         target: Version,
+        /// The cursor at the start of the last short watch. `None` before the first, and if the last is to be repeated.
         from: Option<Version>,
+        /// When to cancel the last short watch.
         until: Time,
     },
+    /// The cursor has reached the target, but the events before it may not be in the store yet.
     Committing,
+}
+
+/// What a round sends in place of an ordinary watch.
+enum RoundRequest {
+    List,
+    Probe,
+    ShortWatch,
 }
 
 impl CatchUp {
@@ -82,26 +101,56 @@ impl CatchUp {
     }
 
     fn may_start(&self, now: Time) -> bool {
-        matches!(self.step, RoundProgress::Idle) && self.is_pending() && now >= self.not_before
+        matches!(self.step, Step::Idle) && self.is_pending() && now >= self.not_before
     }
 
+    /// True if the bucket of [`BUDGET`] tokens has one left.
     fn has_budget(&self, now: Time) -> bool {
         self.refilled_at.since(now) <= BUDGET_REFILL * (BUDGET - 1)
     }
 
-    /// Starts a round. Returns true if it is within the budget.
-    fn start_round(&mut self, now: Time, pace: Duration) -> bool {
-        let has_budget = self.has_budget(now);
-        if has_budget {
-            self.refilled_at = self.refilled_at.max(now) + BUDGET_REFILL;
+    /// Chooses the request to send while none is in flight. `None` means an ordinary watch.
+    fn next_request(&mut self, now: Time, cursor: &Version, tuning: &Tuning) -> Option<RoundRequest> {
+        let may_start = self.may_start(now);
+        match &mut self.step {
+            Step::Idle if may_start => Some(self.start_round(now, tuning)),
+            Step::Idle | Step::Listing { .. } | Step::Committing => None,
+            Step::ProbeAgain => {
+                self.in_progress = self.requested;
+                self.step = Step::Probing;
+                Some(RoundRequest::Probe)
+            }
+            // The probe has returned no usable version, or has failed too often.
+            Step::Probing => Some(RoundRequest::List),
+            // The last short watch has not moved the cursor.
+            Step::Watching { from: Some(from), .. } if !from.is_before(cursor) => Some(RoundRequest::List),
+            Step::Watching { from, until, .. } => {
+                *from = Some(cursor.clone());
+                *until = now + SHORT_WATCH_TIMEOUT;
+                Some(RoundRequest::ShortWatch)
+            }
         }
-        self.not_before = if self.has_budget(now) { now } else { now + pace };
-        self.in_progress = self.requested;
-        self.retries = 0;
-        has_budget
     }
 
-    /// A request has failed, and no list is needed to recover. Decides whether the round sends it again.
+    /// Starts a round, and returns its first request.
+    fn start_round(&mut self, now: Time, tuning: &Tuning) -> RoundRequest {
+        let is_within_budget = self.has_budget(now);
+        if is_within_budget {
+            self.refilled_at = self.refilled_at.max(now) + BUDGET_REFILL;
+        }
+        self.not_before = if self.has_budget(now) { now } else { now + tuning.pace };
+        self.in_progress = self.requested;
+        self.retries = 0;
+
+        let is_small = self.list_bytes <= tuning.catch_up_relist_bytes / (self.siblings + 1);
+        if is_within_budget && is_small {
+            return RoundRequest::List;
+        }
+        self.step = Step::Probing;
+        RoundRequest::Probe
+    }
+
+    /// Makes the round repeat a failed probe or short watch: always in an outage, and otherwise [`MAX_RETRIES`] times.
     pub(super) fn request_failed(&mut self, fault: &Fault) {
         let is_outage = matches!(fault.code, 429 | 502..=504)
             || [reason::REFUSED, reason::DEADLINE].contains(&fault.reason.as_str());
@@ -112,55 +161,51 @@ impl CatchUp {
             self.retries += 1;
         }
         match &mut self.step {
-            RoundProgress::Probing => self.step = RoundProgress::ProbeFailed,
-            RoundProgress::Watching { from, .. } => *from = None,
-            RoundProgress::Idle
-            | RoundProgress::Listing { .. }
-            | RoundProgress::ProbeFailed
-            | RoundProgress::Committing => {}
+            Step::Probing => self.step = Step::ProbeAgain,
+            Step::Watching { from, .. } => *from = None,
+            Step::Idle | Step::Listing { .. } | Step::ProbeAgain | Step::Committing => {}
         }
     }
 
     /// Records the size of a complete list.
     pub(super) fn listed(&mut self, bytes: u64) {
-        self.bytes = bytes;
+        self.list_bytes = bytes;
     }
 
     /// Adjusts the estimated size of a list for one watch event.
     pub(super) fn count(&mut self, event: &RawItem<'_>) {
         if event.kind == ItemKind::Added {
-            self.bytes += event.json.len() as u64;
+            self.list_bytes += event.json.len() as u64;
         } else if event.kind == ItemKind::Deleted {
-            self.bytes = self.bytes.saturating_sub(event.json.len() as u64);
+            self.list_bytes = self.list_bytes.saturating_sub(event.json.len() as u64);
         }
     }
 
+    /// Records any list of the reflector. One that reads the newest state will confirm the requested rounds.
     pub(super) fn list_sent(&mut self, attempt: u64, freshness: &Freshness) {
         self.in_progress = self.requested;
-        self.step = if self.is_pending() && *freshness == Freshness::Latest {
-            RoundProgress::Listing { attempt }
-        } else {
-            RoundProgress::Idle
-        };
+        self.step =
+            if self.is_pending() && *freshness == Freshness::Latest { Step::Listing { attempt } } else { Step::Idle };
     }
 
     pub(super) fn list_committed(&mut self, committed: u64) {
-        if matches!(self.step, RoundProgress::Listing { attempt } if attempt == committed) {
+        if matches!(self.step, Step::Listing { attempt } if attempt == committed) {
             self.confirmed = self.in_progress;
-            self.step = RoundProgress::Idle;
+            self.step = Step::Idle;
         }
     }
 
-    /// There is nothing to watch, so a round that has not sent a list starts again.
+    /// Records that the kind is not installed. There is nothing to watch, so a round that has not listed starts again.
     pub(super) fn require_list(&mut self) {
-        if matches!(self.step, RoundProgress::Probing | RoundProgress::ProbeFailed | RoundProgress::Watching { .. }) {
-            self.step = RoundProgress::Idle;
+        if matches!(self.step, Step::Probing | Step::ProbeAgain | Step::Watching { .. }) {
+            self.step = Step::Idle;
         }
     }
 
+    /// Takes the server's `newest` version as the target, if it can be compared with the cursor.
     pub(super) fn probed(&mut self, now: Time, newest: &Version) {
-        if matches!(self.step, RoundProgress::Probing) && newest.is_decimal() && !newest.is_unset() {
-            self.step = RoundProgress::Watching { target: newest.clone(), from: None, until: now };
+        if matches!(self.step, Step::Probing) && newest.is_decimal() && !newest.is_unset() {
+            self.step = Step::Watching { target: newest.clone(), from: None, until: now };
         }
     }
 }
@@ -183,12 +228,12 @@ impl Reflector {
         self.catch_up.confirmed
     }
 
-    /// Everything before an [`Effect::CaughtUp`] is in the store.
+    /// Confirms `round`, because all events before its [`Effect::CaughtUp`] are now in the store.
     pub(crate) fn catch_up_committed(&mut self, round: u64) {
         let catch_up = &mut self.catch_up;
         catch_up.confirmed = catch_up.confirmed.max(round);
-        if matches!(catch_up.step, RoundProgress::Committing) {
-            catch_up.step = RoundProgress::Idle;
+        if matches!(catch_up.step, Step::Committing) {
+            catch_up.step = Step::Idle;
         }
     }
 
@@ -198,11 +243,12 @@ impl Reflector {
         if !self.catch_up.is_pending() {
             return;
         }
-        self.check_target();
+        self.commit_if_at_target();
         let may_start = self.catch_up.may_start(now);
         match &self.state {
             State::Opening(_) | State::Watching(_) => {
                 if may_start || self.catch_up_deadline().is_some_and(|deadline| deadline.at <= now) {
+                    // This cancels the watch, and `send_catch_up` chooses the request that replaces it.
                     self.abandon();
                     self.begin_watch(now);
                 }
@@ -223,55 +269,33 @@ impl Reflector {
         }
     }
 
+    /// When a paced round may start, or when to cancel a short watch.
     pub(super) fn catch_up_deadline(&self) -> Option<Deadline> {
         let catch_up = &self.catch_up;
         let is_interruptible = matches!(self.state, State::Opening(_) | State::Watching(_) | State::Backoff(_));
         let is_reading = self.exchange().is_some_and(|exchange| !exchange.is_paused());
         match catch_up.step {
-            RoundProgress::Idle if catch_up.is_pending() && is_interruptible => {
+            Step::Idle if catch_up.is_pending() && is_interruptible => {
                 Some(Deadline { at: catch_up.not_before, why: why::BACKOFF })
             }
-            RoundProgress::Watching { until, .. } if is_reading => Some(Deadline { at: until, why: why::END_OF_WATCH }),
-            RoundProgress::Idle
-            | RoundProgress::Listing { .. }
-            | RoundProgress::Probing
-            | RoundProgress::ProbeFailed
-            | RoundProgress::Watching { .. }
-            | RoundProgress::Committing => None,
+            Step::Watching { until, .. } if is_reading => Some(Deadline { at: until, why: why::END_OF_WATCH }),
+            Step::Idle
+            | Step::Listing { .. }
+            | Step::Probing
+            | Step::ProbeAgain
+            | Step::Watching { .. }
+            | Step::Committing => None,
         }
     }
 
     /// Sends the request that the round needs in place of an ordinary watch. Returns false if it needs none.
     pub(super) fn send_catch_up(&mut self, now: Time) -> bool {
-        self.check_target();
-        let catch_up = &mut self.catch_up;
-        let may_start = catch_up.may_start(now);
-        match &mut catch_up.step {
-            RoundProgress::Idle if !may_start => return false,
-            RoundProgress::Listing { .. } | RoundProgress::Committing => return false,
-            RoundProgress::Idle => {
-                let tuning = &self.config.tuning;
-                let is_small = catch_up.bytes <= tuning.catch_up_relist_bytes / (catch_up.siblings + 1);
-                if catch_up.start_round(now, tuning.pace) && is_small {
-                    self.list_to_catch_up(now);
-                } else {
-                    catch_up.step = RoundProgress::Probing;
-                    self.begin_probe(now, Attempt::Full);
-                }
-            }
-            RoundProgress::ProbeFailed => {
-                catch_up.in_progress = catch_up.requested;
-                catch_up.step = RoundProgress::Probing;
-                self.begin_probe(now, Attempt::Full);
-            }
-            RoundProgress::Watching { from, until, .. }
-                if from.as_ref().is_none_or(|from| from.is_before(self.cursor.version())) =>
-            {
-                *from = Some(self.cursor.version().clone());
-                *until = now + SHORT_WATCH_TIMEOUT;
-                self.send_watch(now, SHORT_WATCH_SECONDS);
-            }
-            RoundProgress::Probing | RoundProgress::Watching { .. } => self.list_to_catch_up(now),
+        self.commit_if_at_target();
+        match self.catch_up.next_request(now, self.cursor.version(), &self.config.tuning) {
+            None => return false,
+            Some(RoundRequest::List) => self.list_to_catch_up(now),
+            Some(RoundRequest::Probe) => self.begin_probe(now, Attempt::Full),
+            Some(RoundRequest::ShortWatch) => self.send_watch(now, SHORT_WATCH_SECONDS),
         }
         true
     }
@@ -284,12 +308,14 @@ impl Reflector {
         }
     }
 
-    fn check_target(&mut self) {
+    /// Once the cursor has reached the probed version, queues an [`Effect::CaughtUp`] behind the received events.
+    fn commit_if_at_target(&mut self) {
         let catch_up = &mut self.catch_up;
-        let RoundProgress::Watching { target, .. } = &catch_up.step else { return };
+        let Step::Watching { target, .. } = &catch_up.step else { return };
+        // After a rollback, the cache may differ from the server even at the same version.
         let is_trusted = self.cursor.is_trusted() && !matches!(self.state, State::Stopped);
         if is_trusted && self.cursor.version().compare(target).is_some_and(Ordering::is_ge) {
-            catch_up.step = RoundProgress::Committing;
+            catch_up.step = Step::Committing;
             self.effects.push_back(Effect::CaughtUp(catch_up.in_progress));
         }
     }

@@ -1,17 +1,29 @@
-//! [`RestoreCheck`]: decides when a silent watch gives way to a version probe, which [`probing`](super::probing) sends.
+//! [`RestoreCheck`]: decides when to check that a silent watch is not on a server that was restored from a backup.
 //!
-//! A restored server accepts a watch from its future, and stays silent. A probe is due at the first of three times:
+//! A restored server accepts a watch from a version in its future, and stays silent. The check is a *probe*: the
+//! reflector cancels the watch, and requests the server's newest version with a list of one object.
 //!
-//! - the end of the quiet period, 10 minutes by default after the server last showed its version;
-//! - soon after a watch opens that follows a broken connection or a 5xx, because a restore causes those;
-//! - one backoff step after a failed probe. The watch runs between the attempts, so that a server that refuses only
-//!   lists still delivers its events.
+//! A probe is due at the first of three times. An event, a bookmark, a complete list or a successful probe shows the
+//! server's version, and resets all three.
 //!
-//! An event, a bookmark, a complete list or a successful probe shows the server's version, and resets all three.
+//! 1. The end of the *quiet period*, 10 minutes by default after the server last showed its version.
+//! 2. One backoff step after a failed probe. The watch runs between the attempts, so that a server that refuses only
+//!    lists still delivers its events.
+//! 3. Soon after a watch opens, if the last failure is one that a restore causes:
 //!
-//! A probe cancels the watch, which restarts the minute until its first bookmark, and a busy kind keeps only 75 s of
-//! history. So a break without an outage gets one brief attempt. If that fails, the watch resumes at once and has time
-//! for a bookmark.
+//! | The last failure | The probe follows the opening |
+//! |---|---|
+//! | Any of the next five, if the new watch has waited 5 s or more for its headers | at once |
+//! | A 5xx or no response, and no watch has opened for 5 s or more | at once |
+//! | A 5xx or no response, in a shorter outage | after 15 s |
+//! | A watch request has timed out | after 15 s |
+//! | An open watch broke after 15 s of silence or more | at once |
+//! | An open watch broke sooner | after 15 s |
+//! | A [brief](Attempt::Brief) probe has failed | after 70 s |
+//!
+//! A probe has a cost. Each new watch waits a minute for its first bookmark, and a busy kind keeps only 75 s of
+//! history, so the cursor may expire. A broken watch without an outage therefore gets one brief attempt. If that fails,
+//! the watch resumes at once and has time for a bookmark.
 
 use super::opening::LATE_HEADERS;
 use super::probe_budget::SharedProbeBudget;
@@ -25,8 +37,8 @@ use alloc::sync::Arc;
 /// before new writes take it past our version again.
 const LONG_OUTAGE: Duration = Duration::from_secs(5);
 
-/// How long the first watch after a shorter outage may be silent before a probe. Busy watches then need none.
-const SILENCE_AFTER_OUTAGE: Duration = Duration::from_secs(15);
+/// How long the first watch after a shorter failure may be silent before a probe. Busy watches then need none.
+const SILENCE_AFTER_FAILURE: Duration = Duration::from_secs(15);
 
 /// How long a probe is postponed. A healthy watch gets a bookmark sooner, and then needs none.
 const POSTPONED_FOR: Duration = Duration::from_secs(70);
@@ -39,26 +51,27 @@ pub(super) struct RestoreCheck {
     quiet_since: Time,
     /// When the first of the consecutive watches that failed to open was sent.
     unopened_since: Option<Time>,
-    schedule: Schedule,
-    /// `schedule` follows a 5xx or a missing response, and not only broken watches.
+    after_failure: AfterFailure,
+    /// A watch has got a 5xx or no response in this quiet period. Otherwise open watches have broken at most.
     had_outage: bool,
-    /// Set while the last probe has not returned the server's version, and nothing else has shown it.
+    /// Set while the last full probe has not returned the server's version, and nothing else has shown it.
     retry: Option<ProbeRetry>,
+    /// Limits how many informers of a server probe at once after a failure.
     budget: Option<Arc<dyn SharedProbeBudget>>,
-    /// Probes carry the selectors, because one without them was forbidden.
+    /// Probes carry the informer's selectors, because one without them was forbidden.
     needs_selectors: bool,
 }
 
-/// Whether a probe must show that the server still has our version. A restore causes a broken connection or a 5xx.
+/// The probe that follows a failed watch. Its time is fixed only when the next watch opens.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-enum Schedule {
-    /// There was no such failure since the server last showed its version.
+enum AfterFailure {
+    /// No failure of the table has occurred since the server last showed its version.
     #[default]
-    Unneeded,
+    NoProbe,
     /// The server was down. The length of that outage decides when the probe is due.
-    AfterOutage,
+    Outage,
     /// The probe is due this long after the next watch opens.
-    AfterOpening(Duration),
+    Delay(Duration),
     /// A brief probe has failed. The next is due [`POSTPONED_FOR`] after the next watch opens, however late that is.
     Postponed,
     /// A watch has opened since, and the probe is due at this time, even if that watch ends first.
@@ -68,9 +81,9 @@ enum Schedule {
 /// How long a probe may take, and what follows its failure.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Attempt {
-    /// It has the timeouts of a list, and is repeated with backoff.
+    /// The probe has the timeouts of a list, and is repeated with backoff.
     Full,
-    /// It has a short timeout, and is postponed if it fails.
+    /// The probe has a short timeout, and is postponed if it fails.
     Brief,
 }
 
@@ -88,7 +101,7 @@ impl RestoreCheck {
     pub(super) fn restart_quiet_period(&mut self, now: Time) {
         self.quiet_since = now;
         self.unopened_since = None;
-        self.schedule = Schedule::Unneeded;
+        self.after_failure = AfterFailure::NoProbe;
         self.had_outage = false;
         self.retry = None;
     }
@@ -109,36 +122,38 @@ impl RestoreCheck {
 
     /// Records that a watch has got a 5xx, or no response.
     pub(super) fn server_failed(&mut self) {
-        self.schedule = Schedule::AfterOutage;
+        self.after_failure = AfterFailure::Outage;
         self.had_outage = true;
     }
 
     /// Records that a watch has timed out. The server may be overloaded, so it gets no immediate probe.
     pub(super) fn server_timed_out(&mut self) {
-        self.schedule = Schedule::AfterOpening(SILENCE_AFTER_OUTAGE);
+        self.after_failure = AfterFailure::Delay(SILENCE_AFTER_FAILURE);
     }
 
     /// Records that an open watch broke after `silence`.
     pub(super) fn watch_broke(&mut self, silence: Duration) {
-        // A probe replaces the watch, so a late one would delay the second break that shows an idle timeout. The server
-        // may keep only 75 s of history.
-        let delay = if silence >= SILENCE_AFTER_OUTAGE { Duration::ZERO } else { SILENCE_AFTER_OUTAGE };
-        self.schedule = Schedule::AfterOpening(delay);
+        // After a long silence, the cause may be a proxy's idle timeout, which only a second break confirms.
+        // A probe restarts the silence, so a late one would delay that break, and the cursor could expire meanwhile.
+        let delay = if silence >= SILENCE_AFTER_FAILURE { Duration::ZERO } else { SILENCE_AFTER_FAILURE };
+        self.after_failure = AfterFailure::Delay(delay);
     }
 
-    /// Schedules the probe, if one is needed, for a watch whose headers have arrived after `held_for`.
-    pub(super) fn watch_opened(&mut self, now: Time, held_for: Duration) {
+    /// Fixes the time of the probe after a failure, by the table of this module. `header_delay` is how long the watch
+    /// that has now opened has waited for its response headers.
+    pub(super) fn watch_opened(&mut self, now: Time, header_delay: Duration) {
         let was_long_outage = self.unopened_since.is_some_and(|since| now.since(since) >= LONG_OUTAGE);
-        let is_lone_break = !self.had_outage && held_for < LATE_HEADERS && self.retry.is_none();
-        let attempt = if is_lone_break { Attempt::Brief } else { Attempt::Full };
-        self.schedule = match self.schedule {
-            // A proxy that retries can hold a request for the whole outage. Late headers alone are only a busy server.
-            Schedule::AfterOutage | Schedule::AfterOpening(_) if held_for >= LONG_OUTAGE => Schedule::At(now, attempt),
-            Schedule::AfterOutage if was_long_outage => Schedule::At(now, attempt),
-            Schedule::AfterOutage => Schedule::At(now + SILENCE_AFTER_OUTAGE, attempt),
-            Schedule::AfterOpening(delay) => Schedule::At(now + delay, attempt),
-            Schedule::Postponed => Schedule::At(now + POSTPONED_FOR, Attempt::Full),
-            unchanged @ (Schedule::Unneeded | Schedule::At(..)) => unchanged,
+        // A proxy that retries can hold a request for the whole outage. Late headers alone are only a busy server.
+        let may_hide_outage = header_delay >= LONG_OUTAGE;
+        let is_break_without_outage = !self.had_outage && header_delay < LATE_HEADERS && self.retry.is_none();
+        let attempt = if is_break_without_outage { Attempt::Brief } else { Attempt::Full };
+        self.after_failure = match self.after_failure {
+            AfterFailure::Outage | AfterFailure::Delay(_) if may_hide_outage => AfterFailure::At(now, attempt),
+            AfterFailure::Outage if was_long_outage => AfterFailure::At(now, attempt),
+            AfterFailure::Outage => AfterFailure::At(now + SILENCE_AFTER_FAILURE, attempt),
+            AfterFailure::Delay(delay) => AfterFailure::At(now + delay, attempt),
+            AfterFailure::Postponed => AfterFailure::At(now + POSTPONED_FOR, Attempt::Full),
+            unchanged @ (AfterFailure::NoProbe | AfterFailure::At(..)) => unchanged,
         };
 
         if let Some(since) = self.unopened_since.take() {
@@ -147,13 +162,13 @@ impl RestoreCheck {
     }
 }
 
-/// The probe.
+/// When the probe is sent, and what follows its failure.
 impl RestoreCheck {
     /// Returns when to replace a silent watch that opened at `opened_at` with a probe.
     pub(super) fn probe_at(&self, tuning: &Tuning, opened_at: Time) -> Time {
         let mut due = self.quiet_since + tuning.version_probe;
         if tuning.probes_versions() {
-            if let Schedule::At(at, _) = self.schedule {
+            if let AfterFailure::At(at, _) = self.after_failure {
                 due = due.min(at);
             }
             if let Some(retry) = self.retry {
@@ -166,30 +181,32 @@ impl RestoreCheck {
 
     /// True if the next probe follows a failed watch or probe, and not only a long silence.
     pub(super) fn follows_failure(&self) -> bool {
-        self.schedule != Schedule::Unneeded || self.retry.is_some()
+        self.after_failure != AfterFailure::NoProbe || self.retry.is_some()
     }
 
     /// Returns how to send a probe that is due. Postpones it and returns `None` if it follows a failed watch, and
     /// other informers have used up the budget.
     pub(super) fn try_start(&mut self, now: Time, cursor: &Version) -> Option<Attempt> {
-        let Some(attempt) = self.scheduled_attempt(now) else { return Some(Attempt::Full) };
+        // At the end of the quiet period and for a retry, the budget does not apply.
+        let Some(attempt) = self.due_after_failure(now) else { return Some(Attempt::Full) };
         if self.budget.as_ref().is_none_or(|budget| budget.try_start(now, cursor)) {
             return Some(attempt);
         }
-        self.schedule = Schedule::At(now + POSTPONED_FOR, Attempt::Full);
+        self.after_failure = AfterFailure::At(now + POSTPONED_FOR, Attempt::Full);
         None
     }
 
-    fn scheduled_attempt(&self, now: Time) -> Option<Attempt> {
-        let Schedule::At(at, attempt) = self.schedule else { return None };
+    fn due_after_failure(&self, now: Time) -> Option<Attempt> {
+        let AfterFailure::At(at, attempt) = self.after_failure else { return None };
         (at <= now).then_some(attempt)
     }
 
     pub(super) fn brief_probe_failed(&mut self) {
-        self.schedule = Schedule::Postponed;
+        self.after_failure = AfterFailure::Postponed;
     }
 
-    /// Schedules the next attempt for one backoff step after `watch_at`, when the watch resumes.
+    /// Schedules the next attempt for one backoff step, plus jitter, after `watch_at`, when the watch resumes. The step
+    /// doubles with each failure, up to `max_step`.
     pub(super) fn full_probe_failed(
         &mut self,
         now: Time,

@@ -1,23 +1,29 @@
-//! Makes all informers of a server list again when one of them finds that the server's versions went backwards.
+//! Makes all informers of a server list again when one of them finds a *rollback*: the server's versions went
+//! backwards, as after a restore of etcd.
 //!
-//! ```text
-//! a probe, list, event or bookmark is older ──► the finder lists, and raises the shared count of rollbacks
-//! the shared count is above an informer's own ──► it lists, and raises nothing, whatever that list shows
-//! ```
+//! The others cannot be left to find out for themselves. Their probes come later, and one whose version the restored
+//! server has already passed never finds out. So the informers share a count of rollbacks, which the runtime stores,
+//! and each has a count of its own in [`Rollbacks`]. The first row that applies decides:
 //!
-//! The other informers cannot be left to find out for themselves. Their probes come later, and one whose version the
-//! restored server has already passed never finds out. Informers that find the same rollback at once raise the count to
-//! the same value, so each lists once.
+//! | An informer | Its own count | Which of its reflectors list |
+//! |---|---|---|
+//! | sees a shared count above its own | becomes the shared one | all |
+//! | has found no rollback | stays | none |
+//! | has found one, within its budget | rises by one, and so does the shared one | all |
+//! | has found one, beyond its budget | stays | only those that have found it |
+//!
+//! Informers that find the same rollback at once raise the shared count to the same value, so each lists once. A list
+//! that was sent because of a rollback does not count as finding another.
 
 use super::backoff::Next;
 use super::{Phase, Reflector, State};
 use crate::time::{Duration, Time};
 
-/// How many rollbacks in a row one informer may announce. An aggregated server with its own versions may go backwards
-/// all the time, and must not keep the other informers listing.
+/// How many times in a row one informer may raise the shared count. An aggregated server with its own versions may go
+/// backwards all the time, and must not keep the other informers listing.
 const BUDGET: u32 = 3;
 
-/// How long it takes to regain one announcement of the budget.
+/// How long it takes to regain one token of the budget.
 const BUDGET_REFILL: Duration = Duration::from_secs(600);
 
 /// Which of an informer's reflectors list again. A multi-namespace informer has one for each namespace.
@@ -29,21 +35,21 @@ pub enum Relist {
     All,
 }
 
-/// The rollbacks that one informer has followed, and its budget for announcing more.
+/// One informer's count of rollbacks, and its budget for raising the shared count.
 #[derive(Debug, Default)]
 pub struct Rollbacks {
     count: u64,
-    /// When the whole budget is available again.
+    /// The budget is a token bucket, which is full again at this time.
     refilled_at: Time,
 }
 
 impl Rollbacks {
-    /// The rollbacks for which this informer has begun to list. Raise the shared count to it after each decision.
+    /// For how many rollbacks this informer has begun to list. Raise the shared count to it after each decision.
     pub fn count(&self) -> u64 {
         self.count
     }
 
-    /// Decides from the `shared` count, and from whether this informer has found a rollback since the last decision.
+    /// Follows the table of this module. `has_found` is true if this informer has found a rollback since the last call.
     pub fn decide(&mut self, now: Time, shared: u64, has_found: bool) -> Option<Relist> {
         if shared > self.count {
             self.count = shared;
@@ -52,7 +58,8 @@ impl Rollbacks {
         if !has_found {
             return None;
         }
-        if self.refilled_at.since(now) > BUDGET_REFILL * (BUDGET - 1) {
+        let has_token = self.refilled_at.since(now) <= BUDGET_REFILL * (BUDGET - 1);
+        if !has_token {
             return Some(Relist::Finders);
         }
         self.refilled_at = self.refilled_at.max(now) + BUDGET_REFILL;
@@ -62,7 +69,8 @@ impl Rollbacks {
 }
 
 impl Reflector {
-    /// The server's versions went backwards: the next list reads the newest state and trusts no cached version.
+    /// Records that this reflector has found a rollback: a probe, list, event or bookmark was older than its cursor.
+    /// The next list reads the newest state, and trusts no cached version.
     pub(super) fn distrust_versions(&mut self) {
         self.cursor.require_latest();
         self.cursor.rollback_found(self.attempts + 1);
@@ -78,7 +86,7 @@ impl Reflector {
         !self.cursor.is_trusted()
     }
 
-    /// Carries out a decision of [`Rollbacks`].
+    /// Carries out a decision of [`Rollbacks`]. A reflector that has found the rollback itself is listing already.
     pub(crate) fn relist(&mut self, now: Time, relist: Relist) {
         let is_finder = self.cursor.take_found_rollback();
         if is_finder || relist == Relist::Finders || matches!(self.state, State::Idle | State::Stopped) {
@@ -86,11 +94,13 @@ impl Reflector {
         }
         self.cursor.require_latest();
         self.cursor.distrust_until(self.attempts + 1);
+        // If the kind is optional and was not installed, the restored server may have it.
         if let Some(absence) = &mut self.presence.absence {
             absence.confirmed_at = None;
         }
         match &mut self.state {
-            // The delay after a failure stays, because the server may have requested it.
+            // The delay after a failure stays, because the server may have requested it. In any other phase, this
+            // state is an ordinary pause, as between two polls.
             State::Backoff(backoff) if self.phase == Phase::Backoff => backoff.next = Next::List,
             State::Idle
             | State::Listing(_)

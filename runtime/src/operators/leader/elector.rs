@@ -309,6 +309,11 @@ impl Elector {
         election.ended().map_or_else(|| Ok(election.leading_until().and_then(|until| self.clock.at(until))), Err)
     }
 
+    /// True if the Lease was lost, released or abandoned. Like [`check`](Self::check), it first advances the election.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.check().is_err()
+    }
+
     /// True once the server has accepted an update of the Lease, or a dry run of one.
     pub(crate) fn can_take_part(&self) -> bool {
         self.state.lock().permission == Permission::Confirmed

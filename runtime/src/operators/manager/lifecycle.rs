@@ -35,6 +35,7 @@ use plan::Planning;
 use shutdown::Shutdown;
 use std::mem;
 use std::time::{Duration, Instant};
+use term::TermProgress;
 
 /// How often to check whether work has ended or caches have caught up. Each factory and controller has its own signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -400,7 +401,11 @@ impl ManagerCore {
         if self.stop_if_due(now) || self.supervise_shards(now) {
             return None;
         }
-        let is_settled = self.advance_term(now)?;
+        let is_settled = match self.advance_term(now) {
+            TermProgress::Settled => true,
+            TermProgress::Pending => false,
+            TermProgress::Stopping => return None,
+        };
         if !is_settled || self.groups.iter().any(ShardGroup::needs_polling) {
             return Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)));
         }

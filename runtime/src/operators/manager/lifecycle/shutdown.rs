@@ -1,13 +1,18 @@
 //! The order in which a manager stops.
 //!
-//! ```text
-//! Leader's work ─► AfterSync tasks ─► Informers ─► Elections ─► BeforeSync tasks
-//!       ▲                                 │ │ overdue                ▲
-//!       └───── abort, at most once ───────┘ └────────────────────────┘
-//! ```
+//! A shutdown begins as a *drain*, in which running reconciles and leader tasks may finish, or as an *abort*, which
+//! cancels them and leaves the Lease to expire. Then it passes through these stages:
 //!
-//! The core's `Term` decides when to abort, and whether the Lease is released. The stages share the shutdown timeout. Each gets
-//! at least [`ABORT_TIMEOUT`], so that one stuck task does not make the later ones fail too.
+//! | Stage | Waits for | If that takes too long |
+//! |---|---|---|
+//! | `LeaderWork` | reconciles and leader tasks | A drain aborts, and starts again here. An abort goes on. |
+//! | `AfterSyncTasks` | those tasks, which may still read the caches | They are cancelled. |
+//! | `Informers` | informers, handlers and shards | A drain aborts. An abort goes on at `BeforeSyncTasks`. |
+//! | `Elections` | the last requests for the Leases, such as a release | Each request has its own timeout. |
+//! | `BeforeSyncTasks` | those tasks | They are cancelled. |
+//!
+//! The stages share the shutdown timeout. Each gets at least [`ABORT_TIMEOUT`], so that one stuck task does not make
+//! the later ones fail too. The core's `Term` decides when to abort, and whether the Lease is released.
 
 use super::{ManagerCore, ManagerPhase, ManagerStep, POLL_INTERVAL};
 use crate::guard;
@@ -29,22 +34,18 @@ pub(super) struct Shutdown {
     deadline: Instant,
 }
 
-/// What a shutdown is waiting for.
+/// What a shutdown is waiting for. A stage's tasks are cancelled at `until`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ShutdownStage {
-    /// Reconciles and leader tasks finish, or were cancelled.
     LeaderWork,
-    AfterSyncTasks {
-        until: Instant,
-    },
+    AfterSyncTasks { until: Instant },
     Informers,
     Elections,
-    BeforeSyncTasks {
-        until: Instant,
-    },
+    BeforeSyncTasks { until: Instant },
 }
 
 impl ManagerCore {
+    /// Begins a shutdown in which running work may finish. `result` is the reason or the failure behind it.
     pub(super) fn begin_drain(
         &mut self,
         now: Instant,
@@ -68,6 +69,7 @@ impl ManagerCore {
         self.enter(ShutdownStage::LeaderWork, deadline(now, timeout))
     }
 
+    /// Cancels the leader's work, and begins the shutdown or returns to its first stage.
     pub(super) fn begin_abort(&mut self, now: Instant, error: ManagerError) -> Option<ManagerStep> {
         self.abort();
         _ = guard::call(|| tracing::warn!("aborting: {error}"));
@@ -75,81 +77,94 @@ impl ManagerCore {
         self.enter(ShutdownStage::LeaderWork, self.shutdown_deadline(now))
     }
 
-    /// Advances the shutdown. A stage ends when its work has stopped or its deadline has passed.
+    /// Advances the shutdown. Returns `None` after a change of stage, so that the caller continues at once.
     pub(super) fn shut_down(&mut self, shutdown: Shutdown, seen: u64, now: Instant) -> Option<ManagerStep> {
         let Shutdown { stage, deadline } = shutdown;
-        let tasks = Arc::clone(&self.handle.0.tasks);
-        let failure = tasks.take_failure();
+        // Taken first: a task that failed because its write was fenced must not hide the loss of the Lease.
+        let failure = self.handle.0.tasks.take_failure();
         if let Some(error) = self.check_lease() {
             return self.begin_abort(now, error);
         }
         if let Some(error) = failure {
             self.fail(error);
         }
-
-        let is_waiting = match stage {
-            ShutdownStage::LeaderWork | ShutdownStage::Informers => false,
-            ShutdownStage::AfterSyncTasks { until } => tasks.poll_stop(RunWhen::AfterSync, now, until).is_some(),
-            // The requests of an election have their own timeouts.
-            ShutdownStage::Elections => !self.have_elections_ended(),
-            ShutdownStage::BeforeSyncTasks { until } => tasks.poll_stop(RunWhen::BeforeSync, now, until).is_some(),
-        };
         let wait = Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)));
-        if is_waiting {
+        if self.waits_for_tasks_or_elections(stage, now) {
             return wait;
         }
 
+        // The term watches the leader's work and the informers. Its decisions override the order of the stages.
         let activity = self.stop_leader_work(stage);
         let time = self.time();
         let action = self.term.poll(time, activity);
-        let is_overdue = self.term.is_overdue(time);
-        let timed_out = ManagerError::ShutdownTimeout(self.shutdown_timeout);
-        let until = deadline.max(now + ABORT_TIMEOUT);
-        if stage == ShutdownStage::Informers && (is_overdue || action == Some(TermAction::Abort)) {
+        let is_abort_overdue = self.term.is_overdue(time);
+        if stage == ShutdownStage::Informers && (is_abort_overdue || action == Some(TermAction::Abort)) {
             self.handle.factory().report_stuck_handlers();
         }
-        match (stage, action) {
-            (ShutdownStage::LeaderWork, Some(TermAction::Abort)) => {
-                tasks.report_overdue(RunWhen::Leader);
-                self.begin_abort(now, self.overdue_tasks().unwrap_or(timed_out))
-            }
-            (_, Some(TermAction::Abort)) => self.begin_abort(now, timed_out),
-            (_, Some(TermAction::Release)) => {
-                self.close(Input::Release);
-                self.enter(ShutdownStage::Elections, deadline)
-            }
-            (_, Some(TermAction::Abandon)) => {
-                self.close(Input::Abandon);
-                self.enter(ShutdownStage::Elections, deadline)
-            }
-            // These tasks may still read the caches.
-            (ShutdownStage::LeaderWork, Some(TermAction::StopInformers)) => {
+        let has_work_ended = match action {
+            Some(TermAction::Abort) => return self.abort_after_timeout(stage, now),
+            Some(TermAction::Release) => return self.give_up_lease(Input::Release, deadline),
+            Some(TermAction::Abandon) => return self.give_up_lease(Input::Abandon, deadline),
+            Some(TermAction::StopInformers) => true,
+            Some(TermAction::Cancel | TermAction::Rejoin) | None => false,
+        };
+
+        let until = deadline.max(now + ABORT_TIMEOUT);
+        match stage {
+            ShutdownStage::LeaderWork if has_work_ended => {
                 self.enter(ShutdownStage::AfterSyncTasks { until }, deadline)
             }
-            (ShutdownStage::LeaderWork, _) if is_overdue => {
-                tasks.report_overdue(RunWhen::Leader);
+            ShutdownStage::LeaderWork if is_abort_overdue => {
+                self.handle.0.tasks.report_overdue(RunWhen::Leader);
                 // Cancelled work is still running, so the process should exit before the next leader starts.
                 self.enter(ShutdownStage::AfterSyncTasks { until: now + ABORT_TIMEOUT }, now)
             }
-            (ShutdownStage::AfterSyncTasks { .. }, _) => {
+            ShutdownStage::LeaderWork => wait,
+            ShutdownStage::AfterSyncTasks { .. } => {
                 self.handle.0.factory.request_stop();
                 self.enter(ShutdownStage::Informers, deadline)
             }
-            (ShutdownStage::Informers, _) if is_overdue => {
+            ShutdownStage::Informers if is_abort_overdue => {
                 self.enter(ShutdownStage::BeforeSyncTasks { until }, deadline)
             }
-            (ShutdownStage::LeaderWork | ShutdownStage::Informers, _) => wait,
-            (ShutdownStage::Elections, _) => self.enter(ShutdownStage::BeforeSyncTasks { until }, deadline),
-            (ShutdownStage::BeforeSyncTasks { .. }, _) => {
+            ShutdownStage::Informers => wait,
+            ShutdownStage::Elections => self.enter(ShutdownStage::BeforeSyncTasks { until }, deadline),
+            ShutdownStage::BeforeSyncTasks { .. } => {
                 self.phase = ManagerPhase::Stopped;
                 None
             }
         }
     }
 
+    /// Asks the tasks of `stage` to stop. Returns true while the stage waits for those, or for the elections.
+    fn waits_for_tasks_or_elections(&self, stage: ShutdownStage, now: Instant) -> bool {
+        let tasks = &self.handle.0.tasks;
+        match stage {
+            ShutdownStage::LeaderWork | ShutdownStage::Informers => false,
+            ShutdownStage::AfterSyncTasks { until } => tasks.poll_stop(RunWhen::AfterSync, now, until).is_some(),
+            ShutdownStage::Elections => !self.have_elections_ended(),
+            ShutdownStage::BeforeSyncTasks { until } => tasks.poll_stop(RunWhen::BeforeSync, now, until).is_some(),
+        }
+    }
+
+    /// Aborts a drain that has not ended in time. The error names the leader tasks, if they are the cause.
+    fn abort_after_timeout(&mut self, stage: ShutdownStage, now: Instant) -> Option<ManagerStep> {
+        let mut error = ManagerError::ShutdownTimeout(self.shutdown_timeout);
+        if stage == ShutdownStage::LeaderWork {
+            self.handle.0.tasks.report_overdue(RunWhen::Leader);
+            error = self.overdue_tasks().unwrap_or(error);
+        }
+        self.begin_abort(now, error)
+    }
+
+    fn give_up_lease(&mut self, release_or_abandon: Input<'_>, deadline: Instant) -> Option<ManagerStep> {
+        self.fence_and_end_election(release_or_abandon);
+        self.enter(ShutdownStage::Elections, deadline)
+    }
+
     /// The first failure, or else why the manager stopped.
     pub(super) fn take_result(&mut self) -> Result<StopReason, ManagerError> {
-        // Tasks of later stages may have joined the list.
+        // This error is made again below, because tasks of later stages may have become overdue too.
         if matches!(self.result, Err(ManagerError::TasksNotStopped { .. })) {
             self.result = Ok(StopReason::Requested);
         }
@@ -172,7 +187,7 @@ impl ManagerCore {
         }
     }
 
-    /// Asks the controllers and the leader tasks to stop, and returns what is left at this stage.
+    /// Asks the controllers and the leader tasks to stop. Returns how much is still running, for the term.
     fn stop_leader_work(&self, stage: ShutdownStage) -> Activity {
         let tasks = &self.handle.0.tasks;
         let controllers = self.handle.gather(|factory| factory.controllers());
@@ -181,11 +196,13 @@ impl ManagerCore {
         }
         tasks.stop(RunWhen::Leader);
         let has_work_ended = !tasks.is_running(RunWhen::Leader)
-            && (controllers.iter().all(|controller| controller.is_stopped()) || self.is_idle());
+            && (controllers.iter().all(|controller| controller.is_stopped()) || self.have_factories_stopped());
+        if !has_work_ended {
+            return Activity::Busy;
+        }
         match stage {
-            _ if !has_work_ended => Activity::Busy,
             ShutdownStage::LeaderWork | ShutdownStage::AfterSyncTasks { .. } => Activity::Idle,
-            ShutdownStage::Informers if !self.is_idle() => Activity::Busy,
+            ShutdownStage::Informers if !self.have_factories_stopped() => Activity::Busy,
             ShutdownStage::Informers | ShutdownStage::Elections | ShutdownStage::BeforeSyncTasks { .. } => {
                 Activity::Stopped
             }
@@ -193,12 +210,12 @@ impl ManagerCore {
     }
 
     /// True if no thread or task of the factory or of a shard is left.
-    fn is_idle(&self) -> bool {
+    fn have_factories_stopped(&self) -> bool {
         self.handle.factory().lives().count() == 0 && self.handle.0.shards.lock().is_empty()
     }
 
     fn have_elections_ended(&self) -> bool {
-        self.handle.elector().is_none_or(|one| one.check().is_err()) && self.groups.iter().all(ShardGroup::has_ended)
+        self.handle.elector().is_none_or(|elector| elector.has_ended()) && self.groups.iter().all(ShardGroup::has_ended)
     }
 
     fn overdue_tasks(&self) -> Option<ManagerError> {
@@ -206,6 +223,7 @@ impl ManagerCore {
         Some(ManagerError::TasksNotStopped { tasks, timeout: self.shutdown_timeout })
     }
 
+    /// Makes the health check fail, and `run` return `error` unless it has an earlier one.
     fn fail(&mut self, error: ManagerError) {
         self.handle.0.failed.store(true, Ordering::Release);
         if self.result.is_ok() {
@@ -213,14 +231,15 @@ impl ManagerCore {
         }
     }
 
-    /// Cancels the leader's work. Unlike a single shard, it stops renewing at once, because the process is about to exit.
+    /// Cancels the work of the leader and of all shards. It stops renewing the Leases at once, which a shard that
+    /// aborts alone does not, because the process is about to exit.
     fn abort(&mut self) {
         let time = self.time();
         self.term.abort(time);
         for group in &mut self.groups {
             group.abort(time);
         }
-        self.close(Input::Abandon);
+        self.fence_and_end_election(Input::Abandon);
         for controller in self.handle.factory().dependents() {
             controller.abort();
         }
@@ -228,10 +247,11 @@ impl ManagerCore {
         self.handle.0.tasks.drop_unstarted();
     }
 
-    fn close(&self, end_election: Input<'_>) {
+    /// Refuses all further reconciles and their writes, and only then ends the election.
+    fn fence_and_end_election(&self, release_or_abandon: Input<'_>) {
         self.handle.0.hooks.closed.store(true, Ordering::Release);
         if let Some(elector) = self.handle.elector() {
-            elector.handle(end_election);
+            elector.handle(release_or_abandon);
         }
     }
 }
@@ -243,15 +263,14 @@ impl Drop for ManagerCore {
         let shared = &self.handle.0;
         let factory = self.handle.factory();
         shared.factory.request_stop();
-        // A check may hold a handle, which would keep it alive.
-        [&shared.readiness, &shared.liveness].iter().for_each(|checks| checks.clear());
-        match self
-            .host
-            .as_ref()
-            .filter(|_| !matches!(self.phase, ManagerPhase::Stopped) && !shared.tasks.all().is_empty())
-        {
-            None => shared.tasks.all().iter().for_each(|task| task.cancel()),
-            Some(host) => {
+        // A user's health check may hold a handle of the manager, which would keep both alive.
+        shared.readiness.clear();
+        shared.liveness.clear();
+
+        let has_tasks_to_stop = || !matches!(self.phase, ManagerPhase::Stopped) && !shared.tasks.all().is_empty();
+        match &self.host {
+            // A drop cannot wait, so the tasks are stopped in their order in the background.
+            Some(host) if has_tasks_to_stop() => {
                 let tasks = Arc::clone(&shared.tasks);
                 let io = Arc::clone(host);
                 let changed = Arc::clone(factory.changed());
@@ -259,6 +278,11 @@ impl Drop for ManagerCore {
                 let deadline = self.shutdown_deadline(factory.clock().instant_now());
                 let stop = async move { tasks.stop_all(&*io, &changed, clock, deadline).await };
                 host.spawn("informer-shutdown", Box::pin(stop));
+            }
+            Some(_) | None => {
+                for task in &shared.tasks.all() {
+                    task.cancel();
+                }
             }
         }
         if let Some(host) = &self.host {

@@ -1,6 +1,13 @@
-//! How a running replica becomes the leader, and a standby again.
+//! How a running replica becomes the leader, and a standby again. A *term* is one period of holding the Lease.
 //!
-//! The core's `Term` decides how a term ends. This file carries out the endings that the manager survives, and `shutdown` the others.
+//! ```text
+//! standby ── Lease acquired ──► the caches catch up ──► controllers and leader tasks run
+//!    ▲                                                           │ Lease lost
+//!    └── the work has returned ◄── the work is cancelled ◄───────┘
+//! ```
+//!
+//! The way back needs `standby_on_lease_loss`. Without it, or if the cancelled work does not return in time, the
+//! manager aborts, which `shutdown` carries out. The core's `Term` makes these decisions.
 
 use super::ManagerCore;
 use crate::controller::Barrier;
@@ -13,38 +20,56 @@ use informer_core::Escaped;
 use informer_core::leader::Input;
 use std::time::Instant;
 
+/// What the manager does after it has advanced its term.
+pub(super) enum TermProgress {
+    /// It is a standby or a working leader, and waits for a signal.
+    Settled,
+    /// It waits for caches, tasks or cancelled work, and has to poll.
+    Pending,
+    /// It has begun to stop.
+    Stopping,
+}
+
 impl ManagerCore {
-    /// Returns whether nothing is left to poll for, or `None` if the manager has begun to stop.
-    pub(super) fn advance_term(&mut self, now: Instant) -> Option<bool> {
+    /// Starts the leader's work once the Lease is held, or continues to end a lost term.
+    pub(super) fn advance_term(&mut self, now: Instant) -> TermProgress {
         if self.term.is_ending() {
             return self.finish_lost_term(now);
         }
+
+        // Readiness depends on a dry run of a Lease update, so that ends first. The elector notifies the manager then.
+        let awaits_dry_run = || self.handle.elector().is_some_and(|elector| elector.is_checking_permission());
         let factory = self.handle.factory();
-        // The dry run decides readiness, so it ends before the leader's work starts. The elector notifies the manager then.
-        let is_checking = || self.handle.elector().is_some_and(|elector| elector.is_checking_permission());
-        if self.barrier.is_none() && self.handle.is_leader() && !is_checking() {
+        if self.barrier.is_none() && self.handle.is_leader() && !awaits_dry_run() {
+            // A term begins. The caches need every write from before now, or without an election, before the start.
             let round = if self.handle.elector().is_some() { Round::now() } else { self.started };
             self.barrier = Some(Barrier::new(factory, round));
             factory.wake_controllers();
         }
         let limits = self.sync_limits();
-        let Some(barrier) = &mut self.barrier else { return Some(true) };
+        let Some(barrier) = &mut self.barrier else { return TermProgress::Settled };
+
+        // The barrier holds the controllers until the caches have caught up. The factory is then fresh.
         if let Err(behind) = barrier.poll(factory, limits) {
             self.begin_drain(now, Err(ManagerError::CachesBehind(behind)));
-            return None;
+            return TermProgress::Stopping;
         }
+
+        // Leader tasks also wait for slow caches that the controllers go on without, and for other tasks to start.
         let tasks = &self.handle.0.tasks;
         let has_tasks = tasks.of(RunWhen::Leader).next().is_some();
-        let is_prepared = factory.is_fresh()
-            && !(has_tasks && barrier.holds_tasks(factory, limits.timeout))
-            && tasks.starting_until(now).is_none();
-        if is_prepared {
-            self.start_tasks(RunWhen::Leader, now);
+        let must_wait = !factory.is_fresh()
+            || (has_tasks && barrier.holds_tasks(factory, limits.timeout))
+            || tasks.starting_until(now).is_some();
+        if must_wait {
+            return TermProgress::Pending;
         }
-        Some(is_prepared)
+        self.start_tasks(RunWhen::Leader, now);
+        TermProgress::Settled
     }
 
     /// Reacts to a lost Lease, whose writes are already refused. Returns the loss if the manager has to abort.
+    /// Otherwise the first call after the loss cancels the leader's work.
     pub(super) fn check_lease(&mut self) -> Option<ManagerError> {
         let loss = self.lease_loss()?;
         if self.term.lose_lease(self.time(), self.shutdown_timeout)? == TermAction::Abort {
@@ -56,9 +81,8 @@ impl ManagerCore {
         None
     }
 
-    /// Makes this replica a standby once the work of its lost term has ended. Returns whether it is one now, or `None`
-    /// if that work is overdue.
-    fn finish_lost_term(&mut self, now: Instant) -> Option<bool> {
+    /// Makes this replica a standby once the work of its lost term has ended. Aborts if that work is overdue.
+    fn finish_lost_term(&mut self, now: Instant) -> TermProgress {
         let time = self.time();
         let tasks = &self.handle.0.tasks;
         let reconcile = self.handle.factory().running_reconcile();
@@ -69,10 +93,10 @@ impl ManagerCore {
             tasks.renew_leader_tasks();
             _ = guard::call(|| tracing::info!("continuing as a standby"));
             self.handle.elector().expect("a Lease was lost").handle(Input::Rejoin);
-            return Some(true);
+            return TermProgress::Settled;
         }
         if !self.term.is_overdue(time) {
-            return Some(false);
+            return TermProgress::Pending;
         }
         tasks.report_overdue(RunWhen::Leader);
         if let Some(reconcile) = reconcile {
@@ -83,17 +107,17 @@ impl ManagerCore {
             _ = guard::call(|| tracing::warn!("{}", Escaped(&message)));
         }
         self.begin_abort(now, self.lease_loss().expect("the election stays ended until it is rejoined"));
-        None
+        TermProgress::Stopping
     }
 
     fn lease_loss(&self) -> Option<ManagerError> {
         ManagerError::if_lease_lost(self.handle.elector()?)
     }
 
-    /// A task that can run only once would silently be missing from every later term.
+    /// Rejects a leader task that can run only once, if it would silently be missing from every later term.
     pub(super) fn check_leader_tasks(&self) -> Result<(), ManagerError> {
-        let has_terms = self.handle.factory().rejoins && self.handle.elector().is_some() && self.planning.is_none();
-        match self.handle.0.tasks.of(RunWhen::Leader).find(|task| has_terms && !task.is_repeated) {
+        let may_rejoin = self.handle.factory().rejoins && self.handle.elector().is_some() && self.planning.is_none();
+        match self.handle.0.tasks.of(RunWhen::Leader).find(|task| may_rejoin && !task.is_repeated) {
             None => Ok(()),
             Some(task) => Err(ManagerError::InvalidOptions(format!(
                 "with standby_on_lease_loss(), the leader task \"{}\" must be able to start again; add it with add_leader_task()",

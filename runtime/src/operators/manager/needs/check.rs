@@ -1,7 +1,12 @@
-//! [`NeedsCheck`]: asks the server whether a replica can work, for as long as that is in doubt.
+//! [`NeedsCheck`]: asks the server in the background whether a replica has the permissions and CRDs that it needs.
 //!
-//! All needs are in doubt until one complete check has passed. A permission is in doubt again from when a request that takes it
-//! is refused, until a review allows it or no parent needs it. A check that gets no answer keeps the problems of the last one.
+//! | Each turn may make | Asks about | Repeats until |
+//! |---|---|---|
+//! | An *inspection* | all declared permissions and CRDs | one is complete and finds no error |
+//! | A *review* | the permissions behind requests that got a 401 or 403 | each is allowed, or no parent needs it |
+//!
+//! An error in the findings makes the replica not ready, and a blocking one keeps it from starting. If the server does
+//! not respond, the earlier errors stay.
 
 use super::inspection::{Inspected, explain, inspect};
 use crate::guard;
@@ -14,12 +19,12 @@ use informer_core::Escaped;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The delay between checks doubles. The first is short, because manifests that are applied together take effect a moment apart.
+/// The delay between turns doubles. It starts short, because the objects of one manifest take effect a moment apart.
 const FIRST_DELAY: Duration = Duration::from_millis(500);
 const MAX_DELAY: Duration = Duration::from_secs(10);
 
-/// How long a replica whose caches have synced waits for an answer that is likely to come, before it starts without one.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a replica whose caches have synced waits for a complete inspection, before it accepts a partial one.
+const COMPLETION_TIMEOUT: Duration = Duration::from_secs(5);
 
 const REJECTED: &str = "the API server rejects the credentials with 401; if the ServiceAccount was deleted, apply it and run \
     `kubectl rollout restart`, because the kubelet takes up to an hour to renew a Pod's token";
@@ -27,9 +32,9 @@ const REJECTED: &str = "the API server rejects the credentials with 401; if the 
 /// The checks of one running manager.
 #[derive(Default)]
 pub(crate) struct NeedsCheck {
-    /// `None` until a check has had a result.
+    /// The published findings. `None` until an inspection is accepted.
     findings: Mutex<Option<Findings>>,
-    /// The last review has got a 401.
+    /// The server rejects the credentials: the last review has got a 401.
     pub(super) is_rejected: AtomicBool,
     have_caches_synced: AtomicBool,
     is_stopped: AtomicBool,
@@ -46,7 +51,7 @@ impl NeedsCheck {
         host.spawn("informer-needs", Box::pin(async move { check.run(&*io, &manager, severity_limit).await }));
     }
 
-    /// Reports that the manager waits only for this check. Returns true if it may start to work.
+    /// Records that the caches have synced. Returns true if there are findings, and none of them blocks the start.
     pub(crate) fn allows_start(&self) -> bool {
         if !self.have_caches_synced.swap(true, Ordering::SeqCst) {
             self.wake.notify();
@@ -77,7 +82,7 @@ impl NeedsCheck {
         let clock = manager.factory().clock();
         let mut delay = FIRST_DELAY;
         let mut synced_at = None;
-        let mut checked: Option<Findings> = None;
+        let mut accepted: Option<Findings> = None;
         let mut refused = Refused::default();
         loop {
             let seen = self.wake.generation();
@@ -87,26 +92,26 @@ impl NeedsCheck {
             if self.have_caches_synced.load(Ordering::SeqCst) {
                 synced_at.get_or_insert(clock.now());
             }
-            // Until the caches have synced, their timeout reports what is refused.
+
+            // Until the caches have synced, the sync timeout reports what is refused.
             let has_reviewed = synced_at.is_some() && refused.review(host, manager).await;
-            let has_failed = checked.as_ref().is_some_and(|it| it.first_error().is_some());
-            if has_failed || checked.as_ref().is_none_or(|it| !it.unchecked.is_empty()) {
+
+            let had_error = accepted.as_ref().is_some_and(|findings| findings.first_error().is_some());
+            let has_passed = !had_error && accepted.as_ref().is_some_and(|findings| findings.unchecked.is_empty());
+            if !has_passed {
                 let needs = manager.0.needs();
-                let Inspected { findings, was_interrupted, awaits_schema } =
-                    inspect(host, &needs, severity_limit).await;
-                let is_overdue = synced_at.is_some_and(|at| clock.now().since(at) >= ANSWER_TIMEOUT);
-                let counts = match was_interrupted {
-                    true => is_overdue && !has_failed,
-                    false => is_overdue || !awaits_schema || findings.first_error().is_some(),
-                };
-                if counts {
-                    manager.0.hooks.audit.checked(&needs, &findings.denied);
-                    checked = Some(findings);
+                let inspected = inspect(host, &needs, severity_limit).await;
+                let is_overdue = synced_at.is_some_and(|at| clock.now().since(at) >= COMPLETION_TIMEOUT);
+                if is_acceptable(&inspected, is_overdue, had_error) {
+                    manager.0.hooks.audit.checked(&needs, &inspected.findings.denied);
+                    accepted = Some(inspected.findings);
                 }
             } else if !has_reviewed {
+                // This turn has sent nothing. The short delay lets the next refused request be reviewed soon.
                 delay = FIRST_DELAY;
             }
-            if let Some(mut findings) = checked.clone() {
+
+            if let Some(mut findings) = accepted.clone() {
                 self.is_rejected.store(refused.is_rejected, Ordering::SeqCst);
                 refused.add_to(&mut findings);
                 self.publish(findings, manager);
@@ -116,13 +121,15 @@ impl NeedsCheck {
         }
     }
 
-    /// Logs only changes, because the check repeats.
+    /// Stores `findings`. If they have changed, it logs them and wakes the manager.
     fn publish(&self, findings: Findings, manager: &ManagerHandle) {
+        // A replica with an error lets the others take a free Lease first.
         if let Some(elector) = manager.elector() {
             elector.set_yielding(findings.first_error().is_some());
         }
         let had_failed = self.error().is_some();
-        if self.findings.lock().replace(findings.clone()).as_ref() == Some(&findings) {
+        let is_unchanged = self.findings.lock().replace(findings.clone()).as_ref() == Some(&findings);
+        if is_unchanged {
             return;
         }
         _ = guard::call(|| {
@@ -148,18 +155,31 @@ impl NeedsCheck {
     }
 }
 
+/// Decides whether an inspection replaces the last one. A partial one must not let a replica start too early, so it
+/// counts only once a complete one `is_overdue`.
+fn is_acceptable(inspected: &Inspected, is_overdue: bool, had_error: bool) -> bool {
+    if inspected.was_interrupted {
+        // An outage does not show that an earlier error was fixed.
+        return is_overdue && !had_error;
+    }
+    // The server publishes the schema of a new CRD a moment later. An error elsewhere need not wait for that.
+    !inspected.awaits_schema || is_overdue || inspected.findings.first_error().is_some()
+}
+
 /// The requests that the server has refused, and what its reviews say about them.
 #[derive(Default)]
 struct Refused {
-    /// Those that no review has allowed since.
+    /// The requests that no review has allowed since.
     requests: BTreeSet<Access>,
+    /// The missing permissions, from the last review that got its responses.
     findings: Findings,
     is_rejected: bool,
 }
 
 impl Refused {
-    /// Returns false if there was nothing to review.
+    /// Asks the server which permissions are missing. Returns false if there was nothing to review.
     async fn review(&mut self, host: &dyn Host, manager: &ManagerHandle) -> bool {
+        // Add the newly refused API calls, and the lists of the informers that are refused now.
         self.requests.append(&mut manager.0.hooks.audit.refused.lock());
         for cache in manager.gather(|factory| factory.registry().caches()) {
             if cache.status().failure.lock().as_ref().is_some_and(|failure| matches!(failure.code, 401 | 403)) {
@@ -169,6 +189,8 @@ impl Refused {
         if self.requests.is_empty() {
             return false;
         }
+
+        // This shows which permissions the parents still need, and in which namespaces to look for a grant.
         let mut usage = Usage::default();
         usage.succeeded.extend(manager.0.hooks.audit.succeeded.lock().values().cloned());
         for controller in manager.gather(|factory| factory.controllers()) {
@@ -183,6 +205,7 @@ impl Refused {
         true
     }
 
+    /// Adds the problems to the `findings` of an inspection. An error of the inspection hides the denials.
     fn add_to(&self, findings: &mut Findings) {
         if self.is_rejected {
             findings.problems.push((Severity::NotReady, REJECTED.into()));

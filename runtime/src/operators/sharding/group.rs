@@ -1,4 +1,13 @@
 //! [`ShardGroup`]: this replica's membership and shards of one sharded controller.
+//!
+//! Each replica announces itself with a *member Lease*, and each shard has a Lease too. The poller lists all of them,
+//! and the core's [`Assignment`] divides the shards among the members. For each shard that is assigned to this replica,
+//! the group keeps a [`Slot`], which campaigns for the shard's Lease and then runs the shard.
+//!
+//! A replica that cannot work stays out of the group, so that its shards go to the others:
+//!
+//! - It is *yielding* while it lacks a permission or a CRD, has not joined yet, and the group has other members.
+//! - It is *withdrawn* if no shard has synced here and the sources of one keep failing, until those sync.
 
 use super::host::{ManagedFactory, ShardHost};
 use super::options::Sharding;
@@ -48,29 +57,31 @@ pub(crate) struct ShardStatus {
 pub(crate) struct ShardGroup {
     host: Box<dyn ShardHost>,
     poller: Arc<LeasePoller>,
-    is_polling: bool,
+    has_spawned_poller: bool,
     identity: String,
     shards: Vec<Shard>,
+    /// By the shard's index: those that are assigned to this replica, and those that it is still handing over.
     slots: BTreeMap<u16, Slot>,
+    /// The election for the member Lease.
     member: Option<Arc<Elector>>,
-    /// The replica stays out of the group, because its check of needs has failed and others can run the shards.
-    is_yielding: bool,
     /// The member Lease has been acquired.
     has_joined: bool,
-    /// Stays true through later outages.
-    can_take_part: bool,
+    is_yielding: bool,
+    /// The server has shown that this replica may list and update the Leases. Stays true through later outages.
+    has_lease_permissions: bool,
     ability: Ability,
-    /// The last list that the candidates have received.
+    /// When the list of Leases was sent that `run` has last acted on. Zero before the first.
     listed_at: Time,
 }
 
-/// What is known about whether this replica can run a shard.
+/// What is known about whether this replica can run a shard. Its readiness depends on that.
 enum Ability {
     Unknown,
     /// It has joined the group and got no shard, so it cannot find out.
     Untested,
     /// A shard has synced here. Stays so through later outages.
     Proven,
+    /// It has left the group. The factory of the failed shard keeps trying to sync, and then this becomes `Unknown`.
     Withdrawn(Withdrawal),
 }
 
@@ -95,14 +106,14 @@ impl ShardGroup {
         Ok(ShardGroup {
             host,
             poller: Arc::new(LeasePoller::new(group, timing, assignment, factory)?),
-            is_polling: false,
+            has_spawned_poller: false,
             identity,
             shards: Shard::all(by, shards).collect(),
             slots: BTreeMap::new(),
             member: None,
             is_yielding: false,
             has_joined: false,
-            can_take_part: false,
+            has_lease_permissions: false,
             ability: Ability::Unknown,
             listed_at: Time::ZERO,
         })
@@ -114,39 +125,46 @@ impl ShardGroup {
 
     /// Starts and stops shards to match the assignment. Call it whenever the manager's `factory` signals a change.
     ///
-    /// While `has_failed_check`, the replica joins only an empty group. One that is a member already stays.
+    /// `has_failed_check` is true while the replica lacks a permission or a CRD.
     pub(crate) fn run(&mut self, factory: &FactoryCore, drain_timeout: Duration, has_failed_check: bool) {
-        let now = || factory.clock().now();
-        if !mem::replace(&mut self.is_polling, true) {
+        if !mem::replace(&mut self.has_spawned_poller, true) {
             self.host.spawn_poller(Arc::clone(&self.poller));
         }
+
+        // Join, unless the replica has to stay out.
         if self.withdrawal().is_some_and(Withdrawal::poll_end) {
             self.ability = Ability::Unknown;
-            self.member.take_if(|member| member.check().is_err());
+            self.member.take_if(|member| member.has_ended());
         }
         self.is_yielding = has_failed_check && self.member.is_none() && !is_alone(&self.poller.assignment.lock());
-        let takes_part = !self.is_withdrawn() && !self.is_yielding;
-        if takes_part {
+        let stays_out = self.is_withdrawn() || self.is_yielding;
+        if !stays_out {
             self.join(factory);
         }
+
+        // Read the last list of the Leases.
         let assignment = self.poller.assignment.lock();
         let is_new_list = mem::replace(&mut self.listed_at, assignment.listed_at()) != assignment.listed_at();
         let mut assigned = self.shards.clone();
-        assigned.retain(|shard| assignment.is_assigned(*shard) && takes_part);
+        assigned.retain(|shard| assignment.is_assigned(*shard) && !stays_out);
         let is_listed = self.member.as_ref().is_some_and(|member| assignment.holder(member.key().name()).is_some());
         drop(assignment);
         if matches!(self.ability, Ability::Unknown) && is_listed && assigned.is_empty() {
             self.ability = Ability::Untested;
         }
-        self.can_take_part |=
-            self.listed_at > Time::ZERO && self.member.as_ref().is_some_and(|member| member.can_take_part());
+        let may_list = self.listed_at > Time::ZERO;
+        self.has_lease_permissions |= may_list && self.member.as_ref().is_some_and(|member| member.can_take_part());
 
+        // Hand over the shards that are no longer assigned, and forget those that have ended.
+        let now = || factory.clock().now();
         self.slots.retain(|_, slot| {
             if !assigned.contains(&slot.shard) {
                 slot.leave(now(), drain_timeout);
             }
             !slot.poll_end(now(), drain_timeout)
         });
+
+        // Campaign for the assigned ones, and start them.
         for shard in assigned {
             let Some(slot) = self.slots.get_mut(&shard.index()) else {
                 let lease = self.poller.assignment.lock().shard_lease(shard);
@@ -154,10 +172,11 @@ impl ShardGroup {
                 self.slots.insert(shard.index(), Slot::new(shard, elector, factory.rejoins));
                 continue;
             };
+            // These Leases have no watch, so the list reports an empty holder. The candidate then tries at once.
             if is_new_list && self.poller.assignment.lock().is_released(slot.elector.key().name()) {
                 slot.elector.handle(Input::Watched(""));
             }
-            slot.enter(now, &self.poller, &*self.host);
+            slot.advance_startup(now, &self.poller, &*self.host);
         }
     }
 
@@ -219,16 +238,21 @@ impl ShardGroup {
     /// Creates the member Lease, and a new one if it was lost.
     fn join(&mut self, factory: &FactoryCore) {
         match self.member.as_ref().map(|member| member.check()) {
-            Some(Ok(Some(_))) if !self.has_joined => {
+            // The Lease is acquired. The replica gets its shards from the first list that has it.
+            Some(Ok(Some(_expiry))) if !self.has_joined => {
                 self.has_joined = true;
                 self.poller.list_now();
             }
             Some(Ok(_)) => {}
+            // There is no election yet, or it has ended.
             None | Some(Err(_)) => {
                 let lease = self.poller.assignment.lock().member_lease(random_seed());
-                let candidate = self.candidate(&lease, factory);
-                self.member =
-                    Some(self.campaign(if self.can_take_part { candidate } else { candidate.checking_permission() }));
+                let mut candidate = self.candidate(&lease, factory);
+                // Creating a Lease does not show that it may be updated, so a dry run tests that.
+                if !self.has_lease_permissions {
+                    candidate = candidate.checking_permission();
+                }
+                self.member = Some(self.campaign(candidate));
                 self.has_joined = false;
             }
         }
@@ -281,7 +305,7 @@ impl ShardGroup {
     pub(crate) fn has_ended(&self) -> bool {
         self.slots.is_empty()
             && self.withdrawal().is_none_or(Withdrawal::has_stopped)
-            && self.member.as_ref().is_none_or(|member| member.check().is_err())
+            && self.member.as_ref().is_none_or(|member| member.has_ended())
     }
 
     /// True while a shard waits for its caches or for its work to end, which nothing signals.
@@ -299,7 +323,8 @@ impl ShardGroup {
     /// Supervises every shard, and returns the first failure.
     pub(crate) fn supervise(&mut self, now: Time, limits: SyncLimits, has_failed_check: bool) -> Option<ShardFailure> {
         self.test_ability(now, limits);
-        // The cause is known and logged, and a restart would not cure it. A withdrawn replica keeps no shard waiting.
+        // While the check of needs fails, the sync timeout of a withdrawn replica starts over. The cause is known and
+        // logged, a restart would not cure it, and no shard waits for this replica.
         if has_failed_check && let Ability::Withdrawn(withdrawal) = &mut self.ability {
             withdrawal.since = now;
         }
@@ -332,7 +357,7 @@ impl ShardGroup {
                 holder,
                 state,
                 is_running,
-                can_take_part: self.can_take_part,
+                can_take_part: self.has_lease_permissions,
                 elsewhere_at,
                 error,
             }

@@ -1,12 +1,17 @@
 //! [`Slot`]: one shard in this replica, from the campaign for its Lease to the release.
 //!
+//! A shard runs in a factory of its own, with its informer and its controller. It starts in three steps:
+//!
 //! ```text
-//! Campaigning ─► Acquired ─► Running
-//!      ▲                        │
-//!      └── Lease lost, with `standby_on_lease_loss`; the shard keeps its cache
+//! Campaigning ── Lease acquired ──► Acquired ── a later list of the Leases allows it ──► Running
+//!      ▲                                                                                    │
+//!      └──────────── Lease lost, with `standby_on_lease_loss`; the shard keeps its cache ───┘
 //! ```
 //!
-//! The core's [`Term`] decides how the shard ends, from any of these.
+//! That list must show that no replica holds a shard of other settings, such as another number of shards, because its
+//! objects could overlap with ours. A [`Barrier`] then holds the controllers until the caches have caught up.
+//!
+//! The shard can end from any step. The core's [`Term`] decides how, and `perform` carries out its actions.
 
 use super::host::{ManagedFactory, ShardHost};
 use super::poller::LeasePoller;
@@ -40,11 +45,11 @@ pub(super) struct Slot {
     pub(super) factory: Option<Arc<dyn ManagedFactory>>,
     startup: ShardStartup,
     term: Term,
-    /// The shard may work while its Lease is held.
-    is_open: Arc<AtomicBool>,
+    /// The shard's *fence*. It reconciles and writes only while this is set and its Lease is held.
+    is_fence_open: Arc<AtomicBool>,
 }
 
-/// How far a shard has come with starting. It counts only while the term is open.
+/// How far a shard has come with starting. It counts only in `TermState::Open`, before the shard begins to end.
 enum ShardStartup {
     Campaigning,
     Acquired { at: Time },
@@ -59,12 +64,12 @@ impl Slot {
             factory: None,
             startup: ShardStartup::Campaigning,
             term: Term::new(Holder::Shard, rejoins),
-            is_open: Arc::new(AtomicBool::new(false)),
+            is_fence_open: Arc::new(AtomicBool::new(false)),
         }
     }
 
-    /// Moves towards `Running`.
-    pub(super) fn enter(&mut self, now: impl Fn() -> Time, poller: &LeasePoller, host: &dyn ShardHost) {
+    /// Takes the next step towards `Running`, if the Lease is held.
+    pub(super) fn advance_startup(&mut self, now: impl Fn() -> Time, poller: &LeasePoller, host: &dyn ShardHost) {
         if self.term.state() != TermState::Open || !self.elector.is_leader() {
             return;
         }
@@ -77,21 +82,23 @@ impl Slot {
             }
             ShardStartup::Acquired { at } if may_start(at) => {
                 let elector = Arc::clone(&self.elector);
-                let is_open = Arc::clone(&self.is_open);
-                let is_held = move || is_open.load(Ordering::Acquire) && elector.is_leader();
-                // Taken first, so that the shard's own first list counts.
+                let is_fence_open = Arc::clone(&self.is_fence_open);
+                let is_held = move || is_fence_open.load(Ordering::Acquire) && elector.is_leader();
+                // The caches must catch up to this moment. It precedes the start, so the shard's first list suffices.
                 let round = Round::now();
-                self.is_open.store(true, Ordering::Release);
+                self.is_fence_open.store(true, Ordering::Release);
+                // After a lost Lease, the factory still exists, and `open_fence` wakes its workers.
                 let factory = self.factory.get_or_insert_with(|| host.start_shard(self.shard, Arc::new(is_held)));
                 let barrier = Barrier::new(factory.core(), round);
-                self.open();
+                self.open_fence();
                 self.startup = ShardStartup::Running { since: now(), barrier };
             }
             ShardStartup::Acquired { .. } | ShardStartup::Running { .. } => {}
         }
     }
 
-    /// Releases the shard's controllers once the caches have caught up, and checks the deadlines.
+    /// Lets the shard's controllers run once the caches have caught up. Returns a failure if an informer has died, or
+    /// if a sync or cancelled work takes too long.
     pub(super) fn supervise(&mut self, now: Time, limits: SyncLimits) -> Option<ShardFailure> {
         let factory = self.factory.as_ref()?.core();
         if self.term.is_overdue(now) {
@@ -101,7 +108,7 @@ impl Slot {
             return None;
         };
         let is_late = limits.is_late(now.since(*since));
-        let failed = unsynced_informers(factory).find(|one| one.dead || is_late);
+        let failed = unsynced_informers(factory).find(|informer| informer.dead || is_late);
         let behind = barrier.poll(factory, limits).err();
         failed.map(ShardFailure::Informer).or(behind.map(ShardFailure::CachesBehind))
     }
@@ -114,7 +121,8 @@ impl Slot {
         }
     }
 
-    /// True if the shard is running and its informers have synced, as far as `limits` require that.
+    /// True if the shard is running and its informers have synced. With `independent_controllers`, the sources of one
+    /// controller are enough.
     pub(super) fn can_work(&self, limits: SyncLimits) -> bool {
         let (Some(_), Some(factory)) = (self.running_since(), &self.factory) else { return false };
         match limits.holds_controllers {
@@ -123,17 +131,18 @@ impl Slot {
         }
     }
 
-    /// Takes the shard's factory if none of its controllers can run, because each has a source that fails to sync.
+    /// If each of the shard's controllers has a source that fails to sync, stops the shard and takes its factory. The
+    /// informers keep trying there, behind the closed fence.
     pub(super) fn withdraw(&mut self, limits: SyncLimits) -> Option<Withdrawal> {
         let since = self.running_since()?;
         let factory = self.factory.as_ref()?.core();
         if can_any_controller_run(factory) || !limits.is_every_controller_blocked(factory) {
             return None;
         }
-        self.is_open.store(false, Ordering::Release);
+        self.close_fence();
         // A controller may have started before the fence closed.
         if can_any_controller_run(factory) {
-            self.open();
+            self.open_fence();
             return None;
         }
         self.startup = ShardStartup::Campaigning;
@@ -141,13 +150,18 @@ impl Slot {
     }
 
     /// Opens the fence, and wakes the workers that wait for that.
-    fn open(&self) {
-        self.is_open.store(true, Ordering::Release);
+    fn open_fence(&self) {
+        self.is_fence_open.store(true, Ordering::Release);
         if let Some(factory) = &self.factory {
             factory.core().wake_controllers();
         }
     }
 
+    fn close_fence(&self) {
+        self.is_fence_open.store(false, Ordering::Release);
+    }
+
+    /// True if the shard has a factory whose barrier still holds the controllers, or that has an unsynced source.
     fn is_catching_up(&self) -> bool {
         let factory = self.factory.as_ref().map(|factory| factory.core());
         factory.is_some_and(|factory| !factory.is_fresh() || unsynced_source(factory).is_some())
@@ -171,7 +185,7 @@ impl Slot {
         })
     }
 
-    /// True while it waits for something that sends no signal.
+    /// True while the shard waits for its work to end or for its caches, which sends no signal.
     pub(super) fn needs_polling(&self) -> bool {
         self.term.is_ending() || (self.running_since().is_some() && self.is_catching_up())
     }
@@ -190,7 +204,7 @@ impl Slot {
 
     /// Reacts to a lost Lease and continues a handover. Returns true once both the work and the election have ended.
     pub(super) fn poll_end(&mut self, now: Time, timeout: Duration) -> bool {
-        if self.elector.check().is_err()
+        if self.elector.has_ended()
             && let Some(action) = self.term.lose_lease(now, timeout)
         {
             self.perform(action);
@@ -200,15 +214,16 @@ impl Slot {
                 controller.stop();
             }
         }
-        // Each action moves the term or the factory to a later state.
+        // This loop ends, because each action moves the term or the factory to a later state.
         while self.term.is_ending()
             && let Some(action) = self.term.poll(now, self.activity())
         {
             self.perform(action);
         }
-        self.term.state() == TermState::Ended && self.elector.check().is_err()
+        self.term.state() == TermState::Ended && self.elector.has_ended()
     }
 
+    /// How much of the shard still runs: `Idle` if only its informers do, and nothing has asked them to stop.
     fn activity(&self) -> Activity {
         let Some(factory) = self.factory.as_ref().map(|factory| factory.core()) else { return Activity::Stopped };
         if matches!(self.term.state(), TermState::Cancelling { .. }) {
@@ -225,8 +240,9 @@ impl Slot {
 
     fn perform(&mut self, action: TermAction) {
         match action {
+            // The Lease is lost. The factory stays for the next term.
             TermAction::Cancel => {
-                self.is_open.store(false, Ordering::Release);
+                self.close_fence();
                 if let Some(factory) = &self.factory {
                     factory.core().cancel_term();
                 }
@@ -239,7 +255,7 @@ impl Slot {
                 self.elector.handle(Input::Rejoin);
             }
             TermAction::Abort => {
-                self.is_open.store(false, Ordering::Release);
+                self.close_fence();
                 if let Some(factory) = &self.factory {
                     factory.core().abort();
                     factory.request_stop();
@@ -254,6 +270,7 @@ impl Slot {
                 self.elector.handle(Input::Release);
                 self.factory = None;
             }
+            // A cancelled write may still reach the server, so the Lease is left to expire.
             TermAction::Abandon => {
                 self.elector.handle(Input::Abandon);
                 self.factory = None;

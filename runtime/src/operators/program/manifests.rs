@@ -103,7 +103,7 @@ pub fn manifests<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Res
     let monitors = printer.monitors(&targets)?;
     let mut manager = declare(&mut operator, printer.own_namespace())?;
     let definitions = operator.program().definitions_for(manager.parts().0)?;
-    printer.definitions = operator.program().marked(definitions);
+    printer.definitions = operator.program().with_release_mark(definitions);
     let webhooks = printer.add_webhooks(operator.program())?;
     Ok(printer.print(manager.parts().0)? + &yaml::documents(&webhooks)? + &yaml::documents_for_helm(&monitors)?)
 }
@@ -143,7 +143,7 @@ pub fn crds_with<O: AnyOperator>(operator: &O, options: &ManifestOptions) -> Res
     if let Some(webhooks) = &program.webhooks {
         definitions = webhooks.definitions(&Installation::new(program, options, definitions)?)?;
     }
-    Ok(yaml::documents(&program.marked(definitions))?)
+    Ok(yaml::documents(&program.with_release_mark(definitions))?)
 }
 
 /// The ServiceAccount `name` of the webhooks, with the roles for their needs in the `watched` namespaces.

@@ -1,4 +1,13 @@
-//! The parts of an `Operator` that are the same on every runtime: its settings, its CRDs, and what its `main` does.
+//! [`Program`]: the settings and CRDs of an `Operator`, which are the same on every runtime.
+//!
+//! An adapter's `Operator` is a `Program`, plus functions that set up the controllers. Its builder methods fill in the
+//! program, which then provides:
+//!
+//! - [`Program::placement`]: the settings that each controller is set up with;
+//! - [`Program::manager_options`]: the manager's election, and the permissions and CRDs that it checks;
+//! - [`Program::definitions_for`]: the CRDs to install, with the schema of the library's status.
+//!
+//! With the feature `main`, the submodules add the command line, the logging and the manifests of `Operator::main`.
 
 #[cfg(feature = "main")]
 mod alerts;
@@ -66,23 +75,24 @@ pub struct Program {
     pub namespaces: Watched,
     /// False after `without_leader_election`.
     pub has_election: bool,
-    /// Applied in order, after the defaults.
+    /// The arguments of `Operator::options`. They are applied in order, after the defaults.
     pub adjustments: Vec<AdjustOptions>,
     /// The arguments of `Operator::config`, in order.
     pub config_adjustments: Vec<AdjustConfig>,
     /// The resources that have a controller.
     parents: Vec<ParentKind>,
-    /// The arguments of `need`.
+    /// The arguments of `Operator::need`: the permissions of direct API calls.
     pub needed: Vec<Need>,
-    /// The arguments of `waive`.
+    /// The arguments of `Operator::waive`: permissions that are neither checked nor printed.
     pub waived: Vec<Need>,
-    /// The explorer runs a sharded controller whole.
+    /// A sharded controller runs as an ordinary one, on all parents. The test kit's explorer sets this.
     pub ignores_shards: bool,
     /// Set by `informer-webhook`.
     #[cfg(feature = "main")]
     pub webhooks: Option<Arc<dyn AnyWebhooks>>,
     /// The command `crds` leaves out `Operator::setup`, which may need what only the operator's Pod has.
     skips_setup: bool,
+    /// The arguments of `Operator::crd`, which cannot fail. An invalid one is reported when the CRDs are used.
     definitions: Vec<Result<Value, String>>,
 }
 
@@ -90,7 +100,7 @@ pub struct Program {
 #[derive(Clone)]
 struct ParentKind {
     resource: Resource,
-    /// That of their type.
+    /// Checks whether a JSON document fits the controller's Rust type.
     probe: Probe,
 }
 
@@ -99,22 +109,22 @@ struct ParentKind {
 pub enum Watched {
     /// The whole cluster.
     All,
-    /// That of its Pod or kubeconfig context.
+    /// The namespace of the operator's Pod, or of its kubeconfig context.
     Own,
-    /// These, which may be invalid.
+    /// These namespaces. [`Program::placement`] validates them.
     Named(Vec<String>),
 }
 
-/// What each controller of one manager is set up with.
+/// The settings of a [`Program`] that each controller of one manager is set up with.
 #[derive(Clone)]
 pub struct Placement {
     /// The operator's name.
     pub name: String,
-    /// `None` means all.
+    /// The namespaces to watch. `None` means the whole cluster.
     pub namespaces: Option<BTreeSet<String>>,
-    /// The kinds of parents whose CRDs are the operator's.
+    /// The kinds of parents whose CRDs the operator declares. Their `Ready` is certainly not another controller's.
     pub own_parents: Vec<Resource>,
-    /// A sharded controller runs whole.
+    /// A sharded controller runs as an ordinary one, on all parents.
     pub ignores_shards: bool,
     /// The functions of `Operator::setup` are not called.
     pub skips_setup: bool,
@@ -148,19 +158,15 @@ impl Program {
 
     /// Adds a CustomResourceDefinition.
     pub fn add_definition(&mut self, definition: &dyn erased_serde::Serialize) {
-        let definition = serde_json::to_value(definition).map_err(|error| error.to_string()).and_then(|definition| {
-            let is_valid =
-                definition["kind"] == "CustomResourceDefinition" && definition["spec"]["versions"].is_array();
-            if is_valid {
-                Ok(definition)
-            } else {
-                Err("it is not a CustomResourceDefinition with spec.versions".into())
-            }
-        });
-        self.definitions.push(definition);
+        let parsed = match serde_json::to_value(definition) {
+            Ok(definition) if is_definition(&definition) => Ok(definition),
+            Ok(_) => Err("it is not a CustomResourceDefinition with spec.versions".into()),
+            Err(error) => Err(error.to_string()),
+        };
+        self.definitions.push(parsed);
     }
 
-    /// The CRDs. Those of parents have what the library's status needs, apart from its default.
+    /// The CRDs. Those of parents get the status subresource, the schema of the conditions, and printer columns.
     ///
     /// # Errors
     ///
@@ -169,7 +175,8 @@ impl Program {
         self.completed_definitions(&[])
     }
 
-    /// The CRDs to install. The declarations of the operator's `manager` decide which get a default status.
+    /// The CRDs to install: [`definitions`](Self::definitions), with a default status for the parents whose
+    /// `observedGeneration` a controller of `manager` writes. Deployers would take a parent without a status for ready.
     ///
     /// # Errors
     ///
@@ -179,24 +186,27 @@ impl Program {
         self.completed_definitions(&needs.observed_parents)
     }
 
+    /// The library writes the `status.observedGeneration` of `observed_parents`.
     fn completed_definitions(&self, observed_parents: &[Resource]) -> Result<Vec<Value>, Error> {
         let mut definitions = Vec::new();
         for definition in self.definitions.iter().cloned() {
             let mut definition =
                 definition.map_err(|why| Error::InvalidSpec(format!("invalid argument of Operator::crd: {why}")))?;
             let is_defined = |kind: &Resource| defines(&definition, kind);
-            let types = Vec::from_iter(self.parents.iter().filter(|it| is_defined(&it.resource)).map(|it| it.probe));
-            if !types.is_empty() {
-                let raises_generation = observed_parents.iter().any(is_defined);
-                complete_definition(&mut definition, raises_generation, &types);
+            let parents = self.parents.iter().filter(|parent| is_defined(&parent.resource));
+            let probes = Vec::from_iter(parents.map(|parent| parent.probe));
+            if !probes.is_empty() {
+                let has_observed_generation = observed_parents.iter().any(is_defined);
+                complete_definition(&mut definition, has_observed_generation, &probes);
             }
             definitions.push(definition);
         }
         Ok(definitions)
     }
 
-    /// Names this release in the CRDs. The test kit does not, because each update of a CRD ends its watches.
-    fn marked(&self, mut definitions: Vec<Value>) -> Vec<Value> {
+    /// Writes the operator's name and version into the CRDs, so that a replica recognizes those of a later release.
+    /// The test kit installs them without, because each update of a CRD ends the watches of its kind.
+    fn with_release_mark(&self, mut definitions: Vec<Value>) -> Vec<Value> {
         for definition in &mut definitions {
             mark_release(definition, &self.name, &self.version);
         }
@@ -214,7 +224,7 @@ impl Program {
         needs.needed.extend_from_slice(&self.needed);
         needs.waived.extend_from_slice(&self.waived);
         let definitions = self.definitions().map_err(|error| ManagerError::InvalidOptions(error.to_string()))?;
-        needs.definitions.extend(self.marked(definitions));
+        needs.definitions.extend(self.with_release_mark(definitions));
         needs.namespaces.clone_from(&placement.namespaces);
         Ok(options)
     }
@@ -267,6 +277,10 @@ pub trait AnyOperator: Clone + 'static {
     fn connect(config: Config) -> Result<<Self::Manager as AnyManager>::Client, Error>;
     /// Calls `Operator::manager`.
     fn build(&self, client: <Self::Manager as AnyManager>::Client) -> Result<Self::Manager, ManagerError>;
+}
+
+fn is_definition(object: &Value) -> bool {
+    object["kind"] == "CustomResourceDefinition" && object["spec"]["versions"].is_array()
 }
 
 fn defines(definition: &Value, kind: &Resource) -> bool {

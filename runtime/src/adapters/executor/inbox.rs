@@ -1,4 +1,10 @@
-//! The channel between a driver and its requests: responses flow to the driver, and pause and cancel flow back.
+//! The channel between an informer's driver, which is one task, and its requests, which each have a task of their own.
+//!
+//! ```text
+//! the driver                                    each request's task
+//! Inbox     ◄── Event, through one Channel ───  ResponseSink
+//! InFlight  ─── pause and cancel: Control ───►  ResponseSink
+//! ```
 
 use crate::sync::{Arc, Mutex};
 use bytes::Bytes;
@@ -10,8 +16,8 @@ use std::mem::{swap, take};
 use std::task::{Context, Poll, Waker};
 use std::time::Instant;
 
-/// The capacity of the channel. The driver takes all queued events at once, so a reader is woken once per batch and refills
-/// the channel in the meantime. At most two batches are buffered: about 4 MiB of a body.
+/// The capacity of the channel. The driver takes all queued events at once, so a request is woken once per batch
+/// and refills the channel in the meantime. At most two batches are buffered: about 4 MiB of a body.
 const BATCH: usize = 32;
 
 /// What a request reports to its driver.
@@ -35,32 +41,34 @@ struct Channel {
 #[derive(Default)]
 pub(super) struct Inbox {
     channel: Arc<Mutex<Channel>>,
-    taken: VecDeque<Event>,
-    /// A full batch was taken, so this task has probably woken a reader.
+    /// The rest of the last batch, which the driver reads without the lock.
+    batch: VecDeque<Event>,
+    /// A full batch was taken, which has probably woken a request. The driver resets this, and yields to that task.
     pub(super) was_full: bool,
-    /// The latest time at which a request that is now closed got its connection.
+    /// The latest time at which a request that is now closed got its connection. If the next request suspects that
+    /// connection to be dead, this time shows whether it has been replaced since; see `Attempts::note_retirement`.
     previous_connected_at: Option<Instant>,
 }
 
 impl Inbox {
-    /// Connects a new request.
+    /// Returns the two ends for a new request: the driver's, and that of the request's task.
     pub(super) fn open(&self, id: RequestId) -> (InFlight, ResponseSink) {
         let control = Arc::default();
-        (
-            InFlight(Arc::clone(&control)),
-            ResponseSink {
-                id,
-                channel: Arc::clone(&self.channel),
-                control,
-                previous_connected_at: self.previous_connected_at,
-                needs_version_check: false,
-            },
-        )
+        let in_flight = InFlight(Arc::clone(&control));
+        let sink = ResponseSink {
+            id,
+            channel: Arc::clone(&self.channel),
+            control,
+            previous_connected_at: self.previous_connected_at,
+            needs_version_check: false,
+        };
+        (in_flight, sink)
     }
 
-    /// Cancels a request, unless it has ended. Its connection is the one that a later request may suspect.
+    /// Drops `request`, which cancels it unless it has ended, and remembers when it got its connection.
     pub(super) fn close(&mut self, request: Option<InFlight>) {
         let Some(request) = request else { return };
+        // If it has reported no connection, it may have waited for any that exists now.
         let connected_at = request.0.lock().connected_at.unwrap_or_else(Instant::now);
         self.previous_connected_at = self.previous_connected_at.max(Some(connected_at));
     }
@@ -76,24 +84,26 @@ impl Inbox {
 
     /// Takes the next event. If there is none, it registers `waker` for the next send.
     fn next_or_register(&mut self, waker: Option<&Waker>) -> Option<Event> {
-        if self.taken.is_empty() {
+        if self.batch.is_empty() {
             let mut channel = self.channel.lock();
             if channel.queue.is_empty() {
                 channel.driver = waker.cloned();
                 if waker.is_some() {
                     // An idle informer keeps no buffers.
                     channel.queue = VecDeque::new();
-                    self.taken = VecDeque::new();
+                    self.batch = VecDeque::new();
                 }
                 return None;
             }
-            swap(&mut channel.queue, &mut self.taken);
+            swap(&mut channel.queue, &mut self.batch);
             let senders = take(&mut channel.senders);
             drop(channel);
-            senders.into_iter().for_each(Waker::wake);
-            self.was_full |= self.taken.len() == BATCH;
+            for sender in senders {
+                sender.wake();
+            }
+            self.was_full |= self.batch.len() == BATCH;
         }
-        self.taken.pop_front()
+        self.batch.pop_front()
     }
 
     /// Returns the next event if it is a chunk of this request's body.
@@ -101,7 +111,7 @@ impl Inbox {
         match self.next()? {
             Event::Body(id, bytes) if id == request => Some(bytes),
             event @ (Event::Body(..) | Event::Connected(_) | Event::Head(..) | Event::End(..)) => {
-                self.taken.push_front(event);
+                self.batch.push_front(event);
                 None
             }
         }
@@ -113,8 +123,10 @@ impl Inbox {
 struct Control {
     paused: bool,
     cancelled: bool,
+    /// The request may *linger*: wait a moment for more chunks and merge them, which saves wakeups in a large list.
     may_linger: bool,
     connected_at: Option<Instant>,
+    /// Wakes the request's task when `paused` or `cancelled` changes.
     task: Option<Waker>,
 }
 
@@ -123,7 +135,7 @@ pub(super) struct InFlight(Arc<Mutex<Control>>);
 
 impl InFlight {
     pub(super) fn pause(&self, paused: bool) {
-        self.update(|control| control.paused = paused);
+        self.update_and_wake(|control| control.paused = paused);
     }
 
     /// Sets whether the request may delay its chunks.
@@ -131,7 +143,7 @@ impl InFlight {
         self.0.lock().may_linger = may_linger;
     }
 
-    fn update(&self, change: impl FnOnce(&mut Control)) {
+    fn update_and_wake(&self, change: impl FnOnce(&mut Control)) {
         let mut control = self.0.lock();
         change(&mut control);
         let task = control.task.take();
@@ -144,15 +156,15 @@ impl InFlight {
 
 impl Drop for InFlight {
     fn drop(&mut self) {
-        self.update(|control| control.cancelled = true);
+        self.update_and_wake(|control| control.cancelled = true);
     }
 }
 
 /// Passes the response to one request on to its driver. Each method waits while the driver is behind.
 pub struct ResponseSink {
-    /// When the informer's previous request got its connection.
+    /// [`Inbox::previous_connected_at`] at the start of this request.
     pub(super) previous_connected_at: Option<Instant>,
-    /// The request accepts gzip if the server is known to send it.
+    /// The request accepts gzip only if the server's version shows that it compresses. The driver sets this.
     pub(super) needs_version_check: bool,
     id: RequestId,
     channel: Arc<Mutex<Channel>>,
@@ -190,7 +202,8 @@ impl ResponseSink {
         self.poll_control(cx, |control| control.cancelled)
     }
 
-    /// A cancelled request stops here even if its socket is always readable.
+    /// Waits while the request is paused. A cancelled request waits here until its task drops it, even if its socket
+    /// is always readable.
     fn resumed(&self) -> impl Future<Output = ()> {
         poll_fn(|cx| self.poll_control(cx, |control| !control.paused && !control.cancelled))
     }

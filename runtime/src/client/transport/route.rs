@@ -1,9 +1,12 @@
-//! Everything that an adapter needs to reach one server, except the sockets.
+//! [`Route`]: everything that an adapter needs to reach one server, except the sockets.
 //!
-//! ```text
-//! per request:     authorize ─► begin ─► (send) ─► responded
-//! per connection:  dial first_hop ─► configure_tcp ─► handshakes: TLS with the proxy, tunnel, TLS with the server
-//! ```
+//! For each request, an adapter adds the credentials with `authorize` or [`Route::authorize_blocking`]. It chooses a
+//! connection with the [`Attempts`] from [`Route::begin`], and reports the status to [`Route::responded`].
+//!
+//! For each new connection, it calls [`Route::reload_files`], opens a socket to [`Route::first_hop`], and runs the
+//! [`Route::handshakes`] that apply: TLS with the proxy, a tunnel through the proxy, and TLS with the server.
+//!
+//! A *plugin* is a kubeconfig's source of expiring credentials: an `exec` command, or an OIDC issuer.
 
 use super::error::Fault;
 use super::request::{Outgoing, sensitive};
@@ -27,8 +30,8 @@ pub struct Route {
     proxy: Option<Proxy>,
     proxy_tls: Option<Arc<TlsPeer>>,
     server_tls: Option<Arc<TlsPeer>>,
-    /// The generation of the newest client certificate from a plugin.
-    certificate: AtomicU64,
+    /// A plugin numbers its credentials. This is the highest number that came with a client certificate.
+    newest_certificate: AtomicU64,
     pub(super) version_check: VersionCheck,
 }
 
@@ -56,15 +59,16 @@ pub struct TlsHandshake {
 }
 
 impl Route {
-    /// Selects the proxy and loads the certificates. `offered` is the HTTP version that the adapter offers to the server.
+    /// Selects the proxy and loads the certificates. `offered` is the HTTP version that the adapter offers.
     ///
     /// # Errors
     ///
     /// As [`TlsSource::new`] and [`tls::server_name`].
     pub fn new(mut config: Config, offered: HttpVersion) -> Result<Self, ConfigError> {
+        // Building a request must then not wait for a plugin, because `authorize` does that.
         config.authorized_by_route = true;
         config.make_paths_absolute();
-        // `Config::ignored` reports an invalid proxy variable.
+        // An invalid proxy variable counts as no proxy. `Config::ignored` reports it.
         let proxy = config.selected_proxy().unwrap_or_default();
         let proxy_tls = match &proxy {
             Some(proxy) => TlsPeer::new(&config.for_proxy(proxy), HttpVersion::Http1, format!("proxy {proxy}"))?,
@@ -76,7 +80,7 @@ impl Route {
             proxy,
             proxy_tls,
             server_tls,
-            certificate: AtomicU64::new(0),
+            newest_certificate: AtomicU64::new(0),
             version_check: VersionCheck::default(),
         })
     }
@@ -102,7 +106,8 @@ impl Route {
         timeout: Duration,
     ) -> Result<Cow<'a, Outgoing>, Fault> {
         let deadline = crate::sync::deadline(Instant::now(), credential_timeout(timeout));
-        self.complete(outgoing, self.config.request_credential().map(|pending| pending.wait(Some(deadline))))
+        let credential = self.config.request_credential().map(|pending| pending.wait(Some(deadline)));
+        self.add_credentials(outgoing, credential)
     }
 
     /// As [`authorize_blocking`](Self::authorize_blocking), without blocking. `sleep` is the executor's timer.
@@ -121,11 +126,11 @@ impl Route {
             Some(pending) => Some(pending.wait_async(sleep(credential_timeout(timeout))).await),
             None => None,
         };
-        self.complete(outgoing, credential)
+        self.add_credentials(outgoing, credential)
     }
 
-    /// Adds a fetched credential, and what a proxy needs, to a request. It is copied only if it changes.
-    fn complete<'a>(
+    /// Adds the plugin's `credential`, if any, and the proxy's login. The request is copied only if it changes.
+    fn add_credentials<'a>(
         &self,
         outgoing: &'a Outgoing,
         credential: Option<Result<Arc<Credential>, ConfigError>>,
@@ -138,6 +143,7 @@ impl Route {
             }
             outgoing.to_mut().credential = Some(credential);
         }
+        // Without a tunnel, the proxy reads each request, and needs the whole URL to forward it.
         if let Some(proxy) = self.proxy.as_ref().filter(|proxy| !self.needs_tunnel(proxy)) {
             let outgoing = outgoing.to_mut();
             outgoing.absolute_target = Some(outgoing.head.uri().to_string());
@@ -155,16 +161,20 @@ impl Route {
 
     /// Starts sending an authorized request.
     pub fn begin<'a>(&self, outgoing: &'a Outgoing) -> Attempts<'a> {
+        // A request that demands a new connection may follow a rejected certificate, so the files are read again.
         if outgoing.fresh {
             for peer in self.tls_peers() {
                 peer.source.suspect();
             }
         }
-        let new_certificate = outgoing.credential.as_ref().is_some_and(|credential| {
-            credential.certificate.is_some()
-                && self.certificate.fetch_max(credential.generation, Ordering::Relaxed) < credential.generation
-        });
-        Attempts::new(outgoing, new_certificate)
+        Attempts::new(outgoing, self.note_certificate(outgoing))
+    }
+
+    /// Returns true if `outgoing` is the first request with a newer client certificate from the plugin.
+    fn note_certificate(&self, outgoing: &Outgoing) -> bool {
+        let Some(credential) = outgoing.credential.as_ref().filter(|it| it.certificate.is_some()) else { return false };
+        let previous = self.newest_certificate.fetch_max(credential.generation, Ordering::Relaxed);
+        previous < credential.generation
     }
 
     /// Records the response status of an authorized request. After a 401 the next request fetches a new credential.
@@ -195,6 +205,7 @@ impl Route {
     /// Reloads certificate files that have changed. Call it before each new connection.
     pub fn reload_files(&self) {
         for peer in self.tls_peers() {
+            // This reloads as a side effect. `handshakes` reads the result, and does not block.
             peer.source.current();
         }
     }
@@ -225,6 +236,7 @@ fn credential_timeout(timeout: Duration) -> Duration {
 }
 
 impl TlsPeer {
+    /// Returns `None` if the URL in `config` is not `https`.
     fn new(config: &Config, offered: HttpVersion, label: String) -> Result<Option<Arc<Self>>, ConfigError> {
         let Some(source) = TlsSource::new(config, offered)? else { return Ok(None) };
         Ok(Some(Arc::new(TlsPeer { source, name: tls::server_name(config)?, label })))

@@ -4,7 +4,7 @@ use super::*;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::sync::atomic::AtomicBool;
-use test_support::{Acceptor, splice};
+use test_support::{Acceptor, LateWatches, splice};
 
 /// Forwards connections to the server while `is_up`, and otherwise responds with 503.
 fn behind_switch(server: &Config, is_up: Arc<AtomicBool>) -> Config {
@@ -52,20 +52,23 @@ fn outdated_crd_stops_a_manager_on_threads_and_makes_its_plan_incomplete() {
     let sites = Sites::new("startup");
     let cluster = recording::simulated_cluster();
     cluster.apply(&sites.crd_without("spec", "tier")).unwrap();
-    let manager = || {
+    let manager = |config: Config| {
         let options = ManagerOptions::new().handle_signals(false).check_needs(true).expect_crd(sites.crd());
-        let client = informer_blocking::Client::connect(cluster.config()).unwrap();
+        let client = informer_blocking::Client::connect(config).unwrap();
         informer_blocking::Manager::new(client, options).unwrap()
     };
-    let plan = manager().plan().unwrap();
+    let plan = manager(cluster.config()).plan().unwrap();
     recording::record_plan(&plan);
     let cause = "outdated CRD: sites.startup.example.com (startup.example.com/v1) lacks the field spec.tier";
     assert!(!plan.is_complete() && plan.to_string().contains(cause), "{plan}");
 
-    let manager = manager();
+    let proxy = LateWatches::to(cluster.config(), "default");
+    let manager = manager(proxy.config.clone());
     let handle = manager.handle();
     let run = std::thread::spawn(|| manager.run());
-    std::thread::sleep(Duration::from_millis(300));
+    // The manager has no informers, so only the check can hold it. Each check starts after the last has been published.
+    let checks = || proxy.requests().iter().filter(|line| line.contains("/openapi/")).count();
+    eventually("the check to be repeated twice", || checks() >= 3);
     assert!(!handle.is_leader() && !handle.is_ready());
     cluster.apply(&sites.edited_crd(|_| {})).unwrap();
     eventually("the manager to start", || handle.is_ready());

@@ -19,9 +19,15 @@ struct Tree {
     metadata: Metadata,
     #[serde(deserialize_with = "use_stack_of_depth")]
     depth: usize,
+    #[serde(skip, default = "is_on_decode_thread")]
+    is_from_decode_thread: bool,
 }
 
 impl_object!(Tree, Resource::namespaced("", "v1", "configmaps", "ConfigMap"));
+
+fn is_on_decode_thread() -> bool {
+    thread::current().name() == Some("informer-decode")
+}
 
 /// Stands for a recursive type, whose own use of the stack would depend on the compiler.
 fn use_stack_of_depth<'de, D: Deserializer<'de>>(deserializer: D) -> Result<usize, D::Error> {
@@ -72,6 +78,8 @@ fn check_tokio(depth: usize) {
     let trees = factory.informer::<Tree>().lister();
     factory.start();
     eventually("the list", || trees.get(&Key::new("web", "t31")).is_some_and(|tree| tree.depth == depth));
+    // The driver has room too, and decodes a batch of one object itself.
+    assert!(trees.list().iter().any(|tree| tree.is_from_decode_thread));
 }
 
 #[test]

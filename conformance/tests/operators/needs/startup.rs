@@ -62,7 +62,8 @@ fn outdated_crd_stops_a_manager_on_threads_and_makes_its_plan_incomplete() {
     let cause = "outdated CRD: sites.startup.example.com (startup.example.com/v1) lacks the field spec.tier";
     assert!(!plan.is_complete() && plan.to_string().contains(cause), "{plan}");
 
-    let proxy = LateWatches::to(cluster.config(), "default");
+    // The proxy counts the requests. It needs a token, and the simulator accepts any.
+    let proxy = LateWatches::to(cluster.config().with_token("test"), "default");
     let manager = manager(proxy.config.clone());
     let handle = manager.handle();
     let run = std::thread::spawn(|| manager.run());

@@ -26,7 +26,8 @@
 //! | An event | [`enqueue`](Controller::enqueue), `enqueue_event` | After the debounce | Normal |
 //! | A list or a resync | `enqueue_event` | At once | Low |
 //! | An event that was deferred during a run | `enqueue_event_since` | After the rest of its debounce | Normal |
-//! | The end of a hold | `return_held` | At once | Normal, or low if demoted |
+//! | The end of a hold for a namespace | `enqueue_from` | At once | Low |
+//! | The end of another hold | `return_held` | At once | Normal, or low if demoted |
 //! | A retry or a requeue | [`finished`](Controller::finished), [`enqueue_after`] | After a delay | Normal, or low if demoted |
 //! | Work of the library alone | [`follow_up_after`] | After a delay | Normal |
 //!

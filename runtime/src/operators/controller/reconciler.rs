@@ -1,7 +1,7 @@
 //! The generic shell of a reconciler that returns an [`End`].
 //!
-//! The library has to prune and write `Ready` however the user's function ends, even if it panics, or if its future is
-//! dropped on timeout. So a reconcile has two futures, and they communicate through the run's state:
+//! The library has to write `Ready` however the user's function ends, even if it panics, or if its future is dropped
+//! on timeout. So a reconcile has two futures, and they communicate through the run's state:
 //!
 //! 1. The worker runs [`Functions::reconcile`] like any reconciler. That registers the run as the parent's
 //!    [`ActiveRun`], calls the user's function, and stores its `End` in the run's machine. Its own result is the
@@ -14,7 +14,7 @@
 //! | Is gone, or does not decode in a follow-up | Does nothing | No |
 //! | Decodes | Calls the reconciler or the cleanup, if one is due | Yes |
 //! | Decodes, and the run is a follow-up | Does the library's delayed work | No |
-//! | Does not decode | Gives up with the decode error | If it is [ours](Responsibility) |
+//! | Does not decode | If it is [ours](Responsibility), gives up with the decode error | If it is ours |
 
 use super::builder::ControllerBuilder;
 use super::context::Context;
@@ -245,7 +245,7 @@ impl Responsibility {
     /// string. The class still decodes, so the installation that it names reports the error.
     fn of(state: &OperatorState, parent: &Obj<DynamicObject>, test: GuessSelection) -> Result<Self, Error> {
         let stored = parent.to_json().map_err(Error::from)?;
-        // A parent whose status we have written stays ours, because it cannot be released until it decodes.
+        // A parent whose status we have written counts as selected, because it cannot leave until it decodes.
         let was_selected = has_own_status(&stored, state.manager());
         let guess = if was_selected { None } else { test(parent) };
         let is_selected = match &guess {

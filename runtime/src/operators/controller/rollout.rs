@@ -1,7 +1,14 @@
 //! How a running controller acts on its rollout, and reports it.
 //!
 //! A rollout limits how many parents change at once. A parent needs a *slot* for that, and waits while none is free.
-//! The [`Fleet`] has the slots and the parents' states. This file enqueues the parents whose turn has come.
+//! The [`Fleet`] has the slots, and the rollout state that each cached parent has stored. Its *census* counts those
+//! states. The core decides who gets a slot, and this file connects that to the controller's queue:
+//!
+//! | When | This file |
+//! |---|---|
+//! | A parent changes | Frees the slot of a deleted one, or enqueues one that an administrator has held or released |
+//! | A reconcile ends | Tells the slots whether its parent still waits |
+//! | After both | Takes the waiting parents that now fit the limit from `Slots::wake`, and enqueues them |
 
 use super::context::Context;
 use super::reconciler::Concluding;
@@ -62,7 +69,8 @@ impl Fleet {
         } else if has_instruction_changed && takes_part() {
             controller.enqueue_from([key], Priority::Normal, Trigger::PRIMARY);
         } else if controller.shared.is_cancelled() {
-            // This is a standby, or was aborted. It reconciles nothing, so only events show what the leader rolls out.
+            // This is a standby, or was aborted. It reconciles nothing, so only the states that the leader stores in the
+            // parents show which revision is being rolled out.
             self.watch_revision(&key);
         }
         controller.fill_rollout_slots(self);
@@ -99,7 +107,7 @@ impl ControllerCore {
     ///
     /// | The reconciler | The library |
     /// |---|---|
-    /// | Has failed after a call was refused for want of a slot | Counts the run as done, because the parent only waits |
+    /// | Has returned a plain error after a call was refused for want of a slot | Counts the run as done, because the parent only waits |
     /// | Has succeeded without asking for a slot, while its parent is changing | Records a pause on the parent |
     pub(super) fn conclude_rollout(
         &self,
@@ -121,7 +129,9 @@ impl ControllerCore {
     fn record_pause(&self, scope: &Arc<ReconcileScope>, fleet: &Fleet, verdict: &Verdict) -> Option<Concluding> {
         // The adapter makes its client from a context, and needs only the scope of that.
         let cx = Context { scope: Some(Arc::clone(scope)), ..Context::new(Lister::of([])) };
-        let session = Session::new(scope.state(), &scope.run, &*fleet.parent(&scope.run.key)?, self.connect?(&cx));
+        let parent = fleet.parent(&scope.run.key)?;
+        let connect: Connect = self.connect?;
+        let session = Session::new(scope.state(), &scope.run, &*parent, connect(&cx));
         let verdict = verdict.clone();
         let conclusion = crate::guard::guarded(async move {
             let pause = async { session?.drive(|machine| AskRollout::end(machine, RolloutEnding::Paused)).await };

@@ -3,11 +3,11 @@
 //! The scheduling state is in one [`ControllerState`], behind one lock. The methods here change it under that lock, and
 //! only afterwards wake workers and call the observer, which is user code.
 //!
-//! A key is enqueued in one of three ways. They differ in what they do to a key that is running:
+//! An event enqueues a key in one of three ways. They differ in what they do to a key that is running:
 //!
 //! | Method | For | If the key is running |
 //! |---|---|---|
-//! | `enqueue_owners` | An event of an owned object | Nothing more, because that run may have caused the event |
+//! | `enqueue_owners` | An event of an owned object | It runs again, but can be demoted, because that run may have caused the event |
 //! | `enqueue_update` | A watch event that updates the key's own object | `Echoes` decides when that run ends |
 //! | `enqueue_from` | Anything else | With normal priority, the key stays out of the backlog should that run fail |
 
@@ -421,8 +421,8 @@ impl ControllerCore {
 
     /// Ends a run. `retry_after` is the `Retry-After` of its last response.
     pub(super) fn end_run(&self, mut run: Run, verdict: Verdict, retry_after: Option<Duration>) -> Finished {
-        // First comes what has to be done before the key can run again. The rate limiter is user code, so no lock of
-        // the controller is held.
+        // First comes what has to be done before the key can run again. The rate limiter is user code, so this
+        // precedes the lock of `state`.
         if let Verdict::Panicked(text) = &verdict {
             let resource = self.resource.clone();
             self.panics.record(PanicSite { resource, key: Some(run.key().clone()), handler: None }, text);

@@ -4,8 +4,11 @@
 //! |---|---|---|---|
 //! | `Controller::new` | [`primary`] | The object's own key | Its key, with `reconcile_undecodable` or when it is deleted |
 //! | `manages` | [`children`] | Its owner, and the keys that wait for it | Its owner |
-//! | `owns` | [`owned`] | Its owner | Its owner, unless a predicate is the user's |
+//! | `owns` | [`owned`] | Its owner | Its owner |
 //! | `watches` | [`secondary`] | The mapper's keys | The same, if the mapper and predicates are those of `owns` |
+//!
+//! The last column has conditions. With `reconcile_undecodable`, the predicates must select the object. Otherwise they
+//! must only filter updates, and an owner's kind must be known.
 //!
 //! The sources of `reads` and `fetches` are in [`reads`](super::reads).
 

@@ -9,6 +9,7 @@ mod recreation;
 mod released;
 mod repair;
 mod server;
+mod withdrawal;
 
 use super::coverage::{Coverage, coverage};
 use super::marker::ANNOTATION;

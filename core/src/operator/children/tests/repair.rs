@@ -1,6 +1,6 @@
 //! Repairs, against a server with made-up rules. `conformance/tests/real_apiserver/children/live` has the real ones.
 
-use super::server::{Server, denied, invalid, refusal};
+use super::server::{Server, denied, invalid, is_changed, refusal};
 use super::*;
 
 const CUSTOM: Resource = Resource::namespaced("example.com", "v1", "things", "Thing");
@@ -85,6 +85,57 @@ fn search_is_bounded_and_is_not_repeated_for_a_message_that_varies() {
 
     assert!(server.apply(server.child(json!({"spec": {"a": 1}}))).is_err());
     assert_eq!(server.count("dry run"), 0);
+}
+
+#[test]
+fn diagnosis_ends_if_admission_denies_the_update_that_would_repair() {
+    let rules = |new: &Value, old: &Value| {
+        let is_update = new["metadata"]["managedFields"].to_string().contains("updater");
+        if is_update { Some(denied("spec")) } else { exclusion(new, old) }
+    };
+    let (server, result) = after_edit(Server::new(CUSTOM, rules), json!({"x": 1}), json!({"b": 1}), json!({"a": 1}));
+    assert!(matches!(&result, Err(ApplyFailure::Refused(Some(why))) if why.contains("has denied")), "{result:?}");
+    assert_eq!(server.count("dry run"), 2);
+}
+
+#[test]
+fn own_immutable_change_is_recognised_beside_an_edit_by_another_client() {
+    let rules = |new: &Value, old: &Value| is_changed(new, old, "/spec/b").then(|| invalid("spec.b", "is immutable"));
+    let mut server = Server::new(CUSTOM, rules);
+    let child = |server: &Server, b: u8| server.child(json!({"spec": {"a": 1, "b": b}})).immutable("/spec/b");
+    server.apply(child(&server, 1)).unwrap();
+    server.edit(json!({"spec": {"a": 2}}));
+    let result = server.apply(child(&server, 2));
+    assert!(matches!(&result, Err(ApplyFailure::Refused(Some(why))) if why.contains("only a new")), "{result:?}");
+    assert_eq!(server.count("dry run"), 5);
+}
+
+#[test]
+fn adoption_keeps_a_field_of_the_previous_author_that_cannot_be_removed() {
+    let rules = |new: &Value, old: &Value| is_changed(new, old, "/spec/fixed").then(|| invalid("spec.fixed", "no"));
+    let mut server = Server::new(KINDS[1].clone(), rules);
+    let author = entry("helm", "Update", json!({"f:spec": {"f:a": {}, "f:fixed": {}, "f:other": {}}}));
+    server.child = json!({
+        "apiVersion": "v1", "kind": "Thing", "spec": {"a": 1, "fixed": 1, "other": 1},
+        "metadata": {"name": "c", "namespace": "ns", "uid": "c", "resourceVersion": "0", "managedFields": [author]},
+    });
+    server.apply(server.child(json!({"spec": {"a": 2}})).adopt()).unwrap();
+    assert_eq!(server.child["spec"], json!({"a": 2, "fixed": 1}));
+}
+
+#[test]
+fn predicted_list_has_our_order_and_keeps_the_items_of_others() {
+    let list = |names: &str| Value::from_iter(names.chars().map(|name| json!({"name": name})));
+    let set = |names: &str| {
+        let item = |name| (format!("k:{}", json!({"name": name})), json!({".": {}, "f:name": {}}));
+        json!({"f:spec": Value::from_iter(names.chars().map(item))})
+    };
+    let entries = [entry("us", "Apply", set("abd")), entry("other", "Update", set("X"))];
+    let live = json!({"metadata": {"managedFields": entries}, "spec": list("aXbd")});
+    for (stated, expected) in [("ab", "aXb"), ("nab", "naXb"), ("anb", "anXb"), ("ba", "baX")] {
+        let predicted = crate::operator::children::repair::applied(&json!({"spec": list(stated)}), &live, "us");
+        assert_eq!(predicted["spec"], list(expected), "{stated}");
+    }
 }
 
 #[test]

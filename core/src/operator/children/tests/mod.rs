@@ -5,10 +5,12 @@ mod copies;
 mod fights;
 mod lifetimes;
 mod ownership;
+mod pinned;
 mod recreation;
 mod released;
 mod repair;
 mod server;
+mod transcript;
 mod withdrawal;
 
 use super::coverage::{Coverage, coverage};

@@ -136,7 +136,7 @@ impl Server {
         }
     }
 
-    fn respond(&mut self, request: ApplyRequest) -> ApplyResponse {
+    pub(super) fn respond(&mut self, request: ApplyRequest) -> ApplyResponse {
         let found = |object: &Value| if object.is_null() { Err(Refusal::NotFound) } else { Ok(object.clone()) };
         let (name, result) = match request {
             ApplyRequest::GetSchema { .. } => {

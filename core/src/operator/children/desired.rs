@@ -160,6 +160,15 @@ impl Desired {
         Ok(fingerprint)
     }
 
+    /// The fields that an update applies.
+    pub(super) fn body(&self) -> &Value {
+        &self.body
+    }
+
+    pub(super) fn is_create_only(&self) -> bool {
+        self.options.create_only
+    }
+
     /// The object as it is created.
     pub fn initial(&self) -> &Value {
         self.initial.as_ref().unwrap_or(self.stated())

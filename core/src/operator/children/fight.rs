@@ -77,9 +77,9 @@ impl Desired {
             let lease = metadata(live).annotation(LEASE_ANNOTATION).and_then(|record| record.strip_prefix("1 "));
             return Rival { client: Client::Installation(lease.map(String::from)), action: "changes it".into() };
         }
-        let path = match (coverage(&self.body, live, &parent.manager), self.changed_secret_key(live)) {
-            (Coverage::Lost(path), _) if !self.options.create_only => path,
-            (_, Some(key)) if !self.options.create_only => ["f:data".into(), format!("f:{key}")].into(),
+        let path = match (coverage(self.body(), live, &parent.manager), self.changed_secret_key(live)) {
+            (Coverage::Lost(path), _) if !self.is_create_only() => path,
+            (_, Some(key)) if !self.is_create_only() => ["f:data".into(), format!("f:{key}")].into(),
             _ => Vec::new(),
         };
         let entries = metadata(live).managed_fields();

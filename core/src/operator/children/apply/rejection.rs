@@ -42,7 +42,7 @@ impl Apply<'_> {
         if *refusal == Refusal::Rejected(403) {
             return ApplyStep::Fail(ApplyFailure::Refused(escalation_advice(
                 self.setting.resource,
-                &self.desired.body,
+                self.desired.body(),
             )));
         }
         let is_denied_update = matches!(refusal, Refusal::Denied { .. }) && !self.stored.object().is_null();

@@ -30,7 +30,7 @@ type Hashes = BTreeMap<String, String>;
 impl Desired {
     /// The immutable fields of this child, given those in the `schema` of its kind.
     pub(in crate::operator::children) fn immutable_fields(&self, schema: &[ImmutableField]) -> Vec<ImmutableField> {
-        let built_in = table::rows(type_of(&self.body).group(), type_of(&self.body).kind())
+        let built_in = table::rows(type_of(self.body()).group(), type_of(self.body()).kind())
             .map(|row| ImmutableField { pointer: Pointer::new(row.pointer), basis: Basis::Table(row) });
         built_in.chain(schema.iter().chain(&self.named_fields).cloned()).collect()
     }

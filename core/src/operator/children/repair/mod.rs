@@ -215,7 +215,7 @@ impl Diagnoser {
         self.refusal = refusal;
         let mut object = self.draft.result();
         for name in ["apiVersion", "kind", "metadata"] {
-            object[name] = subject.desired.body[name].clone();
+            object[name] = subject.desired.body()[name].clone();
         }
         DiagnosisStep::Create(object)
     }
@@ -272,7 +272,7 @@ impl Diagnoser {
         DiagnosisStep::Done(Diagnosis::Repair(Repair {
             patch: has_changes.then(|| guarded(patch, live)),
             removed: removed.difference(&self.draft.dropped).map(|path| describe_path(path)).collect(),
-            body: self.with_stored_values(subject, &desired.body),
+            body: self.with_stored_values(subject, desired.body()),
         }))
     }
 

@@ -99,7 +99,7 @@ impl Diagnoser {
         if !subject.may_have_changed() {
             return Author::NotUs;
         }
-        let stated = field.value(&subject.desired.body);
+        let stated = field.value(subject.desired.body());
         let is_dropped = |path: &Path| field.contains(&names(path)) || field.pointer.is_within(&names(path));
         match history {
             History::Changed if subject.desired.has_effective_change(field, subject.live, &self.created) => Author::Us,
@@ -131,7 +131,7 @@ impl Subject<'_> {
                 };
                 match desired.changed_secret_key(live) {
                     Some(key) => !is_theirs(key),
-                    None => content_hash(live) != content_hash(&desired.body),
+                    None => content_hash(live) != content_hash(desired.body()),
                 }
             }
             // The hash is gone. But an entry with the anchor is from an apply, so its fields have the values that we applied.

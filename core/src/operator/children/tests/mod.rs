@@ -60,7 +60,7 @@ fn desired(child: Child) -> Desired {
 }
 
 fn marker(desired: &Desired) -> &str {
-    text(&desired.body["metadata"]["annotations"][ANNOTATION])
+    text(&desired.body()["metadata"]["annotations"][ANNOTATION])
 }
 
 fn entry(manager: &str, operation: &str, set: Value) -> Value {
@@ -74,7 +74,7 @@ fn applied(desired: &Desired, set: Value) -> Value {
         &json!({"f:metadata": {"f:annotations": {"f:informer-child": {}}, "f:ownerReferences": {r#"k:{"uid":"u"}"#: {}}}}),
     );
     let server = json!({"uid": "c", "resourceVersion": "9", "generation": 1, "managedFields": [entry("my operator", "Apply", set)]});
-    merged(desired.body.clone(), &json!({"metadata": merged(desired.body["metadata"].clone(), &server)}))
+    merged(desired.body().clone(), &json!({"metadata": merged(desired.body()["metadata"].clone(), &server)}))
 }
 
 fn known(is_parent_confirmed: bool) -> Known {
@@ -106,7 +106,7 @@ fn marker_format_and_hash_are_stable() {
 fn secret_values_stay_out_of_the_marker_and_are_still_applied() {
     let [old, new] = ["a", "b"].map(|value| desired(child(json!({"kind": "Secret", "stringData": {"k": value}}))));
     assert_eq!(
-        (marker(&old), &new.body["data"], new.body.get("stringData")),
+        (marker(&old), &new.body()["data"], new.body().get("stringData")),
         (marker(&new), &json!({"k": "Yg=="}), None)
     );
     let mut live = applied(&old, json!({"f:data": {"f:k": {}}}));
@@ -138,7 +138,7 @@ fn only_a_core_secret_hides_its_data_and_debug_shows_no_body() {
 fn child_keeps_its_other_owners_and_names_its_parent_once() {
     let owners = json!([{"uid": "u", "name": "outdated"}, {"uid": "x"}]);
     let desired = desired(child(json!({"metadata": {"name": "c", "ownerReferences": owners}})));
-    assert_eq!(desired.body["metadata"]["ownerReferences"], json!([{"uid": "x"}, parent().reference]));
+    assert_eq!(desired.body()["metadata"]["ownerReferences"], json!([{"uid": "x"}, parent().reference]));
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn status_writer_does_not_make_an_empty_list_doubtful() {
     let mut live = applied(&desired, json!({}));
     let status = merged(entry("kubelet", "Update", json!({"f:spec": {}})), &json!({"subresource": "status"}));
     live["metadata"]["managedFields"].as_array_mut().unwrap().push(status);
-    assert_eq!(coverage(&desired.body, &live, "my operator"), Coverage::Complete);
+    assert_eq!(coverage(desired.body(), &live, "my operator"), Coverage::Complete);
 }
 
 #[test]
@@ -218,7 +218,7 @@ fn coverage_finds_drift_without_comparing_values() {
             .as_array_mut()
             .unwrap()
             .insert(0, entry("my operator", "Update", json!({"f:spec": case[2]})));
-        assert_eq!(coverage(&desired.body, &live, "my operator"), expected, "{case}");
+        assert_eq!(coverage(desired.body(), &live, "my operator"), expected, "{case}");
         let drift = [Some(0), None, Some(1)].map(|generation| {
             desired.drift(&parent(), &live, Some(Verified { fingerprint: desired.fingerprint, generation }))
                 != Drift::None
@@ -226,10 +226,10 @@ fn coverage_finds_drift_without_comparing_values() {
         assert_eq!(drift, [expected >= Unverified, expected >= Doubtful, expected > Doubtful], "{case}");
     }
     let desired = desired(child(json!({"metadata": {"name": "c", "labels": {"a": "b"}}})));
-    assert_eq!(coverage(&desired.body, &desired.body, ""), Doubtful);
-    assert_eq!(coverage(&desired.body, &applied(&desired, json!({})), "another"), Coverage::Lost(vec![]));
+    assert_eq!(coverage(desired.body(), desired.body(), ""), Doubtful);
+    assert_eq!(coverage(desired.body(), &applied(&desired, json!({})), "another"), Coverage::Lost(vec![]));
     assert_eq!(
-        coverage(&desired.body, &json!({"metadata": {"annotations": desired.body["metadata"]["annotations"]}}), ""),
+        coverage(desired.body(), &json!({"metadata": {"annotations": desired.body()["metadata"]["annotations"]}}), ""),
         Coverage::Lost(vec![])
     );
 }

@@ -126,7 +126,7 @@ fn released_fields_leave_our_entry_and_are_stated_only_at_creation() {
     let list = json!({r#"k:{"name":"a"}"#: item, r#"k:{"name":"b"}"#: {".": {}, "f:name": {}}});
     assert_eq!(sets_before_apply(&desired, &live), json!({"my operator Apply": {"f:spec": {"f:list": list}}}));
     assert_eq!(
-        [&desired.body["spec"]["list"][1], &desired.initial()["spec"]["list"][1]],
+        [&desired.body()["spec"]["list"][1], &desired.initial()["spec"]["list"][1]],
         [&json!({"name": "b"}), &spec["list"][1]]
     );
 
@@ -160,7 +160,7 @@ fn new_list_item_gets_the_initial_value_of_its_released_field() {
 fn released_key_of_a_secret_may_be_named_as_string_data_and_is_never_noted() {
     let secret = child(json!({"kind": "Secret", "stringData": {"p": "a", "user": "a"}}));
     let desired = desired(secret.release("/stringData/p").recreate());
-    assert_eq!([&desired.body["data"], &desired.initial()["data"]["p"]], [&json!({"user": "YQ=="}), &json!("YQ==")]);
+    assert_eq!([&desired.body()["data"], &desired.initial()["data"]["p"]], [&json!({"user": "YQ=="}), &json!("YQ==")]);
     let live = merged(applied(&desired, json!({})), &json!({"data": {"p": "Yg=="}}));
     assert_eq!(desired.carrying_note(&desired.carried(&live).unwrap()), None);
 }

@@ -11,16 +11,19 @@ use alloc::vec::Vec;
 use serde_json::{Value, json};
 
 impl Desired {
-    /// The values of `live` that a new object would not get, if there are any.
+    /// The values of `live` that a new object would not get, if there are any. For a StatefulSet that an
+    /// autoscaler has scaled to five, they are `[{"spec":{"replicas":5}}]`.
     pub(super) fn carried(&self, live: &Value) -> Option<Carried> {
-        // A CRD can have any default.
+        // A built-in kind gets one replica by default. A CRD can have any default.
         let starts_with_one_replica = is_built_in(self.initial()) && self.initial()["spec"]["replicas"].is_null();
-        let is_default = |stored: &Value| starts_with_one_replica && *stored == json!({"spec": {"replicas": 1}});
-        let fields = self.released.iter().filter(|field| field.is_carried);
-        let stored = fields.filter_map(|field| {
-            field.extract(live).filter(|stored| Some(stored) != field.extract(self.initial()).as_ref())
-        });
-        let values: Vec<_> = stored.filter(|stored| !is_default(stored)).collect();
+        let mut values = Vec::new();
+        for field in self.released.iter().filter(|field| field.is_carried) {
+            let Some(stored) = field.extract(live) else { continue };
+            let is_stated = field.extract(self.initial()).as_ref() == Some(&stored);
+            if !is_stated && !(starts_with_one_replica && stored == json!({"spec": {"replicas": 1}})) {
+                values.push(stored);
+            }
+        }
         (!values.is_empty()).then(|| Carried(Value::from(values).to_string()))
     }
 
@@ -33,7 +36,6 @@ impl Desired {
                 field.copy(&mut object, stored);
             }
         }
-        self.add_records(&mut object);
         object
     }
 

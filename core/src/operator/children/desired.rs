@@ -1,20 +1,25 @@
-//! [`Desired`]: a child with its owner reference and marker, ready to be applied.
+//! [`Desired`]: a child that has been checked, and completed with its namespace, owner reference and marker.
+//!
+//! What the reconciler has stated never changes afterwards. What is sent also depends on the stored child, and is kept
+//! apart in a [`Rendered`].
 
+use super::bodies::{Bodies, is_aggregated, is_secret};
 use super::child::{Child, Dependents, Options};
 use super::coverage::is_built_in;
 use super::immutable::{ImmutableField, Pointer};
-use super::marker::{ANNOTATION, FIELDS_ANNOTATION, LEASE_ANNOTATION, Marker, OWN_ANNOTATIONS, PARENT_ANNOTATION};
-use super::marks::CopiedMark;
+use super::inherited::{Inherited, InheritedKey};
+use super::marker::{ANNOTATION, OWN_ANNOTATIONS};
 use super::note::NOTE_PREFIX;
 use super::parent::Parent;
+use super::policy::{Lifetime, Policy, Updates};
 use super::release::Released;
+use super::render::{Baseline, Rendered, Renderer};
 use crate::object::{Key, Resource};
-use crate::operator::json::{hash, items, members, normalize, normalize_numbers, remove, text};
+use crate::operator::json::{items, members, normalize, normalize_numbers, remove, text};
 use crate::operator::view::{MetadataView, WorkloadView, metadata, type_of};
 use crate::selector::LabelSelector;
-use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::vec::Vec;
 use base64::Engine;
 use serde_json::{Value, json};
@@ -41,48 +46,22 @@ const RESTARTED_AT: &str = "/spec/template/metadata/annotations/kubectl.kubernet
 pub struct Desired {
     /// The child's key.
     pub key: Key,
-    /// Covers the whole body as stated, including a Secret's values. It is only kept in memory.
+    /// Identifies what is kept up to date, including a Secret's values. It is only kept in memory.
     pub fingerprint: u64,
     /// The label selector of its informer.
     pub selector: Option<LabelSelector>,
     /// The Lease of the installation that applies it.
     pub(crate) lease: Option<Key>,
-    /// The fields that are kept up to date.
-    pub(super) body: Value,
-    /// The body as the reconciler has stated it, once a repair has given `body` the values that admission has stored.
-    original: Option<Value>,
-    /// The body with the values of released fields, if it has any.
-    pub(super) initial: Option<Value>,
+    pub(super) policy: Policy,
     /// The fields that are left to other managers: those that the options release, and those that always are.
     pub(super) released: Vec<Released>,
     /// The `ttlSecondsAfterFinished` of a Job that runs once, which is not in the body.
     pub(super) ttl: Option<Value>,
     /// The fields that the options name as immutable.
     pub(super) named_fields: Vec<ImmutableField>,
-    pub(super) records: Records,
-    pub(super) options: Options,
-    pub(super) copies: Option<Copies>,
-    /// A hash of the contents that were last derived from `copies`.
-    pub(super) matched: Option<u64>,
-    /// What a new object gets, while `body` has labels from the stored claim templates.
-    pub(super) without_claim_labels: Option<Box<Desired>>,
-}
-
-/// A child with all the marks that it has copied from its parent, as release 2aa2b9c applies it.
-#[derive(Clone)]
-pub(super) struct Copies {
-    pub(super) marks: Vec<CopiedMark>,
-    /// With the released fields, and without the marker.
-    pub(super) body: Value,
-    pub(super) marker_hash: u64,
-}
-
-/// The annotations that are written with a child, but are neither hashed nor compared.
-#[derive(Clone, Default)]
-pub(super) struct Records {
-    pub(super) fields: Option<String>,
-    pub(super) parent: Option<String>,
-    pub(super) lease: Option<String>,
+    /// `None` unless the child has a tracking key or a note of its parent.
+    pub(super) inherited: Option<Inherited>,
+    rendered: Rendered,
 }
 
 impl Desired {
@@ -93,134 +72,121 @@ impl Desired {
         kinds: impl Iterator<Item = &'a Resource>,
     ) -> Result<(Self, &'a Resource), String> {
         let mut body = child.body?;
-        let options = check_options(child.options, &body)?;
-        normalize_child(&mut body, &options);
+        let policy = Policy::parse(&child.options, &body)?;
+        normalize_child(&mut body, policy);
         let resource = resource(&body, kinds)?;
         let key = key(metadata(&body), resource, parent.key.namespace())?;
+
         remove(&mut body, "status");
-        let marks = parent.marks.copies_in(&body);
+        let inherited_keys = InheritedKey::find(&body, &parent.tracking_keys);
         remove_copied_notes(&mut body);
-        complete_metadata(&mut body["metadata"], &key, parent, &options)?;
+        complete_metadata(&mut body["metadata"], &key, parent, policy.lifetime)?;
         if is_secret(&body) {
             move_string_data(&mut body)?;
         }
-        let spec = body.get_mut("spec").filter(|_| options.run_once);
+        let spec = body.get_mut("spec").filter(|_| policy.runs_once);
         let ttl = spec.and_then(|spec| remove(spec, "ttlSecondsAfterFinished"));
 
-        let mut desired = Desired {
+        let released = released(&body, &child.options)?;
+        let named_fields = named_fields(&body, &child.options)?;
+        let with_inherited_keys = (!inherited_keys.is_empty()).then(|| body.clone());
+        let (bodies, fingerprint) = Bodies::new(body, policy, &released, parent);
+        let rendered = Rendered::new(bodies);
+        let inherited =
+            with_inherited_keys.map(|object| Inherited { keys: inherited_keys, object, content_hash: rendered.hash() });
+        let desired = Desired {
             key,
-            fingerprint: 0,
+            fingerprint: fingerprint?,
             selector: None,
-            body: Value::Null,
-            original: None,
-            initial: None,
-            released: released(&body, &options)?,
-            ttl,
-            named_fields: named_fields(&body, &options)?,
             lease: None,
-            records: Records::default(),
-            options,
-            copies: None,
-            matched: None,
-            without_claim_labels: None,
+            policy,
+            released,
+            ttl,
+            named_fields,
+            inherited,
+            rendered,
         };
-        let with_copies = (!marks.is_empty()).then(|| body.clone());
-        desired.fingerprint = desired.set_contents(body, parent)?;
-        desired.copies = with_copies.map(|body| Copies { marks, body, marker_hash: desired.hash() });
         Ok((desired, resource))
     }
 
-    /// Separates the released fields from `body`, and adds the marker. Returns the fingerprint.
-    pub(super) fn set_contents(&mut self, body: Value, parent: &Parent) -> Result<u64, String> {
-        let has_initial_values = !self.options.released.is_empty() || is_aggregated(&body);
-        self.initial = has_initial_values.then(|| body.clone());
-        self.original = None;
-        self.without_claim_labels = None;
-        self.body = body;
-        for field in &self.released {
-            field.remove_from(&mut self.body)?;
+    /// Makes the bodies fit `baseline`.
+    pub(super) fn render_for(&mut self, parent: &Parent, baseline: Baseline<'_>) {
+        if let Some(rendered) = self.renderer(parent).render(baseline) {
+            self.rendered = rendered;
         }
-        // The marker is metadata, so its hash must not allow guesses at a Secret's values.
-        let values = if self.is_secret() { take_secret_values(&mut self.body) } else { Value::Null };
-        let Options { create_only, outlive_parent, .. } = self.options;
-        let marker = Marker {
-            parent_uid: &parent.reference.uid,
-            hash: if create_only { 0 } else { hash(&self.body) },
-            keep: self.is_kept(),
-            manager: &parent.manager,
-        };
-        let marker = Value::from(marker.to_string());
-        let fingerprint = hash(&marker) ^ if create_only { u64::from(outlive_parent) } else { hash(&values) };
-        if !values.is_null() {
-            self.body["data"] = values;
-        }
-        for body in self.initial.iter_mut().chain([&mut self.body]) {
-            body["metadata"]["annotations"][ANNOTATION] = marker.clone();
-        }
-        Ok(fingerprint)
     }
 
-    /// The fields that an update applies.
-    pub(super) fn body(&self) -> &Value {
-        &self.body
+    pub(super) fn renderer<'a>(&'a self, parent: &'a Parent) -> Renderer<'a> {
+        Renderer {
+            parent,
+            policy: self.policy,
+            released: &self.released,
+            inherited: self.inherited.as_ref(),
+            selector: self.selector.as_ref(),
+            current: &self.rendered,
+        }
     }
 
-    pub(super) fn is_create_only(&self) -> bool {
-        self.options.create_only
+    /// Makes updates apply the `body` of a repair, until the child is rendered anew. A new object does not get it.
+    pub(super) fn use_repaired_body(&mut self, body: Value) {
+        self.rendered.repaired = Some(body);
+    }
+
+    /// Makes the following writes name this installation's Lease.
+    pub(super) fn name_lease(&mut self) {
+        self.rendered.names_lease = true;
+    }
+
+    pub(super) fn named_lease(&self) -> Option<&Key> {
+        self.lease.as_ref().filter(|_| self.rendered.names_lease)
     }
 
     /// The object as it is created.
     pub fn initial(&self) -> &Value {
-        self.initial.as_ref().unwrap_or(self.stated())
+        self.rendered.bodies.create()
     }
 
-    /// The fields that are kept up to date, as the reconciler has stated them.
+    /// The fields that an update applies.
+    pub(super) fn body(&self) -> &Value {
+        self.rendered.body()
+    }
+
+    /// Like [`body`](Self::body), but without the values that a repair has taken from the stored object.
     pub(super) fn stated(&self) -> &Value {
-        self.original.as_ref().unwrap_or(&self.body)
+        &self.rendered.bodies.update
     }
 
-    /// Applies `body` to the stored object from now on. A new object still gets what was stated.
-    pub(super) fn continue_with(&mut self, body: Value) {
-        let stated = core::mem::replace(&mut self.body, body);
-        self.original.get_or_insert(stated);
-    }
-
-    pub(super) fn add_records(&self, object: &mut Value) {
-        let Records { fields, parent, lease } = &self.records;
-        for (name, record) in [(FIELDS_ANNOTATION, fields), (PARENT_ANNOTATION, parent), (LEASE_ANNOTATION, lease)] {
-            if let Some(record) = record {
-                object["metadata"]["annotations"][name] = record.as_str().into();
-            }
-        }
-    }
-
-    /// The hash in its marker.
+    /// The content hash in its marker, which is 0 for a create-only child.
     pub fn hash(&self) -> u64 {
-        Marker::of(&self.body).map_or(0, |marker| marker.hash)
+        self.rendered.hash()
+    }
+
+    pub(super) fn is_create_only(&self) -> bool {
+        self.policy.is_create_only()
     }
 
     /// True for a Job with `run_once`.
     pub fn runs_once(&self) -> bool {
-        self.options.run_once
+        self.policy.runs_once
     }
 
     pub(super) fn is_built_in(&self) -> bool {
-        is_built_in(&self.body)
+        is_built_in(self.body())
     }
 
     /// Whether the child gets an owner reference. It does not if it outlives its parent.
     pub fn has_owner(&self) -> bool {
-        !self.options.outlive_parent
+        self.policy.lifetime != Lifetime::OutlivesParent
     }
 
     /// True if the child is never pruned.
     pub(super) fn is_kept(&self) -> bool {
-        self.options.keep || self.options.outlive_parent
+        self.policy.lifetime != Lifetime::Pruned
     }
 
     /// True if the stored child may rightly differ from a new one: it is create-only, runs once or has released fields.
     pub fn keeps_values(&self) -> bool {
-        self.options.create_only || self.options.run_once || !self.options.released.is_empty()
+        self.is_create_only() || self.policy.runs_once || self.policy.releases_fields
     }
 
     /// True for a StatefulSet whose claims the reconciler allows the library to delete, by recreating it.
@@ -230,7 +196,10 @@ impl Desired {
 
     /// How to delete the child for a change of an immutable field; `None` if it may not be deleted.
     pub(super) fn recreation(&self) -> Option<Dependents> {
-        self.options.recreate.filter(|_| !self.options.create_only)
+        match self.policy.updates {
+            Updates::Recreate(dependents) => Some(dependents),
+            Updates::InPlace | Updates::CreateOnly { .. } => None,
+        }
     }
 
     /// True if the body states a null, which a merge patch would take for a removal.
@@ -238,49 +207,20 @@ impl Desired {
         fn has_null_member(value: &Value) -> bool {
             members(value).any(|(_, member)| member.is_null() || has_null_member(member))
         }
-        self.options.keep_nulls && has_null_member(&self.body)
+        self.policy.keeps_nulls && has_null_member(self.body())
     }
 
     pub(super) fn marker(&self) -> Option<&str> {
-        metadata(&self.body).annotation(ANNOTATION)
-    }
-
-    /// The merge patch of labels that brings a stored object back into its informer; null if it is there.
-    pub(super) fn selector_labels(&self, live: &Value) -> Value {
-        let is_unmatched = |selector: &&LabelSelector| !selector.matches_labels(|name| metadata(live).label(name));
-        self.selector.as_ref().filter(is_unmatched).map_or(Value::Null, |selector| {
-            selector.requirements().map(|one| (one.key(), metadata(&self.body).labels()[one.key()].clone())).collect()
-        })
+        metadata(self.body()).annotation(ANNOTATION)
     }
 
     pub(super) fn is_secret(&self) -> bool {
-        is_secret(&self.body)
+        is_secret(self.body())
     }
 }
 
-pub(super) fn is_secret(body: &Value) -> bool {
-    type_of(body).is("v1", "Secret")
-}
-
-/// The control plane writes the rules of such a ClusterRole.
-fn is_aggregated(body: &Value) -> bool {
-    type_of(body).kind() == "ClusterRole" && is_built_in(body) && body["aggregationRule"].is_object()
-}
-
-fn check_options(mut options: Options, body: &Value) -> Result<Options, String> {
-    if options.recreate.is_some() && (options.keep || options.outlive_parent) {
-        let other = if options.keep { "keep" } else { "outlive_parent" };
-        return Err(format!("{other} and recreate exclude each other, because recreating deletes the contents"));
-    }
-    if options.run_once && !type_of(body).is("batch/v1", "Job") {
-        return Err("run_once is only for a Job of batch/v1".into());
-    }
-    options.create_only |= options.run_once && options.recreate.is_none();
-    Ok(options)
-}
-
-fn normalize_child(body: &mut Value, options: &Options) {
-    if !options.keep_nulls {
+fn normalize_child(body: &mut Value, policy: Policy) {
+    if !policy.keeps_nulls {
         return normalize(body);
     }
     normalize_numbers(body);
@@ -347,7 +287,7 @@ pub(super) fn resource<'a>(
     )
 }
 
-/// No release has applied a copied note in these two places, so no stored hash includes one.
+/// Removes the parent's notes from the child and its Pod template. No stored hash includes a note in these places.
 pub(super) fn remove_copied_notes(body: &mut Value) {
     for pointer in ["/metadata", "/spec/template/metadata"] {
         let Some(metadata) = body.pointer_mut(pointer) else { continue };
@@ -360,6 +300,7 @@ pub(super) fn remove_copied_notes(body: &mut Value) {
     }
 }
 
+/// The key of a child. `own` is its parent's namespace, which is empty for a cluster-scoped parent.
 pub(super) fn key(metadata: MetadataView<'_>, resource: &Resource, own: &str) -> Result<Key, String> {
     let name = metadata.name();
     let namespace =
@@ -376,7 +317,7 @@ pub(super) fn key(metadata: MetadataView<'_>, resource: &Resource, own: &str) ->
 }
 
 /// Removes the metadata that the server owns, and sets the namespace and ownership of a child.
-fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent, options: &Options) -> Result<(), String> {
+fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent, lifetime: Lifetime) -> Result<(), String> {
     for name in SERVER_METADATA.iter().chain(&["namespace"]) {
         remove(metadata, name);
     }
@@ -394,7 +335,10 @@ fn complete_metadata(metadata: &mut Value, key: &Key, parent: &Parent, options: 
     if stated.controller().is_some_and(|owner| !owner.has_uid(&parent.reference.uid)) {
         return Err(format!("{key} names another controlling owner; remove it from metadata.ownerReferences"));
     }
-    let owners = if options.outlive_parent { owners_without(parent, stated) } else { owners_with(parent, stated) };
+    let owners = match lifetime {
+        Lifetime::Pruned | Lifetime::Kept => owners_with(parent, stated),
+        Lifetime::OutlivesParent => owners_without(parent, stated),
+    };
     remove(metadata, "ownerReferences");
     if !items(&owners).is_empty() {
         metadata["ownerReferences"] = owners;
@@ -429,13 +373,4 @@ pub(super) fn move_string_data(secret: &mut Value) -> Result<(), String> {
         secret["data"] = values;
     }
     Ok(())
-}
-
-/// Returns `data`, and leaves only its keys.
-fn take_secret_values(secret: &mut Value) -> Value {
-    let values = remove(secret, "data").unwrap_or_default();
-    for (name, _) in members(&values) {
-        secret["data"][name] = "".into();
-    }
-    values
 }

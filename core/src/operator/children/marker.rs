@@ -14,12 +14,16 @@ pub(super) const LEASE_ANNOTATION: &str = "informer-child-lease";
 pub(in crate::operator) const OWN_ANNOTATIONS: [&str; 4] =
     [ANNOTATION, FIELDS_ANNOTATION, PARENT_ANNOTATION, LEASE_ANNOTATION];
 
+/// The content hash of a create-only child, whose contents are never compared.
+pub(super) const CREATE_ONLY_HASH: u64 = 0;
+
 /// The parsed annotation: the child's parent, content hash and field manager.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Marker<'a> {
     pub(super) parent_uid: &'a str,
-    /// Of the applied body; 0 for a create-only child.
+    /// Of the applied body, or [`CREATE_ONLY_HASH`].
     pub(super) hash: u64,
+    /// The child is never pruned. It has `Child::keep` or `Child::outlive_parent`.
     pub(super) keep: bool,
     pub(super) manager: &'a str,
 }

@@ -1,11 +1,11 @@
 //! [`ChildMemory`]: what a controller remembers about one child between reconciles. It is lost in a restart.
 
+use super::drift::Verified;
 use super::fight::Rewrites;
 use super::immutable::ImmutableField;
 use super::note::{Carried, Note};
 use super::refusal::Refusal;
 use super::repair::Diagnosis;
-use super::step::Verified;
 use crate::object::{Uid, Version};
 use crate::time::Time;
 use alloc::boxed::Box;
@@ -16,19 +16,21 @@ use alloc::vec::Vec;
 #[derive(Clone, Default)]
 pub struct ChildMemory {
     /// The latest state that was up to date.
-    pub(super) last: Option<UpToDate>,
+    last: Option<UpToDate>,
     /// A write was sent since then, so the cache may still show that state wrongly.
-    pub(super) is_unsettled: bool,
-    /// Adding the record of its immutable fields has failed, or would have changed more.
-    pub(super) refuses_record: bool,
-    /// A warning about its copies of the parent's marks was logged.
+    was_written_since: bool,
+    /// The outcome of the last diagnosis, unless the child has been up to date since.
+    diagnosis: Option<Box<CachedDiagnosis>>,
+    /// The child is a Job that runs once, and has succeeded.
+    success: Option<Box<Success>>,
+    /// The values of its released fields when it was last seen.
+    carried: Option<Carried>,
+    /// Adding the fields annotation has failed, or would have changed more, so it is not tried again.
+    pub(super) refuses_fields_annotation: bool,
+    /// A warning about the keys that it inherits from its parent was logged.
     pub(super) has_warned: bool,
     /// The latest writes in a row.
     pub writes: Option<Rewrites>,
-    pub(super) rejection: Option<Box<Rejection>>,
-    pub(super) success: Option<Box<Success>>,
-    /// The values of its released fields when it was last seen.
-    pub(super) carried: Option<Carried>,
 }
 
 /// A state of the child that matched the desired object.
@@ -41,10 +43,10 @@ pub(super) struct UpToDate {
     pub(super) verified: Verified,
 }
 
-/// A rejected apply that could not be repaired.
+/// Why an apply was refused, if no repair helps. It saves the dry runs when the same apply is refused again.
 #[derive(Clone)]
-pub(super) struct Rejection {
-    pub(super) circumstances: Circumstances,
+pub(super) struct CachedDiagnosis {
+    pub(super) key: DiagnosisKey,
     pub(super) refusal: Refusal,
     pub(super) diagnosis: Diagnosis,
     pub(super) expires: Time,
@@ -52,7 +54,7 @@ pub(super) struct Rejection {
 
 /// What a diagnosis depends on, besides the refusal.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct Circumstances {
+pub(super) struct DiagnosisKey {
     pub(super) fingerprint: u64,
     pub(super) uid: String,
     /// The object's generation, or its version if it has none.
@@ -60,12 +62,13 @@ pub(super) struct Circumstances {
     pub(super) immutable_fields: Vec<ImmutableField>,
 }
 
-/// The note of a Job that runs once, and the state of the parent when that was last known to have it.
+/// The success of a Job that runs once.
 #[derive(Clone)]
 pub(super) struct Success {
     pub(super) note: Note,
     pub(super) parent_uid: String,
-    pub(super) parent_version: Version,
+    /// The last version of the parent that was known to have the note. `None` if that is still to be written.
+    pub(super) noted_at: Option<Version>,
 }
 
 impl ChildMemory {
@@ -74,9 +77,59 @@ impl ChildMemory {
         self.last.as_ref().is_some_and(|last| last.uid == *uid)
     }
 
+    /// True if the child was last up to date with the desired object of this fingerprint.
+    pub(super) fn last_matched(&self, fingerprint: u64) -> bool {
+        self.last.as_ref().is_some_and(|last| last.verified.fingerprint == fingerprint)
+    }
+
+    /// True if `version` is older than the last state that was up to date.
+    pub(super) fn is_ahead_of(&self, version: &Version) -> bool {
+        self.last.as_ref().is_some_and(|last| version.is_before(&last.version))
+    }
+
+    /// The last state that was up to date, unless the child has been written since.
+    pub(super) fn up_to_date(&self) -> Option<&UpToDate> {
+        self.last.as_ref().filter(|_| !self.was_written_since)
+    }
+
     /// True if the child was up to date, and has not been written since.
     pub fn is_up_to_date(&self) -> bool {
-        self.last.is_some() && !self.is_unsettled
+        self.up_to_date().is_some()
+    }
+
+    /// Call it before a write is sent, because its outcome may stay unknown.
+    pub(super) fn begin_write(&mut self) {
+        self.was_written_since = true;
+    }
+
+    pub(super) fn set_up_to_date(&mut self, state: UpToDate) {
+        self.last = Some(state);
+        self.was_written_since = false;
+        self.diagnosis = None;
+    }
+
+    pub(super) fn diagnosis(&self) -> Option<&CachedDiagnosis> {
+        self.diagnosis.as_deref()
+    }
+
+    pub(super) fn set_diagnosis(&mut self, diagnosis: CachedDiagnosis) {
+        self.diagnosis = Some(Box::new(diagnosis));
+    }
+
+    pub(super) fn carried(&self) -> Option<&Carried> {
+        self.carried.as_ref()
+    }
+
+    pub(super) fn set_carried(&mut self, carried: Option<Carried>) {
+        self.carried = carried;
+    }
+
+    pub(super) fn success(&self) -> Option<&Success> {
+        self.success.as_deref()
+    }
+
+    pub(super) fn set_success(&mut self, success: Success) {
+        self.success = Some(Box::new(success));
     }
 
     /// True if the child is a Job that runs once and has succeeded.
@@ -95,7 +148,7 @@ impl ChildMemory {
         self.carried = None;
     }
 
-    /// Call it once the note of the Job's success is pruned.
+    /// Call it once the note of the Job's success is pruned, or the Job is to run again.
     pub fn forget_success(&mut self) {
         self.success = None;
     }

@@ -10,9 +10,20 @@
 //!                         └─ otherwise ────► NameTaken
 //! ```
 //!
-//! Every write has the version that it was decided on as a precondition. Every delete is a [`Deletion`], which takes a proof.
+//! A write to the child has the version that it was decided on as a precondition. The TTL of a finished Job, and the
+//! notes on the parent, have only a uid. Every delete is a [`Deletion`], which takes a proof.
+//!
+//! | Term | Meaning |
+//! |---|---|
+//! | [marker] | The annotation `informer-child`, which names a child's parent, field manager and content hash |
+//! | [note] | An annotation of the parent, with what must be known about a child when that does not exist |
+//! | released field | A field that is left to other clients. Its value is [carried](carry) over to a new object. |
+//! | [tracking] key | A deployer's label or annotation on the parent. A child that has it too has [inherited] it. |
+//! | stated, live | As the reconciler has passed the child, and as the server or the cache has it |
 
+mod annotations;
 mod apply;
+mod bodies;
 mod candidates;
 mod carry;
 mod child;
@@ -21,21 +32,24 @@ mod coverage;
 mod created;
 mod deletion;
 mod desired;
+mod drift;
 mod escalation;
 mod fieldset;
 mod fight;
 mod former_parent;
 mod immutable;
+mod inherited;
 mod leftover;
 mod marker;
-mod marks;
 mod memory;
 mod note;
 mod ownership;
 mod parent;
+mod policy;
 mod refusal;
 mod relation;
 mod release;
+mod render;
 mod repair;
 mod restore;
 mod retention;
@@ -44,6 +58,7 @@ mod shared;
 mod step;
 #[cfg(test)]
 mod tests;
+mod tracking;
 mod withdrawal;
 
 pub(crate) use apply::Alteration;

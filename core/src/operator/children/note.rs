@@ -1,6 +1,13 @@
 //! [`Note`]: an annotation of the parent that records what must be known about a child when that does not exist.
 //!
-//! It is a stored format; see `INTERNALS.md`.
+//! It is a stored format; see `INTERNALS.md`. Its words are the format, the fact, its value, whether it outlasts pruning,
+//! the child and the field manager:
+//!
+//! ```text
+//! 1 succeeded 00000000000000ab keep Job/migrate db-operator
+//! 1 released [{"spec":{"replicas":5}}] prune StatefulSet/db db-operator
+//! 1 created - prune Secret/db-password db-operator
+//! ```
 
 use crate::object::{Key, Meta, Resource};
 use crate::operator::json::{members, text};
@@ -55,14 +62,17 @@ impl Note {
         format!("1 {fact} {}/{} {manager}", resource.kind, child.name())
     }
 
+    /// `None` for another field manager's note, and for an unknown format.
     fn parse(text: &str, manager: &str) -> Option<Self> {
         let mut parts = text.strip_prefix("1 ")?.splitn(5, ' ');
         let fact = parts.next()?;
         let value = parts.next()?;
         let keep = parts.next()? != "prune";
         let _child = parts.next()?;
+        if parts.next()? != manager {
+            return None;
+        }
         match fact {
-            _ if parts.next()? != manager => None,
             "succeeded" => Some(Note::Succeeded { template: u64::from_str_radix(value, 16).ok()?, keep }),
             "released" => Some(Note::Released(Carried(value.replace(ESCAPED_SPACE, " ")))),
             "created" => Some(Note::Created),
@@ -71,11 +81,16 @@ impl Note {
     }
 }
 
+/// The `Kind/name` of the child in the text of a note.
+pub(super) fn noted_child(text: &str) -> Option<&str> {
+    text.split(' ').nth(4)
+}
+
 /// The notes of one field manager on a parent, by the names of their annotations.
 #[derive(Debug, Default)]
 pub struct Notes {
     /// Each note and its text.
-    pub(super) notes: BTreeMap<String, (Note, String)>,
+    notes: BTreeMap<String, (Note, String)>,
     /// The annotations that are set to [`PERMISSION`].
     permissions: BTreeSet<String>,
 }
@@ -104,6 +119,11 @@ impl Notes {
         parsed
     }
 
+    /// The note in the annotation of this name.
+    pub(super) fn named(&self, name: &str) -> Option<&Note> {
+        self.notes.get(name).map(|(note, _)| note)
+    }
+
     /// True if the annotation of this name is a note or a permission.
     pub(super) fn has(&self, name: &str) -> bool {
         self.notes.contains_key(name) || self.permits_creation(name)
@@ -123,7 +143,7 @@ impl Notes {
     /// The name of the claim whose creation the annotation `name` records.
     pub(crate) fn created_claim(&self, name: &str) -> Option<&str> {
         let (_, text) = self.notes.get(name).filter(|(note, _)| *note == Note::Created)?;
-        text.split(' ').nth(4)?.strip_prefix("PersistentVolumeClaim/")
+        noted_child(text)?.strip_prefix("PersistentVolumeClaim/")
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -135,19 +155,26 @@ impl Notes {
         self.notes.values().any(|(note, _)| matches!(note, Note::Released(_)))
     }
 
-    /// The names of the kept notes beyond [`MAX_KEPT`]. A note has no time, so those are the lowest names in the longest
-    /// series, such as `backup-N`. That leaves the note of a rare Job, such as a migration.
+    /// The names of the kept notes beyond [`MAX_KEPT`] that are not `wanted`.
+    ///
+    /// A note has no time, so those are the lowest names in the longest series. Of `migrate-1` and `backup-1` to
+    /// `backup-257`, they are `backup-1` and `backup-2`. That leaves the note of a rare Job.
     pub(crate) fn surplus(&self, wanted: &BTreeSet<String>) -> Vec<&str> {
         let mut series = BTreeMap::<_, BTreeSet<_>>::new();
         for (name, (note, text)) in self.notes.iter().filter(|(name, _)| !wanted.contains(*name)) {
-            if let (Note::Succeeded { keep: true, .. }, Some(job)) = (note, text.split(' ').nth(4)) {
+            if let (Note::Succeeded { keep: true, .. }, Some(job)) = (note, noted_child(text)) {
                 let stem = job.rsplit_once('-').map(|(stem, _)| stem);
+                // The length comes first, so that `backup-9` precedes `backup-10`.
                 series.entry(stem).or_default().insert((job.len(), job, name.as_str()));
             }
         }
-        let excess = MAX_KEPT..series.values().map(BTreeSet::len).sum();
-        let oldest = excess.filter_map(|_| series.values_mut().max_by_key(|jobs| jobs.len())?.pop_first());
-        oldest.map(|(_, _, name)| name).collect()
+        let count = series.values().map(BTreeSet::len).sum();
+        let mut surplus = Vec::new();
+        for _ in MAX_KEPT..count {
+            let longest = series.values_mut().max_by_key(|jobs| jobs.len());
+            surplus.extend(longest.and_then(BTreeSet::pop_first).map(|(_, _, name)| name));
+        }
+        surplus
     }
 
     /// The names of the notes that are removed when their child is no longer applied.

@@ -1,8 +1,8 @@
 //! [`Parent`]: the state that a set of children was computed from.
 
 use super::marker::Marker;
-use super::marks::Marks;
 use super::note::{NOTE_PREFIX, Note, Notes};
+use super::tracking::TrackingKeys;
 use crate::object::{
     Key, LossyObjectMeta, Meta, Obj, Object, OwnerError, OwnerReference, Resource, Version, controller_reference,
     stored_version,
@@ -32,8 +32,10 @@ pub struct Parent {
     pub version: Version,
     /// What this controller has recorded on it.
     pub notes: Notes,
-    pub(super) marks: Marks,
+    pub(super) tracking_keys: TrackingKeys,
+    /// The parent is being deleted with the orphan policy, so its children stay.
     pub(super) is_orphaning: bool,
+    /// A hash of them, without the notes.
     labels_and_annotations: u64,
 }
 
@@ -57,7 +59,7 @@ impl Parent {
             key: object.key().to_key(),
             reference: controller_reference(object)?,
             notes: Notes::of(metadata, &manager),
-            marks: Marks::of(metadata),
+            tracking_keys: TrackingKeys::of(metadata),
             manager,
             generation: metadata.generation(),
             is_terminating: metadata.is_terminating(),
@@ -82,7 +84,9 @@ impl Parent {
         (self.is_terminating && !is_restored).then_some(ConfirmedParent { is_terminating: true })
     }
 
+    /// True if `live` is this parent, is not being deleted, and would give the same children.
     pub(super) fn is_current(&self, live: &LossyObjectMeta) -> bool {
+        // Without a generation, only the version shows that the spec is unchanged.
         let has_same_inputs = self.generation.is_some()
             && self.generation == live.generation
             && self.labels_and_annotations == labels_and_annotations(live);
@@ -91,8 +95,9 @@ impl Parent {
             && (self.version == *live.resource_version || has_same_inputs)
     }
 
-    /// A hash that changes with each edit.
+    /// A hash that changes with each edit of the spec, the labels or the annotations.
     pub(crate) fn edition(&self) -> u64 {
+        // The version stands in for a missing generation.
         let contents = self.generation.ok_or(self.version.as_str());
         FixedState::default().hash_one((contents, self.labels_and_annotations))
     }
@@ -102,6 +107,7 @@ impl Parent {
         format!("{}-repair", self.manager)
     }
 
+    /// True if `marker` names this parent and this controller.
     pub(super) fn wrote(&self, marker: &Marker<'_>) -> bool {
         marker.parent_uid == self.reference.uid && marker.manager == &*self.manager
     }
@@ -109,7 +115,8 @@ impl Parent {
 
 fn labels_and_annotations(metadata: &impl Meta) -> u64 {
     let annotations = metadata.annotations().filter(|(name, _)| !name.starts_with(NOTE_PREFIX));
-    let pairs = metadata.labels().chain([("", "")]).chain(annotations);
+    let separator = ("", "");
+    let pairs = metadata.labels().chain([separator]).chain(annotations);
     pairs.fold(0, |hash, pair| FixedState::default().hash_one((hash, pair)))
 }
 
@@ -139,13 +146,14 @@ impl Note {
 impl Notes {
     /// The note about a child of `parent`.
     pub fn get(&self, parent: &Parent, resource: &Resource, child: &Key) -> Option<Note> {
-        if self.notes.is_empty() {
+        if self.is_empty() {
             return None;
         }
-        self.notes.get(&Note::name(parent, resource, child)).map(|(note, _)| note.clone())
+        self.named(&Note::name(parent, resource, child)).cloned()
     }
 }
 
+/// The merge patch of these annotations. Its uid keeps it from changing a later parent of the same name.
 pub(super) fn annotations_patch(parent: &Parent, annotations: Value) -> Value {
     json!({"metadata": {"uid": parent.reference.uid, "annotations": annotations}})
 }

@@ -30,8 +30,8 @@ pub(super) enum Relation<'a> {
 }
 
 impl<'a> Relation<'a> {
-    /// Classifies `live`. `was_applied` is true if this process has applied an object with the same uid for `parent`.
-    pub(super) fn of(live: &'a Value, parent: &Parent, was_applied: bool) -> Self {
+    /// Classifies `live`. `is_known_child` makes an object without a marker or an owner count as the parent's.
+    pub(super) fn of(live: &'a Value, parent: &Parent, is_known_child: bool) -> Self {
         let owner = metadata(live).controller();
         if let Some(owner) = owner.filter(|owner| !owner.has_uid(&parent.reference.uid)) {
             return Relation::Controlled(owner);
@@ -44,9 +44,14 @@ impl<'a> Relation<'a> {
                 Relation::OtherManager(marker.manager)
             }
             Some(_) | None if owner.is_some() => Relation::Legacy,
-            Some(_) | None if was_applied || has_our_entry() => Relation::Unmarked,
+            Some(_) | None if is_known_child || has_our_entry() => Relation::Unmarked,
             Some(_) | None => Relation::Unowned,
         }
+    }
+
+    /// True if `live` has this parent's marker, and no other controlling owner.
+    pub(super) fn is_marked(live: &'a Value, parent: &Parent) -> bool {
+        Relation::of(live, parent, false) == Relation::Marked
     }
 
     /// Why the object may not be written, if it may not.

@@ -1,7 +1,15 @@
 //! [`Retention`]: why a child that a complete reconcile has not applied may have to stay.
+//!
+//! | Kind | Retention | [Irreplaceable](has_irreplaceable_data) |
+//! |---|---|---|
+//! | PersistentVolumeClaim | `HoldsData` | yes |
+//! | PersistentVolume, Namespace, StatefulSet, CustomResourceDefinition | `HoldsData` | no |
+//! | A create-only Secret or ConfigMap | `HoldsData` | yes |
+//! | Any other Secret or ConfigMap, and ServiceAccount | `WhileInUse` | no |
+//! | Any other kind | `None` | no |
 
 use super::coverage::is_built_in_group;
-use super::marker::content_hash;
+use super::marker::{CREATE_ONLY_HASH, content_hash};
 use crate::object::Resource;
 use crate::operator::json::{items, members};
 use serde_json::Value;
@@ -32,11 +40,22 @@ impl Retention {
     /// The retention of one child. A create-only Secret or ConfigMap has contents that its reconciler cannot state again.
     pub(crate) fn of_child(resource: &Resource, child: &Value) -> Self {
         match Retention::of(resource) {
-            Retention::WhileInUse if content_hash(child) == Some(0) && resource.plural != "serviceaccounts" => {
+            Retention::WhileInUse
+                if content_hash(child) == Some(CREATE_ONLY_HASH) && resource.plural != "serviceaccounts" =>
+            {
                 Retention::HoldsData
             }
             retention @ (Retention::None | Retention::WhileInUse | Retention::HoldsData) => retention,
         }
+    }
+}
+
+/// True if a new object would not have the data of a lost one, and so would hide the loss.
+pub(super) fn has_irreplaceable_data(resource: &Resource, is_create_only: bool) -> bool {
+    match (&*resource.group, &*resource.plural) {
+        ("", "persistentvolumeclaims") => true,
+        ("", "secrets" | "configmaps") => is_create_only,
+        _ => false,
     }
 }
 

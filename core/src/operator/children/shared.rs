@@ -3,8 +3,9 @@
 //! Each parent applies as a field manager of its own, whose entry in `managedFields` is the only record. No apply is forced,
 //! because withdrawing a field that was taken from its owner would remove it.
 
+use super::bodies::is_secret;
 use super::child::{Child, Options};
-use super::desired::{SERVER_METADATA, is_secret, key, move_string_data, remove_copied_notes, resource};
+use super::desired::{SERVER_METADATA, key, move_string_data, remove_copied_notes, resource};
 use super::fieldset::{ListKeys, unstated};
 use super::leftover::Leftover;
 use super::marker::{Marker, OWN_ANNOTATIONS};

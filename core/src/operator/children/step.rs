@@ -1,9 +1,25 @@
 //! [`ChildStep`]: the next request that brings a child to its desired state.
+//!
+//! A missing child is created. A cached one is done or updated if that is certainly right, and is otherwise read. For
+//! an object from the server, the first row that fits decides:
+//!
+//! | The object | Step |
+//! |---|---|
+//! | Is being deleted | `AwaitDeletion` |
+//! | Belongs to someone else; see [`Relation`] | `NameTaken` |
+//! | Was kept for another parent, and has no controlling owner | `CheckFormerParent`, once |
+//! | Has no controlling owner, and would be adopted | `ConfirmParent`, once |
+//! | Has the right owner, and no [`Drift`] | `Done` |
+//! | Keeps its contents, or must lose its owner reference | `Patch` of its metadata |
+//! | Needs other `managedFields` before an apply | `Patch` of those |
+//! | Has a map or list where a null is stated | `JsonPatch` |
+//! | Otherwise | `Apply` |
 
-use super::child::Options;
-use super::coverage::{Coverage, coverage, is_built_in};
+use super::annotations::Annotations;
+use super::coverage::is_built_in;
 use super::desired::{Desired, owners_with, owners_without};
-use super::marker::{ANNOTATION, Marker, content_hash};
+use super::drift::{Drift, Verified};
+use super::marker::{ANNOTATION, CREATE_ONLY_HASH, Marker, content_hash};
 use super::note::Carried;
 use super::ownership::Ownership;
 use super::parent::Parent;
@@ -25,15 +41,6 @@ pub(super) const ANCHOR: &str = "generateName";
 
 /// The two names of one field of a Pod. The server fills in each from the other.
 const SERVICE_ACCOUNT: [&str; 2] = ["serviceAccountName", "serviceAccount"];
-
-/// A state of a child that is known to match a desired body.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Verified {
-    /// The [`Desired::fingerprint`].
-    pub(super) fingerprint: u64,
-    /// The child's generation then.
-    pub(super) generation: Option<i64>,
-}
 
 /// What is known about the stored object.
 #[derive(Clone, Debug)]
@@ -66,19 +73,29 @@ impl Stored {
 
 /// What the controller knows besides the object.
 #[derive(Default)]
-pub(super) struct Known {
+pub(super) struct Facts<'a> {
     /// An earlier state of the object with the same uid.
     pub(super) verified: Option<Verified>,
-    /// This process has applied the object with the same uid for this parent.
-    pub(super) was_applied: bool,
+    /// The object is this parent's even if it has no marker.
+    pub(super) is_known_child: bool,
     /// The object is a Job that runs once and has succeeded, so its contents stay.
-    pub(super) has_run: bool,
+    pub(super) is_finished_job: bool,
     /// [`ChildStep::ConfirmParent`] is done.
     pub(super) is_parent_confirmed: bool,
     /// The uid that [`ChildStep::CheckFormerParent`] has shown to be gone.
-    pub(super) deleted_parent: Option<String>,
+    pub(super) deleted_parent: Option<&'a str>,
     /// The values that a new object gets.
-    pub(super) carried: Option<Carried>,
+    pub(super) carried: Option<&'a Carried>,
+    /// What a write of the marker also sets, if anything.
+    pub(super) annotations: Option<Annotations<'a>>,
+}
+
+impl Facts<'_> {
+    fn annotate(&self, object: &mut Value) {
+        if let Some(annotations) = self.annotations {
+            annotations.add_to(object);
+        }
+    }
 }
 
 /// The next request for a child.
@@ -104,15 +121,6 @@ pub(super) enum ChildStep {
     Apply(Value),
 }
 
-/// Whether an object that has the desired marker still has the desired contents.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Drift {
-    None,
-    /// The object suggests it, but a cache may only be hiding something.
-    Likely,
-    Certain,
-}
-
 /// What an object from the server needs, given that it may be written.
 enum Need {
     /// The object has no controlling owner, so writing it would adopt it. The parent must still exist for that.
@@ -126,99 +134,101 @@ enum Need {
 }
 
 impl Desired {
-    pub(super) fn next_step(&self, parent: &Parent, stored: &Stored, known: &Known) -> ChildStep {
+    pub(super) fn next_step(&self, parent: &Parent, stored: &Stored, facts: &Facts<'_>) -> ChildStep {
         match stored {
-            Stored::Missing => self.step_to_create(known.carried.as_ref()),
-            Stored::Cached(live) => self.step_from_cache(parent, live, known),
-            Stored::Read(live) => self.step_from_server(parent, live, known),
+            Stored::Missing => self.step_to_create(facts),
+            Stored::Cached(live) => self.step_from_cache(parent, live, facts),
+            Stored::Read(live) => self.step_from_server(parent, live, facts),
         }
     }
 
     /// Why writing `live` adopts it, if it does.
-    pub(super) fn adoption(&self, parent: &Parent, live: &Value, was_applied: bool) -> Option<String> {
+    pub(super) fn adoption(&self, parent: &Parent, live: &Value, is_known_child: bool) -> Option<String> {
         let lacks_owner = self.has_owner() && metadata(live).controller().is_none();
-        Relation::of(live, parent, was_applied).adoption(lacks_owner)
+        Relation::of(live, parent, is_known_child).adoption(lacks_owner)
     }
 
-    fn step_to_create(&self, carried: Option<&Carried>) -> ChildStep {
-        let mut body = self.new_object(carried);
+    fn step_to_create(&self, facts: &Facts<'_>) -> ChildStep {
+        let mut body = self.new_object(facts.carried);
+        facts.annotate(&mut body);
         add_anchor(&mut body);
         body["metadata"]["resourceVersion"] = MUST_NOT_EXIST.into();
         ChildStep::Apply(body)
     }
 
     /// The cache decides only the two common cases: nothing to do, and an apply that removes nothing.
-    fn step_from_cache(&self, parent: &Parent, live: &Value, known: &Known) -> ChildStep {
-        if Relation::of(live, parent, false) != Relation::Marked
+    fn step_from_cache(&self, parent: &Parent, live: &Value, facts: &Facts<'_>) -> ChildStep {
+        if !Relation::is_marked(live, parent)
             || !self.has_right_owner(parent, live)
             || metadata(live).is_terminating()
-            || known.has_run
+            || facts.is_finished_job
         {
             return ChildStep::Read;
         }
-        match self.drift(parent, live, known.verified) {
+        match self.drift(parent, live, facts.verified) {
             Drift::None => ChildStep::Done,
             Drift::Likely => ChildStep::Read,
-            Drift::Certain => self.apply_from_cache(parent, live).map_or(ChildStep::Read, ChildStep::Apply),
+            Drift::Certain => self.apply_from_cache(parent, live, facts).map_or(ChildStep::Read, ChildStep::Apply),
         }
     }
 
     /// The body to apply to a cached object, if the apply removes no field and needs no patch before it.
-    fn apply_from_cache(&self, parent: &Parent, live: &Value) -> Option<Value> {
-        let Options { create_only, keep_nulls, released, .. } = &self.options;
-        if *create_only || *keep_nulls || !released.is_empty() || managed_fields(live).is_empty() {
+    fn apply_from_cache(&self, parent: &Parent, live: &Value, facts: &Facts<'_>) -> Option<Value> {
+        let policy = self.policy;
+        if policy.is_create_only() || policy.keeps_nulls || policy.releases_fields || managed_fields(live).is_empty() {
             return None;
         }
-        let body = self.body_for(live);
+        let body = self.body_for(live, facts);
         let mut ownership = Ownership::of(live, &parent.manager);
         ownership.take_over(&body, parent, &Relation::Marked);
         (ownership.dropped(&body).is_null() && ownership.into_entries().is_none()).then_some(body)
     }
 
-    fn step_from_server(&self, parent: &Parent, live: &Value, known: &Known) -> ChildStep {
+    fn step_from_server(&self, parent: &Parent, live: &Value, facts: &Facts<'_>) -> ChildStep {
         if metadata(live).is_terminating() {
             return ChildStep::AwaitDeletion;
         }
-        let relation = Relation::of(live, parent, known.was_applied);
-        if let Some(conflict) = relation.conflict(self.options.adopt) {
+        let relation = Relation::of(live, parent, facts.is_known_child);
+        if let Some(conflict) = relation.conflict(self.policy.may_adopt) {
             return ChildStep::NameTaken(conflict);
         }
         // A child that outlives its parent has no owner reference to show that it still has one.
         if let Relation::Inherited(Marker { keep: true, parent_uid, .. }) = relation {
-            if metadata(live).controller().is_none() && known.deleted_parent.as_deref() != Some(parent_uid) {
+            if metadata(live).controller().is_none() && facts.deleted_parent != Some(parent_uid) {
                 return ChildStep::CheckFormerParent(parent_uid.into());
             }
         }
-        match self.need(parent, live, &relation, known) {
+        match self.need(parent, live, &relation, facts) {
             Need::ConfirmedParent => ChildStep::ConfirmParent,
             Need::Nothing => ChildStep::Done,
-            Need::Metadata { labels } => self.patch_metadata(parent, live, labels),
-            Need::Contents => self.step_to_update(parent, live, &relation),
+            Need::Metadata { labels } => self.patch_metadata(parent, live, labels, facts),
+            Need::Contents => self.step_to_update(parent, live, &relation, facts),
         }
     }
 
-    fn need(&self, parent: &Parent, live: &Value, relation: &Relation<'_>, known: &Known) -> Need {
+    fn need(&self, parent: &Parent, live: &Value, relation: &Relation<'_>, facts: &Facts<'_>) -> Need {
         // The garbage collector removes the reference when the parent is deleted with the orphan policy.
-        let is_controlled = metadata(live).controller().is_some();
-        if !is_controlled && (self.has_owner() || *relation != Relation::Marked) && !known.is_parent_confirmed {
+        let is_rightly_ownerless = !self.has_owner() && *relation == Relation::Marked;
+        let is_adoption = metadata(live).controller().is_none() && !is_rightly_ownerless;
+        if is_adoption && !facts.is_parent_confirmed {
             return Need::ConfirmedParent;
         }
 
         let has_right_owner = self.has_right_owner(parent, live);
-        let labels = if self.options.create_only { self.selector_labels(live) } else { Value::Null };
-        if has_right_owner && labels.is_null() && self.drift(parent, live, known.verified) == Drift::None {
+        let labels = if self.is_create_only() { self.selector_labels(live) } else { Value::Null };
+        if has_right_owner && labels.is_null() && self.drift(parent, live, facts.verified) == Drift::None {
             return Need::Nothing;
         }
+
+        let keeps_contents = self.is_create_only() || facts.is_finished_job;
         // An apply does not remove an owner reference that another client wrote.
-        if self.options.create_only || known.has_run || (!self.has_owner() && !has_right_owner) {
-            return Need::Metadata { labels };
-        }
-        Need::Contents
+        let must_lose_owner = !self.has_owner() && !has_right_owner;
+        if keeps_contents || must_lose_owner { Need::Metadata { labels } } else { Need::Contents }
     }
 
     /// Returns the apply, or a patch that must precede it: first of the field ownership, then of explicit nulls.
-    fn step_to_update(&self, parent: &Parent, live: &Value, relation: &Relation<'_>) -> ChildStep {
-        let mut body = self.body_for(live);
+    fn step_to_update(&self, parent: &Parent, live: &Value, relation: &Relation<'_>, facts: &Facts<'_>) -> ChildStep {
+        let mut body = self.body_for(live, facts);
         let mut ownership = Ownership::of(live, &parent.manager);
         ownership.take_over(&body, parent, relation);
         for released in &self.released {
@@ -241,43 +251,24 @@ impl Desired {
     /// The JSON patch that sets stored maps and lists to null where `body` states a null, if there are any.
     fn nulls_patch(&self, body: &Value, live: &Value) -> Option<Value> {
         let mut operations = Vec::new();
-        if self.options.keep_nulls {
+        if self.policy.keeps_nulls {
             replace_with_nulls(body, live, "", &mut operations);
         }
         guarded_operations(operations, live)
     }
 
-    /// Compares the marker, and then the contents.
-    pub(super) fn drift(&self, parent: &Parent, live: &Value, verified: Option<Verified>) -> Drift {
-        if metadata(live).annotation(ANNOTATION) != self.marker() {
-            return Drift::Certain;
+    /// The merge patch of labels that brings `live` back into its informer; null if it is there.
+    fn selector_labels(&self, live: &Value) -> Value {
+        let Some(selector) = &self.selector else { return Value::Null };
+        if selector.matches_labels(|name| metadata(live).label(name)) {
+            return Value::Null;
         }
-        if self.options.create_only {
-            return Drift::None;
-        }
-        let generation = verified.filter(|then| then.fingerprint == self.fingerprint).and_then(|then| then.generation);
-        let is_same_generation = generation.map(|then| metadata(live).generation() == Some(then));
-        let is_likely = match coverage(&self.body, live, &parent.manager) {
-            Coverage::Complete => false,
-            Coverage::Unverified => is_same_generation == Some(false),
-            Coverage::Doubtful => is_same_generation != Some(true),
-            Coverage::Lost(_) => return Drift::Certain,
-        };
-        match self.changed_secret_key(live) {
-            Some(key) if live["data"][key].is_string() => Drift::Certain,
-            Some(_) => Drift::Likely,
-            None if is_likely => Drift::Likely,
-            None => Drift::None,
-        }
+        let labels = metadata(self.body()).labels();
+        selector.requirements().map(|required| (required.key(), labels[required.key()].clone())).collect()
     }
 
-    /// The marker's hash leaves a Secret's values out, and a write to `stringData` changes them without taking ownership.
-    pub(super) fn changed_secret_key<'a>(&'a self, live: &Value) -> Option<&'a str> {
-        let mut values = members(&self.body["data"]).filter(|_| self.is_secret());
-        values.find(|(key, value)| live["data"][key] != **value).map(|(key, _)| key.as_str())
-    }
-
-    /// The garbage collector cannot follow a reference to an API version that is no longer served.
+    /// True if `live` has exactly the desired reference to the parent, or none if it outlives that. The garbage
+    /// collector cannot follow a reference to an API version that is no longer served.
     fn has_right_owner(&self, parent: &Parent, live: &Value) -> bool {
         let reference = &parent.reference;
         if !self.has_owner() {
@@ -291,30 +282,30 @@ impl Desired {
         })
     }
 
-    fn patch_metadata(&self, parent: &Parent, live: &Value, labels: Value) -> ChildStep {
-        let owners = if self.has_owner() { owners_with } else { owners_without };
+    fn patch_metadata(&self, parent: &Parent, live: &Value, labels: Value, facts: &Facts<'_>) -> ChildStep {
+        let owners =
+            if self.has_owner() { owners_with(parent, metadata(live)) } else { owners_without(parent, metadata(live)) };
         // The patch leaves the contents alone, so the desired hash would hide a change that is still to be applied.
-        let hash = if self.options.create_only { 0 } else { content_hash(live).unwrap_or(0) };
-        let marker = Marker::of(&self.body).map(|marker| Marker { hash, ..marker }.to_string());
-        let mut metadata =
-            json!({"annotations": {ANNOTATION: marker}, "ownerReferences": owners(parent, metadata(live))});
+        let hash = if self.is_create_only() { CREATE_ONLY_HASH } else { content_hash(live).unwrap_or(0) };
+        let marker = Marker::of(self.body()).map(|marker| Marker { hash, ..marker }.to_string());
+        let mut metadata = json!({"annotations": {ANNOTATION: marker}, "ownerReferences": owners});
         if !labels.is_null() {
             metadata["labels"] = labels;
         }
         let mut patch = json!({"metadata": metadata});
-        self.add_records(&mut patch);
+        facts.annotate(&mut patch);
         ChildStep::Patch(guarded(patch, live))
     }
 
     /// The body of an apply to `live`.
-    fn body_for(&self, live: &Value) -> Value {
-        let mut body = self.body.clone();
+    fn body_for(&self, live: &Value, facts: &Facts<'_>) -> Value {
+        let mut body = self.body().clone();
         let owned = union(managed_fields(live));
         for released in &self.released {
             released.initialize_new_items(&mut body, self.initial(), live);
             released.preserve(&mut body, live, &owned);
         }
-        self.add_records(&mut body);
+        facts.annotate(&mut body);
         if text(&live["metadata"][ANCHOR]).is_empty() {
             add_anchor(&mut body);
         }

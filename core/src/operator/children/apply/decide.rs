@@ -1,27 +1,37 @@
-//! Decides from the stored object, and asks the server for what that does not show.
+//! Chooses the next request from the stored object.
+//!
+//! A Job that runs once has [a table of its own](super::job). For any other child, [`ChildStep`] says what the object
+//! needs, and the mode of the call what becomes of that:
+//!
+//! | Step | `Write` | `Plan` | `ReadOnly` |
+//! |---|---|---|---|
+//! | `Done` | Finish | Finish, or try the patches so far in a dry run | Finish |
+//! | `Read` | Read the child | The same | The same |
+//! | `NameTaken` | Fail | The same | The same |
+//! | `AwaitDeletion` | Note its released values if needed, and fail | The same | Fail |
+//! | `CheckFormerParent`, `ConfirmParent` | Read that parent | The same | Fail |
+//! | `Patch`, `JsonPatch` | Send it | Patch our copy of the child | Fail |
+//! | `Apply` | Read the schema and [check a creation](super::creation) if needed; send it | The same, as a dry run | Fail |
 
-use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, PatchFormat, Schema, Setting, State};
+use super::state::{AdoptionState, SchemaUse};
+use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, PatchFormat, State};
 use crate::object::Version;
-use crate::operator::children::former_parent::FormerParent;
-use crate::operator::children::immutable::ImmutableField;
+use crate::operator::children::inherited::InheritedKey;
 use crate::operator::children::marker::content_hash;
-use crate::operator::children::note::Carried;
-use crate::operator::children::refusal::Refusal;
 use crate::operator::children::relation::Relation;
+use crate::operator::children::render::Baseline;
 use crate::operator::children::repair::has_contents;
-use crate::operator::children::step::{ChildStep, Stored};
-use crate::operator::view::{metadata, type_of};
+use crate::operator::children::step::{ChildStep, Facts, Stored};
+use crate::operator::view::metadata;
 use crate::time::Duration;
 use alloc::format;
-use alloc::string::String;
-use alloc::vec::Vec;
 use serde_json::Value;
 
 /// Enough for an adoption, a repair or recreation, the reads that they need, and four conflicts.
 const MAX_DECISIONS: u32 = 22;
 
-/// A field that a CRD has made immutable within this time is left out of a record.
-const SCHEMA_AGE_FOR_RECORD: Duration = Duration::from_secs(600);
+/// A field that a CRD has made immutable within this time is left out of the fields annotation.
+const SCHEMA_AGE_FOR_ANNOTATION: Duration = Duration::from_secs(600);
 
 impl Apply<'_> {
     pub(super) fn decide_on(&mut self, stored: Stored) -> ApplyStep {
@@ -33,65 +43,107 @@ impl Apply<'_> {
         if let Err(failure) = self.count_decision() {
             return ApplyStep::Fail(failure);
         }
-        if self.desired.copies.is_some() && !self.stored.object().is_null() {
-            self.desired.match_copies(self.setting.parent, self.stored.object());
-            self.prepare_records();
-            // The cache may omit a template that has copies.
-            if matches!(&self.stored, Stored::Cached(live) if content_hash(live) != Some(self.desired.hash())) {
-                return self.read();
-            }
-        } else if self.desired.keep_claim_labels(self.setting.parent, self.stored.object()) {
-            self.prepare_records();
+        self.desired.render_for(self.setting.parent, Baseline::of(self.stored.object()));
+        if self.may_hide_inherited_keys() {
+            return self.read();
         }
-        self.warn_about_copies();
+        self.warn_about_inherited_keys();
         if let Some(step) = self.decide_about_job() {
             return step;
         }
-        if self.is_ours(self.stored.object()) {
+        if self.is_ours(self.stored()) {
             self.remember_released_values();
         }
-        let last = self.memory.last.as_ref().filter(|last| last.uid == *self.stored_uid());
-        self.known.verified = last.filter(|_| !self.memory.is_unsettled).map(|last| last.verified);
-        let is_repair = last.is_some_and(|last| last.verified.fingerprint == self.desired.fingerprint);
-        if is_repair && self.desired.is_overwritten(self.setting.parent, self.stored.object()) {
+        if self.is_overwritten() {
             // Only this shows the other installation whom it fights.
-            self.desired.records.lease = self.desired.lease.as_ref().map(|lease| format!("1 {lease}"));
+            self.desired.name_lease();
         }
-        // An administrator may have put a lost password back by hand.
-        self.known.was_applied = last.is_some() || self.has_existed();
-        self.known.has_run = self.has_finished_job();
-        self.known.carried = if self.stored.object().is_null() { self.carried().cloned() } else { None };
+        let step = self.desired.next_step(self.setting.parent, &self.stored, &self.facts());
+        self.take(step)
+    }
 
-        match self.desired.next_step(self.setting.parent, &self.stored, &self.known) {
-            ChildStep::NameTaken(why) => ApplyStep::Fail(ApplyFailure::NameTaken(why)),
+    /// Follows the module's table.
+    fn take(&mut self, step: ChildStep) -> ApplyStep {
+        match step {
             ChildStep::Done if self.unpatched.is_some() => self.rehearse_change(None),
-            ChildStep::Done => self.rest(),
+            ChildStep::Done => self.finish_unchanged(),
             ChildStep::Read => self.read(),
+            ChildStep::NameTaken(why) => ApplyStep::Fail(ApplyFailure::NameTaken(why)),
             _ if self.setting.mode == ApplyMode::ReadOnly => {
                 ApplyStep::Fail(ApplyFailure::TryAgain("its parent is being deleted".into()))
             }
-            ChildStep::AwaitDeletion if self.has_existed() => ApplyStep::Fail(ApplyFailure::TryAgain(
-                "it is being deleted, and a new one would not have its data; save that now".into(),
-            )),
-            ChildStep::AwaitDeletion => match self.values_note() {
-                Some(note) => self.send(State::NotingValues, ApplyRequest::PatchParent(self.note_patch(&note))),
-                None => ApplyStep::Fail(ApplyFailure::Terminating),
-            },
-            ChildStep::ConfirmParent => self.send(State::ConfirmingParent, ApplyRequest::GetParent),
+            ChildStep::AwaitDeletion => self.await_deletion(),
             ChildStep::CheckFormerParent(uid) => self.check_former_parent(uid),
-            ChildStep::Apply(_) if self.needs_schema() => self.read_schema_for_record(),
-            ChildStep::Apply(body) => {
-                self.decide_about_creation().unwrap_or_else(|| self.write(PatchFormat::Apply, body))
+            ChildStep::ConfirmParent => {
+                self.send(State::Adoption(AdoptionState::ConfirmingParent), ApplyRequest::GetParent)
             }
             ChildStep::Patch(body) => self.write(PatchFormat::Merge, body),
             ChildStep::JsonPatch(body) => self.write(PatchFormat::Json, body),
+            ChildStep::Apply(_) if self.annotations().needs_schema() => self.read_schema_for_annotation(),
+            ChildStep::Apply(body) => {
+                self.decide_about_creation().unwrap_or_else(|| self.write(PatchFormat::Apply, body))
+            }
+        }
+    }
+
+    fn facts(&self) -> Facts<'_> {
+        let last = self.memory.up_to_date().filter(|last| last.uid == *self.stored_uid());
+        Facts {
+            verified: last.map(|last| last.verified),
+            is_known_child: self.is_known_child(),
+            is_finished_job: self.is_finished_job(),
+            is_parent_confirmed: self.progress.is_parent_confirmed,
+            deleted_parent: self.progress.deleted_parent.as_deref(),
+            carried: self.history.carried(&self.memory),
+            annotations: Some(self.annotations()),
+        }
+    }
+
+    /// True if this process has applied the stored object. Any object also counts as an irreplaceable child that has
+    /// existed, because an administrator may have put a lost password back by hand.
+    pub(super) fn is_known_child(&self) -> bool {
+        self.memory.was_applied(self.stored_uid()) || self.history.has_existed()
+    }
+
+    /// True if another installation has replaced what this process has applied, and still desires.
+    fn is_overwritten(&self) -> bool {
+        self.memory.was_applied(self.stored_uid())
+            && self.memory.last_matched(self.desired.fingerprint)
+            && self.desired.is_overwritten(self.setting.parent, self.stored())
+    }
+
+    /// True if the cached object differs from the desired one, and the cache may omit a template with inherited keys.
+    fn may_hide_inherited_keys(&self) -> bool {
+        let Stored::Cached(live) = &self.stored else { return false };
+        self.desired.inherited.is_some() && !live.is_null() && content_hash(live) != Some(self.desired.hash())
+    }
+
+    /// Warns once for each child.
+    fn warn_about_inherited_keys(&mut self) {
+        let Some(inherited) = self.desired.inherited.as_ref().filter(|_| !self.memory.has_warned) else { return };
+        let Some((key, harm)) = inherited.harm(self.stored(), self.desired.selector.as_ref()) else { return };
+        let InheritedKey { map, name } = key;
+        let child = format!("{} {}", self.setting.resource.kind, self.desired.key);
+        let warning = format!("{child} copies its parent's {name} to {map}: {harm}; copy only the keys that it needs");
+        self.events.push(ApplyEvent::Warning(warning));
+        self.memory.has_warned = true;
+    }
+
+    fn await_deletion(&mut self) -> ApplyStep {
+        if self.history.has_existed() {
+            let why = "it is being deleted, and a new one would not have its data; save that now";
+            return ApplyStep::Fail(ApplyFailure::TryAgain(why.into()));
+        }
+        match self.history.values_note(&self.desired, &self.memory) {
+            Some(note) => self.send(State::NotingValues, ApplyRequest::PatchParent(self.note_patch(&note))),
+            None => ApplyStep::Fail(ApplyFailure::Terminating),
         }
     }
 
     /// Bounds the requests of a call.
     pub(super) fn count_decision(&mut self) -> Result<(), ApplyFailure> {
-        self.effort.decisions += 1;
-        if self.effort.decisions > MAX_DECISIONS {
+        self.progress.decisions += 1;
+        if self.progress.decisions > MAX_DECISIONS {
             return Err(ApplyFailure::TryAgain("another client keeps changing it".into()));
         }
         Ok(())
@@ -102,102 +154,23 @@ impl Apply<'_> {
         metadata(self.stored.object()).uid().unwrap_or_default()
     }
 
-    pub(super) fn parent_read(&mut self, parent: &Value) -> ApplyStep {
-        if self.setting.parent.confirm(parent).is_none() {
-            return ApplyStep::Fail(ApplyFailure::ParentChanged);
-        }
-        self.known.is_parent_confirmed = true;
-        self.decide()
-    }
-
-    fn check_former_parent(&mut self, uid: String) -> ApplyStep {
-        let Setting { parent, parent_resource, .. } = self.setting;
-        let is_our_resource = |other: &FormerParent| {
-            other.resource.group == parent_resource.group && other.resource.plural == parent_resource.plural
-        };
-        let request = match FormerParent::of(self.stored.object(), &uid) {
-            // The server has another parent of that name, which is confirmed before the adoption.
-            Some(former) if is_our_resource(&former) && former.key == parent.key => {
-                self.known.deleted_parent = Some(uid);
-                return self.decide();
-            }
-            // The recorded API version may no longer be served.
-            Some(former) if is_our_resource(&former) => {
-                ApplyRequest::GetFormerParent(FormerParent { resource: parent_resource.clone(), ..former })
-            }
-            Some(former) => ApplyRequest::GetFormerParent(former),
-            None => ApplyRequest::FindFormerParent(uid.clone()),
-        };
-        self.send(State::CheckingFormerParent(uid), request)
-    }
-
-    pub(super) fn former_parent_checked(&mut self, uid: String, result: Result<Value, Refusal>) -> ApplyStep {
-        let conflict = match result {
-            Ok(parent) if metadata(&parent).has_uid(&uid) => {
-                let name = Value::from(metadata(&parent).stated_name());
-                format!("it belongs to the parent with uid {uid}, the {} {name}", type_of(&parent).kind())
-            }
-            Err(Refusal::Rejected(code)) if !self.desired.options.adopt => format!(
-                "it was applied for the parent with uid {uid}, and the request for that parent has failed with {code}; if it \
-                 is gone, use Child::adopt"
-            ),
-            Ok(_) | Err(Refusal::NotFound | Refusal::Rejected(_)) => {
-                self.known.deleted_parent = Some(uid);
-                return self.decide();
-            }
-            Err(_) => return ApplyStep::Fail(ApplyFailure::Request),
-        };
-        self.events.push(ApplyEvent::NameNotWatched);
-        ApplyStep::Fail(ApplyFailure::NameTaken(conflict))
-    }
-
-    /// Sets the annotations that are written with the child, besides its marker.
-    pub(super) fn prepare_records(&mut self) {
-        if !self.desired.has_owner() {
-            self.desired.records.parent = Some(FormerParent::record(self.setting.parent, self.setting.parent_resource));
-        }
-        if self.desired.recreation().is_some() {
-            let fields = self.immutable_fields();
-            // An empty record would say that the schema has no such field.
-            let is_known = !fields.is_empty() || !matches!(self.schema, Schema::Unavailable);
-            self.desired.records.fields = is_known.then(|| self.desired.fields_record(&fields));
-        }
-    }
-
-    pub(super) fn immutable_fields(&self) -> Vec<ImmutableField> {
-        match &self.schema {
-            Schema::Fields(fields) => self.desired.immutable_fields(fields),
-            Schema::Unread | Schema::Unavailable => self.desired.immutable_fields(&[]),
-        }
-    }
-
-    /// True if the record of the immutable fields is not complete yet.
-    pub(super) fn needs_schema(&self) -> bool {
-        self.desired.recreation().is_some() && matches!(self.schema, Schema::Unread)
-    }
-
-    pub(super) fn read_schema_for_record(&mut self) -> ApplyStep {
-        self.send(State::ReadingSchema(None), ApplyRequest::GetSchema { max_age: SCHEMA_AGE_FOR_RECORD })
-    }
-
-    /// The values that a new object gets.
-    pub(super) fn carried(&self) -> Option<&Carried> {
-        self.memory.carried.as_ref().or(self.noted.as_ref())
+    pub(super) fn read_schema_for_annotation(&mut self) -> ApplyStep {
+        let request = ApplyRequest::GetSchema { max_age: SCHEMA_AGE_FOR_ANNOTATION };
+        self.send(State::ReadingSchema(SchemaUse::FieldsAnnotation), request)
     }
 
     pub(super) fn remember_released_values(&mut self) {
         // A cache of metadata shows no values, which does not mean that there are none.
         if matches!(self.stored, Stored::Read(_)) || has_contents(self.stored.object()) {
-            self.memory.carried = self.desired.carried(self.stored.object());
+            self.memory.set_carried(self.desired.carried(self.stored()));
         }
     }
 
     /// The reconciler may not have run between the last change of the object and its deletion.
-    pub(super) fn remember_deleted(&mut self, object: &Value) {
+    pub(super) fn remember_deleted_values(&mut self, object: &Value) {
         let version = Version::new(metadata(object).resource_version().unwrap_or_default());
-        let is_outdated = self.memory.last.as_ref().is_some_and(|last| version.is_before(&last.version));
-        if self.is_ours(object) && has_contents(object) && !is_outdated {
-            self.memory.carried = self.desired.carried(object);
+        if self.is_ours(object) && has_contents(object) && !self.memory.is_ahead_of(&version) {
+            self.memory.set_carried(self.desired.carried(object));
         }
     }
 

@@ -1,15 +1,45 @@
 //! The inputs and outputs of [`Apply`](super::Apply).
 
-use crate::object::{UidRef, VersionRef};
+use crate::object::{Resource, UidRef, VersionRef};
 use crate::operator::children::child::Dependents;
+use crate::operator::children::created::Past;
 use crate::operator::children::deletion::Deletion;
 use crate::operator::children::former_parent::FormerParent;
 use crate::operator::children::immutable::ImmutableField;
+use crate::operator::children::parent::Parent;
 use crate::operator::children::refusal::Refusal;
 use crate::time::Duration;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
+
+/// Where a child is applied.
+#[derive(Clone, Copy)]
+pub struct Setting<'a> {
+    /// The parent as the reconciler saw it.
+    pub parent: &'a Parent,
+    /// The resource of the parent.
+    pub parent_resource: &'a Resource,
+    /// The resource of the child.
+    pub resource: &'a Resource,
+    /// What the call may do.
+    pub mode: ApplyMode,
+    /// How often the child's informer has listed.
+    pub lists: u64,
+    /// Whether the child has existed. `None` if the controller does not protect data, and so creates any child again.
+    pub created: Option<Past>,
+}
+
+/// What a call may do to a child that is not up to date.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ApplyMode {
+    /// Write it.
+    Write,
+    /// Show with dry runs what would be written.
+    Plan,
+    /// Nothing, because the parent is being deleted.
+    ReadOnly,
+}
 
 /// What the cache has under the child's key.
 pub enum CacheEntry<'a> {

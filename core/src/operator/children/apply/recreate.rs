@@ -1,41 +1,58 @@
-//! Deletes a child whose immutable field we have changed. The following steps create it, in this call if it is gone at once.
+//! Deletes a child whose immutable field we have changed. The next decision creates it, if it is gone at once.
+//!
+//! 1. If its Pods are orphaned, the new object must select them all.
+//! 2. The new object must pass a dry run.
+//! 3. The server must have the parent as the reconciler saw it.
+//! 4. The parent's note gets the child's released values, or loses the success of a Job.
+//! 5. The child is deleted, provided that it has not changed since the diagnosis.
 
-use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, JobHistory, State};
+use super::history::JobRun;
+use super::state::{PlanState, RecreateState};
+use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, State};
 use crate::operator::children::child::Dependents;
 use crate::operator::children::deletion::{Deletion, Proof, ValidReplacement};
-use crate::operator::children::note::Note;
 use crate::operator::children::refusal::Refusal;
 use crate::operator::children::repair::ImmutableChange;
 use crate::operator::children::selector::{adds_claim, stranded_pods};
-use alloc::string::String;
 use serde_json::Value;
 
 impl Apply<'_> {
     pub(super) fn recreate(&mut self, change: ImmutableChange, dependents: Dependents) -> ApplyStep {
-        if let Some(why) =
-            stranded_pods(&change.selector, self.stored.object()).filter(|_| dependents == Dependents::Orphan)
-        {
-            return ApplyStep::Fail(ApplyFailure::NotRecreated(why));
+        if dependents == Dependents::Orphan {
+            if let Some(why) = stranded_pods(&change.selector, self.stored()) {
+                return ApplyStep::Fail(ApplyFailure::NotRecreated(why));
+            }
         }
-        let replacement = self.desired.new_object(self.carried());
-        self.send(State::CheckingReplacement(change, dependents), ApplyRequest::DryRunCreate(replacement))
+        let state = RecreateState::CheckingReplacement(change, dependents);
+        self.send(State::Recreate(state), ApplyRequest::DryRunCreate(self.new_object()))
     }
 
-    pub(super) fn replacement_checked(
-        &mut self,
-        change: ImmutableChange,
-        dependents: Dependents,
-        result: Result<Value, Refusal>,
-    ) -> ApplyStep {
-        match ValidReplacement::of(&result) {
-            Some(valid) => self
-                .send(State::ConfirmingDeletion(Proof::Replaced(change, valid, dependents)), ApplyRequest::GetParent),
-            None => ApplyStep::Fail(ApplyFailure::InvalidReplacement),
+    pub(super) fn resume_recreate(&mut self, state: RecreateState, result: Result<Value, Refusal>) -> ApplyStep {
+        match (state, result) {
+            (RecreateState::CheckingReplacement(change, dependents), result) => {
+                let Some(valid) = ValidReplacement::of(&result) else {
+                    return ApplyStep::Fail(ApplyFailure::InvalidReplacement);
+                };
+                let proof = Proof::Replaced(change, valid, dependents);
+                self.send(State::Recreate(RecreateState::ConfirmingParent(proof)), ApplyRequest::GetParent)
+            }
+            (RecreateState::ConfirmingParent(proof), Ok(parent)) => self.confirm_deletion(proof, &parent),
+            (RecreateState::ConfirmingParent(_), Err(Refusal::NotFound)) => {
+                ApplyStep::Fail(ApplyFailure::ParentChanged)
+            }
+            (RecreateState::UpdatingNote(deletion), Ok(_)) => self.delete(deletion),
+            (RecreateState::Deleting { reason }, Ok(_)) => {
+                self.events.push(ApplyEvent::Recreated(reason));
+                self.read()
+            }
+            (RecreateState::Deleting { .. }, Err(Refusal::NotFound)) => self.read(),
+            (RecreateState::Deleting { .. }, Err(Refusal::Conflict)) => self.retry_after_conflict(),
+            (_, Err(_)) => ApplyStep::Fail(ApplyFailure::Request),
         }
     }
 
     /// `parent` is from the server.
-    pub(super) fn confirm_deletion(&mut self, proof: Proof, parent: &Value) -> ApplyStep {
+    fn confirm_deletion(&mut self, proof: Proof, parent: &Value) -> ApplyStep {
         let Some(confirmed) = self.setting.parent.confirm(parent) else {
             return ApplyStep::Fail(ApplyFailure::ParentChanged);
         };
@@ -45,35 +62,22 @@ impl Apply<'_> {
                 "; a Pod cannot gain a claim, so the StatefulSet makes no progress until you delete each of its Pods";
         }
         if self.setting.mode == ApplyMode::Plan {
-            return self.send(State::RehearsingDeletion(deletion.dependents), ApplyRequest::DryRunDelete(deletion));
+            return self
+                .send(State::Plan(PlanState::Deleting(deletion.dependents)), ApplyRequest::DryRunDelete(deletion));
         }
         // A Job is replaced in order to run, even if its new template once succeeded.
-        let has_succeeded = self.job == JobHistory::HasRun || self.success_in(parent).is_some();
-        let patch = match self.values_note() {
+        let has_succeeded = self.history.job_run() == JobRun::Noted || self.success_in(parent).is_some();
+        let patch = match self.history.values_note(&self.desired, &self.memory) {
             Some(note) => self.note_patch(&note),
             None if has_succeeded => self.note_removal(),
-            None => return self.deletion_noted(deletion),
+            None => return self.delete(deletion),
         };
-        self.send(State::NotingDeletion(deletion), ApplyRequest::PatchParent(patch))
+        self.send(State::Recreate(RecreateState::UpdatingNote(deletion)), ApplyRequest::PatchParent(patch))
     }
 
-    /// The note that the parent lacks. Only the parent can keep the values over a restart between the delete and the create.
-    pub(super) fn values_note(&self) -> Option<Note> {
-        let carried = self.memory.carried.as_ref().filter(|carried| self.noted.as_ref() != Some(*carried))?;
-        self.desired.carrying_note(carried)
-    }
-
-    pub(super) fn deletion_noted(&mut self, deletion: Deletion) -> ApplyStep {
-        if let Some(Note::Released(carried)) = self.values_note() {
-            self.noted = Some(carried);
-        }
-        self.job = JobHistory::HasNotRun;
-        self.memory.success = None;
-        self.send(State::Deleting(deletion.reason.clone()), ApplyRequest::Delete(deletion))
-    }
-
-    pub(super) fn deleted(&mut self, reason: String) -> ApplyStep {
-        self.events.push(ApplyEvent::Recreated(reason));
-        self.read()
+    fn delete(&mut self, deletion: Deletion) -> ApplyStep {
+        self.history.begin_recreation(&self.desired, &mut self.memory);
+        let state = RecreateState::Deleting { reason: deletion.reason.clone() };
+        self.send(State::Recreate(state), ApplyRequest::Delete(deletion))
     }
 }

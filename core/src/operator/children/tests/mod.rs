@@ -14,9 +14,10 @@ mod transcript;
 mod withdrawal;
 
 use super::coverage::{Coverage, coverage};
+use super::drift::{Drift, Verified};
 use super::marker::ANNOTATION;
 use super::note::Carried;
-use super::step::{ChildStep, Drift, Known, Verified};
+use super::step::{ChildStep, Facts};
 use super::*;
 use crate::object::{DynamicObject, LossyObjectMeta, Obj, Object, Resource};
 use crate::operator::json::merge;
@@ -77,8 +78,8 @@ fn applied(desired: &Desired, set: Value) -> Value {
     merged(desired.body().clone(), &json!({"metadata": merged(desired.body()["metadata"].clone(), &server)}))
 }
 
-fn known(is_parent_confirmed: bool) -> Known {
-    Known { is_parent_confirmed, deleted_parent: Some("gone".into()), ..Known::default() }
+fn known(is_parent_confirmed: bool) -> Facts<'static> {
+    Facts { is_parent_confirmed, deleted_parent: Some("gone"), ..Facts::default() }
 }
 
 fn step(desired: &Desired, live: &Value) -> ChildStep {
@@ -300,8 +301,8 @@ fn nulls_are_kept_on_request_except_in_metadata() {
     let body =
         json!({"metadata": {"name": "c", "creationTimestamp": null, "labels": null}, "spec": {"a": null, "b": 1.0}});
     let [plain, with_nulls] = [child(body.clone()), child(body).keep_nulls()].map(desired);
-    assert_eq!([&plain.body["spec"], &with_nulls.body["spec"]], [&json!({"b": 1}), &json!({"a": null, "b": 1})]);
-    assert_eq!(with_nulls.body["metadata"].get("labels"), None);
+    assert_eq!([&plain.body()["spec"], &with_nulls.body()["spec"]], [&json!({"b": 1}), &json!({"a": null, "b": 1})]);
+    assert_eq!(with_nulls.body()["metadata"].get("labels"), None);
 }
 
 #[test]

@@ -1,9 +1,11 @@
-//! The writes of a plan: at most one dry run is sent in place of all of them.
+//! The writes of a plan, which are *rehearsed*: dry runs are sent in their place.
 //!
-//! The dependent writes to one child are folded into a single patch, because dry runs do not see each other.
+//! Dry runs do not see each other. So a patch that would precede the apply changes only our copy of the child, and the
+//! call goes on as if the server had stored it. One merge patch then has the effect of all of them and of the apply.
 
+use super::state::{PlanState, RefusedApply};
 use super::{Apply, ApplyEvent, ApplyRequest, ApplyStep, ChildObject, PatchFormat, PlannedWrite, Purpose};
-use super::{RefusedApply, State, Writes};
+use super::{ApplyFailure, State, Writes};
 use crate::operator::children::child::Dependents;
 use crate::operator::children::refusal::Refusal;
 use crate::operator::children::repair::{applied, editable, renamed};
@@ -44,7 +46,8 @@ impl Apply<'_> {
             Some(unpatched) => (PatchFormat::Merge, self.folded_patch(unpatched, body.as_ref())),
             None => (PatchFormat::Apply, body.clone().unwrap_or_default()),
         };
-        self.send(State::Rehearsing(body), ApplyRequest::Patch { format, purpose: Purpose::Rehearsal, body: patch })
+        let request = ApplyRequest::Patch { format, purpose: Purpose::Rehearsal, body: patch };
+        self.send(State::Plan(PlanState::Writing { apply: body }), request)
     }
 
     /// The merge patch of `unpatched` that has the effect of all patches, followed by an apply of `body` if there is one.
@@ -56,25 +59,40 @@ impl Apply<'_> {
         guarded(difference(&editable(unpatched), &wanted).into(), unpatched)
     }
 
-    pub(super) fn rehearsed(&mut self, result: Result<Value, Refusal>, body: Option<Value>) -> ApplyStep {
-        let is_new = self.stored.object().is_null();
-        match (result, body) {
-            (Ok(created), _) if is_new => self.plan_creation(created),
-            (Ok(after), _) => self.plan_change(after),
-            (Err(Refusal::Conflict), _) => self.retry_after_conflict(),
-            (Err(Refusal::DroppedVersion), _) if is_new => self.read(),
+    pub(super) fn resume_plan(&mut self, state: PlanState, result: Result<Value, Refusal>) -> ApplyStep {
+        match (state, result) {
+            (PlanState::Writing { .. } | PlanState::Deleting(_), Err(Refusal::Conflict)) => self.retry_after_conflict(),
+            (PlanState::Writing { .. }, result) if self.stored().is_null() => self.creation_rehearsed(result),
+            (PlanState::Writing { .. }, Ok(after)) => self.plan_change(after),
+            (PlanState::Writing { apply }, Err(refusal)) => self.change_refused(refusal, apply),
+            (PlanState::Deleting(dependents), Ok(_)) => self.rehearse_replacement(dependents),
+            (PlanState::Replacing(dependents), Ok(after)) => self.replacement_rehearsed(dependents, after),
+            (PlanState::Deleting(_) | PlanState::Replacing(_), Err(_)) => ApplyStep::Fail(ApplyFailure::Request),
+        }
+    }
+
+    fn creation_rehearsed(&mut self, result: Result<Value, Refusal>) -> ApplyStep {
+        match result {
+            Ok(created) => self.plan_creation(created),
+            // The object exists after all.
+            Err(Refusal::DroppedVersion) => self.read(),
             // The namespace may be one that the plan creates.
-            (Err(refusal), _) if is_new && (refusal.has_code(403) || refusal.has_code(404)) => {
+            Err(refusal) if refusal.has_code(403) || refusal.has_code(404) => {
                 self.events.push(ApplyEvent::Unchecked);
-                self.plan_creation(self.desired.new_object(self.carried()))
+                self.plan_creation(self.new_object())
             }
-            (Err(refusal), _) if is_new => self.give_up(&refusal),
-            (Err(refusal), _) if refusal.has_code(403) && !self.may_resolve(&refusal) => {
-                self.events.push(ApplyEvent::Unchecked);
-                self.plan(PlannedWrite::UnknownChange, self.stored.object().clone())
-            }
-            (Err(refusal), Some(body)) => self.resolve(RefusedApply { body, refusal }),
-            (Err(refusal), None) => self.give_up(&refusal),
+            Err(refusal) => self.give_up(&refusal),
+        }
+    }
+
+    fn change_refused(&mut self, refusal: Refusal, apply: Option<Value>) -> ApplyStep {
+        if refusal.has_code(403) && !self.may_resolve(&refusal) {
+            self.events.push(ApplyEvent::Unchecked);
+            return self.plan(PlannedWrite::UnknownChange, self.stored().clone());
+        }
+        match apply {
+            Some(body) => self.resolve(RefusedApply { body, refusal }),
+            None => self.give_up(&refusal),
         }
     }
 
@@ -95,13 +113,13 @@ impl Apply<'_> {
     }
 
     /// Under its own name, the server would not return the new object.
-    pub(super) fn rehearse_replacement(&mut self, dependents: Dependents) -> ApplyStep {
-        let replacement = renamed(self.desired.new_object(self.carried()));
-        self.send(State::RehearsingReplacement(dependents), ApplyRequest::DryRunCreate(replacement))
+    fn rehearse_replacement(&mut self, dependents: Dependents) -> ApplyStep {
+        let replacement = renamed(self.new_object());
+        self.send(State::Plan(PlanState::Replacing(dependents)), ApplyRequest::DryRunCreate(replacement))
     }
 
     /// Ends the call, because further steps would find the old object again.
-    pub(super) fn replacement_rehearsed(&mut self, dependents: Dependents, mut after: Value) -> ApplyStep {
+    fn replacement_rehearsed(&mut self, dependents: Dependents, mut after: Value) -> ApplyStep {
         if let Some(metadata) = after.get_mut("metadata").and_then(Value::as_object_mut) {
             metadata.remove("generateName");
             metadata.insert("name".into(), self.desired.key.name().into());
@@ -114,10 +132,11 @@ impl Apply<'_> {
         self.unpatched.as_ref().unwrap_or(self.stored.object())
     }
 
+    /// Reports `write`, and ends the call with `child` as its result.
     fn plan(&mut self, write: PlannedWrite, mut child: Value) -> ApplyStep {
         mark_changed(self.before(), &mut child);
         self.events.push(ApplyEvent::Planned(write));
-        self.effort.writes = Writes::Effective;
+        self.progress.writes = Writes::Effective;
         self.succeed(ChildObject::Parsed(child))
     }
 }

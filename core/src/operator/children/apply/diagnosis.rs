@@ -1,11 +1,22 @@
 //! Diagnoses an apply that the server has refused, and repairs the child if that helps.
+//!
+//! | Refusal of an apply to an object from the server | Then |
+//! |---|---|
+//! | Its `managedFields` name a dropped API version | Migrate them, and decide again |
+//! | It names no field, unless it is a denial and the child has `Child::immutable` | Fail |
+//! | This call has already made a repair | Fail |
+//! | Any other | Read a custom kind's schema, and take the [`Diagnosis`] from memory or from a [`Diagnoser`] |
+//!
+//! A diagnosis leads to a repair, to a [recreation](super::recreate) if the child allows that, or to an error.
 
+use super::state::{DiagnosisState, OpenDiagnosis, RefusedApply, SchemaUse};
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, PatchFormat, Purpose};
-use super::{RefusedApply, Schema, State, Writes};
+use super::{State, Writes};
 use crate::operator::api_versions::migration_patch;
+use crate::operator::children::annotations::Schema;
 use crate::operator::children::escalation::escalation_advice;
 use crate::operator::children::immutable::ImmutableField;
-use crate::operator::children::memory::{Circumstances, Rejection};
+use crate::operator::children::memory::{CachedDiagnosis, DiagnosisKey};
 use crate::operator::children::refusal::Refusal;
 use crate::operator::children::repair::{Diagnoser, Diagnosis, DiagnosisStep, Repair, Subject};
 use crate::operator::children::step::Stored;
@@ -14,7 +25,6 @@ use crate::time::Duration;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
-use alloc::vec::Vec;
 use serde_json::Value;
 
 /// A diagnosis is repeated after this time, because it also depends on admission.
@@ -34,19 +44,17 @@ impl Apply<'_> {
     pub(super) fn may_resolve(&self, refusal: &Refusal) -> bool {
         let is_denial = matches!(refusal, Refusal::Denied { .. });
         let has_subject = !refusal.causes().is_empty() || (is_denial && !self.desired.named_fields.is_empty());
-        has_subject && !self.effort.has_repaired
+        has_subject && !self.progress.has_repaired
     }
 
     /// Ends the call with the error of the apply.
     pub(super) fn give_up(&self, refusal: &Refusal) -> ApplyStep {
-        if *refusal == Refusal::Rejected(403) {
-            return ApplyStep::Fail(ApplyFailure::Refused(escalation_advice(
-                self.setting.resource,
-                self.desired.body(),
-            )));
-        }
-        let is_denied_update = matches!(refusal, Refusal::Denied { .. }) && !self.stored.object().is_null();
-        ApplyStep::Fail(ApplyFailure::Refused(self.naming_advice().filter(|_| is_denied_update)))
+        let advice = match refusal {
+            Refusal::Rejected(403) => escalation_advice(self.setting.resource, self.desired.body()),
+            Refusal::Denied { .. } if !self.stored().is_null() => self.naming_advice(),
+            _ => None,
+        };
+        ApplyStep::Fail(ApplyFailure::Refused(advice))
     }
 
     /// Continues after a refused apply to an object that is from the server.
@@ -64,88 +72,77 @@ impl Apply<'_> {
         if self.desired.is_built_in() {
             return self.diagnose(refused);
         }
-        let earlier = self.memory.rejection.as_ref();
-        let is_retry = earlier.is_some_and(|earlier| earlier.circumstances.fingerprint == self.desired.fingerprint);
+        let is_retry = self.memory.diagnosis().is_some_and(|cached| cached.key.fingerprint == self.desired.fingerprint);
         let max_age = if is_retry { SCHEMA_AGE_FOR_RETRY } else { SCHEMA_AGE_FOR_DIAGNOSIS };
-        self.send(State::ReadingSchema(Some(refused)), ApplyRequest::GetSchema { max_age })
+        self.send(State::ReadingSchema(SchemaUse::Diagnosis(refused)), ApplyRequest::GetSchema { max_age })
     }
 
-    pub(super) fn schema_read(
-        &mut self,
-        fields: Option<Vec<ImmutableField>>,
-        refused: Option<RefusedApply>,
-    ) -> ApplyStep {
-        self.schema = fields.map_or(Schema::Unavailable, Schema::Fields);
-        self.prepare_records();
-        match refused {
-            Some(refused) => self.diagnose(refused),
-            None => {
-                // Otherwise every change of the child's status would ask for the schema again.
-                self.memory.refuses_record |= self.desired.records.fields.is_none();
-                self.decide()
+    pub(super) fn resume_diagnosis(&mut self, state: DiagnosisState, result: Result<Value, Refusal>) -> ApplyStep {
+        match (state, result) {
+            (DiagnosisState::Diagnosing(open), result) => self.continue_diagnosis(open, result),
+            (DiagnosisState::Repairing(repair), Ok(live)) => self.repaired(repair, live),
+            (DiagnosisState::Repairing(repair), Err(Refusal::Conflict)) => self.read_for_repair(repair),
+            (DiagnosisState::RebasingRepair(repair), Ok(live)) => self.rebase_repair(repair, live),
+            (DiagnosisState::RebasingRepair(_), Err(Refusal::NotFound)) => self.decide_on(Stored::Missing),
+            (_, Err(_)) => ApplyStep::Fail(ApplyFailure::Request),
+        }
+    }
+
+    pub(super) fn diagnose(&mut self, RefusedApply { body, refusal }: RefusedApply) -> ApplyStep {
+        let key = self.diagnosis_key();
+        if let Some(cached) = self.memory.diagnosis() {
+            if cached.key == key && cached.refusal.is_like(&refusal) && self.now < cached.expires {
+                return self.act_on(cached.diagnosis.clone());
             }
         }
-    }
 
-    fn diagnose(&mut self, RefusedApply { body, refusal }: RefusedApply) -> ApplyStep {
-        let live = self.stored.object();
-        let metadata = metadata(live);
-        let mut immutable_fields = self.immutable_fields();
-        immutable_fields.retain(|field| field.applies_to(live));
-        let state = metadata.generation().map(|generation| generation.to_string());
-        let circumstances = Circumstances {
-            fingerprint: self.desired.fingerprint,
-            uid: self.stored_uid().into(),
-            state: state.unwrap_or_else(|| metadata.resource_version().unwrap_or_default().into()),
-            immutable_fields,
-        };
-        let is_current = |earlier: &&Rejection| {
-            earlier.circumstances == circumstances && earlier.refusal.is_like(&refusal) && self.now < earlier.expires
-        };
-        if let Some(earlier) = self.memory.rejection.as_deref().filter(is_current) {
-            return self.act_on(earlier.diagnosis.clone());
-        }
-
-        let last = self.memory.last.as_ref().filter(|_| self.known.was_applied);
-        let was_applied = last.is_some_and(|last| last.verified.fingerprint == self.desired.fingerprint);
-        let with_history = |field: &ImmutableField| (field.clone(), self.desired.history(field, live, was_applied));
-        let fields = circumstances.immutable_fields.iter().map(with_history).collect();
+        let live = self.stored();
+        let is_last_applied = self.is_known_child() && self.memory.last_matched(self.desired.fingerprint);
+        let with_history = |field: &ImmutableField| (field.clone(), self.desired.history(field, live, is_last_applied));
+        let fields = key.immutable_fields.iter().map(with_history).collect();
         let (diagnoser, object) = Diagnoser::start(self.subject(), body, refusal.clone(), fields);
-        self.send(State::Diagnosing(Box::new(diagnoser), circumstances, refusal), ApplyRequest::DryRunCreate(object))
+        let open = OpenDiagnosis { diagnoser: Box::new(diagnoser), key, refusal };
+        self.send(State::Diagnosis(DiagnosisState::Diagnosing(open)), ApplyRequest::DryRunCreate(object))
     }
 
-    pub(super) fn continue_diagnosis(
-        &mut self,
-        mut diagnoser: Box<Diagnoser>,
-        circumstances: Circumstances,
-        refusal: Refusal,
-        result: Result<Value, Refusal>,
-    ) -> ApplyStep {
+    fn diagnosis_key(&self) -> DiagnosisKey {
+        let live = self.stored();
+        let mut immutable_fields = self.annotations().immutable_fields();
+        immutable_fields.retain(|field| field.applies_to(live));
+        let state = match metadata(live).generation() {
+            Some(generation) => generation.to_string(),
+            None => metadata(live).resource_version().unwrap_or_default().into(),
+        };
+        DiagnosisKey { fingerprint: self.desired.fingerprint, uid: self.stored_uid().into(), state, immutable_fields }
+    }
+
+    fn continue_diagnosis(&mut self, mut open: OpenDiagnosis, result: Result<Value, Refusal>) -> ApplyStep {
         let result = match result {
+            // The server finds that the name is taken only after it has accepted the object.
             Err(Refusal::AlreadyExists) => Ok(Value::Null),
             Err(failure) if !failure.is_judgement() => return ApplyStep::Fail(ApplyFailure::Request),
             result => result,
         };
-        let request = match diagnoser.resume(self.subject(), result) {
+        let request = match open.diagnoser.resume(self.subject(), result) {
             DiagnosisStep::Create(object) => ApplyRequest::DryRunCreate(object),
             DiagnosisStep::MergePatch(body) => {
                 ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Probe, body }
             }
             DiagnosisStep::Done(diagnosis) => {
-                if !matches!(diagnosis, Diagnosis::Repair(_)) {
-                    let lifetime = if diagnoser.was_obstructed { OBSTRUCTED_LIFETIME } else { DIAGNOSIS_LIFETIME };
-                    let rejection = Rejection {
-                        circumstances,
-                        refusal,
-                        diagnosis: diagnosis.clone(),
-                        expires: self.now + lifetime,
-                    };
-                    self.memory.rejection = Some(Box::new(rejection));
-                }
+                self.cache_diagnosis(open, &diagnosis);
                 return self.act_on(diagnosis);
             }
         };
-        self.send(State::Diagnosing(diagnoser, circumstances, refusal), request)
+        self.send(State::Diagnosis(DiagnosisState::Diagnosing(open)), request)
+    }
+
+    /// A repair fits only one version of the object, so it is not cached.
+    fn cache_diagnosis(&mut self, OpenDiagnosis { diagnoser, key, refusal }: OpenDiagnosis, diagnosis: &Diagnosis) {
+        if !matches!(diagnosis, Diagnosis::Repair(_)) {
+            let lifetime = if diagnoser.was_obstructed { OBSTRUCTED_LIFETIME } else { DIAGNOSIS_LIFETIME };
+            let expires = self.now + lifetime;
+            self.memory.set_diagnosis(CachedDiagnosis { key, refusal, diagnosis: diagnosis.clone(), expires });
+        }
     }
 
     fn act_on(&mut self, diagnosis: Diagnosis) -> ApplyStep {
@@ -165,6 +162,7 @@ impl Apply<'_> {
         }
     }
 
+    /// Suggests `Child::immutable`, if the child may be recreated.
     fn naming_advice(&self) -> Option<String> {
         let caveat =
             if matches!(self.schema, Schema::Unavailable) { " (its schema is not in /openapi/v3)" } else { "" };
@@ -175,6 +173,7 @@ impl Apply<'_> {
         Subject { desired: &self.desired, parent: self.setting.parent, live: self.stored.object() }
     }
 
+    /// Sends the patch that must precede the next apply, if there is one.
     fn repair(&mut self, repair: Repair) -> ApplyStep {
         let Some(patch) = repair.patch.clone() else { return self.accept(repair) };
         if self.setting.mode == ApplyMode::Plan {
@@ -182,26 +181,26 @@ impl Apply<'_> {
             return self.accept(repair);
         }
         let request = ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Repair, body: patch };
-        self.send(State::Repairing(repair), request)
+        self.send(State::Diagnosis(DiagnosisState::Repairing(repair)), request)
     }
 
     /// An edit starts a rollout, whose status changes should not cost another diagnosis.
-    pub(super) fn read_for_repair(&mut self, repair: Repair) -> ApplyStep {
+    fn read_for_repair(&mut self, repair: Repair) -> ApplyStep {
         match self.count_decision() {
-            Ok(()) => self.send(State::RebasingRepair(repair), ApplyRequest::GetChild),
+            Ok(()) => self.send(State::Diagnosis(DiagnosisState::RebasingRepair(repair)), ApplyRequest::GetChild),
             Err(failure) => ApplyStep::Fail(failure),
         }
     }
 
-    pub(super) fn rebase_repair(&mut self, mut repair: Repair, live: Value) -> ApplyStep {
+    fn rebase_repair(&mut self, mut repair: Repair, live: Value) -> ApplyStep {
         let still_fits = repair.rebase(self.stored.object(), &live);
         self.stored = Stored::Read(live);
         if still_fits { self.repair(repair) } else { self.decide() }
     }
 
-    pub(super) fn repaired(&mut self, repair: Repair, live: Value) -> ApplyStep {
+    fn repaired(&mut self, repair: Repair, live: Value) -> ApplyStep {
         self.stored = Stored::Read(live);
-        self.effort.writes = Writes::Effective;
+        self.progress.writes = Writes::Effective;
         if !repair.removed.is_empty() {
             let reason = format!("removed {}, which the desired fields exclude", repair.removed.join(", "));
             self.events.push(ApplyEvent::Repaired(reason));
@@ -211,8 +210,8 @@ impl Apply<'_> {
 
     /// Continues with the body that `repair` was made for.
     fn accept(&mut self, repair: Repair) -> ApplyStep {
-        self.desired.continue_with(repair.body);
-        self.effort.has_repaired = true;
+        self.desired.use_repaired_body(repair.body);
+        self.progress.has_repaired = true;
         self.decide()
     }
 }

@@ -1,0 +1,112 @@
+//! [`State`]: the response that a call awaits. Each group of states has the file of its name, which handles them.
+
+use super::io::Applied;
+use crate::operator::children::child::Dependents;
+use crate::operator::children::deletion::{Deletion, Proof};
+use crate::operator::children::memory::DiagnosisKey;
+use crate::operator::children::note::Note;
+use crate::operator::children::refusal::Refusal;
+use crate::operator::children::repair::{Diagnoser, ImmutableChange, Repair};
+use alloc::boxed::Box;
+use alloc::string::String;
+use serde_json::Value;
+
+pub(super) enum State {
+    /// The call has not started, or has ended.
+    Idle,
+    /// Reads the child from the cache or the server.
+    Reading,
+    ReadingSchema(SchemaUse),
+    /// Reads the parent, because the child is about to be created.
+    CheckingCreation,
+    /// A patch that precedes the apply, or replaces it.
+    Patching,
+    Applying(Target),
+    /// Another client is deleting the child, and its released values are being noted.
+    NotingValues,
+    /// The child is up to date, and the parent gets the note that it has existed, or loses that of its released values.
+    UpdatingNote(Applied),
+
+    Adoption(AdoptionState),
+    Job(JobState),
+    Unchanged(UnchangedState),
+    Diagnosis(DiagnosisState),
+    Recreate(RecreateState),
+    Plan(PlanState),
+}
+
+/// What the schema of the child's kind is needed for.
+pub(super) enum SchemaUse {
+    FieldsAnnotation,
+    Diagnosis(RefusedApply),
+}
+
+/// The object that an apply was decided on.
+pub(super) enum Target {
+    Missing,
+    Cached,
+    /// An object from the server. Only then can a refusal be diagnosed, which needs the body of the apply.
+    Read {
+        body: Value,
+    },
+}
+
+/// An apply that the server has refused.
+pub(super) struct RefusedApply {
+    pub(super) body: Value,
+    pub(super) refusal: Refusal,
+}
+
+pub(super) enum AdoptionState {
+    /// Asks for the parent with this uid, for which the child was applied.
+    CheckingFormerParent(String),
+    ConfirmingParent,
+}
+
+pub(super) enum JobState {
+    /// Reads the parent.
+    ReadingNote,
+    NotingSuccess(Note),
+    SettingTtl,
+}
+
+pub(super) enum UnchangedState {
+    /// A dry run of this patch, which adds the fields annotation.
+    CheckingAnnotation(Value),
+    Annotating,
+}
+
+pub(super) enum DiagnosisState {
+    Diagnosing(OpenDiagnosis),
+    Repairing(Repair),
+    /// The repair has met a conflict, and may still fit the newer object, which is being read.
+    RebasingRepair(Repair),
+}
+
+/// A diagnosis in progress, and what its outcome is cached under.
+pub(super) struct OpenDiagnosis {
+    pub(super) diagnoser: Box<Diagnoser>,
+    pub(super) key: DiagnosisKey,
+    pub(super) refusal: Refusal,
+}
+
+pub(super) enum RecreateState {
+    /// A dry run of the new object.
+    CheckingReplacement(ImmutableChange, Dependents),
+    ConfirmingParent(Proof),
+    /// Writes what has to survive a restart between the delete and the create.
+    UpdatingNote(Deletion),
+    Deleting {
+        reason: String,
+    },
+}
+
+/// Each is a dry run.
+pub(super) enum PlanState {
+    /// `apply` is the body of the apply, unless the run would send only patches.
+    Writing {
+        apply: Option<Value>,
+    },
+    Deleting(Dependents),
+    Replacing(Dependents),
+}

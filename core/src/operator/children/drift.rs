@@ -1,0 +1,84 @@
+//! [`Drift`]: whether a stored child still has the desired contents.
+//!
+//! Another marker is certain drift. With the same marker, `managedFields` show whether we still own what we apply,
+//! which is the [`Coverage`]. Where they leave that open, the generation of the last [`Verified`] state decides:
+//!
+//! | Coverage | Same generation | Unknown | Other generation |
+//! |---|---|---|---|
+//! | `Complete` | none | none | none |
+//! | `Unverified` | none | none | likely |
+//! | `Doubtful` | none | likely | likely |
+//! | `Lost` | certain | certain | certain |
+//!
+//! The values of a Secret are compared too.
+
+use super::coverage::{Coverage, coverage};
+use super::desired::Desired;
+use super::marker::ANNOTATION;
+use super::parent::Parent;
+use crate::operator::json::members;
+use crate::operator::view::metadata;
+use serde_json::Value;
+
+/// Whether an object has the desired contents.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Drift {
+    None,
+    /// The object suggests it, but a cache may only be hiding something.
+    Likely,
+    Certain,
+}
+
+/// A state of a child that is known to match a desired body.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Verified {
+    /// The [`Desired::fingerprint`].
+    pub(super) fingerprint: u64,
+    /// The child's generation then.
+    pub(super) generation: Option<i64>,
+}
+
+/// How the generation of an object compares with that of a state that matched the same desired body.
+enum Generation {
+    Same,
+    Unknown,
+    Other,
+}
+
+impl Desired {
+    /// Compares the marker, and then the contents.
+    pub(super) fn drift(&self, parent: &Parent, live: &Value, verified: Option<Verified>) -> Drift {
+        if metadata(live).annotation(ANNOTATION) != self.marker() {
+            return Drift::Certain;
+        }
+        if self.is_create_only() {
+            return Drift::None;
+        }
+        let verified = verified.filter(|then| then.fingerprint == self.fingerprint);
+        let generation = match verified.and_then(|then| then.generation) {
+            Some(then) if metadata(live).generation() == Some(then) => Generation::Same,
+            Some(_) => Generation::Other,
+            None => Generation::Unknown,
+        };
+        let drift = match (coverage(self.body(), live, &parent.manager), generation) {
+            (Coverage::Lost(_), _) => return Drift::Certain,
+            (Coverage::Complete, _) | (_, Generation::Same) | (Coverage::Unverified, Generation::Unknown) => {
+                Drift::None
+            }
+            (Coverage::Unverified, Generation::Other) | (Coverage::Doubtful, _) => Drift::Likely,
+        };
+        match self.changed_secret_key(live) {
+            Some(key) if live["data"][key].is_string() => Drift::Certain,
+            // The cache may omit the values.
+            Some(_) => Drift::Likely,
+            None => drift,
+        }
+    }
+
+    /// The first key of a Secret whose value differs in `live`. The content hash leaves the values out, and a write to
+    /// `stringData` changes them without taking ownership.
+    pub(super) fn changed_secret_key<'a>(&'a self, live: &Value) -> Option<&'a str> {
+        let mut values = members(&self.body()["data"]).filter(|_| self.is_secret());
+        values.find(|(key, value)| live["data"][key] != **value).map(|(key, _)| key.as_str())
+    }
+}

@@ -1,4 +1,21 @@
 //! [`Leftover`]: what to do with an object that a parent controls, and that the reconciler has not applied.
+//!
+//! The first row that fits decides. *Delete* becomes `AwaitDeletion` for an object that is being deleted already.
+//!
+//! | The object | Other condition | Decision |
+//! |---|---|---|
+//! | Any | The parent is being deleted with the orphan policy | Leave |
+//! | Is missing, or the parent does not control it | | Leave |
+//! | Has no marker | It is cached, and its `managedFields` are missing or show our marker | Read |
+//! | Has no marker | The parent is being deleted | **Delete** |
+//! | Has no marker, or not ours | | Leave |
+//! | Is kept | Its owner reference has the parent's API version | Leave |
+//! | Is kept | It is cached | Read |
+//! | Is kept | | Patch |
+//! | Is prunable | This process has applied it, or the parent is being deleted | **Delete** |
+//! | Is prunable | It is cached, and has no `managedFields` | Read |
+//! | Is prunable | Its `managedFields` show that another client has created it | Copy |
+//! | Is prunable | | **Delete** |
 
 use super::desired::owners_with;
 use super::marker::{ANNOTATION, Marker};
@@ -6,7 +23,7 @@ use super::parent::Parent;
 use super::step::{Stored, guarded};
 use crate::object::Meta;
 use crate::operator::json::{field, managed_fields};
-use crate::operator::view::metadata;
+use crate::operator::view::{OwnerView, metadata};
 use serde_json::{Value, json};
 
 /// The next request for a leftover object.
@@ -32,15 +49,25 @@ pub enum Leftover {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Prunable(());
 
+/// What the marker of an object says about pruning it.
+enum Marking {
+    Missing,
+    /// It is of another parent or field manager, or has an unknown format.
+    Foreign,
+    Kept,
+    Prunable,
+}
+
 impl Parent {
     /// True if the metadata alone shows that [`leftover`](Self::leftover) would leave the object.
     pub fn leaves(&self, child: &impl Meta) -> bool {
-        let Some(owner) = child.owners().find(|owner| owner.controller && owner.uid == self.reference.uid) else {
-            return true;
-        };
-        let Some(annotation) = child.annotation(ANNOTATION) else { return self.is_orphaning };
-        let marker = Marker::parse(annotation).filter(|marker| self.wrote(marker));
-        self.is_orphaning || marker.is_none_or(|marker| marker.keep && owner.api_version == self.reference.api_version)
+        let owner = child.owners().find(|owner| owner.controller && owner.uid == self.reference.uid);
+        let Some(owner) = owner.filter(|_| !self.is_orphaning) else { return true };
+        match self.marking(child.annotation(ANNOTATION)) {
+            Marking::Foreign => true,
+            Marking::Kept => owner.api_version == self.reference.api_version,
+            Marking::Missing | Marking::Prunable => false,
+        }
     }
 
     /// True if `live` is a child of this parent that is never pruned, and is not being deleted.
@@ -49,45 +76,54 @@ impl Parent {
         is_kept && !metadata(live).is_terminating()
     }
 
-    /// Decides about one object. `was_applied` is true if this process has applied it, under the same uid.
+    /// Follows the module's table. `was_applied` is true if this process has applied the object, under the same uid.
     pub fn leftover(&self, stored: &Stored, was_applied: bool) -> Leftover {
         let live = stored.object();
-        let metadata = metadata(live);
-        let owner = metadata.controller().filter(|owner| owner.has_uid(&self.reference.uid));
+        let is_parent = |owner: &OwnerView<'_>| owner.has_uid(&self.reference.uid);
+        let Some(owner) = metadata(live).controller().filter(is_parent) else { return Leftover::Leave };
         if self.is_orphaning {
             return Leftover::Leave;
         }
-        let Some(owner) = owner else { return Leftover::Leave };
 
         let is_cached = matches!(stored, Stored::Cached(_));
-        let has_entries = !managed_fields(live).is_empty();
-        if metadata.annotation(ANNOTATION).is_none() {
+        let has_managed_fields = !managed_fields(live).is_empty();
+        match self.marking(metadata(live).annotation(ANNOTATION)) {
             // A transform may have removed the annotations.
-            if is_cached && (!has_entries || self.has_written(live, &["annotations", ANNOTATION])) {
-                return Leftover::Read;
-            }
+            Marking::Missing if is_cached && (!has_managed_fields || self.has_written_marker(live)) => Leftover::Read,
             // The garbage collector is about to delete it anyway.
-            return if self.is_terminating { deletion(live) } else { Leftover::Leave };
+            Marking::Missing if self.is_terminating => deletion(live),
+            Marking::Missing | Marking::Foreign => Leftover::Leave,
+
+            Marking::Kept if owner.api_version() == Some(&self.reference.api_version) => Leftover::Leave,
+            Marking::Kept if is_cached => Leftover::Read,
+            Marking::Kept => {
+                let patch = json!({"metadata": {"ownerReferences": owners_with(self, metadata(live))}});
+                Leftover::Patch(guarded(patch, live))
+            }
+
+            Marking::Prunable if was_applied || self.is_terminating => deletion(live),
+            Marking::Prunable if is_cached && !has_managed_fields => Leftover::Read,
+            Marking::Prunable if has_managed_fields && self.is_copy(live) => Leftover::Copy,
+            Marking::Prunable => deletion(live),
         }
-        match Marker::of(live).filter(|marker| self.wrote(marker)) {
-            None => Leftover::Leave,
-            Some(Marker { keep: true, .. }) if owner.api_version() == Some(&self.reference.api_version) => {
-                Leftover::Leave
-            }
-            Some(Marker { keep: true, .. }) if is_cached => Leftover::Read,
-            Some(Marker { keep: true, .. }) => {
-                Leftover::Patch(guarded(json!({"metadata": {"ownerReferences": owners_with(self, metadata)}}), live))
-            }
-            Some(_) if was_applied || self.is_terminating => deletion(live),
-            Some(_) if is_cached && !has_entries => Leftover::Read,
-            Some(_) if has_entries && self.is_copy(live) => Leftover::Copy,
-            Some(_) => deletion(live),
+    }
+
+    fn marking(&self, annotation: Option<&str>) -> Marking {
+        let Some(annotation) = annotation else { return Marking::Missing };
+        match Marker::parse(annotation).filter(|marker| self.wrote(marker)) {
+            None => Marking::Foreign,
+            Some(Marker { keep: true, .. }) => Marking::Kept,
+            Some(Marker { keep: false, .. }) => Marking::Prunable,
         }
     }
 
     /// The client that creates an object owns all of its fields, whatever `managedFields` it has copied.
     fn is_copy(&self, live: &Value) -> bool {
-        !self.has_written(live, &["annotations", ANNOTATION]) && !self.has_written(live, &["ownerReferences"])
+        !self.has_written_marker(live) && !self.has_written(live, &["ownerReferences"])
+    }
+
+    fn has_written_marker(&self, live: &Value) -> bool {
+        self.has_written(live, &["annotations", ANNOTATION])
     }
 
     /// True if our field manager owns this part of the metadata.

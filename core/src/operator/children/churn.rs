@@ -1,16 +1,26 @@
 //! [`Churn`]: notices a child whose desired contents differ in every reconcile, such as a Secret with a random password.
 //!
-//! Each write of such a child starts the next reconcile. A change of the parent or of a tracked read explains other contents.
-//! A child that follows any other input is stated twice alike sooner or later, and is then written.
+//! Each write of such a child starts the next reconcile. Each reconcile is compared with the one before it:
+//!
+//! | Contents | Inputs: the parent and the tracked reads | The change is |
+//! |---|---|---|
+//! | The same | Any | None. The count starts again. |
+//! | Other | Other | Explained. The count starts again. |
+//! | Other | The same | Unexplained. It is counted, and beyond [`MAX_CHANGES`] in a row it is not written. |
+//!
+//! A child that follows an untracked input is stated twice alike sooner or later, and is then written.
 
-/// How many changes in a row are written.
+/// How many unexplained changes in a row are written.
 const MAX_CHANGES: u8 = 3;
 
 /// How the desired contents of one child have changed from reconcile to reconcile.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Churn {
+    /// Of the contents in the last reconcile.
     fingerprint: u64,
+    /// A hash of the inputs of the last reconcile.
     inputs: u64,
+    /// The unexplained changes in a row.
     changes: u8,
 }
 

@@ -1,6 +1,6 @@
 //! [`CreatedChildren`]: remembers the [`Note::Created`] of a parent, which an edit such as `kubectl replace` removes.
 
-use super::note::{Note, Notes};
+use super::note::{Note, Notes, noted_child};
 use super::parent::{Parent, annotations_patch};
 use crate::object::{Key, Resource};
 use alloc::collections::BTreeMap;
@@ -50,7 +50,7 @@ impl CreatedChildren {
 
     /// The names of the Secrets.
     pub(crate) fn secrets(&self) -> impl Iterator<Item = &str> {
-        self.notes.values().filter_map(|text| text.split(' ').nth(4)?.strip_prefix("Secret/"))
+        self.notes.values().filter_map(|text| noted_child(text)?.strip_prefix("Secret/"))
     }
 
     /// Forgets the children that are no longer wanted, so that they may be created again later.

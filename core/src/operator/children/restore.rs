@@ -1,4 +1,7 @@
-//! Creates a deleted child again as it was last applied, for a parent whose reconciler does not reach it while it waits for a rollout.
+//! Creates a deleted child again as it was last applied.
+//!
+//! A parent that waits for a rollout may not reach the call that applies the child. So the body is rebuilt from the
+//! child's last state: it has the fields that our entry in `managedFields` lists, with their stored values.
 
 use super::fieldset::ListKeys;
 use super::parent::Parent;
@@ -17,10 +20,12 @@ use serde_json::Value;
 /// Also `None` if `deleted` lacks a field that was applied, as it does in a cache of metadata.
 pub(crate) fn restoration(deleted: &Value, resource: &Resource, parent: &Parent) -> Option<Value> {
     let is_simple = !is_workload(resource) && Retention::of(resource) != Retention::HoldsData;
-    if !is_simple || Relation::of(deleted, parent, false) != Relation::Marked {
+    if !is_simple || !Relation::is_marked(deleted, parent) {
         return None;
     }
     let entry = metadata(deleted).apply_of(&parent.manager)?;
+
+    // Our entry lists the anchor, but the server does not store its value.
     let mut anchored = deleted.clone();
     anchored["metadata"][ANCHOR] = "".into();
     let mut body = owned(&anchored, entry.fields())?;
@@ -29,7 +34,8 @@ pub(crate) fn restoration(deleted: &Value, resource: &Resource, parent: &Parent)
     body["metadata"]["name"] = metadata(deleted).stated_name().into();
     body["metadata"][ANCHOR] = "".into();
     body["metadata"]["resourceVersion"] = MUST_NOT_EXIST.into();
-    // Another client may have taken a field over, and the rest would then pass for the whole.
+
+    // A client that owns more than metadata and status may have taken over a field of ours, which `body` then lacks.
     let is_whole = metadata(deleted).managed_fields().all(|other| {
         other == entry || other.is_for_status() || members(other.fields()).all(|(name, _)| name == "f:metadata")
     });

@@ -1,0 +1,159 @@
+//! [`FieldSet`]: the `fieldsV1` tree in which an entry of `managedFields` lists the fields that its manager owns.
+//!
+//! ```text
+//! {"f:spec": {"f:ports": {"k:{\"port\":53}": {".": {}, "f:name": {}}}}}     owns port 53, and its name
+//! ```
+//!
+//! The keys of the tree are *path elements*, as in Kubernetes' structured-merge-diff:
+//!
+//! | Element | Selects |
+//! |---|---|
+//! | `f:name` | A field of a struct, or a key of a map |
+//! | `k:{"port":53}` | The item of a list that has this key |
+//! | `v:"text"` | The item of a list of scalars that has this value |
+//! | `.` | The map or item itself, apart from its contents |
+//!
+//! The node `{}` is a *leaf*. It stands for a scalar, for an atomic map or list, or for a map or item of which the
+//! manager owns no contents.
+
+mod cursor;
+mod keys;
+
+pub(crate) use cursor::{FieldCursor, FieldOwners};
+pub(crate) use keys::{ListKeys, pair};
+
+use super::json::{field, is_leaf, items, members, remove};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde_json::Value;
+
+/// The path element of a map or item itself.
+const ITSELF: &str = ".";
+
+/// One node of a field set. It wraps null where the set has nothing.
+#[derive(Clone, Copy)]
+pub(crate) struct FieldSet<'a>(pub(crate) &'a Value);
+
+impl<'a> FieldSet<'a> {
+    pub(crate) const NONE: FieldSet<'static> = FieldSet(&Value::Null);
+
+    /// True if the set has this path, or a path below it.
+    pub(crate) fn owns_any(self) -> bool {
+        !self.0.is_null()
+    }
+
+    /// True if the set has this path, and nothing below it.
+    pub(crate) fn is_leaf(self) -> bool {
+        is_leaf(self.0)
+    }
+
+    /// True if the set has this very path, and not only paths below it.
+    pub(crate) fn owns_itself(self) -> bool {
+        self.is_leaf() || self.child(ITSELF).owns_any()
+    }
+
+    /// The node of the field `name`.
+    pub(crate) fn field(self, name: &str) -> Self {
+        FieldSet(field(self.0, name))
+    }
+
+    /// The node at a path element.
+    pub(crate) fn child(self, element: &str) -> Self {
+        FieldSet(&self.0[element])
+    }
+
+    /// The nodes of the fields and items, each with its path element.
+    pub(crate) fn children(self) -> impl Iterator<Item = (&'a str, Self)> {
+        members(self.0).filter(|(element, _)| *element != ITSELF).map(|(element, set)| (&**element, FieldSet(set)))
+    }
+
+    /// The names of the fields that have a node.
+    pub(crate) fn field_names(self) -> impl Iterator<Item = &'a str> {
+        self.children().filter_map(|(element, _)| field_name(element))
+    }
+
+    /// The keys of the items that have a node.
+    pub(crate) fn list_keys(self) -> ListKeys<'a> {
+        ListKeys::of(self.0)
+    }
+
+    /// The part of this set that `body` does not state, as a set of its own. Null if there is none.
+    pub(crate) fn unstated(self, body: &Value) -> Value {
+        let list = items(body);
+        let stated_items: BTreeMap<_, _> = self.list_keys().elements_of(list).into_iter().zip(list).collect();
+        let mut result = Value::Null;
+        for (element, below) in self.children() {
+            let stated = match field_name(element) {
+                Some(name) => body.get(name),
+                None => stated_items.get(&Some(element)).copied(),
+            };
+            let rest = stated.map_or_else(|| below.0.clone(), |value| below.unstated(value));
+            if !rest.is_null() {
+                result[element] = rest;
+            }
+        }
+        result
+    }
+
+    /// The part of this set at `path` and below it, as a set of its own. Null if there is none.
+    pub(crate) fn select(self, path: &[String]) -> Value {
+        let Some((element, rest)) = path.split_first() else { return self.0.clone() };
+        let below = self.child(element).select(rest);
+        if below.is_null() { Value::Null } else { Value::from_iter([(element, below)]) }
+    }
+}
+
+/// The path element of the field `name`.
+pub(crate) fn field_element(name: &str) -> String {
+    format!("f:{name}")
+}
+
+/// The path element of the list item with this key.
+pub(crate) fn item_element(key: &Value) -> String {
+    format!("k:{key}")
+}
+
+/// The name of the field that a path element selects. `None` if it selects something else.
+pub(crate) fn field_name(element: &str) -> Option<&str> {
+    element.strip_prefix("f:")
+}
+
+/// Removes the paths of the set `part` from `set`, and each map or list that thereby loses all of its contents.
+pub(crate) fn subtract(set: &mut Value, part: &Value) {
+    for (element, removed) in members(part) {
+        let Some(node) = set.get_mut(element) else { continue };
+        let removes_node = FieldSet(removed).owns_itself();
+        let is_gone = if is_leaf(node) {
+            removes_node
+        } else {
+            if removes_node {
+                remove(node, ITSELF);
+            }
+            subtract(node, removed);
+            FieldSet(node).children().next().is_none()
+        };
+        if is_gone {
+            remove(set, element);
+        }
+    }
+}
+
+/// Writes path elements for a message, as in `spec.containers[name="db"].image`.
+pub(crate) fn describe(path: &[String]) -> String {
+    let mut text = String::new();
+    for element in path {
+        match element.split_once(':').unwrap_or_default() {
+            ("f", name) if text.is_empty() => text += name,
+            ("f", name) => text += &format!(".{name}"),
+            ("k", key) => {
+                let key: Value = serde_json::from_str(key).unwrap_or_default();
+                let parts: Vec<_> = members(&key).map(|(name, value)| format!("{name}={value}")).collect();
+                text += &format!("[{}]", parts.join(","));
+            }
+            (_, value) => text += &format!("[{value}]"),
+        }
+    }
+    text
+}

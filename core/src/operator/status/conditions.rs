@@ -1,6 +1,6 @@
 //! [`ConditionChanges`]: edits a stored list of conditions, and keeps the members that [`Condition`] does not have.
 
-use super::fields::Ownership;
+use super::fields::StatusOwnership;
 use crate::object::Condition;
 use crate::operator::json::{hash, items, members, text};
 use crate::operator::view::{ConditionView, Conditions, conditions, type_of};
@@ -14,7 +14,7 @@ pub(super) struct ConditionChanges {
     wanted: Vec<Value>,
     removed_types: Vec<String>,
     /// A condition that is added, or gets its generation, but never replaces one that says something else.
-    renewed: Option<Value>,
+    refreshed: Option<Value>,
 }
 
 impl ConditionChanges {
@@ -33,10 +33,11 @@ impl ConditionChanges {
         changes
     }
 
-    pub(super) fn renew(&mut self, condition: Condition, generation: Option<i64>) {
-        self.renewed = Some(json!(condition.observed_generation(generation)));
+    pub(super) fn refresh(&mut self, condition: Condition, generation: Option<i64>) {
+        self.refreshed = Some(json!(condition.observed_generation(generation)));
     }
 
+    /// Neither sets nor removes the condition of this type.
     pub(super) fn leave(&mut self, type_: &str) {
         self.wanted.retain(|wanted| !ConditionView(wanted).has_type(type_));
         self.removed_types.retain(|removed| removed != type_);
@@ -52,7 +53,7 @@ impl ConditionChanges {
         wanted.chain(self.removed_types.iter().map(|removed| (removed.as_str(), &Value::Null)))
     }
 
-    /// The types that [`apply`](Self::apply) changes.
+    /// The [stated](Self::stated) types that [`apply`](Self::apply) changes in the list `stored`.
     pub(super) fn differing(&self, stored: &Value) -> impl Iterator<Item = &str> {
         let differs = |(name, wanted): &(&str, &Value)| match Conditions(stored).find(name) {
             Some(stored) => wanted.is_null() || !is_as_wanted(stored.0, wanted),
@@ -61,22 +62,24 @@ impl ConditionChanges {
         self.stated().filter(differs).map(|(name, _)| name)
     }
 
-    /// True if the server may have a condition to remove although the cached object shows no conditions.
-    pub(super) fn may_hide_removal(&self, cached: &Value, ownership: &Ownership) -> bool {
+    /// True if the server may have a condition to remove, although the type of `cached` shows no conditions.
+    pub(super) fn may_hide_removal(&self, cached: &Value, ownership: &StatusOwnership<'_>) -> bool {
+        let owners = ownership.cursor().field("conditions");
+        let has_owner = owners.ours.owns_any() || owners.others.owns_any();
         // The server sets some conditions, such as `PodScheduled`, without an owner.
-        let may_exist = !ownership.is_tracked
-            || ownership.owners().below("conditions").has_any()
-            || type_of(cached).kind() == "PartialObjectMetadata";
-        !self.removed_types.is_empty() && conditions(cached).iter().next().is_none() && may_exist
+        let is_metadata_only = type_of(cached).kind() == "PartialObjectMetadata";
+        let may_exist = has_owner || !ownership.is_tracked || is_metadata_only;
+        let shows_none = conditions(cached).iter().next().is_none();
+        !self.removed_types.is_empty() && shows_none && may_exist
     }
 
-    /// The new list if it differs, or null if none is left.
+    /// The merge patch of the list `stored`: the new list, or null if that is empty. `None` if nothing changes.
     pub(super) fn apply(&self, stored: &Value, now: &str) -> Option<Value> {
         let mut conditions = items(stored).to_vec();
         conditions
             .retain(|condition| !self.removed_types.iter().any(|removed| ConditionView(condition).has_type(removed)));
-        let renewed = self.renewed.iter().filter(|renewed| !is_contradicted(renewed, items(stored)));
-        for wanted in renewed.chain(&self.wanted) {
+        let refreshed = self.refreshed.iter().filter(|refreshed| !is_contradicted(refreshed, items(stored)));
+        for wanted in refreshed.chain(&self.wanted) {
             set_condition(&mut conditions, wanted, now);
         }
         if conditions == items(stored) {
@@ -86,11 +89,13 @@ impl ConditionChanges {
     }
 }
 
+/// True if `stored` has a condition of the same type that says something else.
 fn is_contradicted(condition: &Value, stored: &[Value]) -> bool {
     let differs = |stored: &Value| ["status", "reason", "message"].iter().any(|name| stored[name] != condition[name]);
     stored.iter().any(|stored| stored["type"] == condition["type"] && differs(stored))
 }
 
+/// Like `meta.SetStatusCondition` in apimachinery: `lastTransitionTime` changes only with the condition's status.
 fn set_condition(conditions: &mut Vec<Value>, wanted: &Value, now: &str) {
     let index = conditions.iter().position(|condition| condition["type"] == wanted["type"]).unwrap_or_else(|| {
         conditions.push(json!({}));
@@ -108,6 +113,7 @@ fn set_condition(conditions: &mut Vec<Value>, wanted: &Value, now: &str) {
     }
 }
 
+/// True if `stored` has each member of `wanted`. An empty string may be missing.
 fn is_as_wanted(stored: &Value, wanted: &Value) -> bool {
     members(wanted).all(|(name, value)| stored[name] == *value || (*value == "" && stored[name].is_null()))
 }

@@ -1,8 +1,14 @@
-//! [`StatusDigest`]: recognises a cached object that can stand in for the server's in a status write.
+//! [`StatusDigest`]: saves the read before a status write, if the cached object is known to be as good.
 //!
-//! A cached type may hide parts of the status. The digest of the server's last response shows that it hid none then. If the
-//! status has changed since, so have its entries in `managedFields`, even if the change itself is hidden. An edit of the spec
-//! changes neither, so it needs no read.
+//! A write needs the whole status, but the cached type may hide parts of it, such as a condition's `severity`. So the
+//! server's last response is hashed, and later the cached object:
+//!
+//! | Since that response | The digests | Because |
+//! |---|---|---|
+//! | Nothing has changed, and the type hides nothing | Match | |
+//! | Only the spec has changed | Match | The version is not hashed, if the status has `managedFields` entries |
+//! | The type hides a part of the status | Differ | The status is hashed |
+//! | Someone has written the status, even a hidden part | Differ | Its `managedFields` entries are hashed |
 
 use crate::object::Resource;
 use crate::operator::json::{hash, managed_fields, normalize};
@@ -26,11 +32,12 @@ impl StatusDigest {
             // Only the version can show that nobody has written the status.
             parts.extend([&metadata["resourceVersion"], &metadata["managedFields"]]);
         }
+        // The generation may change, but a type must not hide it.
         let has_generation = u64::from(metadata["generation"].is_number());
         StatusDigest(parts.into_iter().fold(has_generation, |all, part| all.rotate_left(1) ^ hash(part)))
     }
 
-    /// Returns `cached` as the server would, unless the status was written since, or its type or a transform hides those parts.
+    /// Returns `cached` in the form of a server's response, if it has this digest.
     pub(crate) fn confirm(self, mut cached: Value, resource: &Resource) -> Option<Value> {
         // A struct may write null for every `None`.
         normalize(cached.get_mut("status")?);

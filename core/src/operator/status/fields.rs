@@ -1,129 +1,135 @@
-//! Which status fields are a controller's, and the merge patch that sets and removes them.
+//! [`StatusOwnership`]: which status fields are a controller's, and the merge patch that sets and removes them.
 
-use crate::operator::json::{field, is_leaf, managed_fields, members, normalize};
+use crate::operator::fieldset::{FieldCursor, FieldOwners};
+use crate::operator::json::{is_leaf, managed_fields, members, normalize};
 use crate::operator::view::{FieldsEntry, metadata};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use serde_json::{Map, Value};
 
-/// What an object's `managedFields` say about its status.
-pub(super) struct Ownership {
+/// An object's status, and what its `managedFields` say about that.
+pub(super) struct StatusOwnership<'a> {
     /// Whether the object has `managedFields`. Without them, the server records no update until a client applies.
     pub(super) is_tracked: bool,
-    ours: Value,
-    others: Value,
+    status: &'a Value,
+    owners: FieldOwners,
 }
 
-impl Ownership {
-    pub(super) fn of(object: &Value, manager: &str) -> Self {
-        let status = |is_ours: bool| {
-            let counts = |entry: FieldsEntry<'_>| entry.is_of(manager) == is_ours && !entry.status_fields().is_null();
-            let set = metadata(object).fields_owned_by(counts)["f:status"].take();
-            // A leaf here comes from writing an empty status. It does not make the status atomic.
-            if is_leaf(&set) { Value::Null } else { set }
+impl<'a> StatusOwnership<'a> {
+    /// Every entry of `manager` counts as ours, because it writes with both merge patches and applies.
+    pub(super) fn of(object: &'a Value, manager: &str) -> Self {
+        let owners = FieldOwners {
+            ours: status_set(object, |entry| entry.is_of(manager)),
+            others: status_set(object, |entry| !entry.is_of(manager)),
         };
-        Ownership { is_tracked: !managed_fields(object).is_empty(), ours: status(true), others: status(false) }
+        StatusOwnership { is_tracked: !managed_fields(object).is_empty(), status: &object["status"], owners }
     }
 
-    pub(super) fn owners(&self) -> Owners<'_> {
-        Owners { is_tracked: self.is_tracked, ours: &self.ours, others: &self.others }
-    }
-}
-
-/// The `fieldsV1` sets at one path.
-#[derive(Clone, Copy)]
-pub(super) struct Owners<'a> {
-    is_tracked: bool,
-    ours: &'a Value,
-    others: &'a Value,
-}
-
-impl<'a> Owners<'a> {
-    pub(super) fn below(self, name: &str) -> Self {
-        Owners { ours: field(self.ours, name), others: field(self.others, name), ..self }
+    /// A cursor at the status.
+    pub(super) fn cursor(&self) -> FieldCursor<'_> {
+        self.owners.cursor(self.status)
     }
 
-    /// The members that we own, at least in part.
-    pub(super) fn owned_names(self) -> impl Iterator<Item = &'a str> {
-        members(self.ours).filter_map(|(name, _)| name.strip_prefix("f:"))
+    /// True if `managedFields` show that we own nothing but conditions, as after a restore or an upgrade from
+    /// hand-written code.
+    pub(super) fn shows_no_field_of_ours(&self) -> bool {
+        self.is_tracked && self.cursor().ours.field_names().all(|name| name == "conditions")
     }
 
-    pub(super) fn has_any(self) -> bool {
-        !self.ours.is_null() || !self.others.is_null()
+    /// The merge patch that sets the fields `wanted`, and removes the others that we own or that `previous` has.
+    pub(super) fn patch(&self, wanted: &Value, previous: &Value) -> Map<String, Value> {
+        self.patch_map(self.cursor(), wanted, previous)
     }
 
-    /// True if we own the value as a whole: it is a scalar, or an atomic map or list.
-    fn is_whole(self) -> bool {
-        is_leaf(self.ours) && (self.others.is_null() || is_leaf(self.others))
-    }
-
-    /// True if others own members or items that we do not.
-    fn has_foreign_parts(self) -> bool {
-        members(self.others).any(|(part, _)| part != "." && self.ours[part].is_null())
-    }
-
-    /// True if we own every part of `stored` that `wanted` states.
-    pub(super) fn owns(self, wanted: &Value, stored: &Value) -> bool {
-        if wanted.is_null() || stored.is_null() || self.is_whole() {
-            true
-        } else if self.ours.is_null() {
-            false
-        } else if wanted.is_object() {
-            members(wanted).all(|(name, wanted)| self.below(name).owns(wanted, &stored[name]))
-        } else {
-            !self.has_foreign_parts()
-        }
-    }
-
-    /// True if we own something that `wanted` does not state, other than a container of others' parts.
-    pub(super) fn has_dropped(self, wanted: &Value) -> bool {
-        if self.owned_names().next().is_none() {
-            return wanted.is_null() && !self.has_foreign_parts();
-        }
-        self.owned_names().any(|name| self.below(name).has_dropped(&wanted[name]))
-    }
-
-    /// The merge patch that sets `wanted`, and removes the other members that we own or that are in `earlier`.
-    pub(super) fn changes(self, wanted: &Value, stored: &Value, earlier: &Value) -> Map<String, Value> {
-        let earlier = if self.is_whole() { stored } else { earlier };
-        let stated = members(wanted).chain(members(earlier)).map(|(name, _)| name.as_str());
+    fn patch_map(&self, at: FieldCursor<'_>, wanted: &Value, previous: &Value) -> Map<String, Value> {
+        // Every key of an atomic map is ours.
+        let previous = if is_ours_as_a_whole(at) { at.live } else { previous };
+        let stated = members(wanted).chain(members(previous)).map(|(name, _)| name.as_str());
         let mut patch = Map::new();
-        for name in stated.chain(self.owned_names()).collect::<BTreeSet<_>>() {
+        for name in stated.chain(at.ours.field_names()).collect::<BTreeSet<_>>() {
             let change = match wanted.get(name) {
-                Some(wanted) => self.below(name).set(wanted, &stored[name], &earlier[name]),
-                None => self.below(name).remove(&stored[name], &earlier[name]),
+                Some(wanted) => self.set(at.field(name), wanted, &previous[name]),
+                None => self.remove(at.field(name), &previous[name]),
             };
             patch.extend(change.map(|change| (name.into(), change)));
         }
         patch
     }
 
-    fn set(self, wanted: &Value, stored: &Value, earlier: &Value) -> Option<Value> {
-        if wanted.is_object() && stored.is_object() {
-            let changes = self.changes(wanted, stored, earlier);
-            return (!changes.is_empty()).then(|| changes.into());
+    /// The merge patch that gives a field the value `wanted`. `None` if it has that.
+    fn set(&self, at: FieldCursor<'_>, wanted: &Value, previous: &Value) -> Option<Value> {
+        if wanted.is_object() && at.live.is_object() {
+            let patch = self.patch_map(at, wanted, previous);
+            return (!patch.is_empty()).then(|| patch.into());
         }
         let wanted = normalized(wanted);
-        (wanted != normalized(stored)).then_some(wanted)
+        (wanted != normalized(at.live)).then_some(wanted)
     }
 
-    /// Removes a value that we stated, even if others own it too. What we never stated stays.
-    fn remove(self, stored: &Value, earlier: &Value) -> Option<Value> {
-        if stored.is_null() {
+    /// The merge patch that removes our part of a field that we no longer state. `None` if nothing is removed.
+    ///
+    /// | The live value, by the first row that fits | What is removed |
+    /// |---|---|
+    /// | Missing | Nothing |
+    /// | `managedFields` show no other owner | All of it |
+    /// | A scalar or a list | All of it, unless others own items in it and `previous` lacks it |
+    /// | A map | Our part of each key, and the map too if no key is left |
+    fn remove(&self, at: FieldCursor<'_>, previous: &Value) -> Option<Value> {
+        if at.live.is_null() {
             return None;
         }
-        if self.is_tracked && self.others.is_null() {
+        if self.is_tracked && !at.others.owns_any() {
             return Some(Value::Null);
         }
-        if !stored.is_object() {
-            return (!earlier.is_null() || !self.has_foreign_parts()).then_some(Value::Null);
+        if !at.live.is_object() {
+            return (!previous.is_null() || !has_foreign_parts(at)).then_some(Value::Null);
         }
-        let changes = self.changes(&Value::Null, stored, earlier);
-        if members(stored).all(|(name, _)| changes.get(name).is_some_and(Value::is_null)) {
+        let patch = self.patch_map(at, &Value::Null, previous);
+        if members(at.live).all(|(name, _)| patch.get(name).is_some_and(Value::is_null)) {
             return Some(Value::Null);
         }
-        (!changes.is_empty()).then(|| changes.into())
+        (!patch.is_empty()).then(|| patch.into())
     }
+}
+
+/// The union of what the entries that `counts` selects own below `status`.
+fn status_set(object: &Value, counts: impl Fn(FieldsEntry<'_>) -> bool) -> Value {
+    let mut all = metadata(object).fields_owned_by(|entry| counts(entry) && !entry.status_fields().is_null());
+    let set = all["f:status"].take();
+    // A leaf here comes from writing an empty status. It does not make the status atomic.
+    if is_leaf(&set) { Value::Null } else { set }
+}
+
+/// True if we own the value as a whole: it is a scalar, or an atomic map or list.
+fn is_ours_as_a_whole(at: FieldCursor<'_>) -> bool {
+    at.ours.is_leaf() && (!at.others.owns_any() || at.others.is_leaf())
+}
+
+/// True if others own keys or items that we do not.
+fn has_foreign_parts(at: FieldCursor<'_>) -> bool {
+    at.others.children().any(|(element, _)| !at.ours.child(element).owns_any())
+}
+
+/// True if we own every part of the live value that `wanted` states.
+pub(super) fn owns_stated(at: FieldCursor<'_>, wanted: &Value) -> bool {
+    if wanted.is_null() || at.live.is_null() || is_ours_as_a_whole(at) {
+        true
+    } else if !at.ours.owns_any() {
+        false
+    } else if wanted.is_object() {
+        members(wanted).all(|(name, wanted)| owns_stated(at.field(name), wanted))
+    } else {
+        !has_foreign_parts(at)
+    }
+}
+
+/// True if we own a part of a field of ours that `wanted` does not state. A map or list that only holds the parts of
+/// others does not count.
+pub(super) fn owns_unstated(at: FieldCursor<'_>, wanted: &Value) -> bool {
+    if at.ours.field_names().next().is_none() {
+        return wanted.is_null() && !has_foreign_parts(at);
+    }
+    at.ours.field_names().any(|name| owns_unstated(at.field(name), &wanted[name]))
 }
 
 fn normalized(value: &Value) -> Value {
@@ -132,7 +138,7 @@ fn normalized(value: &Value) -> Value {
     value
 }
 
-/// The names of the members that are not null, at every depth. Any other value becomes 0.
+/// The field names in `value`, without its nulls: `{"a": {"b": "x"}, "c": null}` has the shape `{"a": {"b": 0}}`.
 pub(super) fn shape(value: &Value) -> Value {
     if !value.is_object() {
         return 0.into();
@@ -140,12 +146,12 @@ pub(super) fn shape(value: &Value) -> Value {
     members(value).filter(|(_, member)| !member.is_null()).map(|(name, member)| (name.clone(), shape(member))).collect()
 }
 
-/// The parts of `stored` that the [`shape`] `stated` has, or that the merge patch `patch` changes.
-pub(super) fn project(stored: &Value, stated: &Value, patch: &Value) -> Value {
-    if !stored.is_object() || !(stated.is_object() || patch.is_object()) {
-        return stored.clone();
+/// The parts of `live` that the [`shape`] `stated` has, or that the merge patch `patch` changes.
+pub(super) fn project(live: &Value, stated: &Value, patch: &Value) -> Value {
+    if !live.is_object() || !(stated.is_object() || patch.is_object()) {
+        return live.clone();
     }
-    members(stored)
+    members(live)
         .filter(|(name, _)| stated.get(name).is_some() || patch.get(name).is_some())
         .map(|(name, member)| (name.clone(), project(member, &stated[name], &patch[name])))
         .collect()

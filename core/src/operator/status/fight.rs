@@ -1,16 +1,21 @@
-//! [`StatusFight`]: slows down the repair of a status that another client keeps changing.
+//! [`StatusFight`]: slows down the writes to a status that another client keeps changing back.
 //!
-//! A *part* is a top-level field or one condition. A write is a *repair* if each part that it changes was stated with the same
-//! value before. Any other write is the controller's own change, and is never delayed.
+//! A *part* of a status is a top-level field or one condition.
+//!
+//! | The parts that a write changes | The write is | [`StatusTurn`] |
+//! |---|---|---|
+//! | None | No change | `Write` |
+//! | One was not stated with this value before | The controller's own change | `Write` |
+//! | Each was stated with this value before | A correction of drift | `Repair`, or `Wait` after too many in a row |
 
-use super::fields::Ownership;
+use super::fields::StatusOwnership;
 use super::{StatusUpdate, StatusWrite};
 use crate::operator::children::{Rewrites, Rival};
+use crate::operator::fieldset::{field_element, item_element};
 use crate::operator::json::{hash, members};
 use crate::operator::view::{conditions, metadata};
 use crate::time::{Duration, Time};
 use alloc::boxed::Box;
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::{Value, json};
@@ -19,12 +24,12 @@ use xxhash_rust::xxh64::xxh64;
 /// How many parts are remembered for one object, in case a controller keeps inventing condition types.
 const MAX_PARTS: usize = 128;
 
-/// What a controller has stated in one object's status, and how often it had to repair that.
+/// What a controller has stated in one object's status, and how often it had to correct that.
 #[derive(Default)]
 pub struct StatusFight {
     /// The parts of the successful calls, the latest last.
-    stated: Vec<Stated>,
-    repairs: Option<Box<Rewrites>>,
+    stated: Vec<StatedPart>,
+    corrections: Option<Box<Rewrites>>,
 }
 
 /// Whether a status may be written now.
@@ -32,7 +37,7 @@ pub struct StatusFight {
 pub enum StatusTurn {
     /// It is the controller's own change, or no change.
     Write,
-    /// It is a repair. Report it with [`StatusFight::repaired`] if it has an effect.
+    /// It corrects this drift. Report it with [`StatusFight::repaired`] if it has an effect.
     Repair(Rival),
     /// Send nothing, and reconcile again after this delay.
     Wait(Duration),
@@ -44,11 +49,27 @@ enum Part<'a> {
     Condition(&'a str),
 }
 
+impl Part<'_> {
+    fn id(self) -> PartId {
+        let hash = |name: &str| xxh64(name.as_bytes(), 0) as u32;
+        match self {
+            Part::Field(name) => PartId::Field(hash(name)),
+            Part::Condition(type_) => PartId::Condition(hash(type_)),
+        }
+    }
+}
+
+/// A [`Part`] with its name hashed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PartId {
+    Field(u32),
+    Condition(u32),
+}
+
 /// A part and its value, as hashes because they are kept for every object.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Stated {
-    is_field: bool,
-    name: u32,
+struct StatedPart {
+    id: PartId,
     value: u64,
 }
 
@@ -57,25 +78,30 @@ impl StatusFight {
     pub fn turn(&mut self, now: Time, write: &StatusWrite, live: &Value) -> StatusTurn {
         let update = &write.update;
         self.forget_changed(update);
-        let ownership = Ownership::of(live, &update.manager);
-        let patch = write.changes(live, &ownership, write.earlier.as_ref().unwrap_or(&Value::Null));
+        let ownership = StatusOwnership::of(live, &update.manager);
+        let patch = write.patch(live, &ownership);
         let fields = patch.keys().filter(|name| *name != "conditions").map(|name| Part::Field(name));
         let conditions = update.conditions.differing(conditions(live).0).map(Part::Condition);
+
         let mut rivals = Vec::new();
         for part in fields.chain(conditions) {
+            let id = part.id();
+            if !self.stated.iter().any(|stated| stated.id == id) {
+                return StatusTurn::Write;
+            }
             let path = match part {
-                _ if !self.stated.iter().any(|stated| stated.is(part)) => return StatusTurn::Write,
                 Part::Field(name) => path_in_patch(name, &patch[name]),
-                Part::Condition(name) => {
-                    ["f:status".into(), "f:conditions".into(), format!("k:{}", json!({"type": name}))].into()
+                Part::Condition(type_) => {
+                    [field_element("status"), field_element("conditions"), item_element(&json!({"type": type_}))].into()
                 }
             };
             let others = metadata(live).managed_fields().filter(|entry| !entry.is_of(&update.manager));
             rivals.push(Rival::at(&path, others));
         }
-        // A part without another owner may differ only because the server prunes it.
+
+        // A named rival comes first: a part without another owner may differ only because the server prunes it.
         let Some(rival) = rivals.into_iter().min_by_key(|rival| !rival.is_named()) else { return StatusTurn::Write };
-        match self.repairs.as_ref().and_then(|repairs| repairs.delay(now, &rival)) {
+        match self.corrections.as_ref().and_then(|corrections| corrections.delay(now, &rival)) {
             Some(delay) => StatusTurn::Wait(delay),
             None => StatusTurn::Repair(rival),
         }
@@ -90,59 +116,53 @@ impl StatusFight {
         self.stated.drain(..self.stated.len().saturating_sub(MAX_PARTS));
     }
 
-    /// Counts a repair. Returns true if the fight should be reported now.
+    /// Counts a correction. Returns true if the fight should be reported now.
     pub fn repaired(&mut self, now: Time, generation: Option<i64>, rival: Rival) -> bool {
-        let repairs = Rewrites::add(self.repairs.take().map(|repairs| *repairs), now, generation, Some(rival));
-        self.repairs.insert(Box::new(repairs)).is_newly_flagged()
+        let corrections =
+            Rewrites::add(self.corrections.take().map(|corrections| *corrections), now, generation, Some(rival));
+        self.corrections.insert(Box::new(corrections)).is_newly_flagged()
     }
 
-    /// The number of repairs in a row and the latest rival, while they count as a fight.
+    /// The number of corrections in a row and the latest rival, while they count as a fight.
     pub fn flagged(&self, now: Time) -> Option<(u32, &Rival)> {
-        let repairs = self.repairs.as_ref()?;
-        repairs.flagged(now).zip(repairs.rival())
+        let corrections = self.corrections.as_ref()?;
+        corrections.flagged(now).zip(corrections.rival())
     }
 
-    /// Lets the next repair go ahead, as if its delay had passed. For the test kit.
+    /// Lets the next correction go ahead, as if its delay had passed. For the test kit.
     pub fn skip_delay(&mut self) {
-        if let Some(repairs) = &mut self.repairs {
-            repairs.skip_delay();
+        if let Some(corrections) = &mut self.corrections {
+            corrections.skip_delay();
         }
     }
 
-    /// Forgets the parts to which `update` gives another value, and the fields that it drops.
+    /// Forgets the parts to which `update` gives another value, and the fields that it removes.
     fn forget_changed(&mut self, update: &StatusUpdate) {
         let parts: Vec<_> = parts(update).collect();
-        self.stated.retain(|old| match parts.iter().find(|new| (new.is_field, new.name) == (old.is_field, old.name)) {
-            Some(new) => new == old,
-            None => !(old.is_field && update.states_all_fields()),
+        let removes_other_fields = update.fields.replacement().is_some();
+        self.stated.retain(|old| match (parts.iter().find(|new| new.id == old.id), old.id) {
+            (Some(new), _) => new.value == old.value,
+            (None, PartId::Field(_)) => !removes_other_fields,
+            (None, PartId::Condition(_)) => true,
         });
     }
 }
 
-impl Stated {
-    fn new(part: Part<'_>, value: &Value) -> Self {
-        let (Part::Field(name) | Part::Condition(name)) = part;
-        Stated { is_field: matches!(part, Part::Field(_)), name: xxh64(name.as_bytes(), 0) as u32, value: hash(value) }
-    }
-
-    fn is(self, part: Part<'_>) -> bool {
-        Stated { value: self.value, ..Stated::new(part, &Value::Null) } == self
-    }
-}
-
-fn parts(update: &StatusUpdate) -> impl Iterator<Item = Stated> {
-    let fields = members(&update.fields).map(|(name, value)| Stated::new(Part::Field(name), value));
-    let generation = (update.fields.is_object() && update.writes_generation)
-        .then(|| Stated::new(Part::Field("observedGeneration"), &update.generation.into()));
-    let conditions = update.conditions.stated().map(|(name, value)| Stated::new(Part::Condition(name), value));
+/// The parts that `update` states.
+fn parts(update: &StatusUpdate) -> impl Iterator<Item = StatedPart> {
+    let stated = |part: Part<'_>, value: &Value| StatedPart { id: part.id(), value: hash(value) };
+    let fields = members(update.fields.json()).map(move |(name, value)| stated(Part::Field(name), value));
+    let generation =
+        update.states_generation().then(|| stated(Part::Field("observedGeneration"), &update.generation.into()));
+    let conditions = update.conditions.stated().map(move |(type_, value)| stated(Part::Condition(type_), value));
     fields.chain(generation).chain(conditions)
 }
 
 /// The `fieldsV1` path of the first value that the merge patch of the field `name` sets or removes.
 fn path_in_patch(name: &str, mut patch: &Value) -> Vec<String> {
-    let mut path = Vec::from(["f:status".into(), format!("f:{name}")]);
+    let mut path = Vec::from([field_element("status"), field_element(name)]);
     while let Some((name, below)) = members(patch).next() {
-        path.push(format!("f:{name}"));
+        path.push(field_element(name));
         patch = below;
     }
     path
@@ -152,6 +172,7 @@ fn path_in_patch(name: &str, mut patch: &Value) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::object::Condition;
+    use alloc::format;
     use alloc::string::ToString;
 
     fn write(fields: &Value, conditions: &[Condition]) -> StatusWrite {

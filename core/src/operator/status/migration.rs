@@ -1,8 +1,16 @@
 //! [`ParentMigration`]: moves a controller's `managedFields` entries on a parent to the API version that it uses now.
 //!
-//! An entry with a version that the CRD has dropped makes every apply fail, and makes any other write erase all entries. That
-//! includes the patch here. So a dry run first tests each other version that other managers name, and their entries move too if
-//! it was dropped.
+//! Each entry names the API version in which it was written. Once the CRD no longer has that version, every apply
+//! fails, and any other write erases all entries. That includes the patch here, unless it moves every such entry.
+//!
+//! So each other version that other managers name is first *probed*, with a dry run that moves all entries except
+//! theirs of that version. Suppose that we use v3, and the CRD still has v2:
+//!
+//! | Request | Our entry (v1) | kubectl's (v1) | Helm's (v2) | Result |
+//! |---|---|---|---|---|
+//! | Probe of v1 | v3 | v1 | v3 | The entries are erased, so v1 is gone |
+//! | Probe of v2 | v3 | v3 | v2 | The entries are accepted, so v2 exists |
+//! | Patch | v3 | v3 | v2 | |
 
 use super::status_manager;
 use crate::operator::api_versions::migration_patch;
@@ -30,7 +38,8 @@ pub(crate) struct ParentMigration {
     manager: String,
     /// The API versions of other managers' entries that are not known to exist.
     untested: BTreeSet<String>,
-    dropped: BTreeSet<String>,
+    /// The API versions that the CRD no longer has.
+    gone: BTreeSet<String>,
 }
 
 impl ParentMigration {
@@ -41,13 +50,14 @@ impl ParentMigration {
             .any(|entry| entry.api_version() != Some(api_version) && is_ours(entry, manager))
     }
 
-    /// Starts a migration that [is due](Self::is_due), or after an apply has met a dropped version. `live` is from the server.
+    /// Starts a migration that [is due](Self::is_due), or after an apply has failed for a version that is gone. `live`
+    /// is from the server.
     pub(crate) fn new(live: &Value, manager: &str) -> Self {
         let others = metadata(live).managed_fields().filter(|entry| !is_ours(*entry, manager));
         let versions = others.map(|entry| entry.api_version().unwrap_or_default());
         let untested =
             versions.filter(|version| type_of(live).api_version() != Some(version)).map(String::from).collect();
-        ParentMigration { live: live.clone(), manager: manager.into(), untested, dropped: BTreeSet::new() }
+        ParentMigration { live: live.clone(), manager: manager.into(), untested, gone: BTreeSet::new() }
     }
 
     /// Returns the next request.
@@ -56,12 +66,12 @@ impl ParentMigration {
             let moves = |entry: FieldsEntry<'_>| is_ours(entry, &self.manager) || entry.api_version() != Some(version);
             match migration_patch(&self.live, moves) {
                 Some(patch) => return MigrationStep::Probe(patch),
-                // No other version can have caused the failure.
-                None => self.dropped.extend(self.untested.pop_first()),
+                // No other entry is outdated, so this version is what has made the apply fail.
+                None => self.gone.extend(self.untested.pop_first()),
             }
         }
         let moves = |entry: FieldsEntry<'_>| {
-            is_ours(entry, &self.manager) || self.dropped.contains(entry.api_version().unwrap_or_default())
+            is_ours(entry, &self.manager) || self.gone.contains(entry.api_version().unwrap_or_default())
         };
         migration_patch(&self.live, moves).map_or(MigrationStep::Done, MigrationStep::Patch)
     }
@@ -69,9 +79,11 @@ impl ParentMigration {
     /// Takes the response to a [`MigrationStep::Probe`].
     pub(crate) fn probed(&mut self, response: &Value) {
         let version = self.untested.pop_first();
+        let were_erased = managed_fields(response).is_empty();
         // Newer servers, such as 1.38, restore the stored entries instead of erasing them. A probe always moves one.
-        if managed_fields(response).is_empty() || managed_fields(response) == managed_fields(&self.live) {
-            self.dropped.extend(version);
+        let were_restored = managed_fields(response) == managed_fields(&self.live);
+        if were_erased || were_restored {
+            self.gone.extend(version);
         }
     }
 }

@@ -1,10 +1,21 @@
 //! [`StatusReport`]: the changes that a reconciler wants in its parent's status.
 //!
-//! A reconciler edits the stored fields, and only its edits are written. So a reconcile that ends early cannot remove a field,
-//! such as the id of a resource outside the cluster.
+//! A reconciler edits the stored fields, and only its edits are written. So a reconcile that ends early cannot remove a
+//! field, such as the id of a resource outside the cluster.
+//!
+//! ```text
+//! cx.report:   fields ─► edit ─┐                ┌─ written ─► saved
+//!                              ├─► update ─► write
+//! set_status:  state ──────────┘     ▲          └─ fields are still unsaved when the reconcile ends
+//!                                    └─────────────── rebase, in the next reconcile ◄──┘
+//! ```
+//!
+//! A field is *unsaved* while its reported value differs from the stored one: before the write, after a failed write,
+//! or if the server has dropped the field because the CRD lacks it.
 
 use super::dropped::is_zero;
-use super::{DroppedFields, RESERVED, StatusUpdate};
+use super::update::{StatusFields, StatusUpdate};
+use super::{DroppedFields, RESERVED};
 use crate::object::Condition;
 use crate::operator::children::Parent;
 use crate::operator::json::{difference, items, members, merge, normalize, remove};
@@ -15,23 +26,40 @@ use serde_json::{Map, Value};
 /// What a reconcile has reported so far.
 #[derive(Clone, Default)]
 pub struct StatusReport {
-    /// The fields on the server. Null until a field is reported.
-    stored: Value,
-    /// Those fields with the reported changes.
-    wanted: Value,
+    /// `None` until the reconciler reports on fields.
+    edits: Option<Edits>,
     conditions: Vec<Condition>,
     /// What the server has dropped from the last write. Those fields count as unsaved.
     dropped: DroppedFields,
 }
 
+/// The status fields before and after the reconciler's edits. Both are JSON objects.
+#[derive(Clone)]
+struct Edits {
+    stored: Value,
+    wanted: Value,
+}
+
+impl Edits {
+    /// Starts from the fields in `status`, without a change.
+    fn new(status: &Value) -> Self {
+        let stored = stored_fields(status);
+        Edits { wanted: stored.clone(), stored }
+    }
+
+    fn add_patch(&mut self, patch: Map<String, Value>) {
+        merge(&mut self.wanted, &patch.into());
+        normalize(&mut self.wanted);
+    }
+}
+
 impl StatusReport {
     /// The fields as they will be written, with `defaults` for those that are missing. `status` is that of the parent.
     pub fn fields(&mut self, status: &Value, defaults: Value) -> Value {
-        self.start(status);
-        with_defaults(defaults, members(&self.wanted))
+        with_defaults(defaults, members(&self.start(status).wanted))
     }
 
-    /// Adds an edit of the [`fields`](Self::fields).
+    /// Adds an edit. `before` is the result of [`fields`](Self::fields), as the reconciler's type shows it.
     pub fn edit(&mut self, before: &Value, after: &Value) -> Result<(), String> {
         if !after.is_object() {
             return Err("the fields must be a struct".into());
@@ -40,24 +68,28 @@ impl StatusReport {
         if RESERVED.iter().any(|name| patch.contains_key(*name)) {
             return Err("the library writes observedGeneration, and conditions go to report_condition".into());
         }
+
+        let edits = self.start(&Value::Null);
         for (name, value) in &mut patch {
-            keep_stored_items(value, &before[name], &self.wanted[name]);
+            keep_stored_items(value, &before[name], &edits.wanted[name]);
         }
-        let is_missing = |name: &str| self.wanted[name].is_null() && !RESERVED.contains(&name);
-        patch.extend(
-            members(after).filter(|(name, _)| is_missing(name)).map(|(name, value)| (name.clone(), value.clone())),
-        );
-        self.patch(patch.into());
+        // A default that the reconciler has left as it is gets stored too.
+        for (name, value) in members(after) {
+            if edits.wanted[name].is_null() && !RESERVED.contains(&name.as_str()) {
+                patch.insert(name.clone(), value.clone());
+            }
+        }
+        edits.add_patch(patch);
         Ok(())
     }
 
-    /// Adds the arguments of `set_status`. A null field counts as not set.
+    /// Adds the fields of a call of `set_status`. A null field counts as not set. `status` is that of the parent.
     pub fn state(&mut self, status: &Value, update: &StatusUpdate) {
-        self.start(status);
-        for (name, value) in members(&update.fields).filter(|(_, value)| !value.is_null()) {
-            self.wanted[name] = value.clone();
+        let edits = self.start(status);
+        for (name, value) in members(update.fields.json()).filter(|(_, value)| !value.is_null()) {
+            edits.wanted[name] = value.clone();
         }
-        normalize(&mut self.wanted);
+        normalize(&mut edits.wanted);
     }
 
     /// Adds a condition. It replaces an earlier one of its type.
@@ -68,7 +100,7 @@ impl StatusReport {
 
     /// True if a field differs from the stored one.
     pub fn has_unsaved_fields(&self) -> bool {
-        self.stored != self.wanted
+        self.stored() != self.wanted()
     }
 
     /// True if there is nothing to write.
@@ -78,12 +110,13 @@ impl StatusReport {
 
     /// Records that the fields of `written`, an earlier state of this report, are stored, except for `dropped`.
     pub fn saved(&mut self, written: &StatusReport, dropped: DroppedFields) {
-        if written.wanted.is_object() {
-            self.stored = written.wanted.clone();
+        if let (Some(edits), Some(written)) = (&mut self.edits, &written.edits) {
+            edits.stored = written.wanted.clone();
+            // These keep their earlier values, and so stay unsaved.
             for name in dropped.members() {
-                remove(&mut self.stored, name);
+                remove(&mut edits.stored, name);
                 if let Some(before) = written.stored.get(name) {
-                    self.stored[name] = before.clone();
+                    edits.stored[name] = before.clone();
                 }
             }
         }
@@ -92,47 +125,50 @@ impl StatusReport {
 
     /// The fields that the server has dropped, and that are still wanted.
     pub fn dropped(&self) -> DroppedFields {
-        self.dropped.present_in(&self.wanted)
+        self.dropped.present_in(self.wanted())
     }
 
-    /// Adds the fields that the server has dropped or refused to a parent's `status`, so that its reconciler does not repeat
-    /// what they record.
+    /// Adds the unsaved fields to a parent's `status`, so that its reconciler does not repeat what they record.
     pub fn restore_unsaved(&self, status: &mut Value) {
         for name in self.unsaved_names() {
-            let value = self.wanted[&name].clone();
+            let value = self.wanted()[&name].clone();
             merge(status, &Map::from_iter([(name, value)]).into());
         }
     }
 
     /// The names of the fields that differ from the stored ones.
     pub fn unsaved_names(&self) -> Vec<String> {
-        difference(&self.stored, &self.wanted).into_iter().map(|(name, _)| name).collect()
+        self.unsaved_patch().into_iter().map(|(name, _)| name).collect()
     }
 
     /// The report of one field alone.
     pub fn only(&self, name: &str) -> Self {
-        let mut part = StatusReport { stored: self.stored.clone(), wanted: self.stored.clone(), ..Self::default() };
-        part.wanted[name] = self.wanted[name].clone();
-        normalize(&mut part.wanted);
-        part
+        let mut wanted = self.stored().clone();
+        wanted[name] = self.wanted()[name].clone();
+        normalize(&mut wanted);
+        StatusReport { edits: Some(Edits { stored: self.stored().clone(), wanted }), ..Self::default() }
     }
 
     /// An unsaved field that the parent's type would lose. `decoded` is a status with those fields, after a round trip.
     pub fn unreadable_field(&self, decoded: &Value) -> Option<String> {
         // A type may omit its zero values.
-        self.unsaved_names().into_iter().find(|name| decoded[name].is_null() && !is_zero(&self.wanted[name]))
+        self.unsaved_names().into_iter().find(|name| decoded[name].is_null() && !is_zero(&self.wanted()[name]))
     }
 
-    /// Keeps only the fields that could not be written, and that no other replica has changed since. `status` is the current one.
+    /// Moves the unsaved fields of an earlier reconcile onto the parent's current `status`, and forgets the rest. A
+    /// field that another replica has changed since keeps that replica's value.
     pub fn rebase(&mut self, status: &Value) {
-        let mut patch = difference(&self.stored, &self.wanted);
+        let mut edits = Edits::new(status);
         let dropped = self.dropped.unset_in(status);
-        let current = stored_fields(status);
-        // The server may have stored the rest of a member from which it has dropped a field.
-        patch.retain(|name, _| current[name] == self.stored[name] || dropped.members().any(|member| member == name));
-        *self = StatusReport { dropped, ..StatusReport::default() };
-        self.start(status);
-        self.patch(patch.into());
+        let mut patch = self.unsaved_patch();
+        patch.retain(|name, _| {
+            let is_unchanged = edits.stored[name] == self.stored()[name];
+            // Our own write changes a field if the server stores a part of it, and drops another.
+            let is_partly_dropped = dropped.members().any(|member| member == name);
+            is_unchanged || is_partly_dropped
+        });
+        edits.add_patch(patch);
+        *self = StatusReport { edits: Some(edits), conditions: Vec::new(), dropped };
     }
 
     /// The reconciler can report the condition `ready_type` too, but only to say that the parent is not ready.
@@ -143,23 +179,26 @@ impl StatusReport {
     /// The write of this report, with the library's conditions in place of the reported one of `ready_type`.
     pub fn update(&self, parent: &Parent, ready_type: &str, library: Vec<Condition>) -> StatusUpdate {
         let reported = self.conditions.iter().filter(|condition| condition.type_ != ready_type).cloned();
-        let patch = difference(&self.stored, &self.wanted).into();
-        let update =
-            StatusUpdate::from_json(patch, reported.chain(library).collect(), parent.generation, &parent.manager);
-        StatusUpdate { is_partial: true, ..update }
+        let fields = StatusFields::Patch(self.unsaved_patch().into());
+        StatusUpdate::from_fields(fields, reported.chain(library).collect(), parent.generation, &parent.manager)
     }
 
-    fn start(&mut self, status: &Value) {
-        if self.stored.is_object() {
-            return;
-        }
-        self.stored = stored_fields(status);
-        self.wanted = self.stored.clone();
+    /// Returns the edits so far. The first call starts them from `status`.
+    fn start(&mut self, status: &Value) -> &mut Edits {
+        self.edits.get_or_insert_with(|| Edits::new(status))
     }
 
-    fn patch(&mut self, patch: Value) {
-        merge(&mut self.wanted, &patch);
-        normalize(&mut self.wanted);
+    fn stored(&self) -> &Value {
+        self.edits.as_ref().map_or(&Value::Null, |edits| &edits.stored)
+    }
+
+    fn wanted(&self) -> &Value {
+        self.edits.as_ref().map_or(&Value::Null, |edits| &edits.wanted)
+    }
+
+    /// The merge patch that stores the unsaved fields.
+    fn unsaved_patch(&self) -> Map<String, Value> {
+        difference(self.stored(), self.wanted())
     }
 }
 
@@ -173,14 +212,18 @@ fn stored_fields(status: &Value) -> Value {
     fields
 }
 
-/// A patch replaces a whole list. Its unchanged items keep what a newer release has stored, and the reconciler has not `seen`.
+/// Gives the unchanged items of each list in `patch` their `stored` values, because a patch replaces a whole list.
+///
+/// A newer version of the operator may have stored `[{"phase": "Migrating"}]`, which the reconciler's type has `seen`
+/// as `[{"phase": "Pending"}]`. If the reconciler appends an item, the first one must still say `Migrating`.
 fn keep_stored_items(patch: &mut Value, seen: &Value, stored: &Value) {
     for (name, member) in patch.as_object_mut().into_iter().flatten() {
         keep_stored_items(member, &seen[name], &stored[name]);
     }
-    let Some(list) = patch.as_array_mut().filter(|_| seen != stored && items(seen).len() == items(stored).len()) else {
+    let Some(list) = patch.as_array_mut() else { return };
+    if seen == stored || items(seen).len() != items(stored).len() {
         return;
-    };
+    }
     let mut unused: Vec<_> = items(seen).iter().zip(items(stored)).collect();
     for item in list {
         if let Some(index) = unused.iter().position(|(seen, _)| *seen == item) {

@@ -1,5 +1,8 @@
 use super::*;
+use crate::object::Condition;
 use alloc::vec;
+use alloc::vec::Vec;
+use serde_json::{Value, json};
 
 fn object(status: Value, ours: Value, others: Value) -> Value {
     let entries = [("c-status", ours), ("other", others)]

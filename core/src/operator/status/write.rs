@@ -1,0 +1,240 @@
+//! [`StatusWrite`]: the requests that set one controller's conditions and status fields.
+//!
+//! ```text
+//! cache ─► read ─► ownership apply ─► patch ─► ownership apply        each step only if it is needed
+//!           ▲             │             │             │
+//!           └─────────────┴─────────────┴─────────────┴─ conflict
+//! ```
+//!
+//! The *patch* is a merge patch with the object's version as a precondition. It sends the server's own list of
+//! conditions, edited. An apply would have to know whether the CRD's list is a map or atomic.
+//!
+//! A merge patch owns only the fields that it changes. An *ownership apply* sends the values that the server already
+//! has. That records the other stated fields in `managedFields`, so that a later process can remove them once they are
+//! no longer stated.
+
+use super::fields::{StatusOwnership, owns_stated, owns_unstated, project, shape};
+use super::update::{StatusFields, StatusUpdate};
+use super::{DroppedFields, RESERVED};
+use crate::object::Resource;
+use crate::operator::json::{difference, managed_fields, members, merge, remove};
+use crate::operator::view::metadata;
+use alloc::boxed::Box;
+use alloc::string::{String, ToString};
+use serde_json::{Map, Value, json};
+
+/// One write of a [`StatusUpdate`].
+pub struct StatusWrite {
+    pub(super) update: StatusUpdate,
+    now: String,
+    previous: PreviousFields,
+    /// The cached object has `managedFields`.
+    is_cache_tracked: bool,
+    /// Since this process last wrote, the stated field names have changed, or `managedFields` were erased.
+    is_ownership_outdated: bool,
+    /// The server's status was seen to differ from the update.
+    has_seen_difference: bool,
+}
+
+/// What shows the fields that the controller stated before, in addition to `managedFields`. Those of them that it no
+/// longer states are removed.
+enum PreviousFields {
+    /// This process has not stated the fields before, and [`StatusWrite::next`] has yet to choose the case.
+    Undecided,
+    /// The [`shape`] of what this process stated last.
+    Remembered(Value),
+    /// The [`shape`] of what an earlier process is taken to have stated.
+    Guessed(Value),
+    /// Only `managedFields` count.
+    FromManagedFields,
+}
+
+impl PreviousFields {
+    /// Null if no field is known.
+    fn shape(&self) -> &Value {
+        match self {
+            PreviousFields::Remembered(shape) | PreviousFields::Guessed(shape) => shape,
+            PreviousFields::Undecided | PreviousFields::FromManagedFields => &Value::Null,
+        }
+    }
+}
+
+/// The fields of the last successful update of an object in this process, in case `managedFields` lack them.
+#[derive(Clone)]
+pub struct StatedFields {
+    /// The fields' [`shape`], as text because one is kept for every object.
+    shape: Box<str>,
+    /// The cached object had `managedFields`.
+    was_tracked: bool,
+}
+
+/// The request that an object is the response to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StatusSource {
+    /// A read.
+    Read,
+    /// A [`StatusStep::Claim`]. If the server has rejected that, the object is the one from before it.
+    Claim,
+    /// A [`StatusStep::Patch`].
+    Patch,
+}
+
+/// What to do next. Requests go to the status subresource.
+#[derive(Debug, PartialEq, Eq)]
+pub enum StatusStep {
+    /// Nothing.
+    Done,
+    /// Send this ownership apply, with force.
+    Claim(Value),
+    /// Send this merge patch.
+    Patch(Value),
+}
+
+impl StatusWrite {
+    /// Prepares the write of `update` to the object `cached`. `now` is in RFC 3339 format.
+    pub fn new(update: StatusUpdate, last: Option<&StatedFields>, cached: &Value, now: String) -> Self {
+        let remembered: Option<Value> = last.and_then(|last| serde_json::from_str(&last.shape).ok());
+        let is_cache_tracked = !managed_fields(cached).is_empty();
+        let is_ownership_outdated = update.fields.replacement().is_some_and(|fields| {
+            let has_lost_tracking = last.is_some_and(|last| last.was_tracked) && !is_cache_tracked;
+            has_lost_tracking || remembered.as_ref().is_some_and(|remembered| *remembered != shape(fields))
+        });
+        let previous = remembered.map_or(PreviousFields::Undecided, PreviousFields::Remembered);
+        StatusWrite { update, now, previous, is_cache_tracked, is_ownership_outdated, has_seen_difference: false }
+    }
+
+    /// True if `cached` shows that nothing has to be sent. It must not be older than this controller's last write.
+    pub fn is_settled(&self, cached: &Value) -> bool {
+        let ownership = StatusOwnership::of(cached, &self.update.manager);
+        // Without `managedFields`, any field in the status could be one that this controller no longer wants.
+        let possibly_ours = if ownership.is_tracked { &Value::Null } else { &cached["status"] };
+        let may_write = self.has_change()
+            || !self.patch_with(cached, &ownership, possibly_ours).is_empty()
+            || self.owns_unstated_field(&ownership)
+            || self.update.conditions.may_hide_removal(cached, &ownership)
+            || self.needs_ownership(&ownership);
+        !may_write
+    }
+
+    /// Decides from the object as the server has it.
+    pub fn next(&mut self, live: &Value, source: StatusSource) -> StatusStep {
+        let ownership = StatusOwnership::of(live, &self.update.manager);
+        let patch = match source {
+            StatusSource::Read | StatusSource::Claim => {
+                if matches!(self.previous, PreviousFields::Undecided) {
+                    self.previous = self.guess_previous_fields(live, &ownership);
+                }
+                self.patch(live, &ownership)
+            }
+            // What still differs is what the server defaults or prunes.
+            StatusSource::Patch => Map::new(),
+        };
+        self.has_seen_difference |= !patch.is_empty();
+
+        if source != StatusSource::Claim && self.needs_ownership(&ownership) {
+            StatusStep::Claim(self.ownership_apply(live, patch))
+        } else if patch.is_empty() {
+            StatusStep::Done
+        } else {
+            let version = metadata(live).resource_version();
+            StatusStep::Patch(json!({"metadata": {"resourceVersion": version}, "status": patch}))
+        }
+    }
+
+    /// The wanted condition of this type.
+    pub(crate) fn condition(&self, type_: &str) -> Option<&Value> {
+        self.update.conditions.stated().find(|(name, _)| *name == type_).map(|(_, wanted)| wanted)
+    }
+
+    /// Leaves the condition of this type and `observedGeneration` as they are.
+    pub(crate) fn leave(&mut self, type_: &str) {
+        self.update.conditions.leave(type_);
+        self.update.writes_generation = false;
+    }
+
+    /// What to pass to the next write if this one succeeds. `None` unless it replaces the controller's fields.
+    pub fn stated_fields(&self) -> Option<StatedFields> {
+        let fields = self.update.fields.replacement()?;
+        Some(StatedFields { shape: shape(fields).to_string().into(), was_tracked: self.is_cache_tracked })
+    }
+
+    /// The stated fields that `stored` lacks, which is the object of `resource` after the last request.
+    pub fn dropped_fields(&self, stored: &Value, resource: &Resource) -> DroppedFields {
+        DroppedFields::find(self.update.fields.json(), &stored["status"], resource)
+    }
+
+    /// The merge patch of the status of `live`.
+    pub(super) fn patch(&self, live: &Value, ownership: &StatusOwnership<'_>) -> Map<String, Value> {
+        self.patch_with(live, ownership, self.previous.shape())
+    }
+
+    /// The merge patch of the status of `object`, if the controller has stated the fields in `previous` before.
+    fn patch_with(&self, object: &Value, ownership: &StatusOwnership<'_>, previous: &Value) -> Map<String, Value> {
+        let status = &object["status"];
+        let mut patch = match &self.update.fields {
+            StatusFields::Replace(fields) => {
+                let mut patch = ownership.patch(fields, previous);
+                patch.retain(|name, _| !RESERVED.contains(&name.as_str()));
+                patch
+            }
+            StatusFields::Patch(fields) if members(fields).next().is_some() => {
+                let mut wanted = status.clone();
+                merge(&mut wanted, fields);
+                difference(status, &wanted)
+            }
+            StatusFields::Patch(_) | StatusFields::Untouched => Map::new(),
+        };
+        if self.update.changes_generation(object) {
+            patch.insert("observedGeneration".into(), self.update.generation.into());
+        }
+        if let Some(conditions) = self.update.conditions.apply(&status["conditions"], &self.now) {
+            patch.insert("conditions".into(), conditions);
+        }
+        patch
+    }
+
+    /// Guesses only if there are no `managedFields`, and the spec has changed since an earlier process wrote the
+    /// status. All keys of the stated maps then count as this controller's. So if it now states `{"zones": {"a": 1}}`,
+    /// a stored `zones.b` is removed, and a stored `url` stays.
+    fn guess_previous_fields(&self, live: &Value, ownership: &StatusOwnership<'_>) -> PreviousFields {
+        let status = &live["status"];
+        let has_spec_changed = !status["observedGeneration"].is_null() && self.update.changes_generation(live);
+        if ownership.is_tracked || !has_spec_changed {
+            return PreviousFields::FromManagedFields;
+        }
+        let stated = members(self.update.fields.json());
+        PreviousFields::Guessed(stated.map(|(name, _)| (name.clone(), shape(&status[name]))).collect())
+    }
+
+    fn has_change(&self) -> bool {
+        self.is_ownership_outdated || self.has_seen_difference
+    }
+
+    /// True if an ownership apply is due. Once we own some field, it waits for a change, so that a restart or an
+    /// upgrade costs no request.
+    fn needs_ownership(&self, ownership: &StatusOwnership<'_>) -> bool {
+        let Some(fields) = self.update.fields.replacement() else { return false };
+        let is_due = self.has_change() || ownership.shows_no_field_of_ours();
+        is_due && members(fields).any(|(name, wanted)| !owns_stated(ownership.cursor().field(name), wanted))
+    }
+
+    /// The apply that takes ownership of the stated fields of `live`, and changes no value.
+    fn ownership_apply(&self, live: &Value, patch: Map<String, Value>) -> Value {
+        // It includes the fields that `patch` will remove, so that it neither removes nor disowns them.
+        let mut status = project(&live["status"], &shape(self.update.fields.json()), &patch.into());
+        for name in RESERVED {
+            remove(&mut status, name);
+        }
+        let metadata = metadata(live);
+        let metadata = json!({"name": metadata.stated_name(), "resourceVersion": metadata.resource_version()});
+        json!({"apiVersion": live["apiVersion"], "kind": live["kind"], "metadata": metadata, "status": status})
+    }
+
+    /// True if this controller owns a field that it does not state, whether or not the cached type shows it.
+    fn owns_unstated_field(&self, ownership: &StatusOwnership<'_>) -> bool {
+        let Some(fields) = self.update.fields.replacement() else { return false };
+        let status = ownership.cursor();
+        let mut names = status.ours.field_names().filter(|name| !RESERVED.contains(name));
+        names.any(|name| owns_unstated(status.field(name), &fields[name]))
+    }
+}

@@ -1,12 +1,12 @@
-//! Detects drift from `managedFields`, without a schema and without comparing values, which the server normalises.
+//! [`Coverage`]: detects drift in a child from `managedFields`, by checking that we still own each field that we state.
 //!
-//! A write that changes or removes one of our fields also takes it out of our manager's set. The set says nothing about
-//! the order of a keyed list, or about an empty one.
+//! A write that changes or removes one of our fields also takes it out of our manager's field set. So the check needs
+//! no schema, and does not compare values, which the server normalises. But a set says nothing about the order of a
+//! keyed list, about an empty one, or about the keys of a map that it has as a leaf. There the object itself is read.
 
-use super::fieldset::{ListKeys, pair};
-use crate::operator::json::{field, is_empty, is_leaf, items, managed_fields, members};
+use crate::operator::fieldset::{FieldCursor, FieldSet, field_element, pair};
+use crate::operator::json::{is_empty, items, managed_fields, members};
 use crate::operator::view::{FieldsEntry, metadata, type_of};
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
@@ -28,24 +28,26 @@ const BUILT_IN_GROUPS: [&str; 13] = [
     "storage.k8s.io",
 ];
 
-/// How well the stored object still matches the body that was last applied. Worse cases are greater.
+/// How well the live object still matches the body that was last applied. Worse cases are greater.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Coverage {
+    /// We own every field that we state.
     Complete,
     /// Nothing points to drift, but some kinds of drift would not show.
     Unverified,
     /// This is drift, or something that an apply does not change.
     Doubtful,
-    /// The field at these steps is no longer ours.
+    /// The field at these path elements is no longer ours.
     Lost(Vec<String>),
 }
 
 impl Coverage {
     const LOST: Coverage = Coverage::Lost(Vec::new());
 
-    fn below(mut self, step: impl FnOnce() -> String) -> Self {
+    /// Prepends an element to the path of a lost field.
+    fn below(mut self, element: impl FnOnce() -> String) -> Self {
         if let Coverage::Lost(path) = &mut self {
-            path.insert(0, step());
+            path.insert(0, element());
         }
         self
     }
@@ -59,18 +61,25 @@ pub(crate) fn is_built_in_group(group: &str) -> bool {
     !group.contains('.') || BUILT_IN_GROUPS.contains(&group)
 }
 
+/// The worst case among the fields of `body`, which `manager` has applied to `live`.
 pub(super) fn coverage(body: &Value, live: &Value, manager: &str) -> Coverage {
-    let Some(ours) = metadata(live).apply_of(manager) else {
-        // Labels and annotations do not change the generation, which decides doubtful cases.
-        let matches =
-            |part: &str| members(&body["metadata"][part]).all(|(name, value)| live["metadata"][part][name] == *value);
-        let may_match = managed_fields(live).is_empty() && matches("labels") && matches("annotations");
-        return if may_match { Coverage::Doubtful } else { Coverage::LOST };
-    };
+    let Some(ours) = metadata(live).apply_of(manager) else { return coverage_without_entry(body, live) };
     let others = metadata(live).fields_owned_by(|entry| !entry.is_apply_of(manager) && !entry.is_for_status());
-    let root = Node { ours: ours.fields(), others: &others, live, omits_empty_values: is_built_in(body) };
-    let metadata = root.field("metadata").check_members(&body["metadata"], &["name", "namespace"]);
-    metadata.below(|| "f:metadata".into()).max(root.check_members(body, &["apiVersion", "kind", "metadata"]))
+    let root = FieldCursor { live, ours: FieldSet(ours.fields()), others: FieldSet(&others) };
+    let check = Check { omits_empty_values: is_built_in(body) };
+
+    let of_metadata = check.fields(root.field("metadata"), &body["metadata"], &["name", "namespace"]);
+    let of_contents = check.fields(root, body, &["apiVersion", "kind", "metadata"]);
+    of_metadata.below(|| field_element("metadata")).max(of_contents)
+}
+
+/// If others have entries, we have lost every field. If nobody has one, a cache may have removed them.
+fn coverage_without_entry(body: &Value, live: &Value) -> Coverage {
+    // Labels and annotations do not change the generation, which decides doubtful cases.
+    let matches =
+        |part: &str| members(&body["metadata"][part]).all(|(name, value)| live["metadata"][part][name] == *value);
+    let may_match = managed_fields(live).is_empty() && matches("labels") && matches("annotations");
+    if may_match { Coverage::Doubtful } else { Coverage::LOST }
 }
 
 /// How many fields `manager` has applied and still owns. A replica count that an autoscaler has taken over counts too.
@@ -84,82 +93,81 @@ pub(crate) fn count_owned_fields(live: &Value, manager: &str) -> u64 {
     count(&metadata(live).fields_owned_by(|entry| entry.is_apply_of(manager) || is_autoscaler(entry)))
 }
 
-/// One path in our set, in the other managers' sets and in the cached object. Each is null where it lacks the path.
+/// Finds the coverage of a stated value at a cursor.
 #[derive(Clone, Copy)]
-struct Node<'a> {
-    ours: &'a Value,
-    others: &'a Value,
-    live: &'a Value,
+struct Check {
     /// Built-in kinds do not store most values such as `false` and `[]`. Custom resources do.
     omits_empty_values: bool,
 }
 
-impl Node<'_> {
-    fn field(self, name: &str) -> Self {
-        Node { ours: field(self.ours, name), others: field(self.others, name), live: &self.live[name], ..self }
-    }
-
-    fn check(self, body: &Value) -> Coverage {
-        match body {
-            _ if is_leaf(self.ours) => self.check_leaf(body),
-            Value::Array(list) if list.is_empty() => self.check_empty_list(),
-            Value::Array(list) => self.check_keyed_list(list),
-            Value::Object(fields) if !fields.is_empty() || !self.ours.is_null() => self.check_members(body, &[]),
+impl Check {
+    fn value(self, at: FieldCursor<'_>, stated: &Value) -> Coverage {
+        match stated {
+            _ if at.ours.is_leaf() => self.leaf(at, stated),
+            Value::Array(list) if list.is_empty() => self.empty_list(at),
+            Value::Array(list) => self.keyed_list(at, list),
+            Value::Object(fields) if !fields.is_empty() || at.ours.owns_any() => self.fields(at, stated, &[]),
             Value::Object(_) | Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Coverage::LOST,
         }
     }
 
-    fn check_members(self, body: &Value, untracked: &[&str]) -> Coverage {
-        let tracked = members(body).filter(|(name, _)| !untracked.contains(&name.as_str()));
-        let cases = tracked.map(|(name, value)| self.field(name).check(value).below(|| format!("f:{name}")));
+    /// The worst case among the fields of a map, except for `untracked`, which no set ever has.
+    fn fields(self, at: FieldCursor<'_>, stated: &Value, untracked: &[&str]) -> Coverage {
+        let tracked = members(stated).filter(|(name, _)| !untracked.contains(&name.as_str()));
+        let cases = tracked.map(|(name, value)| self.value(at.field(name), value).below(|| field_element(name)));
         cases.max().unwrap_or(Coverage::Complete)
     }
 
-    /// A leaf is an atomic value, or a map without a schema whose members have all left the set.
-    fn check_leaf(self, body: &Value) -> Coverage {
-        let check = |(name, value): (&String, &Value)| {
-            if !field(self.others, name).is_null() {
-                Coverage::LOST.below(|| format!("f:{name}"))
-            } else if self.live.get(name).is_some() {
+    /// We own the value as a leaf. For a map that has two meanings: it is atomic and intact, or it has no schema and
+    /// all of its keys have left our set. So each stated key is looked up.
+    fn leaf(self, at: FieldCursor<'_>, stated: &Value) -> Coverage {
+        let check_key = |(name, value): (&String, &Value)| {
+            if at.others.field(name).owns_any() {
+                Coverage::LOST.below(|| field_element(name))
+            } else if at.live.get(name).is_some() {
                 Coverage::Complete
-            } else if self.omits_empty_values && (self.live.is_null() || is_empty(value)) {
+            } else if self.omits_empty_values && (at.live.is_null() || is_empty(value)) {
+                // The cache lacks the whole map, or the server has omitted the value.
                 Coverage::Unverified
             } else {
                 Coverage::Doubtful
             }
         };
-        members(body).map(check).max().unwrap_or(Coverage::Complete)
+        members(stated).map(check_key).max().unwrap_or(Coverage::Complete)
     }
 
-    /// The list is keyed, and so is in no set while it is empty, or it is atomic and we have lost it.
-    fn check_empty_list(self) -> Coverage {
-        let is_replaced = is_leaf(self.others);
-        match self.live.as_array() {
+    /// We state `[]`, and our set lacks it. That is normal for a keyed list, which is in no set while it is empty.
+    /// An atomic list that another client has replaced is a leaf in that client's set.
+    fn empty_list(self, at: FieldCursor<'_>) -> Coverage {
+        let is_replaced = at.others.is_leaf();
+        match at.live.as_array() {
             Some(list) if is_replaced && !list.is_empty() => Coverage::LOST,
             None if is_replaced || !self.omits_empty_values => Coverage::Doubtful,
             Some(_) | None => Coverage::Complete,
         }
     }
 
-    /// The worst coverage among the items of a list whose items have keys, including their order.
-    fn check_keyed_list(self, list: &[Value]) -> Coverage {
-        let owned = ListKeys::of(self.ours);
-        let positions = pair(&owned.keys, items(self.live), &owned.names);
+    /// The worst case among the items of a list whose items have keys, including their order.
+    fn keyed_list(self, at: FieldCursor<'_>, stated: &[Value]) -> Coverage {
+        let owned = at.ours.list_keys();
+        let live_positions = pair(&owned.keys, items(at.live), &owned.names);
         let mut worst = Coverage::Complete;
-        let mut previous = None;
-        for (item, index) in list.iter().zip(pair(list, &owned.keys, &owned.names)) {
-            let Some(index) = index else { return Coverage::LOST };
-            let position = positions[index];
-            let order = match position {
-                None if list.len() > 1 => Coverage::Unverified,
-                Some(_) if position < previous => Coverage::Doubtful,
+        let mut previous_position = None;
+        for (item, key_index) in stated.iter().zip(pair(stated, &owned.keys, &owned.names)) {
+            let Some(key_index) = key_index else { return Coverage::LOST };
+            let position = live_positions[key_index];
+            let of_order = match position {
+                // The cache lacks the item, so a new order would not show.
+                None if stated.len() > 1 => Coverage::Unverified,
+                Some(_) if position < previous_position => Coverage::Doubtful,
                 None | Some(_) => Coverage::Complete,
             };
-            let step = owned.steps[index];
-            let live = position.map_or(&Value::Null, |position| &self.live[position]);
-            let node = Node { ours: &self.ours[step], others: &self.others[step], live, ..self };
-            worst = worst.max(order).max(node.check(item).below(|| step.into()));
-            previous = position;
+            previous_position = position;
+
+            let element = owned.elements[key_index];
+            let live = position.map_or(&Value::Null, |position| &at.live[position]);
+            let of_item = self.value(at.item(element, live), item).below(|| element.into());
+            worst = worst.max(of_order).max(of_item);
         }
         worst
     }

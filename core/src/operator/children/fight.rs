@@ -1,12 +1,20 @@
 //! [`Rewrites`]: notices a child or a status that is written again and again, and slows down a fight over it.
+//!
+//! A write either has new contents, or *corrects* the change of a [`Rival`]. If a rival keeps changing one field back:
+//!
+//! | Correction | 1 to 4 | 5 | 6 | 7 | 8 | 12 and later |
+//! |---|---|---|---|---|---|---|
+//! | Time since the previous one, at least | | | 0.5 s | 1 s | 2 s | 30 s |
+//! | Flagged | | Yes, and reported | Yes | Yes | Yes | Yes |
+//!
+//! Writes with new contents are flagged too, but never delayed.
 
 use super::coverage::{Coverage, coverage};
 use super::desired::Desired;
-use super::fieldset::describe;
 use super::marker::{ANNOTATION, LEASE_ANNOTATION, Marker};
 use super::parent::Parent;
 use crate::object::Key;
-use crate::operator::json::{field, is_leaf};
+use crate::operator::fieldset::{FieldSet, describe, field_element};
 use crate::operator::view::{FieldsEntry, metadata};
 use crate::time::{Duration, Time};
 use alloc::format;
@@ -15,21 +23,23 @@ use alloc::vec::Vec;
 use core::fmt;
 use serde_json::Value;
 
-/// A child is flagged after this many writes in a row, and repairs are delayed once as many were for the same fields.
+/// A child is flagged after this many writes in a row, and corrections are delayed once as many were for the same fields.
 const THRESHOLD: u32 = 5;
+/// The first correction of a field is not a repeat.
+const REPEATS_BEFORE_DELAY: u32 = THRESHOLD - 1;
 
 /// Writes are in a row while their parent's generation stays the same, and each is within this time of the last.
 const INTERVAL: Duration = Duration::from_secs(60);
-/// Replaces [`INTERVAL`] for repairs of one field, because a GitOps tool reverts an object only every few minutes.
+/// Replaces [`INTERVAL`] for corrections of one field, because a GitOps tool reverts an object only every few minutes.
 const FIGHT_INTERVAL: Duration = Duration::from_secs(600);
 
 const FIRST_DELAY: Duration = Duration::from_millis(500);
 const MAX_DELAY: Duration = Duration::from_secs(30);
 
-/// How many repaired fields are remembered for one child.
+/// How many corrected fields are remembered for one child.
 const MAX_FIELDS: usize = 8;
 
-/// Another client's change that a write repairs.
+/// Another client's change that a write corrects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rival {
     client: Client,
@@ -42,7 +52,7 @@ enum Client {
     /// `managedFields` does not show it.
     Unknown,
     FieldManager(String),
-    /// It has this controller's field manager. With its Lease, if it has noted that.
+    /// Another installation of this operator, which has the same field manager. Holds its Lease, if the child names it.
     Installation(Option<String>),
 }
 
@@ -62,8 +72,9 @@ impl Desired {
     /// True if this controller's field manager has applied other contents. `kubectl rollout undo` also brings back another
     /// marker, but then owns it.
     pub(super) fn is_overwritten(&self, parent: &Parent, live: &Value) -> bool {
-        let owns_marker =
-            |entry: FieldsEntry<'_>| field(&entry.metadata_fields()["f:annotations"], ANNOTATION).is_object();
+        let owns_marker = |entry: FieldsEntry<'_>| {
+            FieldSet(entry.metadata_fields()).field("annotations").field(ANNOTATION).owns_any()
+        };
         Marker::of(live).is_some_and(|marker| parent.wrote(&marker) && marker.hash != self.hash())
             && metadata(live).managed_fields().any(|entry| entry.is_apply_of(&parent.manager) && owns_marker(entry))
     }
@@ -79,7 +90,7 @@ impl Desired {
         }
         let path = match (coverage(self.body(), live, &parent.manager), self.changed_secret_key(live)) {
             (Coverage::Lost(path), _) if !self.is_create_only() => path,
-            (_, Some(key)) if !self.is_create_only() => ["f:data".into(), format!("f:{key}")].into(),
+            (_, Some(key)) if !self.is_create_only() => [field_element("data"), field_element(key)].into(),
             _ => Vec::new(),
         };
         let entries = metadata(live).managed_fields();
@@ -88,15 +99,16 @@ impl Desired {
 }
 
 impl Rival {
-    /// The latest of the `managedFields` entries `others` that owns `path`, whose steps are those of `fieldsV1`.
+    /// Finds who has changed the field at the path elements `path`: the latest of the entries `others` that owns it.
     pub(in crate::operator) fn at<'a>(path: &[String], others: impl Iterator<Item = FieldsEntry<'a>>) -> Rival {
         let owns_field = |entry: &FieldsEntry<'_>| {
-            let node = path.iter().fold(entry.fields(), |set, step| if is_leaf(set) { set } else { &set[step] });
-            !node.is_null()
+            // The owner of an atomic value owns everything in it.
+            let root = FieldSet(entry.fields());
+            path.iter().fold(root, |set, element| if set.is_leaf() { set } else { set.child(element) }).owns_any()
         };
         // A client that removes a field leaves no entry for it.
         let writer = others.filter(owns_field).max_by_key(|entry| entry.time().text().unwrap_or_default());
-        let field = if path.is_empty() { "it".into() } else { describe(path.iter().map(String::as_str)) };
+        let field = if path.is_empty() { "it".into() } else { describe(path) };
         match writer {
             Some(entry) => Rival {
                 client: Client::FieldManager(entry.manager().unwrap_or_default().into()),
@@ -118,9 +130,9 @@ pub struct Rewrites {
     count: u32,
     last: Time,
     parent_generation: Option<i64>,
-    /// The changes that were repaired, the latest last.
+    /// The changes that were corrected, the latest last.
     rivals: Vec<Rival>,
-    /// Repairs of a change that had been repaired before.
+    /// How many writes have corrected a change that was already in `rivals`.
     repeats: u32,
     is_delay_skipped: bool,
 }
@@ -153,14 +165,15 @@ impl Rewrites {
         writes
     }
 
-    /// How much longer the repair of this change has to wait, if at all.
+    /// How much longer the correction of this change has to wait, if at all.
     pub fn delay(&self, now: Time, rival: &Rival) -> Option<Duration> {
         let remaining = self.full_delay()?.saturating_sub(now.since(self.last));
         (self.rivals.contains(rival) && !self.is_delay_skipped && !remaining.is_zero()).then_some(remaining)
     }
 
+    /// The delay between the last write and the next correction. `None` until the delays start.
     fn full_delay(&self) -> Option<Duration> {
-        let doublings = self.repeats.checked_sub(THRESHOLD - 1)?;
+        let doublings = self.repeats.checked_sub(REPEATS_BEFORE_DELAY)?;
         Some(FIRST_DELAY.saturating_mul(2u32.saturating_pow(doublings)).min(MAX_DELAY))
     }
 
@@ -168,7 +181,7 @@ impl Rewrites {
     /// Both get the same text, so that they do not fight over the status too.
     pub(crate) fn installations(&self, now: Time, own_lease: Option<&Key>) -> Option<(String, Duration)> {
         let Client::Installation(other) = &self.rival()?.client else { return None };
-        // The other delays its repairs too, and may be one doubling ahead.
+        // The other delays its corrections too, and may be one doubling ahead.
         let left = (2 * (self.full_delay()? + FIRST_DELAY)).checked_sub(now.since(self.last))?;
         let mut leases =
             [own_lease.map(|key| key.as_str()), other.as_deref()].map(|lease| lease.unwrap_or("(unknown)"));
@@ -177,23 +190,25 @@ impl Rewrites {
         (!left.is_zero() && !self.is_delay_skipped).then_some((names, left))
     }
 
-    /// Lets the next repair go ahead, as if its delay had passed. For the test kit.
+    /// Lets the next correction go ahead, as if its delay had passed. For the test kit.
     pub fn skip_delay(&mut self) {
         self.is_delay_skipped = true;
     }
 
     /// True if the last write should be reported: it got the child flagged, or it starts the delays.
     pub fn is_newly_flagged(&self) -> bool {
-        self.count == THRESHOLD || (self.repeats == THRESHOLD - 1 && self.count > THRESHOLD + 1)
+        let starts_delays = self.repeats == REPEATS_BEFORE_DELAY;
+        // A report directly after the first one would say nothing new.
+        self.count == THRESHOLD || (starts_delays && self.count > THRESHOLD + 1)
     }
 
     /// The number of writes, while the child is flagged.
     pub fn flagged(&self, now: Time) -> Option<u32> {
-        let interval = if self.repeats >= THRESHOLD - 1 { FIGHT_INTERVAL } else { INTERVAL };
+        let interval = if self.repeats >= REPEATS_BEFORE_DELAY { FIGHT_INTERVAL } else { INTERVAL };
         (self.count >= THRESHOLD && now.since(self.last) < interval).then_some(self.count)
     }
 
-    /// The change that the last write repaired.
+    /// The change that the last write corrected.
     pub fn rival(&self) -> Option<&Rival> {
         self.rivals.last()
     }

@@ -1,14 +1,19 @@
 //! [`Ownership`]: edits `managedFields` so that the next apply removes the right fields.
 //!
 //! An apply removes the fields that are in our entry, are no longer stated, and are in no other entry.
+//!
+//! | Without an edit, the apply would | Edit |
+//! |---|---|
+//! | Keep the fields of the object's previous author | [`take_over`](Ownership::take_over) |
+//! | Remove a released field that we once applied | [`release`](Ownership::release) |
+//! | Keep an obsolete field, because a restore has written it too | [`take_from_clients`](Ownership::take_from_clients) |
 
-use super::fieldset::{ListKeys, subtract, unstated};
 use super::parent::Parent;
 use super::relation::Relation;
 use super::release::Released;
-use crate::operator::json::{field, is_empty, is_leaf, managed_fields, members, remove, union};
+use crate::operator::fieldset::{FieldSet, item_element, subtract};
+use crate::operator::json::{is_empty, is_leaf, managed_fields, members, remove, union};
 use crate::operator::view::{FieldsEntry, type_of};
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -40,7 +45,7 @@ impl Ownership {
         Ownership { ours, others, is_changed: false }
     }
 
-    /// Merges the entries of the object's previous authors into ours, and that of an earlier repair.
+    /// Merges the entries of the object's previous authors into ours, and that of an earlier [`Repair`](super::repair::Repair).
     pub(super) fn take_over(&mut self, body: &Value, parent: &Parent, relation: &Relation<'_>) {
         let authors = self.remove_authors(body, parent, relation);
         if authors.is_empty() {
@@ -48,6 +53,7 @@ impl Ownership {
         }
         let inherited = json!({"fieldsV1": inheritable_fields(&authors)});
         let mut set = union([&self.ours, &inherited]);
+        // A union with an empty set would own the object itself.
         remove(&mut set, ".");
         self.ours = json!({
             "manager": *parent.manager, "operation": "Apply", "apiVersion": body["apiVersion"],
@@ -63,9 +69,9 @@ impl Ownership {
         let mut authors = Vec::new();
         for entry in core::mem::take(&mut self.others) {
             let view = FieldsEntry(&entry);
-            let is_main = view.manager() == main_author.as_deref();
-            if (is_main || view.is_of(&repairer) || is_predecessor(view, parent, relation)) && is_comparable(view, body)
-            {
+            let is_main_author = view.manager() == main_author.as_deref();
+            let is_author = is_main_author || view.is_of(&repairer) || is_predecessor(view, parent, relation);
+            if is_author && is_comparable(view, body) {
                 authors.push(entry);
             } else {
                 self.others.push(entry);
@@ -75,6 +81,8 @@ impl Ownership {
     }
 
     /// The field manager that owns most of what `body` states, if one owns any. Others have only edited the object.
+    ///
+    /// If Helm owns the image and the ports that we state, and an autoscaler the replicas, that is Helm.
     fn main_author(&self, body: &Value) -> Option<String> {
         let all = union(&self.others);
         let mut candidates = Vec::new();
@@ -83,7 +91,7 @@ impl Ownership {
                 continue;
             }
             let contents = members(body).filter(|(name, _)| *name != "metadata");
-            let owned_values = count_owned_members(contents, entry.fields(), &all);
+            let owned_values = count_owned_in(contents, FieldSet(entry.fields()), FieldSet(&all));
             if owned_values > 0 {
                 let time = entry.time().text().unwrap_or_default();
                 candidates.push(PossibleCreator { manager: entry.manager(), owned_values, time });
@@ -112,15 +120,15 @@ impl Ownership {
         }
     }
 
-    /// The fields that are ours and that `body` does not state; null if there are none.
-    pub(super) fn dropped(&self, body: &Value) -> Value {
-        unstated(FieldsEntry(&self.ours).fields(), body)
+    /// The set of the *obsolete* fields: they are ours, and `body` does not state them. Null if there are none.
+    pub(super) fn obsolete(&self, body: &Value) -> Value {
+        FieldSet(FieldsEntry(&self.ours).fields()).unstated(body)
     }
 
-    /// Takes `dropped` away from clients that wrote the same values before we did, as a restore does for every field.
+    /// Takes `obsolete` away from clients that wrote the same values before we did, as a restore does for every field.
     ///
     /// Another controller that applies a field still wants it, so its entry is left alone.
-    pub(super) fn claim(&mut self, dropped: &Value) {
+    pub(super) fn take_from_clients(&mut self, obsolete: &Value) {
         for entry in &mut self.others {
             let view = FieldsEntry(entry);
             let is_client = view.operation() == "Update" || view.is_of("kubectl");
@@ -128,7 +136,7 @@ impl Ownership {
                 continue;
             }
             let before = view.fields().clone();
-            subtract(&mut entry["fieldsV1"], dropped);
+            subtract(&mut entry["fieldsV1"], obsolete);
             self.is_changed |= entry["fieldsV1"] != before;
         }
     }
@@ -175,8 +183,9 @@ fn is_predecessor(entry: FieldsEntry<'_>, parent: &Parent, relation: &Relation<'
         Relation::Marked | Relation::Unmarked | Relation::Inherited(_) | Relation::Controlled(_) => false,
         Relation::OtherManager(manager) => entry.is_of(manager),
         Relation::Legacy => {
-            let reference = format!("k:{}", json!({"uid": parent.reference.uid}));
-            has_our_name || !entry.metadata_fields()["f:ownerReferences"][&reference].is_null()
+            // The hand-written controller is the manager that has set the owner reference.
+            let reference = item_element(&json!({"uid": parent.reference.uid}));
+            has_our_name || FieldSet(entry.metadata_fields()).field("ownerReferences").child(&reference).owns_any()
         }
         Relation::Unowned => has_our_name,
     }
@@ -185,24 +194,28 @@ fn is_predecessor(entry: FieldsEntry<'_>, parent: &Parent, relation: &Relation<'
 /// Counts the values in `body` that `set` has. `all` is the union of all sets.
 ///
 /// A client that applies anything inside a list item or a map also owns the item's key, or the map. Those do not count.
-fn count_owned(body: &Value, set: &Value, all: &Value) -> usize {
-    if is_leaf(set) {
-        return usize::from(is_leaf(all) && !is_empty(body));
+fn count_owned(body: &Value, set: FieldSet<'_>, all: FieldSet<'_>) -> usize {
+    if set.is_leaf() {
+        return usize::from(all.is_leaf() && !is_empty(body));
     }
     let Some(list) = body.as_array() else {
-        return count_owned_members(members(body), set, all);
+        return count_owned_in(members(body), set, all);
     };
-    let keys = ListKeys::of(set);
+    let keys = set.list_keys();
     let mut count = 0;
-    for (item, step) in list.iter().zip(keys.steps_of(list)) {
-        let Some(step) = step else { continue };
+    for (item, element) in list.iter().zip(keys.elements_of(list)) {
+        let Some(element) = element else { continue };
         let values = members(item).filter(|(name, _)| !keys.names.contains(name));
-        count += count_owned_members(values, &set[step], &all[step]);
+        count += count_owned_in(values, set.child(element), all.child(element));
     }
     count
 }
 
-/// Like [`count_owned`], for some members of an object.
-fn count_owned_members<'a>(members: impl Iterator<Item = (&'a String, &'a Value)>, set: &Value, all: &Value) -> usize {
-    members.map(|(name, value)| count_owned(value, field(set, name), field(all, name))).sum()
+/// Like [`count_owned`], for some fields of a map.
+fn count_owned_in<'a>(
+    fields: impl Iterator<Item = (&'a String, &'a Value)>,
+    set: FieldSet<'_>,
+    all: FieldSet<'_>,
+) -> usize {
+    fields.map(|(name, value)| count_owned(value, set.field(name), all.field(name))).sum()
 }

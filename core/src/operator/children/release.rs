@@ -1,8 +1,16 @@
 //! [`Released`]: a field that is left to other clients, and keeps its stored value.
+//!
+//! The field is left out of the applied body. That alone does not always keep its value:
+//!
+//! | An apply would | Prevented by |
+//! |---|---|
+//! | Remove the field, if we have applied it before | [`disown`](Released::disown) |
+//! | Replace an atomic value around the field, or remove an unstated map around it | [`preserve`](Released::preserve) |
+//! | Add a list item without the field's initial value | [`initialize_new_items`](Released::initialize_new_items) |
 
-use super::fieldset::{ListKeys, select, subtract};
 use super::immutable::Pointer;
-use crate::operator::json::{field, is_leaf, items, remove, text};
+use crate::operator::fieldset::{FieldSet, field_element, subtract};
+use crate::operator::json::{items, remove, text};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -52,7 +60,7 @@ impl Released {
 
     /// Sets the field to its value in `source`, if it has one there.
     pub(super) fn copy(&self, body: &mut Value, source: &Value) {
-        preserve(body, source, &json!({}), &self.path.0);
+        copy(body, source, &self.path.0);
     }
 
     /// Gives the list items that `live` does not have yet their initial values.
@@ -65,6 +73,7 @@ impl Released {
         self.path.strip_from(path).is_some()
     }
 
+    /// Leaves the field out of `body`.
     pub(super) fn remove_from(&self, body: &mut Value) -> Result<(), String> {
         remove_from(body, &self.path.0).map_err(|why| format!("cannot release \"{}\": {why}", self.path))
     }
@@ -72,16 +81,16 @@ impl Released {
     /// Takes the field out of our set. An apply removes what is in the set and is no longer stated.
     pub(super) fn disown(&self, set: &mut Value, live: &Value) {
         let mut paths = Vec::new();
-        find(set, live, &self.path.0, &mut Vec::new(), &mut paths);
+        find(FieldSet(set), live, &self.path.0, &mut Vec::new(), &mut paths);
         for path in paths {
-            let part = select(set, &path);
+            let part = FieldSet(set).select(&path);
             subtract(set, &part);
         }
     }
 
     /// Completes `body` where leaving the field out is not enough to keep it. `owned` is the union of all sets.
     pub(super) fn preserve(&self, body: &mut Value, live: &Value, owned: &Value) {
-        preserve(body, live, owned, &self.path.0);
+        preserve(body, live, FieldSet(owned), &self.path.0);
     }
 }
 
@@ -111,55 +120,80 @@ fn remove_from(value: &mut Value, path: &[String]) -> Result<(), &'static str> {
     list.iter_mut().filter(|item| is_selected(item, segment)).try_for_each(|item| remove_from(item, rest))
 }
 
-/// Appends the steps of each place in `set` that `path` selects.
-fn find(set: &Value, live: &Value, path: &[String], steps: &mut Vec<String>, found: &mut Vec<Vec<String>>) {
-    if set.is_null() {
+/// Adds to `found` the path elements of each node of `set` that `path` selects. `above` leads to `set`.
+fn find(set: FieldSet<'_>, live: &Value, path: &[String], above: &mut Vec<String>, found: &mut Vec<Vec<String>>) {
+    if !set.owns_any() {
         return;
     }
-    let Some((segment, rest)) = path.split_first() else { return found.push(steps.clone()) };
-    let mut descend = |step: String, live: &Value| {
-        let below = &set[&step];
-        steps.push(step);
-        find(below, live, rest, steps, found);
-        steps.pop();
+    let Some((segment, rest)) = path.split_first() else { return found.push(above.clone()) };
+    let mut descend = |element: String, live: &Value| {
+        let below = set.child(&element);
+        above.push(element);
+        find(below, live, rest, above, found);
+        above.pop();
     };
-    let Some(list) = live.as_array() else { return descend(format!("f:{segment}"), &live[segment]) };
-    for (item, step) in list.iter().zip(ListKeys::of(set).steps_of(list)) {
-        if let Some(step) = step.filter(|_| is_selected(item, segment)) {
-            descend(step.into(), item);
+    let Some(list) = live.as_array() else { return descend(field_element(segment), &live[segment]) };
+    for (item, element) in list.iter().zip(set.list_keys().elements_of(list)) {
+        if let Some(element) = element.filter(|_| is_selected(item, segment)) {
+            descend(element.into(), item);
         }
     }
 }
 
-/// An apply replaces an atomic value whole, so the stored field is copied into it. And it removes a map that is no longer
-/// stated, together with its unowned members, so the maps around the field stay stated.
-fn preserve(body: &mut Value, live: &Value, owned: &Value, path: &[String]) {
+/// Adds to `body` what an apply needs to keep the field at `path` in `live`.
+///
+/// An apply removes a map that is no longer stated, together with its unowned keys. So for `/spec/limits/cpu`, the body
+/// `{"spec": {}}` becomes `{"spec": {"limits": {}}}`. If `limits` is atomic, it also gets the live `cpu`.
+fn preserve(body: &mut Value, live: &Value, owned: FieldSet<'_>, path: &[String]) {
+    if owned.is_leaf() {
+        return copy(body, live, path);
+    }
     let Some((segment, rest)) = path.split_first() else { return };
-    let is_atomic = is_leaf(owned);
-    if let (Some(list), Some(stored)) = (body.as_array_mut(), live.as_array()) {
-        let steps = ListKeys::of(owned).steps_of(stored);
-        for (item, step) in stored.iter().zip(steps).filter(|(item, _)| is_selected(item, segment)) {
-            let below = if is_atomic { owned } else { &owned[step.unwrap_or_default()] };
-            match list.iter_mut().find(|own| own["name"] == text(&item["name"])) {
-                Some(own) => preserve(own, item, below, rest),
-                None if is_atomic && rest.is_empty() => list.push(item.clone()),
+    if let (Some(list), Some(live)) = (body.as_array_mut(), live.as_array()) {
+        let elements = owned.list_keys().elements_of(live);
+        for (item, element) in live.iter().zip(elements).filter(|(item, _)| is_selected(item, segment)) {
+            if let Some(own) = same_item(list, item) {
+                preserve(own, item, owned.child(element.unwrap_or_default()), rest);
+            }
+        }
+    } else if body.is_object() && !rest.is_empty() && extract(&live[segment], rest).is_some() {
+        if let Some(own) = enter(body, segment, live) {
+            preserve(own, &live[segment], owned.field(segment), rest);
+        }
+    }
+}
+
+/// Copies the field at `path` from `source` to `body`. If `path` ends at a list item, only a missing one is copied.
+fn copy(body: &mut Value, source: &Value, path: &[String]) {
+    let Some((segment, rest)) = path.split_first() else { return };
+    if let (Some(list), Some(source)) = (body.as_array_mut(), source.as_array()) {
+        for item in source.iter().filter(|item| is_selected(item, segment)) {
+            match same_item(list, item) {
+                Some(own) => copy(own, item, rest),
+                None if rest.is_empty() => list.push(item.clone()),
                 None => {}
             }
         }
-    } else if body.is_object() && extract(&live[segment], rest).is_some() {
+    } else if body.is_object() && extract(&source[segment], rest).is_some() {
         if rest.is_empty() {
-            if is_atomic {
-                body[segment] = live[segment].clone();
-            }
-            return;
-        }
-        if body.get(segment).is_none() && live[segment].is_object() {
-            body[segment] = json!({});
-        }
-        if let Some(own) = body.get_mut(segment) {
-            preserve(own, &live[segment], if is_atomic { owned } else { field(owned, segment) }, rest);
+            body[segment] = source[segment].clone();
+        } else if let Some(own) = enter(body, segment, source) {
+            copy(own, &source[segment], rest);
         }
     }
+}
+
+/// The item of `list` that has the name of `item`.
+fn same_item<'a>(list: &'a mut [Value], item: &Value) -> Option<&'a mut Value> {
+    list.iter_mut().find(|own| own["name"] == text(&item["name"]))
+}
+
+/// The field `name` of `body`. If it is missing, and is a map in `source`, it is added as an empty map.
+fn enter<'a>(body: &'a mut Value, name: &str, source: &Value) -> Option<&'a mut Value> {
+    if body.get(name).is_none() && source[name].is_object() {
+        body[name] = json!({});
+    }
+    body.get_mut(name)
 }
 
 fn extract(value: &Value, path: &[String]) -> Option<Value> {

@@ -3,12 +3,12 @@
 //! A parent that waits for a rollout may not reach the call that applies the child. So the body is rebuilt from the
 //! child's last state: it has the fields that our entry in `managedFields` lists, with their stored values.
 
-use super::fieldset::ListKeys;
 use super::parent::Parent;
 use super::relation::Relation;
 use super::retention::{Retention, is_workload};
 use super::step::{ANCHOR, MUST_NOT_EXIST};
 use crate::object::Resource;
+use crate::operator::fieldset::FieldSet;
 use crate::operator::json::{is_leaf, members};
 use crate::operator::view::metadata;
 use alloc::vec::Vec;
@@ -47,10 +47,10 @@ fn owned(value: &Value, set: &Value) -> Option<Value> {
     match value {
         _ if is_leaf(set) => Some(value.clone()),
         Value::Array(items) => {
-            let keys = ListKeys::of(set);
-            let ours = items.iter().zip(keys.steps_of(items)).filter_map(|(item, step)| Some((item, step?)));
+            let keys = FieldSet(set).list_keys();
+            let ours = items.iter().zip(keys.elements_of(items)).filter_map(|(item, step)| Some((item, step?)));
             let ours: Vec<Value> = ours.map(|(item, step)| owned(item, &set[step])).collect::<Option<_>>()?;
-            (ours.len() == keys.steps.len()).then(|| ours.into())
+            (ours.len() == keys.elements.len()).then(|| ours.into())
         }
         Value::Object(object) => {
             let ours = members(set).filter_map(|(step, below)| Some((step.strip_prefix("f:")?, below)));

@@ -6,14 +6,14 @@
 use super::bodies::is_secret;
 use super::child::{Child, Options};
 use super::desired::{SERVER_METADATA, key, move_string_data, remove_copied_notes, resource};
-use super::fieldset::{ListKeys, unstated};
 use super::leftover::Leftover;
 use super::marker::{Marker, OWN_ANNOTATIONS};
 use super::parent::Parent;
 use super::step::guarded;
 use crate::object::{DynamicObject, Key, Resource};
-use crate::operator::json::{field, hash, is_empty, is_leaf, items, managed_fields, members, normalize, remove};
-use crate::operator::view::{FieldsEntry, metadata, type_of};
+use crate::operator::fieldset::{FieldSet, field_element};
+use crate::operator::json::{hash, is_empty, is_leaf, items, managed_fields, members, normalize, remove};
+use crate::operator::view::{FieldsEntry, MetadataView, metadata, type_of};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -33,11 +33,13 @@ pub(crate) struct SharedFields {
 
 /// The next request for a shared object.
 pub(crate) enum SharedStep {
+    /// Our entry has exactly the stated fields, and they have the stated values.
     Done,
     /// The object is a child of the same parent, which pruning would delete.
     Owned,
     /// Send this merge patch of `managedFields`, and then apply.
     Prepare(Value),
+    /// Apply the body.
     Apply,
 }
 
@@ -57,9 +59,7 @@ impl SharedFields {
         let resource = resource(&body, kinds)?;
         let metadata = metadata(&body);
         let key = key(metadata, resource, if resource.namespaced { parent.key.namespace() } else { "" })?;
-        let mut reserved = SERVER_METADATA.iter().chain(&["ownerReferences", "finalizers"]);
-        let marker = OWN_ANNOTATIONS.iter().find(|name| !metadata.annotations()[name].is_null());
-        if let Some(name) = reserved.find(|name| !is_empty(&metadata.0[name])).or(marker) {
+        if let Some(name) = reserved_metadata(metadata) {
             return Err(format!("{name} cannot be set on the shared object {key}; state only your own fields"));
         }
         remove(&mut body, "status");
@@ -71,35 +71,54 @@ impl SharedFields {
         Ok((SharedFields { key, manager: parent.shared_manager(keep), keep, body }, resource))
     }
 
+    /// Decides from the shared object `live`.
     pub(crate) fn next_step(&self, parent: &Parent, live: &Value) -> SharedStep {
         if Marker::of(live).is_some_and(|marker| parent.wrote(&marker)) {
             return SharedStep::Owned;
         }
-        let ours = metadata(live).apply_of(&self.manager);
-        let set = ours.map_or(&Value::Null, FieldsEntry::fields);
+        // No field set has the parts that identify the object.
         let mut fields = self.body.clone();
         remove(&mut fields["metadata"], "name");
         remove(&mut fields, "apiVersion");
         remove(&mut fields, "kind");
-        // Once the CRD drops the version of an entry, everyone's applies fail. An apply moves ours to the current one.
-        let is_current = ours.is_none_or(|entry| entry.api_version() == type_of(&self.body).api_version());
-        if is_applied(&fields, live, set) && unstated(set, &fields).is_null() && is_current {
+        if self.is_up_to_date(&fields, live) {
             return SharedStep::Done;
         }
-        // The entry from before `keep` was added or removed would conflict with the new one.
-        let earlier = parent.shared_manager(!self.keep);
-        let mut entries = managed_fields(live).to_vec();
-        for entry in &mut entries {
-            if FieldsEntry(entry).is_apply_of(&earlier) {
-                entry["manager"] = self.manager.as_str().into();
-            }
-            disown_missing_maps(&mut entry["fieldsV1"], &fields, live);
-        }
+        let entries = self.entries_without_conflicts(parent, &fields, live);
         if entries == managed_fields(live) {
             return SharedStep::Apply;
         }
         SharedStep::Prepare(guarded(json!({"metadata": {"managedFields": entries}}), live))
     }
+
+    fn is_up_to_date(&self, fields: &Value, live: &Value) -> bool {
+        let entry = metadata(live).apply_of(&self.manager);
+        let ours = entry.map_or(FieldSet::NONE, |entry| FieldSet(entry.fields()));
+        // Once the CRD drops the version of an entry, everyone's applies fail. An apply moves ours to the current one.
+        let is_current = entry.is_none_or(|entry| entry.api_version() == type_of(&self.body).api_version());
+        is_applied(fields, live, ours) && ours.unstated(fields).is_null() && is_current
+    }
+
+    /// The `managedFields` of `live`, without what would conflict with our apply although no other client's value does.
+    fn entries_without_conflicts(&self, parent: &Parent, fields: &Value, live: &Value) -> Vec<Value> {
+        // Our own entry had another name before the option `keep` was added or removed.
+        let earlier_manager = parent.shared_manager(!self.keep);
+        let mut entries = managed_fields(live).to_vec();
+        for entry in &mut entries {
+            if FieldsEntry(entry).is_apply_of(&earlier_manager) {
+                entry["manager"] = self.manager.as_str().into();
+            }
+            disown_missing_maps(&mut entry["fieldsV1"], fields, live);
+        }
+        entries
+    }
+}
+
+/// The name of a metadata field or annotation that is stated, but belongs to the server or to the object's owner.
+fn reserved_metadata(stated: MetadataView<'_>) -> Option<&'static str> {
+    let mut fields = SERVER_METADATA.into_iter().chain(["ownerReferences", "finalizers"]);
+    let annotation = OWN_ANNOTATIONS.into_iter().find(|name| !stated.annotations()[name].is_null());
+    fields.find(|name| !is_empty(&stated.0[name])).or(annotation)
 }
 
 impl Parent {
@@ -131,30 +150,38 @@ pub fn shared_managers(object: &DynamicObject) -> Vec<String> {
     managers.filter(|name| name.starts_with(PREFIX)).map(String::from).collect()
 }
 
-/// True if `live` has each value of `stated`, and the field set `set` owns it.
-fn is_applied(stated: &Value, live: &Value, set: &Value) -> bool {
-    if is_leaf(set) {
+/// True if `live` has each value of `stated`, and `ours` owns it.
+fn is_applied(stated: &Value, live: &Value, ours: FieldSet<'_>) -> bool {
+    if ours.is_leaf() {
         return stated == live || (live.is_null() && is_empty(stated));
     }
     let Some(list) = stated.as_array() else {
-        return stated.is_object() && members(stated).all(|(name, it)| is_applied(it, &live[name], field(set, name)));
+        return stated.is_object() && members(stated).all(|(name, it)| is_applied(it, &live[name], ours.field(name)));
     };
-    let keys = ListKeys::of(set);
-    let stored = keys.steps_of(items(live));
-    list.iter().zip(keys.steps_of(list)).all(|(item, step)| {
-        let place = step.zip(stored.iter().position(|other| *other == step));
-        place.is_some_and(|(step, index)| is_applied(item, &live[index], &set[step]))
+    let keys = ours.list_keys();
+    let live_elements = keys.elements_of(items(live));
+    list.iter().zip(keys.elements_of(list)).all(|(item, element)| {
+        let Some(element) = element else { return false };
+        let position = live_elements.iter().position(|other| *other == Some(element));
+        position.is_some_and(|position| is_applied(item, &live[position], ours.child(element)))
     })
 }
 
-/// The creator of a map still owns it after its last key was removed, so adding a key would conflict over no value.
+/// Removes from `set` each map that `live` lacks, and in which `stated` has a key.
+///
+/// The creator of `labels` still owns that map as a leaf after its last key was removed. Adding a label would then
+/// conflict with the creator, over no value.
 fn disown_missing_maps(set: &mut Value, stated: &Value, live: &Value) {
     for (name, map) in members(stated).filter(|(_, map)| members(map).next().is_some()) {
-        let step = format!("f:{name}");
-        let Some(below) = set.get_mut(&step).filter(|below| !is_leaf(below) || live[name].is_null()) else { continue };
+        let element = field_element(name);
+        let Some(below) = set.get_mut(&element) else { continue };
+        let owns_live_value = is_leaf(below) && !live[name].is_null();
+        if owns_live_value {
+            continue;
+        }
         disown_missing_maps(below, map, &live[name]);
         if is_leaf(below) {
-            remove(set, &step);
+            remove(set, &element);
         }
     }
 }

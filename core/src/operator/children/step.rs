@@ -181,7 +181,7 @@ impl Desired {
         let body = self.body_for(live, facts);
         let mut ownership = Ownership::of(live, &parent.manager);
         ownership.take_over(&body, parent, &Relation::Marked);
-        (ownership.dropped(&body).is_null() && ownership.into_entries().is_none()).then_some(body)
+        (ownership.obsolete(&body).is_null() && ownership.into_entries().is_none()).then_some(body)
     }
 
     fn step_from_server(&self, parent: &Parent, live: &Value, facts: &Facts<'_>) -> ChildStep {
@@ -234,8 +234,8 @@ impl Desired {
         for released in &self.released {
             ownership.release(released, live);
         }
-        let dropped = ownership.dropped(&body);
-        ownership.claim(&dropped);
+        let dropped = ownership.obsolete(&body);
+        ownership.take_from_clients(&dropped);
         if let Some(entries) = ownership.into_entries() {
             return ChildStep::Patch(guarded(json!({"metadata": {"managedFields": entries}}), live));
         }

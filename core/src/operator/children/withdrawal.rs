@@ -1,8 +1,19 @@
-//! The patches that end a field manager's part in a shared object, if the server refuses the apply for that.
+//! The patches that remove our fields from a shared object if the server refuses the apply that should.
+//!
+//! A field manager *withdraws* fields by applying a body without them. The server's validation can refuse that in two
+//! ways, and the caller tries the remedies in this order:
+//!
+//! 1. **The apply would leave a null**, as when we remove the last key of a map that another manager owns.
+//!    [`emptying`] sets that map to `{}`. If the body still states fields, [`refuses_only_nulls`] first shows that the
+//!    error is not about those.
+//! 2. **The field cannot be removed**, as when it is immutable once it is set. [`refuses_own_field`] shows that, unless
+//!    [`refuses_stated_field`] blames the body. [`abandonment`] then disowns the field, and its value stays.
+//!
+//! After either patch, the caller applies again, unless it has given up all of its fields.
 
-use super::fieldset::{ListKeys, select, subtract, unstated};
 use super::refusal::Refusal;
 use super::step::{guarded, guarded_operations};
+use crate::operator::fieldset::{FieldCursor, FieldOwners, FieldSet, field_element, field_name, subtract};
 use crate::operator::json::{is_empty, is_leaf, items, managed_fields, members, pointer_segment, text};
 use crate::operator::view::{FieldsEntry, metadata};
 use alloc::format;
@@ -10,14 +21,25 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde_json::{Value, json};
 
-/// True if `refusal` is about a field of `manager`, or one that contains it. Any other only depends on those, as a mount does on
-/// its volume, and may still change.
+/// True if `refusal` names a field of `manager`, or a value around one.
+///
+/// If we remove a volume and the error names another client's mount of it, this is false: that mount may still go.
 pub(crate) fn refuses_own_field(live: &Value, manager: &str, refusal: &Refusal) -> bool {
-    let owned = metadata(live).fields_owned_by(|entry| entry.is_apply_of(manager));
-    refusal.causes().iter().any(|cause| has_path(&owned, &cause.members()))
+    let ours = metadata(live).fields_owned_by(|entry| entry.is_apply_of(manager));
+    refusal.causes().iter().any(|cause| has_path(FieldSet(&ours), &cause.members()))
 }
 
-/// True if `refusal` may be about a field that `body` states.
+/// True if `set` owns something at, around or in the field that `names` lead to. In a list, any item counts.
+fn has_path(set: FieldSet<'_>, names: &[&str]) -> bool {
+    let Some((name, rest)) = names.split_first() else { return true };
+    set.is_leaf()
+        || set.children().any(|(element, below)| match field_name(element) {
+            Some(field) => field == *name && has_path(below, rest),
+            None => has_path(below, names),
+        })
+}
+
+/// True if `refusal` may be about a field that `body` states, and not about a removal. Any field in a stated list may.
 pub(crate) fn refuses_stated_field(body: &Value, refusal: &Refusal) -> bool {
     refusal.causes().iter().any(|cause| {
         let stated = cause.members().into_iter().fold(body, |it, name| if it.is_array() { it } else { &it[name] });
@@ -25,31 +47,26 @@ pub(crate) fn refuses_stated_field(body: &Value, refusal: &Refusal) -> bool {
     })
 }
 
-/// `names` leave out the items of lists.
-fn has_path(set: &Value, names: &[&str]) -> bool {
-    let Some((name, rest)) = names.split_first() else { return true };
-    is_leaf(set)
-        || members(set).any(|(step, below)| match step.strip_prefix("f:") {
-            Some(member) => member == *name && has_path(below, rest),
-            None => step != "." && has_path(below, names),
-        })
-}
-
-/// The merge patch by which `manager` gives up the fields that `refusal` names, or else all, and leaves their values.
+/// The merge patch by which `manager` disowns the fields that `refusal` names, and leaves their values.
+///
+/// It disowns all of its fields if there is no `refusal`, or if that names none of them.
 pub(crate) fn abandonment(live: &Value, manager: &str, refusal: Option<&Refusal>) -> Value {
-    let mut entries = managed_fields(live).to_vec();
-    entries.retain_mut(|entry| {
+    let causes = refusal.map(Refusal::causes).unwrap_or_default();
+    let mut entries = Vec::new();
+    for entry in managed_fields(live) {
         if !FieldsEntry(entry).is_apply_of(manager) {
-            return true;
+            entries.push(entry.clone());
+            continue;
         }
-        let owned = entry["fieldsV1"].clone();
-        for cause in refusal.map(Refusal::causes).unwrap_or_default() {
-            let path = Vec::from_iter(cause.members().iter().map(|name| format!("f:{name}")));
-            let mut enclosing = (1..=path.len()).rev().map(|length| select(&owned, &path[..length]));
-            subtract(&mut entry["fieldsV1"], &enclosing.find(|part| !part.is_null()).unwrap_or_default());
+        let owned = FieldsEntry(entry).fields();
+        let mut rest = entry.clone();
+        for cause in causes {
+            subtract(&mut rest["fieldsV1"], &innermost_part(FieldSet(owned), &cause.members()));
         }
-        entry["fieldsV1"] != owned && !is_leaf(&entry["fieldsV1"])
-    });
+        if rest["fieldsV1"] != *owned && !is_leaf(&rest["fieldsV1"]) {
+            entries.push(rest);
+        }
+    }
     // The server ignores an empty list.
     if entries.is_empty() {
         entries.push(json!({}));
@@ -57,78 +74,87 @@ pub(crate) fn abandonment(live: &Value, manager: &str, refusal: Option<&Refusal>
     guarded(json!({"metadata": {"managedFields": entries}}), live)
 }
 
-/// The JSON Patch that empties each map or list which stays, but loses all of its contents when `manager` applies `body`.
+/// The part of `set` at the longest prefix of `names` that it has, or null. For the error `spec.volumes[0].path`, that
+/// is all that it has of `spec.volumes`.
+fn innermost_part(set: FieldSet<'_>, names: &[&str]) -> Value {
+    let path: Vec<_> = names.iter().map(|name| field_element(name)).collect();
+    let mut parts = (1..=path.len()).rev().map(|length| set.select(&path[..length]));
+    parts.find(|part| !part.is_null()).unwrap_or_default()
+}
+
+/// The JSON Patch that empties each map or list which stays, but loses all its contents when `manager` applies `body`.
 ///
 /// In that apply, Kubernetes 1.34 turns it into null, which the schema of a custom resource refuses.
 pub(crate) fn emptying(live: &Value, manager: &str, body: &Value) -> Option<Value> {
-    let ours = metadata(live).fields_owned_by(|entry| entry.is_apply_of(manager));
-    let others = metadata(live).fields_owned_by(|entry| !entry.is_apply_of(manager));
-    let root = Node { live, stated: body, dropped: &unstated(&ours, body), others: &others };
+    let FieldOwners { ours, others } = FieldOwners::of_apply(live, manager);
+    let withdrawn = FieldOwners { ours: FieldSet(&ours).unstated(body), others };
     let mut operations = Vec::new();
-    root.add_operations("", &mut operations);
+    Withdrawal { at: withdrawn.cursor(live), stated: body }.add_emptying("", &mut operations);
     guarded_operations(operations, live)
 }
 
 /// True if `refusal` is only about the nulls that `patch`, from [`emptying`], avoids.
 pub(crate) fn refuses_only_nulls(patch: &Value, refusal: &Refusal) -> bool {
-    let pointers =
-        Vec::from_iter(items(patch).iter().map(|it| text(&it["path"]).replace("~1", "/").replace("~0", "~")));
-    let is_emptied = |field: &str| pointers.iter().any(|pointer| names_in(field).starts_with(&names_in(pointer)));
+    let unescaped_path = |operation: &Value| text(&operation["path"]).replace("~1", "/").replace("~0", "~");
+    let emptied: Vec<_> = items(patch).iter().map(unescaped_path).collect();
+    let is_emptied = |field: &str| emptied.iter().any(|pointer| names_in(field).starts_with(&names_in(pointer)));
     // Beside a wrong type, a cause without a field says that the CRD's rules were not checked.
-    let causes = Vec::from_iter(refusal.causes().iter().filter(|cause| !cause.members().is_empty()));
+    let causes: Vec<_> = refusal.causes().iter().filter(|cause| !cause.members().is_empty()).collect();
     !causes.is_empty() && causes.iter().all(|cause| cause.is_wrong_type() && is_emptied(&cause.field))
 }
 
-/// The names in a field path or a JSON pointer. It leaves out indexes, because an apply may remove earlier items.
+/// The names in `spec.pools[1].labels` or `/spec/pools/1/labels`. Indexes are left out, because an apply may remove
+/// earlier items.
 fn names_in(path: &str) -> Vec<&str> {
     path.split(['/', '.', '[', ']']).filter(|name| !name.bytes().all(|byte| byte.is_ascii_digit())).collect()
 }
 
-/// One place in the stored object, in the applied body, and in two field sets.
-struct Node<'a> {
-    live: &'a Value,
+/// What an apply does to one value of the live object.
+struct Withdrawal<'a> {
+    /// Its set `ours` has only the fields that the apply withdraws.
+    at: FieldCursor<'a>,
+    /// The value in the applied body.
     stated: &'a Value,
-    /// What the apply gives up.
-    dropped: &'a Value,
-    /// What other managers own.
-    others: &'a Value,
 }
 
-impl<'a> Node<'a> {
-    fn add_operations(&self, pointer: &str, operations: &mut Vec<Value>) {
-        if self.dropped.is_null() || self.is_removed() {
+impl<'a> Withdrawal<'a> {
+    /// Adds an operation for each map or list, at or below `pointer`, that stays without any contents.
+    fn add_emptying(&self, pointer: &str, operations: &mut Vec<Value>) {
+        if !self.at.ours.owns_any() || self.removes_value() {
             return;
         }
         let contents = self.contents();
-        if !contents.is_empty() && is_empty(self.stated) && contents.iter().all(|(_, node)| node.is_removed()) {
-            let empty = if self.live.is_array() { json!([]) } else { json!({}) };
+        let loses_all = !contents.is_empty() && contents.iter().all(|(_, part)| part.removes_value());
+        if loses_all && is_empty(self.stated) {
+            let empty = if self.at.live.is_array() { json!([]) } else { json!({}) };
             operations.push(json!({"op": "replace", "path": pointer, "value": empty}));
         }
-        for (segment, node) in contents {
-            node.add_operations(&format!("{pointer}/{segment}"), operations);
+        for (segment, part) in contents {
+            part.add_emptying(&format!("{pointer}/{segment}"), operations);
         }
     }
 
-    fn is_removed(&self) -> bool {
-        let is_unowned = !self.dropped.is_null() && self.others.is_null() && self.stated.is_null();
-        let is_dropped_whole = is_leaf(self.dropped) || !self.dropped["."].is_null();
-        is_unowned && (is_dropped_whole || self.contents().iter().all(|(_, node)| node.is_removed()))
+    /// True if the apply removes this value: nobody owns it afterwards, and we withdraw it or all of its contents.
+    fn removes_value(&self) -> bool {
+        let FieldCursor { ours: withdrawn, others, .. } = self.at;
+        let loses_last_owner = withdrawn.owns_any() && !others.owns_any() && self.stated.is_null();
+        loses_last_owner && (withdrawn.owns_itself() || self.contents().iter().all(|(_, part)| part.removes_value()))
     }
 
-    /// Each stored member or item, with its segment of a JSON pointer.
-    fn contents(&self) -> Vec<(String, Node<'a>)> {
-        let below =
-            |live, stated, step: &str| Node { live, stated, dropped: &self.dropped[step], others: &self.others[step] };
+    /// Each field or item of the live value, with its segment of a JSON pointer.
+    fn contents(&self) -> Vec<(String, Withdrawal<'a>)> {
+        let Withdrawal { at, stated } = *self;
         let mut contents = Vec::new();
-        for (name, live) in members(self.live) {
-            contents.push((pointer_segment(name), below(live, &self.stated[name], &format!("f:{name}"))));
+        for (name, _) in members(at.live) {
+            contents.push((pointer_segment(name), Withdrawal { at: at.field(name), stated: &stated[name] }));
         }
-        let keys = ListKeys::of(self.dropped);
-        let stated_steps = keys.steps_of(items(self.stated));
-        for (index, step) in keys.steps_of(items(self.live)).into_iter().enumerate() {
-            let stated =
-                stated_steps.iter().position(|other| *other == step).map_or(&Value::Null, |at| &self.stated[at]);
-            contents.push((index.to_string(), below(&self.live[index], stated, step.unwrap_or_default())));
+        let keys = at.ours.list_keys();
+        let stated_elements = keys.elements_of(items(stated));
+        for (index, element) in keys.elements_of(items(at.live)).into_iter().enumerate() {
+            let position = stated_elements.iter().position(|other| *other == element);
+            let stated = position.map_or(&Value::Null, |position| &stated[position]);
+            let at = at.item(element.unwrap_or_default(), &at.live[index]);
+            contents.push((index.to_string(), Withdrawal { at, stated }));
         }
         contents
     }

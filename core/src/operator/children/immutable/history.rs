@@ -1,9 +1,14 @@
 //! [`History`]: whether our own value of an immutable field has changed since it was last applied.
 //!
-//! The marker's hash covers the whole object, so a second annotation has hashes of each immutable field. It is a stored format;
-//! see `INTERNALS.md`.
+//! The content hash covers the whole child, so the annotation `informer-child-fields` has a hash of each immutable
+//! field. It is a stored format; see `INTERNALS.md`.
+//!
+//! ```text
+//! 1 CONTENT_HASH {"/spec/completions": "", "/spec/template": "FIELD_HASH VALUE_HASHES"}
+//!                 not stated                the value hashes are left out for a huge field, or a pointer with `*`
+//! ```
 
-use super::leaves::Leaves;
+use super::value_hashes::ValueHashes;
 use super::{Basis, ImmutableField, Pointer, table};
 use crate::operator::children::desired::Desired;
 use crate::operator::children::marker::{FIELDS_ANNOTATION, content_hash};
@@ -20,7 +25,7 @@ use serde_json::{Value, json};
 pub(in crate::operator::children) enum History {
     Unchanged,
     Changed,
-    /// No record shows it.
+    /// The annotation does not show it.
     Unknown,
 }
 
@@ -45,10 +50,11 @@ impl Desired {
     /// True if `live` has a record of each of these fields.
     pub(in crate::operator::children) fn is_recorded_in(&self, live: &Value, fields: &[ImmutableField]) -> bool {
         let mut recorded = fields.iter().filter(|field| self.may_record(field));
-        hashes(live).is_some_and(|hashes| recorded.all(|field| hashes.contains_key(&field.pointer.to_string())))
+        field_hashes(live).is_some_and(|hashes| recorded.all(|field| hashes.contains_key(&field.pointer.to_string())))
     }
 
-    /// `was_applied` is true if this process has applied exactly this child to `live`.
+    /// Compares our value of `field` with the one that was last applied to `live`. `was_applied` is true if this
+    /// process has applied exactly this child to it.
     pub(in crate::operator::children) fn history(
         &self,
         field: &ImmutableField,
@@ -64,9 +70,10 @@ impl Desired {
         if content_hash(live) == content_hash(self.stated()) {
             return History::Unchanged;
         }
-        match hashes(live).and_then(|mut hashes| hashes.remove(&field.pointer.to_string())) {
+        match field_hashes(live).and_then(|mut hashes| hashes.remove(&field.pointer.to_string())) {
             Some(recorded) if recorded == self.hash_of(field) => History::Unchanged,
-            Some(recorded) if leaves(&recorded).is_some() && !field.pointer.has_wildcard() => History::Changed,
+            // Without value hashes, nothing could show whether the change has an effect.
+            Some(recorded) if value_hashes(&recorded).is_some() && !field.pointer.has_wildcard() => History::Changed,
             Some(_) | None => History::Unknown,
         }
     }
@@ -78,7 +85,7 @@ impl Desired {
         live: &Value,
         created: &Value,
     ) -> bool {
-        let recorded = hashes(live).and_then(|hashes| leaves(hashes.get(&field.pointer.to_string())?));
+        let recorded = field_hashes(live).and_then(|hashes| value_hashes(hashes.get(&field.pointer.to_string())?));
         let new = if created.is_null() { self.initial() } else { created };
         let [stated, stored, new] = [self.stated(), live, new].map(|object| field.value(object));
         recorded.is_some_and(|recorded| recorded.has_effective_change(&stated, &stored, &new))
@@ -89,27 +96,28 @@ impl Desired {
         !self.is_secret() || field.pointer.is(&["type"]) || field.pointer.is(&["immutable"])
     }
 
-    /// Empty if the field is not stated.
+    /// The field's entry in the annotation. Empty if the field is not stated.
     fn hash_of(&self, field: &ImmutableField) -> String {
         let value = field.value(self.stated());
         if value.is_null() {
             return String::new();
         }
         // With a wildcard, the positions of the values shift when an item is only added.
-        match Leaves::of(&value).filter(|_| !field.pointer.has_wildcard()) {
-            Some(leaves) => format!("{:016x} {leaves}", hash(&value)),
+        match ValueHashes::of(&value).filter(|_| !field.pointer.has_wildcard()) {
+            Some(values) => format!("{:016x} {values}", hash(&value)),
             None => format!("{:016x}", hash(&value)),
         }
     }
 }
 
-/// Reads the record of one field.
-fn leaves(recorded: &str) -> Option<Leaves> {
-    Leaves::parse(if recorded.is_empty() { recorded } else { recorded.split_once(' ')?.1 })
+/// Reads the value hashes in one field's entry. A field that was not stated has an empty set of them.
+fn value_hashes(recorded: &str) -> Option<ValueHashes> {
+    ValueHashes::parse(if recorded.is_empty() { recorded } else { recorded.split_once(' ')?.1 })
 }
 
-/// `None` if the record is missing, or if a release that does not write it has applied another object since.
-fn hashes(live: &Value) -> Option<Hashes> {
+/// Reads the annotation. `None` if it is missing, or if a version of the library that does not write it has applied
+/// other contents since.
+fn field_hashes(live: &Value) -> Option<Hashes> {
     let record = metadata(live).annotation(FIELDS_ANNOTATION)?;
     let (applied, hashes) = record.strip_prefix("1 ")?.split_once(' ')?;
     let applied = u64::from_str_radix(applied, 16).ok()?;

@@ -4,10 +4,10 @@
 //! never inferred from an error.
 
 mod history;
-mod leaves;
 mod pointer;
 mod schema;
 pub(super) mod table;
+mod value_hashes;
 
 pub(super) use history::History;
 pub(super) use pointer::Pointer;

@@ -34,7 +34,6 @@ mod deletion;
 mod desired;
 mod drift;
 mod escalation;
-mod fieldset;
 mod fight;
 mod former_parent;
 mod immutable;

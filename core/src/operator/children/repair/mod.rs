@@ -1,35 +1,40 @@
 //! [`Diagnoser`]: finds out with dry runs why the server has refused an apply, and how to get past that.
 //!
-//! An apply keeps what it does not own: another client's port beside ours of the same name, or the defaults of another strategy.
-//! An update can remove those. It can also keep what admission has made of our values.
+//! An apply keeps what it does not own: another client's port beside ours of the same name, or the defaults of another
+//! strategy. A merge patch can remove those, which is a [`Repair`]. The dry runs update the child to a [`Draft`], the
+//! predicted result of the apply. A stage that has no result leads to the next row:
 //!
-//! ```text
-//! NewObject    create ours under another name ─── the same errors ─► Invalid
-//! Merged       update to the merged object ────── accepted ────────► Repair
-//! MergedAsNew  create the merged object ───────── valid ───────────► the errors are about the change, and no removal helps
-//! Searching    remove what conflicts ──────────── accepted ────────► Repair
-//! OwnChanges   update with only our own changes ─ accepted ────────► Blocked
-//! the errors name an immutable field that we have changed ─────────► Immutable
-//! WithoutNamed keep the fields the user named ─── accepted ────────► Immutable
-//! otherwise ───────────────────────────────────────────────────────► Blocked or Unexplained
-//! ```
+//! | [`Stage`] | Dry run | Result |
+//! |---|---|---|
+//! | `NewObject` | Create the desired child under another name | It has an error of the apply: `Invalid` |
+//! | `Merged` | Update to the draft | Accepted: `Repair`. Newly denied by admission: `Blocked` |
+//! | `MergedAsNew` | Create the draft. Only if that is invalid may others' fields be removed | |
+//! | `Searching` | Update to variants of the draft; see [`Search`] | Accepted: `Repair`. Invalid contents: `Blocked` |
+//! | `OwnChanges` | If the draft reverts others' edits: update without that | Accepted: `Blocked` |
+//! | `OwnChangesAsNew` | Create that second draft | It has all errors of the update: `Blocked` |
+//! | | None; see [`Verdict`] | `Immutable`, `Blocked` or `Unexplained` |
+//! | `WithoutChange` | Update without the suspected change | Accepted: `Immutable`. Refused: `Unexplained` |
 
 mod compare;
 mod draft;
+mod facts;
+mod live_values;
 mod own_change;
+mod path;
+mod place;
 mod search;
 
 pub(super) use draft::{applied, editable, has_contents};
+pub(super) use facts::Subject;
+pub(super) use own_change::ImmutableChange;
 
 use super::coverage::is_built_in;
-use super::desired::Desired;
-use super::fieldset::select;
 use super::immutable::{History, ImmutableField};
 use super::ownership::Ownership;
-use super::parent::Parent;
-use super::refusal::{Cause, Refusal};
+use super::refusal::Refusal;
 use super::relation::Relation;
 use super::step::guarded;
+use crate::operator::fieldset::FieldSet;
 use crate::operator::json::{managed_fields, members, remove, union};
 use crate::operator::view::metadata;
 use alloc::boxed::Box;
@@ -37,8 +42,11 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
-use draft::{Changes, Draft, Path, contents, describe_path, merge_patch, set_steps, with_stored_values};
+use draft::{Changes, Draft, contents, merge_patch};
+use facts::{NewObject, RefusedDraft};
+use live_values::with_live_values;
+use own_change::{Evidence, Verdict};
+use path::{Path, describe_path, elements};
 use search::{Search, SearchStep};
 use serde_json::{Value, json};
 
@@ -49,6 +57,7 @@ pub(super) enum Diagnosis {
     Repair(Repair),
     /// The desired object is invalid by itself.
     Invalid,
+    /// We have changed an immutable field, so only a new object can have the desired contents.
     Immutable(ImmutableChange),
     /// The update is refused, but not for a field that is known to be immutable.
     Unexplained,
@@ -56,24 +65,10 @@ pub(super) enum Diagnosis {
     Blocked(String),
 }
 
-/// The immutable fields that the desired object has changed. `Display` lists them.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ImmutableChange {
-    fields: String,
-    /// The `spec.selector` that a new object gets.
-    pub(super) selector: Value,
-}
-
-impl fmt::Display for ImmutableChange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.fields)
-    }
-}
-
 /// The way past a refused apply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Repair {
-    /// A merge patch to send first, as [`Parent::repair_manager`].
+    /// A merge patch to send first, as [`Parent::repair_manager`](super::Parent::repair_manager).
     pub(super) patch: Option<Value>,
     /// The fields of other clients, and the defaults, that the patch removes.
     pub(super) removed: Vec<String>,
@@ -82,21 +77,17 @@ pub(super) struct Repair {
 }
 
 impl Repair {
-    /// Moves the patch from `old` to the newer state `live`. Returns false if more than the status and metadata has changed.
+    /// Moves the patch from `old` to the newer state `live`. Returns false if it may no longer fit: more than the status
+    /// and metadata has changed, or it writes `managedFields`.
     pub(super) fn rebase(&mut self, old: &Value, live: &Value) -> bool {
+        let Some(patch) = &mut self.patch else { return false };
         let is_same = metadata(old).uid() == metadata(live).uid() && contents(old) == contents(live);
-        let patch = self.patch.as_mut().filter(|patch| is_same && patch["metadata"]["managedFields"].is_null());
-        patch.map(|patch| *patch = guarded(patch.take(), live)).is_some()
+        let fits = is_same && patch["metadata"]["managedFields"].is_null();
+        if fits {
+            *patch = guarded(patch.take(), live);
+        }
+        fits
     }
-}
-
-/// What a diagnosis is about.
-#[derive(Clone, Copy)]
-pub(super) struct Subject<'a> {
-    pub(super) desired: &'a Desired,
-    pub(super) parent: &'a Parent,
-    /// The child, from the server.
-    pub(super) live: &'a Value,
 }
 
 /// The next dry run of a diagnosis, or its result.
@@ -108,182 +99,228 @@ pub(super) enum DiagnosisStep {
 
 /// One diagnosis in progress.
 pub(super) struct Diagnoser {
-    stage: RepairStage,
     /// The body of the refused apply.
     body: Value,
-    fields: Vec<(ImmutableField, History)>,
-    /// What the server makes of a new object; null if it refuses that.
-    created: Value,
-    /// The result of the apply, and later of only our own changes.
-    draft: Draft,
-    /// Why the latest update to the draft was refused.
-    refusal: Refusal,
-    /// The causes that a new object with the draft's contents has too.
-    also_new: Vec<Cause>,
+    /// Why that apply was refused.
+    apply_refusal: Refusal,
+    immutable_fields: Vec<(ImmutableField, History)>,
+    new_object: NewObject,
+    /// `None` once the diagnosis is done.
+    stage: Option<Stage>,
     /// Admission or a quota has refused a dry run, which may not last.
     pub(super) was_obstructed: bool,
 }
 
-/// The dry run in flight. The module's diagram explains them.
-enum RepairStage {
+/// The dry run in flight; see the module's table. A `Refusal` is that of the update to the draft beside it.
+enum Stage {
     NewObject,
-    Merged,
-    MergedAsNew,
-    Searching(Box<Search>),
-    OwnChanges,
-    OwnChangesAsNew,
-    WithoutNamed(ImmutableChange),
+    Merged(Draft),
+    MergedAsNew(Draft, Refusal),
+    Searching(RefusedDraft, Box<Search>),
+    OwnChanges(Draft),
+    OwnChangesAsNew(Draft, Refusal),
+    WithoutChange(ImmutableChange),
 }
 
 impl Diagnoser {
-    /// Begins to diagnose the `refusal` of an apply of `body`, and returns the object of the first dry run, which is a create.
+    /// Begins to diagnose the `refusal` of an apply of `body`. Returns the object of the first dry run, a create.
     pub(super) fn start(
         subject: Subject<'_>,
         body: Value,
         refusal: Refusal,
-        fields: Vec<(ImmutableField, History)>,
+        immutable_fields: Vec<(ImmutableField, History)>,
     ) -> (Self, Value) {
         let diagnoser = Diagnoser {
-            stage: RepairStage::NewObject,
             body,
-            fields,
-            created: Value::Null,
-            draft: Draft::default(),
-            refusal,
-            also_new: Vec::new(),
+            apply_refusal: refusal,
+            immutable_fields,
+            new_object: NewObject::Pending,
+            stage: Some(Stage::NewObject),
             was_obstructed: false,
         };
         (diagnoser, renamed(subject.desired.initial().clone()))
     }
 
-    /// Continues with the result of the last dry run: an object, or the server's [judgement](Refusal::is_judgement).
+    /// Continues with the result of the last dry run: an object, null for a valid create whose name is taken, or a
+    /// refusal that the same request would get again.
     pub(super) fn resume(&mut self, subject: Subject<'_>, result: Result<Value, Refusal>) -> DiagnosisStep {
         self.was_obstructed |= !matches!(result, Ok(_) | Err(Refusal::Invalid(_)));
-        let admission_may_count =
-            matches!(self.refusal, Refusal::Denied { .. }) || !subject.desired.named_fields.is_empty();
-        match (&mut self.stage, result) {
-            (RepairStage::NewObject, Err(own))
-                if own.causes().iter().any(|cause| self.refusal.causes().contains(cause)) =>
-            {
+        let Some(stage) = self.stage.take() else { return DiagnosisStep::Done(Diagnosis::Unexplained) };
+        match (stage, result) {
+            (Stage::NewObject, Err(refusal)) if self.shares_error_with_apply(&refusal) => {
                 DiagnosisStep::Done(Diagnosis::Invalid)
             }
-            (RepairStage::NewObject, created) => {
-                self.created = created.unwrap_or_default();
-                self.body = self.with_stored_values(subject, &self.body);
-                self.update(subject, Changes::All, RepairStage::Merged)
+            (Stage::NewObject, result) => {
+                self.new_object = match result {
+                    Ok(Value::Null) | Err(_) => NewObject::NotReturned,
+                    Ok(object) => NewObject::Returned(object),
+                };
+                self.try_update(subject, Changes::All, Stage::Merged)
             }
-            (RepairStage::Merged, Ok(_)) => self.repair(subject, &self.draft.dropped),
-            (RepairStage::Merged, Err(Refusal::Denied { .. } | Refusal::Rejected(_))) if !admission_may_count => {
-                DiagnosisStep::Done(Diagnosis::Blocked("admission has denied a dry run of its repair".into()))
+
+            (Stage::Merged(draft), Ok(_)) => self.repair(subject, &draft, &draft.obsolete),
+            (Stage::Merged(_), Err(Refusal::Denied { .. } | Refusal::Rejected(_))) if !self.expects_denial(subject) => {
+                blocked("admission has denied a dry run of its repair".into())
             }
-            (RepairStage::Merged, Err(refusal)) => self.create_draft(subject, refusal, RepairStage::MergedAsNew),
-            (RepairStage::MergedAsNew, as_new) => self.start_search(subject, as_new.err()),
-            (RepairStage::Searching(search), result) => {
-                let step = search.resume(&self.draft, result.map(drop));
-                self.continue_search(subject, step)
+            (Stage::Merged(draft), Err(refusal)) => self.try_create(subject, draft, refusal, Stage::MergedAsNew),
+            (Stage::MergedAsNew(draft, refusal), result) => {
+                self.start_search(subject, RefusedDraft { draft, refusal, as_new: result.err() })
             }
-            (RepairStage::OwnChanges, Ok(_)) => self.irreversible(),
-            (RepairStage::OwnChanges, Err(refusal)) => {
-                self.create_draft(subject, refusal, RepairStage::OwnChangesAsNew)
+            (Stage::Searching(update, mut search), result) => {
+                let step = search.resume(&update.draft, result.map(drop));
+                self.continue_search(subject, update, search, step)
             }
-            (RepairStage::OwnChangesAsNew, as_new) => {
-                self.also_new = as_new.err().map(|refusal| refusal.causes().to_vec()).unwrap_or_default();
-                if self.is_refused_as_update() { self.conclude(subject) } else { self.irreversible() }
+
+            (Stage::OwnChanges(draft), Ok(_)) => cannot_revert(&draft),
+            (Stage::OwnChanges(draft), Err(refusal)) => {
+                self.try_create(subject, draft, refusal, Stage::OwnChangesAsNew)
             }
-            (RepairStage::WithoutNamed(change), Ok(_)) => DiagnosisStep::Done(Diagnosis::Immutable(change.clone())),
-            (RepairStage::WithoutNamed(_), Err(_)) => DiagnosisStep::Done(Diagnosis::Unexplained),
+            (Stage::OwnChangesAsNew(draft, refusal), result) => {
+                let update = RefusedDraft { draft, refusal, as_new: result.err() };
+                if update.may_be_about_change() { self.judge(subject, &update) } else { cannot_revert(&update.draft) }
+            }
+
+            (Stage::WithoutChange(change), Ok(_)) => DiagnosisStep::Done(Diagnosis::Immutable(change)),
+            (Stage::WithoutChange(_), Err(_)) => DiagnosisStep::Done(Diagnosis::Unexplained),
         }
     }
 
-    /// Returns `body` with the stored values that are not changes of ours.
-    fn with_stored_values(&self, subject: Subject<'_>, body: &Value) -> Value {
-        let unchanged = || self.fields.iter().filter(|(_, history)| *history == History::Unchanged);
+    fn shares_error_with_apply(&self, refusal: &Refusal) -> bool {
+        refusal.causes().iter().any(|cause| self.apply_refusal.causes().contains(cause))
+    }
+
+    /// True if admission has denied the apply too, or may be what protects a field from `Child::immutable`.
+    fn expects_denial(&self, subject: Subject<'_>) -> bool {
+        matches!(self.apply_refusal, Refusal::Denied { .. }) || !subject.desired.named_fields.is_empty()
+    }
+
+    /// Returns `body` with the live values that are not changes of ours.
+    fn with_live_values(&self, subject: Subject<'_>, body: &Value) -> Value {
+        let unchanged = || self.immutable_fields.iter().filter(|(_, history)| *history == History::Unchanged);
         // A write to `stringData` changes a Secret's values without taking them over.
-        let is_settled =
+        let is_unchanged_immutable =
             |path: &[&str]| !subject.desired.is_secret() && unchanged().any(|(field, _)| field.contains(path));
-        with_stored_values(body, subject.live, &self.created, &subject.parent.manager, &is_settled)
+        with_live_values(
+            body,
+            subject.live,
+            self.new_object.or_null(),
+            &subject.parent.manager,
+            &is_unchanged_immutable,
+        )
     }
 
-    fn update(&mut self, subject: Subject<'_>, changes: Changes, stage: RepairStage) -> DiagnosisStep {
-        self.stage = stage;
-        self.draft = Draft::new(&self.body, subject.live, &subject.parent.manager, changes);
-        DiagnosisStep::MergePatch(merge_patch(subject.live, &self.draft.result()))
+    /// Requests a dry run of the update to a draft with these `changes`.
+    fn try_update(&mut self, subject: Subject<'_>, changes: Changes, stage: fn(Draft) -> Stage) -> DiagnosisStep {
+        let body = self.with_live_values(subject, &self.body);
+        let draft = Draft::new(&body, subject.live, &subject.parent.manager, changes);
+        let patch = merge_patch(subject.live, &draft.result());
+        self.stage = Some(stage(draft));
+        DiagnosisStep::MergePatch(patch)
     }
 
-    fn create_draft(&mut self, subject: Subject<'_>, refusal: Refusal, stage: RepairStage) -> DiagnosisStep {
-        self.stage = stage;
-        self.refusal = refusal;
-        let mut object = self.draft.result();
+    /// Requests a dry run of a create with the contents of `draft`, whose update has met `refusal`.
+    fn try_create(
+        &mut self,
+        subject: Subject<'_>,
+        draft: Draft,
+        refusal: Refusal,
+        stage: fn(Draft, Refusal) -> Stage,
+    ) -> DiagnosisStep {
+        let mut object = draft.result();
         for name in ["apiVersion", "kind", "metadata"] {
             object[name] = subject.desired.body()[name].clone();
         }
+        self.stage = Some(stage(draft, refusal));
         DiagnosisStep::Create(object)
     }
 
-    fn start_search(&mut self, subject: Subject<'_>, as_new: Option<Refusal>) -> DiagnosisStep {
+    fn start_search(&mut self, subject: Subject<'_>, update: RefusedDraft) -> DiagnosisStep {
         let Subject { desired, parent, live } = subject;
-        let mut search = Search::new(&self.draft, self.refusal.clone(), is_built_in(live));
-        // Before the first apply, the dropped fields are those of a previous author.
+        let mut search = Box::new(Search::new(&update.draft, update.refusal.clone(), is_built_in(live)));
+        // Before the first apply, the obsolete fields are those of a previous author.
         if Relation::of(live, parent, false) != Relation::Marked {
-            search.allow_keeping_dropped_fields(&self.draft);
+            search.allow_keeping_obsolete_fields(&update.draft);
         }
-        if matches!(as_new, Some(Refusal::Invalid(_))) {
-            search.allow_removing_suspects(&self.draft, &desired.released);
+        // If the same contents are valid in a new object, no part of them conflicts with ours.
+        if matches!(update.as_new, Some(Refusal::Invalid(_))) {
+            search.allow_removing_suspects(&update.draft, &desired.released);
         }
-        self.also_new = as_new.map(|refusal| refusal.causes().to_vec()).unwrap_or_default();
-        let step = search.start(&self.draft);
-        self.stage = RepairStage::Searching(Box::new(search));
-        self.continue_search(subject, step)
+        let step = search.start(&update.draft);
+        self.continue_search(subject, update, search, step)
     }
 
-    fn continue_search(&mut self, subject: Subject<'_>, step: SearchStep) -> DiagnosisStep {
+    fn continue_search(
+        &mut self,
+        subject: Subject<'_>,
+        update: RefusedDraft,
+        search: Box<Search>,
+        step: SearchStep,
+    ) -> DiagnosisStep {
         match step {
-            SearchStep::Try(contents) => DiagnosisStep::MergePatch(merge_patch(subject.live, &contents)),
-            SearchStep::Found(removed) => self.repair(subject, &removed),
-            SearchStep::NotFound if !self.is_refused_as_update() => DiagnosisStep::Done(Diagnosis::Blocked(
+            SearchStep::Try(contents) => {
+                self.stage = Some(Stage::Searching(update, search));
+                DiagnosisStep::MergePatch(merge_patch(subject.live, &contents))
+            }
+            SearchStep::Found(removed) => self.repair(subject, &update.draft, &removed),
+            SearchStep::NotFound if !update.may_be_about_change() => blocked(
                 "no field of another client is shown to conflict with the desired ones, so none is removed".into(),
-            )),
-            SearchStep::NotFound if self.draft.reverted.is_empty() => self.conclude(subject),
-            SearchStep::NotFound => self.update(subject, Changes::OnlyOurs, RepairStage::OwnChanges),
+            ),
+            // The draft already has only our own changes.
+            SearchStep::NotFound if update.draft.reverted.is_empty() => self.judge(subject, &update),
+            SearchStep::NotFound => self.try_update(subject, Changes::OnlyOurs, Stage::OwnChanges),
         }
     }
 
-    /// The causes that a new object with the same contents does not have.
-    fn update_causes(&self) -> impl Iterator<Item = &Cause> {
-        self.refusal.causes().iter().filter(|cause| !self.also_new.contains(cause))
+    /// Decides why `update`, which has only our own changes, is refused.
+    fn judge(&mut self, subject: Subject<'_>, update: &RefusedDraft) -> DiagnosisStep {
+        let Diagnoser { immutable_fields, new_object, .. } = self;
+        match (Evidence { subject, immutable_fields, new_object, update }).verdict() {
+            Verdict::Proven(change) => DiagnosisStep::Done(Diagnosis::Immutable(change)),
+            Verdict::Suspected { change, without_change } => {
+                self.stage = Some(Stage::WithoutChange(change));
+                DiagnosisStep::MergePatch(merge_patch(subject.live, &without_change))
+            }
+            Verdict::Blocked(why) => blocked(why),
+            Verdict::Unexplained => DiagnosisStep::Done(Diagnosis::Unexplained),
+        }
     }
 
-    fn is_refused_as_update(&self) -> bool {
-        self.refusal.causes().is_empty() || self.update_causes().next().is_some()
-    }
-
-    fn repair(&self, subject: Subject<'_>, removed: &BTreeSet<Path>) -> DiagnosisStep {
+    /// Ends with the update to `draft` without the parts `removed`, which the server has accepted.
+    fn repair(&self, subject: Subject<'_>, draft: &Draft, removed: &BTreeSet<Path>) -> DiagnosisStep {
         let Subject { desired, parent, live } = subject;
-        let mut patch = merge_patch(live, &self.draft.without(removed));
+        let mut patch = merge_patch(live, &draft.without(removed));
+
+        // The apply would remove an obsolete field that has to stay, unless we disown it.
         let mut ownership = Ownership::of(live, &parent.manager);
         let owned = union(managed_fields(live));
-        for kept in self.draft.dropped.difference(removed) {
-            ownership.disown(&select(&owned, &set_steps(kept)));
+        for kept in draft.obsolete.difference(removed) {
+            ownership.disown(&FieldSet(&owned).select(&elements(kept)));
         }
         if let Some(entries) = ownership.into_entries() {
             patch["metadata"] = json!({"managedFields": entries});
         }
+
         let has_changes = members(&patch).next().is_some();
         DiagnosisStep::Done(Diagnosis::Repair(Repair {
             patch: has_changes.then(|| guarded(patch, live)),
-            removed: removed.difference(&self.draft.dropped).map(|path| describe_path(path)).collect(),
-            body: self.with_stored_values(subject, desired.body()),
+            removed: removed.difference(&draft.obsolete).map(|path| describe_path(path)).collect(),
+            body: self.with_live_values(subject, desired.body()),
         }))
     }
+}
 
-    fn irreversible(&self) -> DiagnosisStep {
-        let fields: Vec<_> = self.draft.reverted.iter().map(|path| describe_path(path)).collect();
-        DiagnosisStep::Done(Diagnosis::Blocked(format!(
-            "{} cannot be changed, and was last written by another client or a restore, so the object is not recreated; \
-             state the stored value, use Child::release, or delete the object",
-            fields.join(", ")
-        )))
-    }
+/// Ends a diagnosis in which the server refuses to revert the edits of another client.
+fn cannot_revert(draft: &Draft) -> DiagnosisStep {
+    let fields: Vec<_> = draft.reverted.iter().map(|path| describe_path(path)).collect();
+    blocked(format!(
+        "{} cannot be changed, and was last written by another client or a restore, so the object is not recreated; \
+         state the stored value, use Child::release, or delete the object",
+        fields.join(", ")
+    ))
+}
+
+fn blocked(why: String) -> DiagnosisStep {
+    DiagnosisStep::Done(Diagnosis::Blocked(why))
 }
 
 /// Gives a new object a generated name, so that the server returns it from a dry run.

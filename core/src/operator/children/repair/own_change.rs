@@ -1,150 +1,210 @@
-//! [`ImmutableChange`]: the proof that an update was refused because we have changed an immutable field.
+//! [`ImmutableChange`]: the proof that an update was refused because we have changed an immutable field. Only that
+//! proof allows a child to be deleted and created again.
 //!
-//! It needs all of these:
+//! Each field that is known to be immutable gets an [`Author`]. Then the first row that fits gives the [`Verdict`]:
 //!
-//! 1. The field is known to be immutable.
-//! 2. Our own value of it has changed since we last applied it, in a way that changes what is stored.
-//! 3. The server's own validation has refused that change. Admission counts only for a field that the user has named.
+//! | A field whose author is | And | Verdict |
+//! |---|---|---|
+//! | Anyone | An error names the size of a bound PersistentVolumeClaim | `Blocked` |
+//! | `Us` | An error names it | **`Proven`** |
+//! | `Us` | It is from `Child::immutable` | `Suspected`, and **proven** if the update without it is accepted |
+//! | `Unclear` or `NotUs` | An error names it | `Blocked` |
+//! | Otherwise | | `Unexplained` |
+//!
+//! An error counts only if a new object does not have it too. It must be from the server's own validation, unless the
+//! field is from `Child::immutable`: then a webhook's counts as well.
 
 use super::compare::{drops_list_part, includes};
-use super::draft::{Path, merge_patch, names};
-use super::{Diagnoser, Diagnosis, DiagnosisStep, ImmutableChange, RepairStage, Subject};
+use super::facts::{NewObject, RefusedDraft, Subject};
+use super::path::{Path, names};
 use crate::operator::children::immutable::{History, ImmutableField};
 use crate::operator::children::marker::content_hash;
 use crate::operator::children::refusal::Refusal;
 use crate::operator::children::relation::Relation;
 use crate::operator::children::step::ANCHOR;
-use crate::operator::json::field;
-use crate::operator::view::{ClaimView, WorkloadView, metadata, type_of};
+use crate::operator::fieldset::FieldSet;
+use crate::operator::view::{ClaimView, FieldsEntry, WorkloadView, metadata, type_of};
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::fmt;
 use serde_json::Value;
 
 /// A claim can grow but not shrink. That is no reason to delete its data.
 const CLAIM_SIZE: &str = "spec.resources.requests.storage";
 
-/// Why the stored value of a field would change.
+/// The immutable fields that the desired object has changed. `Display` lists them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ImmutableChange {
+    fields: String,
+    /// The `spec.selector` that a new object gets.
+    pub(in crate::operator::children) selector: Value,
+}
+
+impl fmt::Display for ImmutableChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.fields)
+    }
+}
+
+/// Whether an update was refused for our change of an immutable field.
+pub(super) enum Verdict {
+    Proven(ImmutableChange),
+    /// It was, if the server accepts an update to the contents `without_change`.
+    Suspected {
+        change: ImmutableChange,
+        without_change: Value,
+    },
+    /// The user has to act, for this reason.
+    Blocked(String),
+    Unexplained,
+}
+
+/// Who has made a new object differ from the live one in a field. The first row that fits decides:
+///
+/// | Case | Author |
+/// |---|---|
+/// | A new object gets the live value | `Nobody` |
+/// | We have not applied the live object, or have applied these very contents | `NotUs` |
+/// | The field's [`History`] shows a change of ours that has an effect | `Us` |
+/// | It shows no change, or one without an effect | `NotUs` |
+/// | It is unknown, and the server refuses a new object or changes our value in it | `Unclear` |
+/// | It is unknown, and we state a value that the live object lacks | `Us` |
+/// | It is unknown, and we have removed a part of the field | `Us` |
+/// | Otherwise | `NotUs` |
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Author {
-    /// A new object has the stored value.
     Nobody,
     Us,
     /// Nothing shows that we have changed it.
     NotUs,
-    /// There is no record of our earlier value, and admission may be what makes the difference.
+    /// Either we or admission.
     Unclear,
 }
 
-impl Diagnoser {
-    /// Decides why the update with only our own changes is refused.
-    pub(super) fn conclude(&mut self, subject: Subject<'_>) -> DiagnosisStep {
-        if type_of(subject.live).kind() == "PersistentVolumeClaim" && self.is_shrinking_claim(subject.live) {
-            return blocked("a claim cannot shrink; state its stored size, or use Child::release".into());
+/// The facts that a [`Verdict`] follows from.
+pub(super) struct Evidence<'a> {
+    pub(super) subject: Subject<'a>,
+    pub(super) immutable_fields: &'a [(ImmutableField, History)],
+    pub(super) new_object: &'a NewObject,
+    /// The update with only our own changes.
+    pub(super) update: &'a RefusedDraft,
+}
+
+impl Evidence<'_> {
+    pub(super) fn verdict(&self) -> Verdict {
+        if self.is_shrinking_claim() {
+            return Verdict::Blocked("a claim cannot shrink; state its stored size, or use Child::release".into());
         }
         let authors: Vec<_> =
-            self.fields.iter().map(|(field, history)| (field, self.author(subject, field, *history))).collect();
+            self.immutable_fields.iter().map(|(field, history)| (field, self.author(field, *history))).collect();
         let by = |wanted: Author| authors.iter().filter(move |(_, author)| *author == wanted).map(|(field, _)| *field);
-        let refused_and_by = |author: Author| Vec::from_iter(by(author).filter(|field| self.is_refused_for(field)));
+        let in_errors_by = |author: Author| Vec::from_iter(by(author).filter(|field| self.is_in_errors(field)));
 
-        let ours = refused_and_by(Author::Us);
-        if !ours.is_empty() {
-            return DiagnosisStep::Done(Diagnosis::Immutable(self.change(subject, &ours)));
+        let proven = in_errors_by(Author::Us);
+        if !proven.is_empty() {
+            return Verdict::Proven(self.change(&proven));
         }
-        let named: Vec<_> = by(Author::Us).filter(|field| field.is_named()).collect();
-        if !named.is_empty() {
-            let mut contents = self.draft.result();
-            for field in &named {
-                field.pointer.copy(subject.live, &mut contents);
+        let suspected: Vec<_> = by(Author::Us).filter(|field| field.is_named()).collect();
+        if !suspected.is_empty() {
+            let mut without_change = self.update.draft.result();
+            for field in &suspected {
+                field.pointer.copy(self.subject.live, &mut without_change);
             }
-            // The refusal is about this change if the server accepts these contents, which lack only the change.
-            self.stage = RepairStage::WithoutNamed(self.change(subject, &named));
-            return DiagnosisStep::MergePatch(merge_patch(subject.live, &contents));
+            return Verdict::Suspected { change: self.change(&suspected), without_change };
         }
-        let unclear = refused_and_by(Author::Unclear);
+        let unclear = in_errors_by(Author::Unclear);
         if !unclear.is_empty() {
-            return blocked(format!(
+            return Verdict::Blocked(format!(
                 "admission changes or refuses {}, and nothing records whether this controller has changed it, so the object \
                  is not recreated; if it has, delete the object by hand",
                 list(&unclear)
             ));
         }
-        if refused_and_by(Author::NotUs).is_empty() {
-            return DiagnosisStep::Done(Diagnosis::Unexplained);
+        if !in_errors_by(Author::NotUs).is_empty() {
+            return Verdict::Blocked(
+                "the stored object differs in an immutable value that this controller has not changed, so it is not recreated; \
+                 state the stored value, use Child::release, or delete the object"
+                    .into(),
+            );
         }
-        blocked(
-            "the stored object differs in an immutable value that this controller has not changed, so it is not recreated; \
-             state the stored value, use Child::release, or delete the object"
-                .into(),
-        )
+        Verdict::Unexplained
     }
 
-    fn is_shrinking_claim(&self, live: &Value) -> bool {
+    fn is_shrinking_claim(&self) -> bool {
+        let live = self.subject.live;
+        let is_claim = type_of(live).kind() == "PersistentVolumeClaim";
         let has_volume = ClaimView(live).volume_name().is_some() || ClaimView(live).phase() == "Bound";
-        has_volume && self.update_causes().any(|cause| cause.field == CLAIM_SIZE)
+        is_claim && has_volume && self.update.update_causes().any(|cause| cause.field == CLAIM_SIZE)
     }
 
-    fn is_refused_for(&self, field: &ImmutableField) -> bool {
-        let may_count = matches!(self.refusal, Refusal::Invalid(_)) || field.is_named();
-        may_count && self.update_causes().any(|cause| field.explains(cause))
+    /// True if an error that counts names `field`.
+    fn is_in_errors(&self, field: &ImmutableField) -> bool {
+        let counts = matches!(self.update.refusal, Refusal::Invalid(_)) || field.is_named();
+        counts && self.update.update_causes().any(|cause| field.explains(cause))
     }
 
-    fn author(&self, subject: Subject<'_>, field: &ImmutableField, history: History) -> Author {
-        let stored = field.value(subject.live);
-        let new = field.value(&self.created);
-        if !self.created.is_null() && new == stored {
+    fn author(&self, field: &ImmutableField, history: History) -> Author {
+        let Subject { desired, live, .. } = self.subject;
+        if self.new_object.returned().is_some_and(|new| field.value(new) == field.value(live)) {
             return Author::Nobody;
         }
-        if !subject.may_have_changed() {
+        if !self.subject.may_have_changed() {
             return Author::NotUs;
         }
-        let stated = field.value(subject.desired.body());
-        let is_dropped = |path: &Path| field.contains(&names(path)) || field.pointer.is_within(&names(path));
         match history {
-            History::Changed if subject.desired.has_effective_change(field, subject.live, &self.created) => Author::Us,
+            History::Changed if desired.has_effective_change(field, live, self.new_object.or_null()) => Author::Us,
             History::Changed | History::Unchanged => Author::NotUs,
-            History::Unknown if self.created.is_null() || !includes(&new, &stated) => Author::Unclear,
-            History::Unknown if !includes(&stored, &stated) => Author::Us,
-            History::Unknown if self.draft.dropped.iter().any(is_dropped) || drops_list_part(&stored, &new) => {
-                Author::Us
-            }
-            History::Unknown => Author::NotUs,
+            History::Unknown => self.author_without_history(field),
         }
     }
 
-    fn change(&self, subject: Subject<'_>, fields: &[&ImmutableField]) -> ImmutableChange {
-        let new = if self.created.is_null() { subject.desired.initial() } else { &self.created };
+    fn author_without_history(&self, field: &ImmutableField) -> Author {
+        let Some(new_object) = self.new_object.returned() else { return Author::Unclear };
+        let stated = field.value(self.subject.desired.body());
+        let live = field.value(self.subject.live);
+        let new = field.value(new_object);
+        if !includes(&new, &stated) {
+            return Author::Unclear;
+        }
+        let overlaps_field = |path: &Path| field.contains(&names(path)) || field.pointer.is_within(&names(path));
+        let has_new_value = !includes(&live, &stated);
+        let has_removed_part = self.update.draft.obsolete.iter().any(overlaps_field) || drops_list_part(&live, &new);
+        if has_new_value || has_removed_part { Author::Us } else { Author::NotUs }
+    }
+
+    fn change(&self, fields: &[&ImmutableField]) -> ImmutableChange {
+        let new = self.new_object.returned().unwrap_or(self.subject.desired.initial());
         ImmutableChange { fields: list(fields), selector: WorkloadView(new).selector().clone() }
     }
 }
 
 impl Subject<'_> {
-    /// True if we have applied the stored object for this parent, and may have applied something else than what is desired now.
+    /// True if we have applied the live object for this parent, and may have applied other contents than are desired now.
     fn may_have_changed(self) -> bool {
         let Subject { desired, parent, live } = self;
         match Relation::of(live, parent, false) {
             Relation::Marked => {
                 // A write to `stringData` changes a value without taking it over.
                 let is_theirs = |key: &str| {
-                    metadata(live).managed_fields().any(|entry| !field(&entry.fields()["f:stringData"], key).is_null())
+                    let owns =
+                        |entry: FieldsEntry<'_>| FieldSet(entry.fields()).field("stringData").field(key).owns_any();
+                    metadata(live).managed_fields().any(owns)
                 };
                 match desired.changed_secret_key(live) {
                     Some(key) => !is_theirs(key),
                     None => content_hash(live) != content_hash(desired.body()),
                 }
             }
-            // The hash is gone. But an entry with the anchor is from an apply, so its fields have the values that we applied.
-            Relation::Unmarked | Relation::Legacy => metadata(live)
-                .managed_fields()
-                .any(|entry| entry.is_apply_of(&parent.manager) && !field(entry.metadata_fields(), ANCHOR).is_null()),
+            // The content hash is gone. But only our applies set `ANCHOR`, so an entry that owns it is not one that we
+            // have taken over, and its fields have the values that we applied.
+            Relation::Unmarked | Relation::Legacy => metadata(live).managed_fields().any(|entry| {
+                entry.is_apply_of(&parent.manager) && FieldSet(entry.metadata_fields()).field(ANCHOR).owns_any()
+            }),
             Relation::Inherited(_) | Relation::OtherManager(_) | Relation::Unowned | Relation::Controlled(_) => false,
         }
     }
-}
-
-fn blocked(why: String) -> DiagnosisStep {
-    DiagnosisStep::Done(Diagnosis::Blocked(why))
 }
 
 fn list(fields: &[&ImmutableField]) -> String {

@@ -1,54 +1,79 @@
-//! [`Search`]: finds a small change to a draft that the server accepts.
+//! [`Search`]: finds, with dry runs, a few edits that make the server accept a refused draft.
 //!
-//! ```text
-//! Toggling ── accepted ──► Undoing ──► Renaming ──► found
-//! ```
+//! We state `strategy.type: Recreate`, and the error names the default `strategy.rollingUpdate`:
 //!
-//! A part of another client is removed only if the server's own validation shows that it conflicts with our fields. A limit
-//! shows nothing of the sort, because any other part would break it just as well. Nor does a quota or a denial.
+//! | Phase | Each dry run | In the example |
+//! |---|---|---|
+//! | Trying | Adds an edit, until the draft is accepted | Removes `maxSurge`, `maxUnavailable`, then `rollingUpdate` |
+//! | Undoing | Takes back an earlier edit, which may have been needless | None: both lie in `rollingUpdate` |
+//! | Renaming | Puts a removed field back under another name | None: only for a custom resource |
+//!
+//! A part of another client is removed only if the server's own validation shows that it conflicts with our fields. A
+//! limit shows nothing of the sort, because any other part would break it just as well. Nor does a quota or a denial.
 
-use super::draft::{Draft, Path, PathSegment, Suspect, names};
+use super::draft::{Draft, Suspect};
+use super::path::{Path, PathSegment, ends_at_item, field_names, names};
 use crate::operator::children::refusal::{Cause, Refusal};
 use crate::operator::children::release::Released;
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
+use core::cmp::Reverse;
+use core::mem;
 use serde_json::Value;
 
-/// How many candidates are tried. Undoing the needless ones, and renaming the others, can each take as many dry runs again.
-const MAX_CANDIDATES: usize = 32;
+/// How many edits are tried. Undoing the needless ones, and renaming, can each take as many dry runs again.
+const MAX_TRIED_EDITS: usize = 32;
 
 /// The state of a search for the parts of a draft that make it invalid.
 pub(super) struct Search {
-    state: State,
-    candidates: VecDeque<FieldCandidate>,
+    in_flight: Option<DryRun>,
+    /// The edits to try, the likeliest first.
+    candidates: VecDeque<Edit>,
     tried: usize,
-    /// The candidates that were toggled, and that are not known to be necessary.
-    toggled: Vec<Path>,
-    /// The removed members that have yet to be told from a limit. Built-in kinds report their limits as such, and need none.
-    unrenamed: Option<Vec<Path>>,
-    /// What the draft lacks now.
+    /// The edits that were made, and that are not known to be necessary.
+    unproven: Vec<Edit>,
+    /// A built-in kind says so if an error is about a limit. A CRD's rule does not.
+    is_built_in: bool,
+    /// The removed fields that may only have exceeded a limit.
+    to_rename: Vec<Path>,
+    /// What the draft lacks after the edits so far.
     removed: BTreeSet<Path>,
-    /// Why the server has refused the draft as it was.
+    /// Why the server has refused the draft without any edit.
     original: Refusal,
-    /// Why it refuses the draft with the changes so far.
+    /// Why it refuses the draft with the edits so far.
     latest: Refusal,
 }
 
-/// What the dry run in flight is about.
-enum State {
-    Idle,
-    /// Keeps one more dropped field, or removes one more suspect. One error can need several.
-    Toggling(Path),
-    /// Takes back a change that may have been needless.
-    Undoing(Path),
-    /// Puts a removed member back under another name. If the error returns, it was about a size.
+/// One change to a draft.
+enum Edit {
+    /// Keeps an obsolete field, which the apply would remove.
+    Keep(Path),
+    Remove(Suspect),
+}
+
+impl Edit {
+    fn path(&self) -> &Path {
+        let (Edit::Keep(path) | Edit::Remove(Suspect { path, .. })) = self;
+        path
+    }
+}
+
+/// A dry run, by its phase in the module's table.
+enum DryRun {
+    Trying(Edit),
+    Undoing(Edit),
     Renaming,
 }
 
-enum FieldCandidate {
-    /// A dropped field that may be kept.
-    Dropped(Path),
-    Suspect(Suspect),
+/// The signs that a suspect is what the server objects to, the strongest first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Suspicion {
+    /// See [`Search::is_near_error`].
+    is_root_near_error: bool,
+    /// As `rollingUpdate` is beside a changed `type`.
+    is_beside_change: bool,
+    /// An error names the root, or a field in it.
+    is_root_named: bool,
 }
 
 /// What a search needs next, or its result.
@@ -61,102 +86,102 @@ pub(super) enum SearchStep {
 }
 
 impl Search {
+    /// Creates a search without candidates. The two `allow_` methods add those.
     pub(super) fn new(draft: &Draft, refusal: Refusal, is_built_in: bool) -> Self {
         Search {
-            state: State::Idle,
+            in_flight: None,
             candidates: VecDeque::new(),
             tried: 0,
-            toggled: Vec::new(),
-            unrenamed: (!is_built_in).then(Vec::new),
-            removed: draft.dropped.clone(),
+            unproven: Vec::new(),
+            is_built_in,
+            to_rename: Vec::new(),
+            removed: draft.obsolete.clone(),
             original: refusal.clone(),
             latest: refusal,
         }
     }
 
-    pub(super) fn allow_keeping_dropped_fields(&mut self, draft: &Draft) {
-        let mut dropped: Vec<_> = draft.dropped.iter().cloned().collect();
-        dropped.sort_by_key(Vec::len);
-        self.candidates.extend(dropped.into_iter().map(FieldCandidate::Dropped));
+    pub(super) fn allow_keeping_obsolete_fields(&mut self, draft: &Draft) {
+        let mut obsolete: Vec<_> = draft.obsolete.iter().cloned().collect();
+        obsolete.sort_by_key(Vec::len);
+        self.candidates.extend(obsolete.into_iter().map(Edit::Keep));
     }
 
+    /// Adds the suspects that are not `released`, if the refusal can show a conflict.
     pub(super) fn allow_removing_suspects(&mut self, draft: &Draft, released: &[Released]) {
-        if !matches!(&self.original, Refusal::Invalid(causes) if !causes.iter().any(Cause::is_limit)) {
+        let Refusal::Invalid(causes) = &self.original else { return };
+        if causes.iter().any(Cause::is_limit) {
             return;
         }
         let is_released = |path: &Path| released.iter().any(|field| field.contains(&names(path)));
         let mut suspects: Vec<_> = draft.suspects.iter().filter(|suspect| !is_released(&suspect.path)).collect();
-        // The sort is stable, so the parts of a suspect stay ahead of it.
-        suspects.sort_by_cached_key(|suspect| {
-            let root = members(&suspect.path[..suspect.root]);
-            let is_named = self.latest.causes().iter().any(|cause| cause.members().starts_with(&root));
-            (!self.is_near_cause(&suspect.path[..suspect.root], suspect.root), !suspect.is_beside_change, !is_named)
-        });
-        self.candidates.extend(suspects.into_iter().cloned().map(FieldCandidate::Suspect));
+        // The parts of one root rank equally, and the sort is stable, so inner parts stay ahead.
+        suspects.sort_by_cached_key(|suspect| Reverse(self.suspicion(suspect)));
+        self.candidates.extend(suspects.into_iter().cloned().map(Edit::Remove));
     }
 
     pub(super) fn start(&mut self, draft: &Draft) -> SearchStep {
-        self.toggle_next(draft)
+        self.try_next(draft)
     }
 
     /// Continues with the result of the last dry run.
     pub(super) fn resume(&mut self, draft: &Draft, result: Result<(), Refusal>) -> SearchStep {
-        match (core::mem::replace(&mut self.state, State::Idle), result) {
-            // The last one has made the difference.
-            (State::Toggling(path), Ok(())) => {
-                self.confirm(draft, path);
+        let Some(dry_run) = self.in_flight.take() else { return SearchStep::NotFound };
+        match (dry_run, result) {
+            // The last edit has made the difference.
+            (DryRun::Trying(edit), Ok(())) => {
+                self.mark_necessary(edit);
                 self.undo_next(draft)
             }
-            (State::Toggling(path), Err(refusal)) => {
-                if self.has_no_new_error(&refusal) {
-                    self.toggled.push(path);
-                    self.latest = refusal;
-                } else {
-                    self.toggle(&path);
-                }
-                self.toggle_next(draft)
+            // The edit stays, because one error can need several: `a` may exclude both `b` and `c`.
+            (DryRun::Trying(edit), Err(refusal)) if self.has_no_new_error(&refusal) => {
+                self.unproven.push(edit);
+                self.latest = refusal;
+                self.try_next(draft)
             }
-            (State::Undoing(_), Ok(())) => self.undo_next(draft),
-            (State::Undoing(path), Err(refusal)) => {
-                if !matches!(refusal, Refusal::Invalid(_)) && !draft.dropped.contains(&path) {
-                    return SearchStep::NotFound;
-                }
-                self.toggle(&path);
-                self.confirm(draft, path);
-                self.undo_next(draft)
+            (DryRun::Trying(edit), Err(_)) => {
+                self.undo(&edit);
+                self.try_next(draft)
             }
-            (State::Renaming, Err(refusal))
-                if refusal.causes().iter().any(|cause| self.original.has_cause_like(cause)) =>
-            {
+
+            (DryRun::Undoing(_), Ok(())) => self.undo_next(draft),
+            // Only admission or a quota objects to this part, which shows no conflict.
+            (DryRun::Undoing(Edit::Remove(_)), Err(refusal)) if !matches!(refusal, Refusal::Invalid(_)) => {
                 SearchStep::NotFound
             }
-            (State::Renaming, _) => self.rename_next(draft),
-            (State::Idle, _) => SearchStep::NotFound,
+            (DryRun::Undoing(edit), Err(_)) => {
+                self.make(&edit);
+                self.mark_necessary(edit);
+                self.undo_next(draft)
+            }
+
+            // The error "at most two keys" returns if `b` comes back as `bx`. The error "a excludes b" does not.
+            (DryRun::Renaming, Err(refusal)) if self.has_original_error(&refusal) => SearchStep::NotFound,
+            (DryRun::Renaming, _) => self.rename_next(draft),
         }
     }
 
-    fn toggle_next(&mut self, draft: &Draft) -> SearchStep {
-        while let Some(candidate) = self.candidates.pop_front().filter(|_| self.tried < MAX_CANDIDATES) {
-            let path = match candidate {
-                FieldCandidate::Dropped(path) if self.is_near_cause(&path, 0) => path,
-                FieldCandidate::Suspect(suspect) if self.may_conflict(&suspect) => suspect.path,
-                FieldCandidate::Dropped(_) | FieldCandidate::Suspect(_) => continue,
-            };
-            self.tried += 1;
-            self.toggle(&path);
-            self.state = State::Toggling(path);
-            return SearchStep::Try(draft.without(&self.removed));
+    fn try_next(&mut self, draft: &Draft) -> SearchStep {
+        while let Some(edit) = self.candidates.pop_front().filter(|_| self.tried < MAX_TRIED_EDITS) {
+            if self.may_help(&edit) {
+                self.tried += 1;
+                self.make(&edit);
+                self.in_flight = Some(DryRun::Trying(edit));
+                return SearchStep::Try(draft.without(&self.removed));
+            }
         }
         SearchStep::NotFound
     }
 
     /// Outer parts come first. If one has to go, its parts need no dry run.
     fn undo_next(&mut self, draft: &Draft) -> SearchStep {
-        while let Some(path) = self.toggled.pop() {
-            let is_covered = self.removed.iter().any(|outer| path.len() > outer.len() && path.starts_with(outer));
-            self.toggle(&path);
-            if !is_covered {
-                self.state = State::Undoing(path);
+        while let Some(edit) = self.unproven.pop() {
+            let path = edit.path();
+            let is_in_removed_part =
+                self.removed.iter().any(|outer| path.len() > outer.len() && path.starts_with(outer));
+            self.undo(&edit);
+            if !is_in_removed_part {
+                self.in_flight = Some(DryRun::Undoing(edit));
                 return SearchStep::Try(draft.without(&self.removed));
             }
         }
@@ -164,58 +189,85 @@ impl Search {
     }
 
     fn rename_next(&mut self, draft: &Draft) -> SearchStep {
-        match self.unrenamed.as_mut().and_then(Vec::pop) {
-            Some(path) => {
-                self.state = State::Renaming;
-                SearchStep::Try(draft.with_renamed(&path, &self.removed))
-            }
-            None => SearchStep::Found(core::mem::take(&mut self.removed)),
-        }
+        let Some(path) = self.to_rename.pop() else { return SearchStep::Found(mem::take(&mut self.removed)) };
+        self.in_flight = Some(DryRun::Renaming);
+        SearchStep::Try(draft.with_renamed(&path, &self.removed))
     }
 
-    /// Notes that the draft is invalid without the change at `path`.
-    fn confirm(&mut self, draft: &Draft, path: Path) {
-        let is_foreign_member = matches!(path.last(), Some(PathSegment::Member(_))) && !draft.dropped.contains(&path);
-        if let Some(unrenamed) = self.unrenamed.as_mut().filter(|_| is_foreign_member) {
-            unrenamed.push(path);
+    fn make(&mut self, edit: &Edit) {
+        match edit {
+            Edit::Keep(path) => self.removed.remove(path),
+            Edit::Remove(suspect) => self.removed.insert(suspect.path.clone()),
+        };
+    }
+
+    fn undo(&mut self, edit: &Edit) {
+        match edit {
+            Edit::Keep(path) => self.removed.insert(path.clone()),
+            Edit::Remove(suspect) => self.removed.remove(&suspect.path),
+        };
+    }
+
+    /// Records that the draft is invalid without `edit`.
+    fn mark_necessary(&mut self, edit: Edit) {
+        match edit {
+            Edit::Remove(Suspect { path, .. }) if !self.is_built_in && !ends_at_item(&path) => {
+                self.to_rename.push(path)
+            }
+            Edit::Remove(_) | Edit::Keep(_) => {}
         }
     }
 
     fn has_no_new_error(&self, refusal: &Refusal) -> bool {
-        core::mem::discriminant(refusal) == core::mem::discriminant(&self.latest)
+        mem::discriminant(refusal) == mem::discriminant(&self.latest)
             && !refusal.causes().is_empty()
             && refusal.causes().iter().all(|cause| self.latest.has_cause_like(cause))
     }
 
-    /// An error about a list as a whole may be a limit, so an item has to be named by one.
-    fn may_conflict(&self, suspect: &Suspect) -> bool {
-        let is_item = matches!(suspect.path.last(), Some(PathSegment::Item { .. }));
-        let list = members(&suspect.path);
-        if is_item && !self.latest.causes().iter().any(|cause| cause.is_in_item_of(&list)) {
+    fn has_original_error(&self, refusal: &Refusal) -> bool {
+        refusal.causes().iter().any(|cause| self.original.has_cause_like(cause))
+    }
+
+    fn suspicion(&self, suspect: &Suspect) -> Suspicion {
+        let root = field_names(suspect.root());
+        Suspicion {
+            is_root_near_error: self.is_near_error(suspect.root(), suspect.root()),
+            is_beside_change: suspect.is_beside_change,
+            is_root_named: self.latest.causes().iter().any(|cause| cause.members().starts_with(&root)),
+        }
+    }
+
+    /// True if `edit` is worth a dry run, given the errors that remain.
+    fn may_help(&self, edit: &Edit) -> bool {
+        let suspect = match edit {
+            Edit::Keep(path) => return self.is_near_error(path, &[]),
+            Edit::Remove(suspect) => suspect,
+        };
+        // An error at `ports[1].name` allows the removal of a port. One at `ports` does not, since it may be a limit.
+        let list = field_names(&suspect.path);
+        if ends_at_item(&suspect.path) && !self.latest.causes().iter().any(|cause| cause.is_in_item_of(&list)) {
             return false;
         }
-        suspect.is_beside_change || self.is_near_cause(&suspect.path, suspect.root)
+        suspect.is_beside_change || self.is_near_error(&suspect.path, suspect.root())
     }
 
-    /// True if a cause is in this part, or the part is in the map around a cause and begins at most one level below it.
-    fn is_near_cause(&self, path: &[PathSegment], root: usize) -> bool {
-        let root_depth = members(&path[..root]).len();
-        let path = members(path);
+    /// True if an error is in the part at `path`. Also true if the part is in the map that holds the error's field, and
+    /// its `root` is at most one level deeper than that field. List items do not count as levels.
+    ///
+    /// | With an error at `spec.a.b`, the part | Is near |
+    /// |---|---|
+    /// | `spec.a` or `spec.a.b` | Yes: it contains the error |
+    /// | Anything with the root `spec.a.c` or `spec.a.c.d` | Yes |
+    /// | Anything with the root `spec.a.c.d.e` | No: it is too deep |
+    /// | `spec.x` | No: it is outside of `spec.a` |
+    fn is_near_error(&self, path: &[PathSegment], root: &[PathSegment]) -> bool {
+        let root_depth = field_names(root).len();
+        let path = field_names(path);
         self.latest.causes().iter().any(|cause| {
-            let cause = cause.members();
-            let around = if cause.len() > 1 { &cause[..cause.len() - 1] } else { &cause[..] };
-            cause.starts_with(&path) || (path.starts_with(around) && root_depth <= cause.len() + 1)
+            let error = cause.members();
+            // The holder of `spec` would be the whole object.
+            let holder = if error.len() > 1 { &error[..error.len() - 1] } else { &error[..] };
+            error.starts_with(&path) || (path.starts_with(holder) && root_depth <= error.len() + 1)
         })
     }
-
-    fn toggle(&mut self, path: &Path) {
-        if !self.removed.remove(path) {
-            self.removed.insert(path.clone());
-        }
-    }
-}
-
-/// The path without its list items, as in [`Cause::members`].
-fn members(path: &[PathSegment]) -> Vec<&str> {
-    path.iter().filter(|step| matches!(step, PathSegment::Member(_))).map(PathSegment::name).collect()
 }

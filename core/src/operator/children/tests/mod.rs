@@ -20,6 +20,7 @@ use super::note::Carried;
 use super::step::{ChildStep, Facts};
 use super::*;
 use crate::object::{DynamicObject, LossyObjectMeta, Obj, Object, Resource};
+use crate::operator::fieldset;
 use crate::operator::json::merge;
 use crate::operator::json::{members, text};
 use alloc::string::{String, ToString};

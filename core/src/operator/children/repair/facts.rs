@@ -1,0 +1,60 @@
+//! What a diagnosis is about, and what its dry runs have shown.
+
+use super::draft::Draft;
+use crate::operator::children::desired::Desired;
+use crate::operator::children::parent::Parent;
+use crate::operator::children::refusal::{Cause, Refusal};
+use serde_json::Value;
+
+/// What a diagnosis is about.
+#[derive(Clone, Copy)]
+pub(in crate::operator::children) struct Subject<'a> {
+    pub(crate) desired: &'a Desired,
+    pub(crate) parent: &'a Parent,
+    /// The child, from the server.
+    pub(crate) live: &'a Value,
+}
+
+/// What the server makes of the desired child as a new object, with its defaults and mutations.
+pub(super) enum NewObject {
+    /// The dry run has no result yet.
+    Pending,
+    Returned(Value),
+    /// The server has refused it, or has found its generated name taken.
+    NotReturned,
+}
+
+impl NewObject {
+    pub(super) fn returned(&self) -> Option<&Value> {
+        match self {
+            NewObject::Returned(object) => Some(object),
+            NewObject::Pending | NewObject::NotReturned => None,
+        }
+    }
+
+    pub(super) fn or_null(&self) -> &Value {
+        self.returned().unwrap_or(&Value::Null)
+    }
+}
+
+/// A draft that the server has refused as an update, and has then judged as a new object.
+pub(super) struct RefusedDraft {
+    pub(super) draft: Draft,
+    /// Why the update was refused.
+    pub(super) refusal: Refusal,
+    /// Why a new object with the same contents is refused, if it is.
+    pub(super) as_new: Option<Refusal>,
+}
+
+impl RefusedDraft {
+    /// The errors that only the update has. They are about a change, such as "field is immutable".
+    pub(super) fn update_causes(&self) -> impl Iterator<Item = &Cause> {
+        let as_new = self.as_new.as_ref().map(Refusal::causes).unwrap_or_default();
+        self.refusal.causes().iter().filter(move |cause| !as_new.contains(cause))
+    }
+
+    /// False if a new object has each of the errors too, so that they are about the contents.
+    pub(super) fn may_be_about_change(&self) -> bool {
+        self.refusal.causes().is_empty() || self.update_causes().next().is_some()
+    }
+}

@@ -1,6 +1,6 @@
 //! Carries the values of released fields over to a child that is created again.
 //!
-//! Otherwise a deletion would scale a StatefulSet to one replica, and its retention policy could delete the other claims.
+//! Otherwise a deletion would scale a StatefulSet to one replica, and its retention policy could delete claims.
 
 use super::coverage::is_built_in;
 use super::desired::Desired;
@@ -39,7 +39,7 @@ impl Desired {
         object
     }
 
-    /// The note that keeps the values over a restart during a recreation. A Secret's values are not written to its parent.
+    /// The note that keeps the values over a restart during a recreation. A Secret's values are never noted.
     pub(super) fn carrying_note(&self, carried: &Carried) -> Option<Note> {
         (self.recreation().is_some() && !self.is_secret()).then(|| Note::Released(carried.clone()))
     }

@@ -1,4 +1,4 @@
-//! [`Churn`]: notices a child whose desired contents differ in every reconcile, such as a Secret with a random password.
+//! [`Churn`]: notices a child whose desired contents differ in every reconcile, such as a random password.
 //!
 //! Each write of such a child starts the next reconcile. Each reconcile is compared with the one before it:
 //!

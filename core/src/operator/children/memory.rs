@@ -20,11 +20,11 @@ pub struct ChildMemory {
     /// A write was sent since then, so the cache may still show that state wrongly.
     was_written_since: bool,
     /// The outcome of the last diagnosis, unless the child has been up to date since.
-    diagnosis: Option<Box<CachedDiagnosis>>,
-    /// The child is a Job that runs once, and has succeeded.
-    success: Option<Box<Success>>,
+    pub(super) diagnosis: Option<Box<CachedDiagnosis>>,
+    /// The child is a Job that runs once, and has succeeded. A call changes it through its `ChildHistory`.
+    pub(super) success: Option<Box<Success>>,
     /// The values of its released fields when it was last seen.
-    carried: Option<Carried>,
+    pub(super) carried: Option<Carried>,
     /// Adding the fields annotation has failed, or would have changed more, so it is not tried again.
     pub(super) refuses_fields_annotation: bool,
     /// A warning about the keys that it inherits from its parent was logged.
@@ -106,30 +106,6 @@ impl ChildMemory {
         self.last = Some(state);
         self.was_written_since = false;
         self.diagnosis = None;
-    }
-
-    pub(super) fn diagnosis(&self) -> Option<&CachedDiagnosis> {
-        self.diagnosis.as_deref()
-    }
-
-    pub(super) fn set_diagnosis(&mut self, diagnosis: CachedDiagnosis) {
-        self.diagnosis = Some(Box::new(diagnosis));
-    }
-
-    pub(super) fn carried(&self) -> Option<&Carried> {
-        self.carried.as_ref()
-    }
-
-    pub(super) fn set_carried(&mut self, carried: Option<Carried>) {
-        self.carried = carried;
-    }
-
-    pub(super) fn success(&self) -> Option<&Success> {
-        self.success.as_deref()
-    }
-
-    pub(super) fn set_success(&mut self, success: Success) {
-        self.success = Some(Box::new(success));
     }
 
     /// True if the child is a Job that runs once and has succeeded.

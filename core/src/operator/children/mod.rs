@@ -1,14 +1,7 @@
 //! Applies and prunes children.
 //!
-//! [`Apply`] is the state machine of one call. It asks [`step`] which write, if any, the stored object needs:
-//!
-//! ```text
-//! missing ─────────────────────────────────► Apply, which fails if it exists after all
-//! ours ── same marker, no drift ───────────► Done
-//!   └── the apply removes no field ────────► Apply
-//! anything else ── Read ──┬─ may be ours ──► Patch its field ownership if needed, then Apply
-//!                         └─ otherwise ────► NameTaken
-//! ```
+//! [`Apply`] is the state machine of one call. It asks [`step`] which write, if any, the stored object needs.
+//! [`leftover`] decides about the children that are no longer applied.
 //!
 //! A write to the child has the version that it was decided on as a precondition. The TTL of a finished Job, and the
 //! notes on the parent, have only a uid. Every delete is a [`Deletion`], which takes a proof.

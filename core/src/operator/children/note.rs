@@ -1,7 +1,7 @@
 //! [`Note`]: an annotation of the parent that records what must be known about a child when that does not exist.
 //!
-//! It is a stored format; see `INTERNALS.md`. Its words are the format, the fact, its value, whether it outlasts pruning,
-//! the child and the field manager:
+//! It is a stored format; see `INTERNALS.md`. Its words are the format, the fact, its value, whether it outlasts
+//! pruning, the child and the field manager:
 //!
 //! ```text
 //! 1 succeeded 00000000000000ab keep Job/migrate db-operator

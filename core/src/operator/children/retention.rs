@@ -1,12 +1,4 @@
 //! [`Retention`]: why a child that a complete reconcile has not applied may have to stay.
-//!
-//! | Kind | Retention | [Irreplaceable](has_irreplaceable_data) |
-//! |---|---|---|
-//! | PersistentVolumeClaim | `HoldsData` | yes |
-//! | PersistentVolume, Namespace, StatefulSet, CustomResourceDefinition | `HoldsData` | no |
-//! | A create-only Secret or ConfigMap | `HoldsData` | yes |
-//! | Any other Secret or ConfigMap, and ServiceAccount | `WhileInUse` | no |
-//! | Any other kind | `None` | no |
 
 use super::coverage::is_built_in_group;
 use super::marker::{CREATE_ONLY_HASH, content_hash};

@@ -207,7 +207,7 @@ impl Desired {
     }
 
     fn need(&self, parent: &Parent, live: &Value, relation: &Relation<'_>, facts: &Facts<'_>) -> Need {
-        // The garbage collector removes the reference when the parent is deleted with the orphan policy.
+        // The owner may be missing because the parent was deleted with the orphan policy.
         let is_rightly_ownerless = !self.has_owner() && *relation == Relation::Marked;
         let is_adoption = metadata(live).controller().is_none() && !is_rightly_ownerless;
         if is_adoption && !facts.is_parent_confirmed {

@@ -11,7 +11,7 @@
 //! | `AwaitDeletion` | Note its released values if needed, and fail | The same | Fail |
 //! | `CheckFormerParent`, `ConfirmParent` | Read that parent | The same | Fail |
 //! | `Patch`, `JsonPatch` | Send it | Patch our copy of the child | Fail |
-//! | `Apply` | Read the schema and [check a creation](super::creation) if needed; send it | The same, as a dry run | Fail |
+//! | `Apply` | Read the schema and check a creation if needed; send it | The same, as a dry run | Fail |
 
 use super::state::{AdoptionState, SchemaUse};
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, PatchFormat, State};
@@ -162,7 +162,7 @@ impl Apply<'_> {
     pub(super) fn remember_released_values(&mut self) {
         // A cache of metadata shows no values, which does not mean that there are none.
         if matches!(self.stored, Stored::Read(_)) || has_contents(self.stored.object()) {
-            self.memory.set_carried(self.desired.carried(self.stored()));
+            self.memory.carried = self.desired.carried(self.stored());
         }
     }
 
@@ -170,7 +170,7 @@ impl Apply<'_> {
     pub(super) fn remember_deleted_values(&mut self, object: &Value) {
         let version = Version::new(metadata(object).resource_version().unwrap_or_default());
         if self.is_ours(object) && has_contents(object) && !self.memory.is_ahead_of(&version) {
-            self.memory.set_carried(self.desired.carried(object));
+            self.memory.carried = self.desired.carried(object);
         }
     }
 

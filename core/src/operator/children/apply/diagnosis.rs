@@ -72,7 +72,8 @@ impl Apply<'_> {
         if self.desired.is_built_in() {
             return self.diagnose(refused);
         }
-        let is_retry = self.memory.diagnosis().is_some_and(|cached| cached.key.fingerprint == self.desired.fingerprint);
+        let cached = self.memory.diagnosis.as_ref();
+        let is_retry = cached.is_some_and(|cached| cached.key.fingerprint == self.desired.fingerprint);
         let max_age = if is_retry { SCHEMA_AGE_FOR_RETRY } else { SCHEMA_AGE_FOR_DIAGNOSIS };
         self.send(State::ReadingSchema(SchemaUse::Diagnosis(refused)), ApplyRequest::GetSchema { max_age })
     }
@@ -90,7 +91,7 @@ impl Apply<'_> {
 
     pub(super) fn diagnose(&mut self, RefusedApply { body, refusal }: RefusedApply) -> ApplyStep {
         let key = self.diagnosis_key();
-        if let Some(cached) = self.memory.diagnosis() {
+        if let Some(cached) = &self.memory.diagnosis {
             if cached.key == key && cached.refusal.is_like(&refusal) && self.now < cached.expires {
                 return self.act_on(cached.diagnosis.clone());
             }
@@ -140,8 +141,8 @@ impl Apply<'_> {
     fn cache_diagnosis(&mut self, OpenDiagnosis { diagnoser, key, refusal }: OpenDiagnosis, diagnosis: &Diagnosis) {
         if !matches!(diagnosis, Diagnosis::Repair(_)) {
             let lifetime = if diagnoser.was_obstructed { OBSTRUCTED_LIFETIME } else { DIAGNOSIS_LIFETIME };
-            let expires = self.now + lifetime;
-            self.memory.set_diagnosis(CachedDiagnosis { key, refusal, diagnosis: diagnosis.clone(), expires });
+            let cached = CachedDiagnosis { key, refusal, diagnosis: diagnosis.clone(), expires: self.now + lifetime };
+            self.memory.diagnosis = Some(Box::new(cached));
         }
     }
 

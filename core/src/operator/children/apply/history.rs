@@ -10,6 +10,7 @@
 //! | Irreplaceable data has existed | `Created` | [`Past`], and the parent's status | It is reported as lost. |
 
 use super::io::Setting;
+use crate::object::Version;
 use crate::operator::children::created::Past;
 use crate::operator::children::desired::Desired;
 use crate::operator::children::memory::{ChildMemory, Success};
@@ -18,6 +19,7 @@ use crate::operator::children::parent::Parent;
 use crate::operator::children::retention::has_irreplaceable_data;
 use crate::operator::json::hash;
 use crate::operator::view::WorkloadView;
+use alloc::boxed::Box;
 use serde_json::Value;
 
 pub(super) struct ChildHistory<'a> {
@@ -27,7 +29,8 @@ pub(super) struct ChildHistory<'a> {
     job_run: JobRun,
     /// The values in the parent's `Released` note.
     noted_values: Option<Carried>,
-    data: Data,
+    /// What the controller remembers of an irreplaceable child. `None` for any other.
+    past: Option<Past>,
     creation: Creation,
 }
 
@@ -48,14 +51,6 @@ pub(super) enum JobRun {
     Unknown,
     Noted,
     NotNoted,
-}
-
-/// Whether a new object can take the place of the child.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Data {
-    Replaceable,
-    /// Holds what the controller remembers.
-    Irreplaceable(Past),
 }
 
 /// What the parent on the server says about creating the child.
@@ -80,7 +75,7 @@ impl<'a> ChildHistory<'a> {
             job: desired.runs_once().then(|| DesiredJob::of(desired, parent)),
             job_run: JobRun::Unknown,
             noted_values: None,
-            data: created.filter(|_| has_data).map_or(Data::Replaceable, Data::Irreplaceable),
+            past: created.filter(|_| has_data),
             creation: Creation::Unchecked,
         };
         match parent.notes.get(parent, resource, &desired.key) {
@@ -95,8 +90,6 @@ impl<'a> ChildHistory<'a> {
         history
     }
 
-    // The success of a Job.
-
     pub(super) fn job_run(&self) -> JobRun {
         self.job_run
     }
@@ -109,7 +102,7 @@ impl<'a> ChildHistory<'a> {
 
     /// The success of the desired Job for this parent, if the controller remembers one.
     pub(super) fn success<'m>(&self, memory: &'m ChildMemory) -> Option<&'m Success> {
-        let success = memory.success()?;
+        let success = memory.success.as_deref()?;
         (success.parent_uid == self.parent.reference.uid && self.is_success(&success.note)).then_some(success)
     }
 
@@ -121,15 +114,18 @@ impl<'a> ChildHistory<'a> {
     /// The Job has succeeded and was deleted, perhaps before its success was noted.
     pub(super) fn succeeded_job_was_deleted(&self, keep: bool, memory: &mut ChildMemory) {
         if let (JobRun::Unknown, Some(note)) = (self.job_run, self.success_note(keep)) {
-            memory.set_success(Success { note, parent_uid: self.parent.reference.uid.clone(), noted_at: None });
+            self.remember_success(note, None, memory);
         }
     }
 
     /// The parent was seen with this note of a success.
     pub(super) fn success_is_noted(&mut self, note: Note, memory: &mut ChildMemory) {
-        let parent_uid = self.parent.reference.uid.clone();
-        memory.set_success(Success { note, parent_uid, noted_at: Some(self.parent.version.clone()) });
+        self.remember_success(note, Some(self.parent.version.clone()), memory);
         self.job_run = JobRun::Noted;
+    }
+
+    fn remember_success(&self, note: Note, noted_at: Option<Version>, memory: &mut ChildMemory) {
+        memory.success = Some(Box::new(Success { note, parent_uid: self.parent.reference.uid.clone(), noted_at }));
     }
 
     /// This call has written this note of a success, which has replaced any other.
@@ -143,11 +139,9 @@ impl<'a> ChildHistory<'a> {
         self.job_run = JobRun::NotNoted;
     }
 
-    // The values of released fields.
-
     /// The values that a new object gets.
     pub(super) fn carried<'m>(&'m self, memory: &'m ChildMemory) -> Option<&'m Carried> {
-        memory.carried().or(self.noted_values.as_ref())
+        memory.carried.as_ref().or(self.noted_values.as_ref())
     }
 
     pub(super) fn has_noted_values(&self) -> bool {
@@ -156,7 +150,7 @@ impl<'a> ChildHistory<'a> {
 
     /// The note of the values that the parent lacks. Only the parent can keep them over a restart.
     pub(super) fn values_note(&self, desired: &Desired, memory: &ChildMemory) -> Option<Note> {
-        let values = memory.carried().filter(|values| self.noted_values.as_ref() != Some(*values))?;
+        let values = memory.carried.as_ref().filter(|values| self.noted_values.as_ref() != Some(*values))?;
         desired.carrying_note(values)
     }
 
@@ -169,16 +163,14 @@ impl<'a> ChildHistory<'a> {
         memory.forget_success();
     }
 
-    // The existence of data.
-
     /// True if the child has data that the reconciler cannot state again, and the controller protects that.
     pub(super) fn is_irreplaceable(&self) -> bool {
-        self.data != Data::Replaceable
+        self.past.is_some()
     }
 
     /// True if the child is irreplaceable, and the parent is known to have had it.
     pub(super) fn has_existed(&self) -> bool {
-        self.data == Data::Irreplaceable(Past::Existed) || self.creation == Creation::Forbidden
+        self.past == Some(Past::Existed) || self.creation == Creation::Forbidden
     }
 
     pub(super) fn creation(&self) -> Creation {

@@ -17,7 +17,7 @@
 //! | | unknown | | `ReadNote` |
 //! | Has succeeded, and is current | not noted | | `WriteNote` |
 //! | | not noted | | `Ordinary`, so it runs |
-//! | Has succeeded, and is not gone | noted | Its lifetime has changed, and the call may write | `Ordinary`, which patches only its metadata |
+//! | Has succeeded, and is not gone | noted | Its lifetime has changed, and the call may write | `Ordinary` |
 //! | | noted | A plan has such a patch | `FinishPlan` |
 //! | Is gone, without showing a success | noted | | `Gone` |
 //! | Has succeeded | noted | It lacks its TTL, and the call may write | `SetTtl` |
@@ -35,7 +35,7 @@ use crate::operator::view::{conditions, metadata};
 use serde_json::{Value, json};
 
 enum JobCase {
-    /// It is applied like any other child.
+    /// It is applied like any other child, except that only the metadata of a Job with a noted success is patched.
     Ordinary,
     ReadNote,
     WriteNote(Note),

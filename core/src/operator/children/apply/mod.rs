@@ -31,8 +31,7 @@ mod state;
 mod unchanged;
 mod write;
 
-pub(crate) use io::Alteration;
-pub(crate) use io::{Applied, ApplyEvent, ApplyFailure, ChildObject};
+pub(crate) use io::{Alteration, Applied, ApplyEvent, ApplyFailure, ChildObject};
 pub use io::{ApplyMode, ApplyRequest, ApplyResponse, ApplyStep, CacheEntry};
 pub use io::{PatchFormat, PlannedWrite, Purpose, Setting};
 
@@ -52,7 +51,7 @@ use history::ChildHistory;
 use serde_json::{Value, json};
 use state::{SchemaUse, State};
 
-/// One call of `apply_child`. Call [`start`](Self::start), and then [`resume`](Self::resume) with the response to each request.
+/// One call of `apply_child`. Call [`start`](Self::start), and then [`resume`](Self::resume) with each response.
 pub struct Apply<'a> {
     setting: Setting<'a>,
     desired: Desired,
@@ -133,7 +132,7 @@ impl<'a> Apply<'a> {
         }
 
         // The apply is likely to be refused again, and only an object from the server can be diagnosed.
-        if self.memory.diagnosis().is_some() {
+        if self.memory.diagnosis.is_some() {
             return self.read();
         }
         match cached {
@@ -229,14 +228,12 @@ impl<'a> Apply<'a> {
     }
 
     fn schema_read(&mut self, schema_use: SchemaUse) -> ApplyStep {
-        match schema_use {
-            SchemaUse::Diagnosis(refused) => self.diagnose(refused),
-            SchemaUse::FieldsAnnotation => {
-                // Otherwise every change of the child's status would ask for the schema again.
-                self.memory.refuses_fields_annotation |= !self.annotations().has_fields();
-                self.decide()
-            }
+        if let SchemaUse::Diagnosis(refused) = schema_use {
+            return self.diagnose(refused);
         }
+        // Otherwise every change of the child's status would ask for the schema again.
+        self.memory.refuses_fields_annotation |= !self.annotations().has_fields();
+        self.decide()
     }
 
     /// True if the cached object is the one that was last found to match this desired object.

@@ -47,10 +47,10 @@ impl Apply<'_> {
             None => (PatchFormat::Apply, body.clone().unwrap_or_default()),
         };
         let request = ApplyRequest::Patch { format, purpose: Purpose::Rehearsal, body: patch };
-        self.send(State::Plan(PlanState::Writing { apply: body }), request)
+        self.send(State::Plan(PlanState::Writing(body)), request)
     }
 
-    /// The merge patch of `unpatched` that has the effect of all patches, followed by an apply of `body` if there is one.
+    /// The merge patch of `unpatched` that has the effect of all patches, followed by an apply of `body`, if any.
     fn folded_patch(&self, unpatched: &Value, body: Option<&Value>) -> Value {
         let wanted = match body {
             Some(body) => applied(body, self.stored.object(), &self.setting.parent.manager),
@@ -61,10 +61,10 @@ impl Apply<'_> {
 
     pub(super) fn resume_plan(&mut self, state: PlanState, result: Result<Value, Refusal>) -> ApplyStep {
         match (state, result) {
-            (PlanState::Writing { .. } | PlanState::Deleting(_), Err(Refusal::Conflict)) => self.retry_after_conflict(),
-            (PlanState::Writing { .. }, result) if self.stored().is_null() => self.creation_rehearsed(result),
-            (PlanState::Writing { .. }, Ok(after)) => self.plan_change(after),
-            (PlanState::Writing { apply }, Err(refusal)) => self.change_refused(refusal, apply),
+            (PlanState::Writing(_) | PlanState::Deleting(_), Err(Refusal::Conflict)) => self.retry_after_conflict(),
+            (PlanState::Writing(_), result) if self.stored().is_null() => self.creation_rehearsed(result),
+            (PlanState::Writing(_), Ok(after)) => self.plan_change(after),
+            (PlanState::Writing(apply), Err(refusal)) => self.change_refused(refusal, apply),
             (PlanState::Deleting(dependents), Ok(_)) => self.rehearse_replacement(dependents),
             (PlanState::Replacing(dependents), Ok(after)) => self.replacement_rehearsed(dependents, after),
             (PlanState::Deleting(_) | PlanState::Replacing(_), Err(_)) => ApplyStep::Fail(ApplyFailure::Request),

@@ -41,12 +41,12 @@ impl Apply<'_> {
                 ApplyStep::Fail(ApplyFailure::ParentChanged)
             }
             (RecreateState::UpdatingNote(deletion), Ok(_)) => self.delete(deletion),
-            (RecreateState::Deleting { reason }, Ok(_)) => {
+            (RecreateState::Deleting(reason), Ok(_)) => {
                 self.events.push(ApplyEvent::Recreated(reason));
                 self.read()
             }
-            (RecreateState::Deleting { .. }, Err(Refusal::NotFound)) => self.read(),
-            (RecreateState::Deleting { .. }, Err(Refusal::Conflict)) => self.retry_after_conflict(),
+            (RecreateState::Deleting(_), Err(Refusal::NotFound)) => self.read(),
+            (RecreateState::Deleting(_), Err(Refusal::Conflict)) => self.retry_after_conflict(),
             (_, Err(_)) => ApplyStep::Fail(ApplyFailure::Request),
         }
     }
@@ -77,7 +77,6 @@ impl Apply<'_> {
 
     fn delete(&mut self, deletion: Deletion) -> ApplyStep {
         self.history.begin_recreation(&self.desired, &mut self.memory);
-        let state = RecreateState::Deleting { reason: deletion.reason.clone() };
-        self.send(State::Recreate(state), ApplyRequest::Delete(deletion))
+        self.send(State::Recreate(RecreateState::Deleting(deletion.reason.clone())), ApplyRequest::Delete(deletion))
     }
 }

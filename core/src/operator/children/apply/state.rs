@@ -45,10 +45,8 @@ pub(super) enum SchemaUse {
 pub(super) enum Target {
     Missing,
     Cached,
-    /// An object from the server. Only then can a refusal be diagnosed, which needs the body of the apply.
-    Read {
-        body: Value,
-    },
+    /// An object from the server. Holds the body of the apply, because a refusal can then be diagnosed.
+    Read(Value),
 }
 
 /// An apply that the server has refused.
@@ -96,17 +94,14 @@ pub(super) enum RecreateState {
     ConfirmingParent(Proof),
     /// Writes what has to survive a restart between the delete and the create.
     UpdatingNote(Deletion),
-    Deleting {
-        reason: String,
-    },
+    /// Holds the reason.
+    Deleting(String),
 }
 
 /// Each is a dry run.
 pub(super) enum PlanState {
-    /// `apply` is the body of the apply, unless the run would send only patches.
-    Writing {
-        apply: Option<Value>,
-    },
+    /// Holds the body of the apply, unless the run would send only patches.
+    Writing(Option<Value>),
     Deleting(Dependents),
     Replacing(Dependents),
 }

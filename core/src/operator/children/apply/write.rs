@@ -69,7 +69,7 @@ impl Apply<'_> {
             (PatchFormat::Merge | PatchFormat::Json, _) => State::Patching,
             (PatchFormat::Apply, Stored::Missing) => State::Applying(Target::Missing),
             (PatchFormat::Apply, Stored::Cached(_)) => State::Applying(Target::Cached),
-            (PatchFormat::Apply, Stored::Read(_)) => State::Applying(Target::Read { body: body.clone() }),
+            (PatchFormat::Apply, Stored::Read(_)) => State::Applying(Target::Read(body.clone())),
         };
         self.send(state, ApplyRequest::Patch { format, purpose: Purpose::Write, body })
     }
@@ -117,7 +117,7 @@ impl Apply<'_> {
         let response = match (result, target) {
             (Ok(response), _) => response,
             (Err(Refusal::Conflict), _) => return self.retry_after_conflict(),
-            (Err(refusal), Target::Read { body }) => return self.resolve(RefusedApply { body, refusal }),
+            (Err(refusal), Target::Read(body)) => return self.resolve(RefusedApply { body, refusal }),
             // Resolving a refusal needs the object from the server. Even a create can meet one with a dropped version.
             (Err(Refusal::DroppedVersion), Target::Missing | Target::Cached) => return self.read(),
             (Err(refusal), Target::Cached) if self.may_resolve(&refusal) => return self.read(),

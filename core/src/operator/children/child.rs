@@ -61,7 +61,7 @@ use serde_json::Value;
 ///
 /// If you copy them, some are left out, in templates too: this library's notes, the annotations of ownership of kubectl, Helm,
 /// Argo CD and kapp, and the labels by which kubectl, Argo CD and kapp delete objects. A selector that names such a label gets a
-/// warning. Selectors and the labels of Pods stay as you state them, and so does a mark that the stored child already has.
+/// warning. Selectors and the labels of Pods stay as you state them, and so does a key that the stored child already has.
 ///
 /// The labels of Helm and Flux are applied, except in a stored claim template or Job template that lacks them. A stored
 /// claim template keeps them when the parent loses them.

@@ -180,7 +180,7 @@ fn is_predecessor(entry: FieldsEntry<'_>, parent: &Parent, relation: &Relation<'
     let has_our_name = entry.is_of(&parent.manager);
     match relation {
         // Whichever client restored or replaced the object also owns what administrators and controllers had added.
-        Relation::Marked | Relation::Unmarked | Relation::Inherited(_) | Relation::Controlled(_) => false,
+        Relation::Marked | Relation::Unmarked | Relation::EarlierParent(_) | Relation::Controlled(_) => false,
         Relation::OtherManager(manager) => entry.is_of(manager),
         Relation::Legacy => {
             // The hand-written controller is the manager that has set the owner reference.

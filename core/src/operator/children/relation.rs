@@ -20,7 +20,7 @@ pub(super) enum Relation<'a> {
     /// The parent controls it without a marker of its own, as after an upgrade from hand-written code.
     Legacy,
     /// This controller applied it for another uid: it was restored from a backup, or has outlived its parent.
-    Inherited(Marker<'a>),
+    EarlierParent(Marker<'a>),
     /// The object has the marker of another field manager.
     OtherManager(&'a str),
     /// The object has neither a marker nor a controlling owner.
@@ -39,7 +39,7 @@ impl<'a> Relation<'a> {
         let has_our_entry = || metadata(live).apply_of(&parent.manager).is_some();
         match Marker::of(live) {
             Some(marker) if parent.wrote(&marker) => Relation::Marked,
-            Some(marker) if marker.manager == &*parent.manager => Relation::Inherited(marker),
+            Some(marker) if marker.manager == &*parent.manager => Relation::EarlierParent(marker),
             Some(marker) if marker.parent_uid == parent.reference.uid || owner.is_none() => {
                 Relation::OtherManager(marker.manager)
             }
@@ -68,7 +68,7 @@ impl<'a> Relation<'a> {
             Relation::Marked
             | Relation::Unmarked
             | Relation::Legacy
-            | Relation::Inherited(_)
+            | Relation::EarlierParent(_)
             | Relation::OtherManager(_)
             | Relation::Unowned => None,
         }
@@ -81,7 +81,7 @@ impl<'a> Relation<'a> {
             Relation::Marked | Relation::Controlled(_) => None,
             Relation::Unmarked => Some("its owner reference and annotation were removed".into()),
             Relation::Legacy => Some("its parent controlled it, but it had no annotation".into()),
-            Relation::Inherited(marker) => {
+            Relation::EarlierParent(marker) => {
                 Some(format!("it was applied for an earlier parent with uid {}", marker.parent_uid))
             }
             Relation::OtherManager(manager) => Some(format!("it was managed by {manager:?}")),

@@ -193,7 +193,7 @@ impl Desired {
             return ChildStep::NameTaken(conflict);
         }
         // A child that outlives its parent has no owner reference to show that it still has one.
-        if let Relation::Inherited(Marker { keep: true, parent_uid, .. }) = relation {
+        if let Relation::EarlierParent(Marker { keep: true, parent_uid, .. }) = relation {
             if metadata(live).controller().is_none() && facts.deleted_parent != Some(parent_uid) {
                 return ChildStep::CheckFormerParent(parent_uid.into());
             }

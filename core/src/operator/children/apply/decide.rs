@@ -179,7 +179,7 @@ impl Apply<'_> {
         let was_applied = self.memory.was_applied(metadata(object).uid().unwrap_or_default());
         match Relation::of(object, self.setting.parent, was_applied) {
             Relation::Marked | Relation::Unmarked | Relation::Legacy => true,
-            Relation::Inherited(marker) => !marker.keep,
+            Relation::EarlierParent(marker) => !marker.keep,
             Relation::OtherManager(_) | Relation::Unowned | Relation::Controlled(_) => false,
         }
     }

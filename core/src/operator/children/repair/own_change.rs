@@ -202,7 +202,9 @@ impl Subject<'_> {
             Relation::Unmarked | Relation::Legacy => metadata(live).managed_fields().any(|entry| {
                 entry.is_apply_of(&parent.manager) && FieldSet(entry.metadata_fields()).field(ANCHOR).owns_any()
             }),
-            Relation::Inherited(_) | Relation::OtherManager(_) | Relation::Unowned | Relation::Controlled(_) => false,
+            Relation::EarlierParent(_) | Relation::OtherManager(_) | Relation::Unowned | Relation::Controlled(_) => {
+                false
+            }
         }
     }
 }

@@ -10,8 +10,8 @@ fn server(group: &'static str, plural: &'static str, kind: &'static str) -> Serv
     let mut server = Server::new(Resource::namespaced(group, "v1", plural, kind), |new, old| {
         is_changed(new, old, "/spec/volumeClaimTemplates").then(|| invalid("spec", "updates are forbidden"))
     });
-    let marks = json!({"labels": {"app": "a", PART_OF: "set"}, "annotations": {"team": "t", APPLIED: "1"}});
-    merge(&mut server.parent["metadata"], &marks);
+    let keys = json!({"labels": {"app": "a", PART_OF: "set"}, "annotations": {"team": "t", APPLIED: "1"}});
+    merge(&mut server.parent["metadata"], &keys);
     server
 }
 
@@ -26,21 +26,21 @@ fn copying(server: &Server) -> Child {
     server.child(merged(copy, &json!({"spec": spec})))
 }
 
-/// Applies a child with its copies, as release 2aa2b9c did. They do not count as copies while the parent lacks them.
+/// Stores a child with all its tracking keys. They do not count as inherited while the parent lacks them.
 fn apply_as_released(server: &mut Server, child: Child) {
-    let marks = json!({"labels": {PART_OF: "set"}, "annotations": {APPLIED: "1"}});
+    let keys = json!({"labels": {PART_OF: "set"}, "annotations": {APPLIED: "1"}});
     merge(&mut server.parent["metadata"], &json!({"labels": {PART_OF: null}, "annotations": {APPLIED: null}}));
     server.apply(child).unwrap();
-    merge(&mut server.parent["metadata"], &marks);
+    merge(&mut server.parent["metadata"], &keys);
     server.restart_controller();
 }
 
-fn change_marks(server: &mut Server) {
+fn change_tracking_keys(server: &mut Server) {
     merge(&mut server.parent["metadata"]["annotations"], &json!({APPLIED: "2", "informer-note-1": "x"}));
 }
 
 #[test]
-fn marks_reach_only_the_selector_and_pod_labels_of_a_new_child() {
+fn tracking_keys_reach_only_the_selector_and_pod_labels_of_a_new_child() {
     let mut server = sets();
     server.apply(copying(&server)).unwrap();
     let spec = &server.child["spec"];
@@ -51,14 +51,14 @@ fn marks_reach_only_the_selector_and_pod_labels_of_a_new_child() {
     assert_eq!(spec["template"]["metadata"]["annotations"], clean["annotations"]);
     assert_eq!(spec["template"]["metadata"]["labels"], spec["selector"]["matchLabels"]);
 
-    change_marks(&mut server);
+    change_tracking_keys(&mut server);
     server.apply(copying(&server)).unwrap();
     assert_eq!(server.requests, [""; 0]);
     assert_eq!(server.events.iter().filter(|event| matches!(event, ApplyEvent::Warning(_))).count(), 1);
 }
 
 #[test]
-fn mark_with_its_own_value_and_data_are_not_copies() {
+fn tracking_key_with_its_own_value_and_data_are_not_inherited() {
     let mut server = sets();
     let contents = json!({"metadata": {"name": "c", "labels": {PART_OF: "other"}}, "data": {APPLIED: "1"}});
     server.apply(server.child(contents.clone())).unwrap();
@@ -75,7 +75,7 @@ fn stored_copies_cause_no_write_and_stay_in_templates() {
     server.apply(copying(&server)).unwrap();
     assert_eq!(server.requests, [""; 0]);
 
-    change_marks(&mut server);
+    change_tracking_keys(&mut server);
     server.apply(copying(&server)).unwrap();
     assert_eq!(server.child["spec"], spec);
     assert_eq!(server.child["metadata"]["annotations"][APPLIED], Value::Null);
@@ -111,7 +111,7 @@ fn job_with_copies_does_not_run_again() {
             apply_as_released(&mut server, job);
         } else {
             server.apply(job).unwrap();
-            change_marks(&mut server);
+            change_tracking_keys(&mut server);
         }
         server.child = Value::Null;
         server.restart_controller();

@@ -23,7 +23,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use serde_json::Value;
 
-/// A child is flagged after this many writes in a row, and corrections are delayed once as many were for the same fields.
+/// A child is flagged after this many writes in a row. Corrections are delayed once as many were for the same fields.
 const THRESHOLD: u32 = 5;
 /// The first correction of a field is not a repeat.
 const REPEATS_BEFORE_DELAY: u32 = THRESHOLD - 1;

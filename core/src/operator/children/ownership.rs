@@ -4,9 +4,9 @@
 //!
 //! | Without an edit, the apply would | Edit |
 //! |---|---|
-//! | Keep the fields of the object's previous author | [`take_over`](Ownership::take_over) |
-//! | Remove a released field that we once applied | [`release`](Ownership::release) |
-//! | Keep an obsolete field, because a restore has written it too | [`take_from_clients`](Ownership::take_from_clients) |
+//! | Keep the fields of the object's previous author | [`Ownership::take_over`] |
+//! | Remove a released field that we once applied | [`Ownership::release`] |
+//! | Keep a field that we no longer state, because a restore has written it too | [`Ownership::take_from_clients`] |
 
 use super::parent::Parent;
 use super::relation::Relation;
@@ -45,7 +45,7 @@ impl Ownership {
         Ownership { ours, others, is_changed: false }
     }
 
-    /// Merges the entries of the object's previous authors into ours, and that of an earlier [`Repair`](super::repair::Repair).
+    /// Merges the entries of the object's previous authors into ours, and that of an earlier repair.
     pub(super) fn take_over(&mut self, body: &Value, parent: &Parent, relation: &Relation<'_>) {
         let authors = self.remove_authors(body, parent, relation);
         if authors.is_empty() {
@@ -212,10 +212,6 @@ fn count_owned(body: &Value, set: FieldSet<'_>, all: FieldSet<'_>) -> usize {
 }
 
 /// Like [`count_owned`], for some fields of a map.
-fn count_owned_in<'a>(
-    fields: impl Iterator<Item = (&'a String, &'a Value)>,
-    set: FieldSet<'_>,
-    all: FieldSet<'_>,
-) -> usize {
+fn count_owned_in<'a>(fields: impl Iterator<Item = (&'a String, &'a Value)>, set: FieldSet, all: FieldSet) -> usize {
     fields.map(|(name, value)| count_owned(value, set.field(name), all.field(name))).sum()
 }

@@ -4,33 +4,23 @@
 //! {"f:spec": {"f:ports": {"k:{\"port\":53}": {".": {}, "f:name": {}}}}}     owns port 53, and its name
 //! ```
 //!
-//! The keys of the tree are *path elements*, as in Kubernetes' structured-merge-diff:
-//!
-//! | Element | Selects |
-//! |---|---|
-//! | `f:name` | A field of a struct, or a key of a map |
-//! | `k:{"port":53}` | The item of a list that has this key |
-//! | `v:"text"` | The item of a list of scalars that has this value |
-//! | `.` | The map or item itself, apart from its contents |
+//! The keys of the tree are *path elements*, as in Kubernetes' structured-merge-diff. `f:name` selects a field or a key
+//! of a map, `k:{…}` the list item with that key, `v:…` an item of a list of scalars, and `.` the map or item itself.
 //!
 //! The node `{}` is a *leaf*. It stands for a scalar, for an atomic map or list, or for a map or item of which the
 //! manager owns no contents.
 
-mod cursor;
 mod keys;
 
-pub(crate) use cursor::{FieldCursor, FieldOwners};
 pub(crate) use keys::{ListKeys, pair};
 
 use super::json::{field, is_leaf, items, members, remove};
+use super::view::{FieldsEntry, metadata};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
-
-/// The path element of a map or item itself.
-const ITSELF: &str = ".";
 
 /// One node of a field set. It wraps null where the set has nothing.
 #[derive(Clone, Copy)]
@@ -51,30 +41,26 @@ impl<'a> FieldSet<'a> {
 
     /// True if the set has this very path, and not only paths below it.
     pub(crate) fn owns_itself(self) -> bool {
-        self.is_leaf() || self.child(ITSELF).owns_any()
+        self.is_leaf() || self.child(".").owns_any()
     }
 
-    /// The node of the field `name`.
     pub(crate) fn field(self, name: &str) -> Self {
         FieldSet(field(self.0, name))
     }
 
-    /// The node at a path element.
     pub(crate) fn child(self, element: &str) -> Self {
         FieldSet(&self.0[element])
     }
 
     /// The nodes of the fields and items, each with its path element.
     pub(crate) fn children(self) -> impl Iterator<Item = (&'a str, Self)> {
-        members(self.0).filter(|(element, _)| *element != ITSELF).map(|(element, set)| (&**element, FieldSet(set)))
+        members(self.0).filter(|(element, _)| *element != ".").map(|(element, set)| (&**element, FieldSet(set)))
     }
 
-    /// The names of the fields that have a node.
     pub(crate) fn field_names(self) -> impl Iterator<Item = &'a str> {
         self.children().filter_map(|(element, _)| field_name(element))
     }
 
-    /// The keys of the items that have a node.
     pub(crate) fn list_keys(self) -> ListKeys<'a> {
         ListKeys::of(self.0)
     }
@@ -105,12 +91,53 @@ impl<'a> FieldSet<'a> {
     }
 }
 
-/// The path element of the field `name`.
+/// The entries of an object's `managedFields`, merged into two field sets.
+pub(crate) struct FieldOwners {
+    pub(crate) ours: Value,
+    pub(crate) others: Value,
+}
+
+impl FieldOwners {
+    /// Ours is the entry of the server-side applies of `manager`. All other entries count as others', including those
+    /// of the status and of the same manager's updates.
+    pub(crate) fn of_apply(live: &Value, manager: &str) -> Self {
+        let is_ours = |entry: FieldsEntry<'_>| entry.is_apply_of(manager);
+        FieldOwners {
+            ours: metadata(live).fields_owned_by(is_ours),
+            others: metadata(live).fields_owned_by(|entry| !is_ours(entry)),
+        }
+    }
+
+    /// A cursor at the root of the sets, which describe `live`.
+    pub(crate) fn cursor<'a>(&'a self, live: &'a Value) -> FieldCursor<'a> {
+        FieldCursor { live, ours: FieldSet(&self.ours), others: FieldSet(&self.others) }
+    }
+}
+
+/// One path in an object, in our field set and in that of the other managers.
+#[derive(Clone, Copy)]
+pub(crate) struct FieldCursor<'a> {
+    /// Null if the object lacks the path.
+    pub(crate) live: &'a Value,
+    pub(crate) ours: FieldSet<'a>,
+    pub(crate) others: FieldSet<'a>,
+}
+
+impl<'a> FieldCursor<'a> {
+    pub(crate) fn field(self, name: &str) -> Self {
+        FieldCursor { live: &self.live[name], ours: self.ours.field(name), others: self.others.field(name) }
+    }
+
+    /// Moves to the list item `live`, which has the path element `element`.
+    pub(crate) fn item(self, element: &str, live: &'a Value) -> Self {
+        FieldCursor { live, ours: self.ours.child(element), others: self.others.child(element) }
+    }
+}
+
 pub(crate) fn field_element(name: &str) -> String {
     format!("f:{name}")
 }
 
-/// The path element of the list item with this key.
 pub(crate) fn item_element(key: &Value) -> String {
     format!("k:{key}")
 }
@@ -129,7 +156,7 @@ pub(crate) fn subtract(set: &mut Value, part: &Value) {
             removes_node
         } else {
             if removes_node {
-                remove(node, ITSELF);
+                remove(node, ".");
             }
             subtract(node, removed);
             FieldSet(node).children().next().is_none()

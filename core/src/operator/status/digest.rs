@@ -1,14 +1,9 @@
 //! [`StatusDigest`]: saves the read before a status write, if the cached object is known to be as good.
 //!
 //! A write needs the whole status, but the cached type may hide parts of it, such as a condition's `severity`. So the
-//! server's last response is hashed, and later the cached object:
-//!
-//! | Since that response | The digests | Because |
-//! |---|---|---|
-//! | Nothing has changed, and the type hides nothing | Match | |
-//! | Only the spec has changed | Match | The version is not hashed, if the status has `managedFields` entries |
-//! | The type hides a part of the status | Differ | The status is hashed |
-//! | Someone has written the status, even a hidden part | Differ | Its `managedFields` entries are hashed |
+//! server's last response is hashed, and later the cached object. The digests differ if the type hides a part of the
+//! status. They also differ after any write to the status, even a hidden one, because that changes its `managedFields`
+//! entries. An edit of the spec changes neither, so it needs no read.
 
 use crate::object::Resource;
 use crate::operator::json::{hash, managed_fields, normalize};

@@ -118,8 +118,8 @@ impl StatusFight {
 
     /// Counts a correction. Returns true if the fight should be reported now.
     pub fn repaired(&mut self, now: Time, generation: Option<i64>, rival: Rival) -> bool {
-        let corrections =
-            Rewrites::add(self.corrections.take().map(|corrections| *corrections), now, generation, Some(rival));
+        let earlier = self.corrections.take().map(|earlier| *earlier);
+        let corrections = Rewrites::add(earlier, now, generation, Some(rival));
         self.corrections.insert(Box::new(corrections)).is_newly_flagged()
     }
 

@@ -4,10 +4,9 @@
 //! field, such as the id of a resource outside the cluster.
 //!
 //! ```text
-//! cx.report:   fields ─► edit ─┐                ┌─ written ─► saved
-//!                              ├─► update ─► write
-//! set_status:  state ──────────┘     ▲          └─ fields are still unsaved when the reconcile ends
-//!                                    └─────────────── rebase, in the next reconcile ◄──┘
+//! cx.report:   fields ─► edit ─┬─► update ─► (the write) ─► saved
+//! set_status:  state ──────────┤
+//! a later reconcile:  rebase ──┘   only if an earlier reconcile has left unsaved fields
 //! ```
 //!
 //! A field is *unsaved* while its reported value differs from the stored one: before the write, after a failed write,
@@ -180,7 +179,7 @@ impl StatusReport {
     pub fn update(&self, parent: &Parent, ready_type: &str, library: Vec<Condition>) -> StatusUpdate {
         let reported = self.conditions.iter().filter(|condition| condition.type_ != ready_type).cloned();
         let fields = StatusFields::Patch(self.unsaved_patch().into());
-        StatusUpdate::from_fields(fields, reported.chain(library).collect(), parent.generation, &parent.manager)
+        StatusUpdate::of(fields, reported.chain(library).collect(), parent.generation, &parent.manager)
     }
 
     /// Returns the edits so far. The first call starts them from `status`.
@@ -202,7 +201,7 @@ impl StatusReport {
     }
 }
 
-/// The reconciler's fields in `status`, as the server has them. A cached type may write `null` for a missing field, or `2.0`.
+/// The reconciler's fields in `status`, as the server has them. A cached type may write `2.0`, or null for no value.
 fn stored_fields(status: &Value) -> Value {
     let mut fields = status.as_object().cloned().unwrap_or_default().into();
     for name in RESERVED {

@@ -45,10 +45,7 @@ impl StatusFields {
 
     /// The fields, if they replace the controller's earlier ones.
     pub(super) fn replacement(&self) -> Option<&Value> {
-        match self {
-            StatusFields::Replace(fields) => Some(fields),
-            StatusFields::Untouched | StatusFields::Patch(_) => None,
-        }
+        if let StatusFields::Replace(fields) = self { Some(fields) } else { None }
     }
 }
 
@@ -60,15 +57,10 @@ impl StatusUpdate {
         generation: Option<i64>,
         manager: &str,
     ) -> Result<Self, String> {
-        Ok(StatusUpdate::from_fields(parse_fields(to_json(fields)?)?, conditions, generation, manager))
+        Ok(StatusUpdate::of(parse_fields(to_json(fields)?)?, conditions, generation, manager))
     }
 
-    pub(super) fn from_fields(
-        fields: StatusFields,
-        conditions: Vec<Condition>,
-        generation: Option<i64>,
-        manager: &str,
-    ) -> Self {
+    pub(super) fn of(fields: StatusFields, conditions: Vec<Condition>, generation: Option<i64>, manager: &str) -> Self {
         StatusUpdate {
             fields,
             conditions: ConditionChanges::new(conditions, generation),

@@ -78,7 +78,8 @@ impl Desired {
         }
     }
 
-    /// True if our change of a field is a reason why a new object differs from `live`. `created` is null if the server refuses it.
+    /// True if our change of a field is a reason why a new object differs from `live`. `created` is what the server
+    /// makes of the new object, or null if it refuses that.
     pub(in crate::operator::children) fn has_effective_change(
         &self,
         field: &ImmutableField,

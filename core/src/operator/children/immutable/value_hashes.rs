@@ -67,7 +67,7 @@ fn flatten(field: &Value) -> BTreeMap<u64, Value> {
 }
 
 fn collect(value: &Value, path: String, values: &mut BTreeMap<u64, Value>) {
-    let mut add = |value: Value| values.insert(short_hash(&path.as_str().into()), value);
+    let mut add = |found: Value| values.insert(short_hash(&path.as_str().into()), found);
     match value {
         Value::Null => {}
         Value::Object(fields) if !fields.is_empty() => {
@@ -82,8 +82,8 @@ fn collect(value: &Value, path: String, values: &mut BTreeMap<u64, Value>) {
                 add(names.as_slice().into());
             }
             for (index, item) in list.iter().enumerate() {
-                let step = names.as_ref().map_or_else(|| format!("{index}"), |names| names[index].into());
-                collect(item, format!("{path}/{step}"), values);
+                let segment = names.as_ref().map_or_else(|| format!("{index}"), |names| names[index].into());
+                collect(item, format!("{path}/{segment}"), values);
             }
         }
         Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) | Value::Object(_) => {

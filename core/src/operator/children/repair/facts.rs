@@ -6,7 +6,6 @@ use crate::operator::children::parent::Parent;
 use crate::operator::children::refusal::{Cause, Refusal};
 use serde_json::Value;
 
-/// What a diagnosis is about.
 #[derive(Clone, Copy)]
 pub(in crate::operator::children) struct Subject<'a> {
     pub(crate) desired: &'a Desired,
@@ -17,7 +16,6 @@ pub(in crate::operator::children) struct Subject<'a> {
 
 /// What the server makes of the desired child as a new object, with its defaults and mutations.
 pub(super) enum NewObject {
-    /// The dry run has no result yet.
     Pending,
     Returned(Value),
     /// The server has refused it, or has found its generated name taken.

@@ -77,8 +77,8 @@ pub(super) struct Repair {
 }
 
 impl Repair {
-    /// Moves the patch from `old` to the newer state `live`. Returns false if it may no longer fit: more than the status
-    /// and metadata has changed, or it writes `managedFields`.
+    /// Moves the patch from `old` to the newer state `live`. Returns false if it may no longer fit: the contents have
+    /// changed, or it writes `managedFields`.
     pub(super) fn rebase(&mut self, old: &Value, live: &Value) -> bool {
         let Some(patch) = &mut self.patch else { return false };
         let is_same = metadata(old).uid() == metadata(live).uid() && contents(old) == contents(live);
@@ -146,8 +146,9 @@ impl Diagnoser {
     pub(super) fn resume(&mut self, subject: Subject<'_>, result: Result<Value, Refusal>) -> DiagnosisStep {
         self.was_obstructed |= !matches!(result, Ok(_) | Err(Refusal::Invalid(_)));
         let Some(stage) = self.stage.take() else { return DiagnosisStep::Done(Diagnosis::Unexplained) };
+        let apply_causes = self.apply_refusal.causes();
         match (stage, result) {
-            (Stage::NewObject, Err(refusal)) if self.shares_error_with_apply(&refusal) => {
+            (Stage::NewObject, Err(refusal)) if refusal.causes().iter().any(|it| apply_causes.contains(it)) => {
                 DiagnosisStep::Done(Diagnosis::Invalid)
             }
             (Stage::NewObject, result) => {
@@ -162,7 +163,9 @@ impl Diagnoser {
             (Stage::Merged(_), Err(Refusal::Denied { .. } | Refusal::Rejected(_))) if !self.expects_denial(subject) => {
                 blocked("admission has denied a dry run of its repair".into())
             }
-            (Stage::Merged(draft), Err(refusal)) => self.try_create(subject, draft, refusal, Stage::MergedAsNew),
+            (Stage::Merged(draft), Err(refusal)) => {
+                self.send(create(subject, &draft), Stage::MergedAsNew(draft, refusal))
+            }
             (Stage::MergedAsNew(draft, refusal), result) => {
                 self.start_search(subject, RefusedDraft { draft, refusal, as_new: result.err() })
             }
@@ -173,7 +176,7 @@ impl Diagnoser {
 
             (Stage::OwnChanges(draft), Ok(_)) => cannot_revert(&draft),
             (Stage::OwnChanges(draft), Err(refusal)) => {
-                self.try_create(subject, draft, refusal, Stage::OwnChangesAsNew)
+                self.send(create(subject, &draft), Stage::OwnChangesAsNew(draft, refusal))
             }
             (Stage::OwnChangesAsNew(draft, refusal), result) => {
                 let update = RefusedDraft { draft, refusal, as_new: result.err() };
@@ -183,10 +186,6 @@ impl Diagnoser {
             (Stage::WithoutChange(change), Ok(_)) => DiagnosisStep::Done(Diagnosis::Immutable(change)),
             (Stage::WithoutChange(_), Err(_)) => DiagnosisStep::Done(Diagnosis::Unexplained),
         }
-    }
-
-    fn shares_error_with_apply(&self, refusal: &Refusal) -> bool {
-        refusal.causes().iter().any(|cause| self.apply_refusal.causes().contains(cause))
     }
 
     /// True if admission has denied the apply too, or may be what protects a field from `Child::immutable`.
@@ -213,25 +212,12 @@ impl Diagnoser {
     fn try_update(&mut self, subject: Subject<'_>, changes: Changes, stage: fn(Draft) -> Stage) -> DiagnosisStep {
         let body = self.with_live_values(subject, &self.body);
         let draft = Draft::new(&body, subject.live, &subject.parent.manager, changes);
-        let patch = merge_patch(subject.live, &draft.result());
-        self.stage = Some(stage(draft));
-        DiagnosisStep::MergePatch(patch)
+        self.send(update_to(subject, &draft.result()), stage(draft))
     }
 
-    /// Requests a dry run of a create with the contents of `draft`, whose update has met `refusal`.
-    fn try_create(
-        &mut self,
-        subject: Subject<'_>,
-        draft: Draft,
-        refusal: Refusal,
-        stage: fn(Draft, Refusal) -> Stage,
-    ) -> DiagnosisStep {
-        let mut object = draft.result();
-        for name in ["apiVersion", "kind", "metadata"] {
-            object[name] = subject.desired.body()[name].clone();
-        }
-        self.stage = Some(stage(draft, refusal));
-        DiagnosisStep::Create(object)
+    fn send(&mut self, dry_run: DiagnosisStep, stage: Stage) -> DiagnosisStep {
+        self.stage = Some(stage);
+        dry_run
     }
 
     fn start_search(&mut self, subject: Subject<'_>, update: RefusedDraft) -> DiagnosisStep {
@@ -245,7 +231,7 @@ impl Diagnoser {
         if matches!(update.as_new, Some(Refusal::Invalid(_))) {
             search.allow_removing_suspects(&update.draft, &desired.released);
         }
-        let step = search.start(&update.draft);
+        let step = search.try_next(&update.draft);
         self.continue_search(subject, update, search, step)
     }
 
@@ -257,10 +243,7 @@ impl Diagnoser {
         step: SearchStep,
     ) -> DiagnosisStep {
         match step {
-            SearchStep::Try(contents) => {
-                self.stage = Some(Stage::Searching(update, search));
-                DiagnosisStep::MergePatch(merge_patch(subject.live, &contents))
-            }
+            SearchStep::Try(contents) => self.send(update_to(subject, &contents), Stage::Searching(update, search)),
             SearchStep::Found(removed) => self.repair(subject, &update.draft, &removed),
             SearchStep::NotFound if !update.may_be_about_change() => blocked(
                 "no field of another client is shown to conflict with the desired ones, so none is removed".into(),
@@ -276,9 +259,8 @@ impl Diagnoser {
         let Diagnoser { immutable_fields, new_object, .. } = self;
         match (Evidence { subject, immutable_fields, new_object, update }).verdict() {
             Verdict::Proven(change) => DiagnosisStep::Done(Diagnosis::Immutable(change)),
-            Verdict::Suspected { change, without_change } => {
-                self.stage = Some(Stage::WithoutChange(change));
-                DiagnosisStep::MergePatch(merge_patch(subject.live, &without_change))
+            Verdict::Suspected(change, without_change) => {
+                self.send(update_to(subject, &without_change), Stage::WithoutChange(change))
             }
             Verdict::Blocked(why) => blocked(why),
             Verdict::Unexplained => DiagnosisStep::Done(Diagnosis::Unexplained),
@@ -307,6 +289,19 @@ impl Diagnoser {
             body: self.with_live_values(subject, desired.body()),
         }))
     }
+}
+
+fn update_to(subject: Subject<'_>, contents: &Value) -> DiagnosisStep {
+    DiagnosisStep::MergePatch(merge_patch(subject.live, contents))
+}
+
+/// The dry run of a new object with the contents of `draft`.
+fn create(subject: Subject<'_>, draft: &Draft) -> DiagnosisStep {
+    let mut object = draft.result();
+    for name in ["apiVersion", "kind", "metadata"] {
+        object[name] = subject.desired.body()[name].clone();
+    }
+    DiagnosisStep::Create(object)
 }
 
 /// Ends a diagnosis in which the server refuses to revert the edits of another client.

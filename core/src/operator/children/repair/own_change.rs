@@ -51,12 +51,8 @@ impl fmt::Display for ImmutableChange {
 /// Whether an update was refused for our change of an immutable field.
 pub(super) enum Verdict {
     Proven(ImmutableChange),
-    /// It was, if the server accepts an update to the contents `without_change`.
-    Suspected {
-        change: ImmutableChange,
-        without_change: Value,
-    },
-    /// The user has to act, for this reason.
+    /// It was, if the server accepts an update to these contents, which lack only the change.
+    Suspected(ImmutableChange, Value),
     Blocked(String),
     Unexplained,
 }
@@ -77,9 +73,7 @@ pub(super) enum Verdict {
 enum Author {
     Nobody,
     Us,
-    /// Nothing shows that we have changed it.
     NotUs,
-    /// Either we or admission.
     Unclear,
 }
 
@@ -112,7 +106,7 @@ impl Evidence<'_> {
             for field in &suspected {
                 field.pointer.copy(self.subject.live, &mut without_change);
             }
-            return Verdict::Suspected { change: self.change(&suspected), without_change };
+            return Verdict::Suspected(self.change(&suspected), without_change);
         }
         let unclear = in_errors_by(Author::Unclear);
         if !unclear.is_empty() {
@@ -181,7 +175,7 @@ impl Evidence<'_> {
 }
 
 impl Subject<'_> {
-    /// True if we have applied the live object for this parent, and may have applied other contents than are desired now.
+    /// True if we have applied the live object for this parent, and possibly with other contents than are desired now.
     fn may_have_changed(self) -> bool {
         let Subject { desired, parent, live } = self;
         match Relation::of(live, parent, false) {

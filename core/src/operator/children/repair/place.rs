@@ -16,17 +16,17 @@ pub(super) struct Place<'a> {
 
 /// How an apply combines a stated value with the live one.
 pub(super) enum Merge {
-    /// Field by field.
     Fields,
     /// Item by item. These fields identify an item.
     Items(Vec<String>),
-    /// The stated value replaces the live one.
     Replace,
 }
 
 impl<'a> Place<'a> {
-    /// The place of a value that the live object lacks.
-    pub(super) const NONE: Place<'static> = Place { at: FieldCursor::NONE, all: FieldSet::NONE };
+    pub(super) const NONE: Place<'static> = Place {
+        at: FieldCursor { live: &Value::Null, ours: FieldSet::NONE, others: FieldSet::NONE },
+        all: FieldSet::NONE,
+    };
 
     pub(super) fn field(self, name: &str) -> Self {
         Place { at: self.at.field(name), all: self.all.field(name) }

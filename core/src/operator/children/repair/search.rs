@@ -68,7 +68,6 @@ enum DryRun {
 /// The signs that a suspect is what the server objects to, the strongest first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Suspicion {
-    /// See [`Search::is_near_error`].
     is_root_near_error: bool,
     /// As `rollingUpdate` is beside a changed `type`.
     is_beside_change: bool,
@@ -120,10 +119,6 @@ impl Search {
         self.candidates.extend(suspects.into_iter().cloned().map(Edit::Remove));
     }
 
-    pub(super) fn start(&mut self, draft: &Draft) -> SearchStep {
-        self.try_next(draft)
-    }
-
     /// Continues with the result of the last dry run.
     pub(super) fn resume(&mut self, draft: &Draft, result: Result<(), Refusal>) -> SearchStep {
         let Some(dry_run) = self.in_flight.take() else { return SearchStep::NotFound };
@@ -161,7 +156,8 @@ impl Search {
         }
     }
 
-    fn try_next(&mut self, draft: &Draft) -> SearchStep {
+    /// Tries the next edit that may help. The first call starts the search.
+    pub(super) fn try_next(&mut self, draft: &Draft) -> SearchStep {
         while let Some(edit) = self.candidates.pop_front().filter(|_| self.tried < MAX_TRIED_EDITS) {
             if self.may_help(&edit) {
                 self.tried += 1;
@@ -254,12 +250,8 @@ impl Search {
     /// True if an error is in the part at `path`. Also true if the part is in the map that holds the error's field, and
     /// its `root` is at most one level deeper than that field. List items do not count as levels.
     ///
-    /// | With an error at `spec.a.b`, the part | Is near |
-    /// |---|---|
-    /// | `spec.a` or `spec.a.b` | Yes: it contains the error |
-    /// | Anything with the root `spec.a.c` or `spec.a.c.d` | Yes |
-    /// | Anything with the root `spec.a.c.d.e` | No: it is too deep |
-    /// | `spec.x` | No: it is outside of `spec.a` |
+    /// An error at `spec.a.b` is near `spec.a`, and near anything with the root `spec.a.c` or `spec.a.c.d`. It is not
+    /// near the root `spec.a.c.d.e`, which is too deep, nor `spec.x`.
     fn is_near_error(&self, path: &[PathSegment], root: &[PathSegment]) -> bool {
         let root_depth = field_names(root).len();
         let path = field_names(path);

@@ -20,7 +20,8 @@ impl Desired {
         for field in self.released.iter().filter(|field| field.is_carried) {
             let Some(stored) = field.extract(live) else { continue };
             let is_stated = field.extract(self.initial()).as_ref() == Some(&stored);
-            if !is_stated && !(starts_with_one_replica && stored == json!({"spec": {"replicas": 1}})) {
+            let is_default = || starts_with_one_replica && stored == json!({"spec": {"replicas": 1}});
+            if !is_stated && !is_default() {
                 values.push(stored);
             }
         }

@@ -49,10 +49,11 @@ impl Apply<'_> {
 
     /// Ends the call with the error of the apply.
     pub(super) fn give_up(&self, refusal: &Refusal) -> ApplyStep {
-        let advice = match refusal {
-            Refusal::Rejected(403) => escalation_advice(self.setting.resource, self.desired.body()),
-            Refusal::Denied { .. } if !self.stored().is_null() => self.naming_advice(),
-            _ => None,
+        let is_denied_update = matches!(refusal, Refusal::Denied { .. }) && !self.stored().is_null();
+        let advice = if *refusal == Refusal::Rejected(403) {
+            escalation_advice(self.setting.resource, self.desired.body())
+        } else {
+            self.naming_advice().filter(|_| is_denied_update)
         };
         ApplyStep::Fail(ApplyFailure::Refused(advice))
     }

@@ -289,6 +289,7 @@ fn outline(transcript: &[Value]) -> Value {
 }
 
 #[test]
+#[expect(clippy::wildcard_enum_match_arm, reason = "`Debug` describes the other variants")]
 fn leftover_has_the_pinned_decisions() {
     let ours = applied(&desired(child(json!({}))), json!({}));
     let kept = applied(&desired(child(json!({})).keep()), json!({}));

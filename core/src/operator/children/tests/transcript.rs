@@ -126,6 +126,7 @@ fn respond(server: &mut Server, request: ApplyRequest, refusal: Option<Refusal>)
     }
 }
 
+#[expect(clippy::wildcard_enum_match_arm, reason = "`Debug` describes the other variants")]
 fn describe_request(request: &ApplyRequest) -> Value {
     match request {
         ApplyRequest::Patch { format, purpose, body } => json!({format!("{format:?} as {purpose:?}"): body}),
@@ -137,6 +138,7 @@ fn describe_request(request: &ApplyRequest) -> Value {
     }
 }
 
+#[expect(clippy::wildcard_enum_match_arm, reason = "`Debug` describes the other variants")]
 fn describe_event(event: &ApplyEvent) -> Value {
     match event {
         ApplyEvent::Planned(PlannedWrite::Create { after }) => json!({"plans to create": after["spec"]}),

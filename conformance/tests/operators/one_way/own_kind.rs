@@ -5,6 +5,9 @@ use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
+/// Its last argument is the number of the run.
+type Reconcile = fn(&Obj<Db>, &Context<Db>, u32) -> Result<End, ReconcileError>;
+
 fn input_of(db: &Obj<Db>) -> Key {
     Key::new(db.key().namespace(), db.spec["input"].as_str().unwrap())
 }
@@ -18,11 +21,7 @@ enum Source {
 
 /// Runs a reconciler that depends on the parent named in `spec.input`, and returns the number of its runs. Only
 /// `source` delivers a change of a status.
-fn run(
-    site: &Site,
-    source: Source,
-    reconcile: fn(&Obj<Db>, &Context<Db>, u32) -> Result<End, ReconcileError>,
-) -> (RunningOperator<Factory>, Arc<AtomicU32>) {
+fn run(site: &Site, source: Source, reconcile: Reconcile) -> (RunningOperator<Factory>, Arc<AtomicU32>) {
     let runs = Arc::new(AtomicU32::new(0));
     let counter = Arc::clone(&runs);
     let running = site.run(&site.operator().controller(move |dbs: Controller<Db>| {

@@ -1,4 +1,7 @@
-//! [`Annotations`]: what is written on a child besides its marker. They are neither hashed nor compared.
+//! [`Annotations`]: what is written on a child besides its marker.
+//!
+//! They are not part of the content hash, and do not count as drift. The fields annotation is compared with the desired
+//! immutable fields, to find out whether we have changed one.
 //!
 //! | Annotation | Written if | Contents |
 //! |---|---|---|

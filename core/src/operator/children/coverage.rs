@@ -149,6 +149,7 @@ impl Check {
 
     /// The worst case among the items of a list whose items have keys, including their order.
     fn keyed_list(self, at: FieldCursor<'_>, stated: &[Value]) -> Coverage {
+        // Each stated item leads to its key in our set, and that key to a live item. Their positions should ascend.
         let owned = at.ours.list_keys();
         let live_positions = pair(&owned.keys, items(at.live), &owned.names);
         let mut worst = Coverage::Complete;

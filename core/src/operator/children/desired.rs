@@ -1,7 +1,6 @@
 //! [`Desired`]: a child that has been checked, and completed with its namespace, owner reference and marker.
 //!
-//! What the reconciler has stated never changes afterwards. What is sent also depends on the stored child, and is kept
-//! apart in a [`Rendered`].
+//! What is sent also depends on the stored child. It is kept in a [`Rendered`], which `render_for` replaces.
 
 use super::bodies::{Bodies, is_aggregated, is_secret};
 use super::child::{Child, Dependents, Options};
@@ -151,7 +150,8 @@ impl Desired {
         self.rendered.body()
     }
 
-    /// Like [`body`](Self::body), but without the values that a repair has taken from the stored object.
+    /// Like [`body`](Self::body), but without the values that a repair has taken from the stored object. It is from the
+    /// current rendering, so after `render_for` its tracking keys may differ from those that the reconciler passed.
     pub(super) fn stated(&self) -> &Value {
         &self.rendered.bodies.update
     }

@@ -173,6 +173,7 @@ impl Rewrites {
 
     /// The delay between the last write and the next correction. `None` until the delays start.
     fn full_delay(&self) -> Option<Duration> {
+        // Five corrections of a field are four repeats, so the sixth waits `FIRST_DELAY`, and the seventh twice that.
         let doublings = self.repeats.checked_sub(REPEATS_BEFORE_DELAY)?;
         Some(FIRST_DELAY.saturating_mul(2u32.saturating_pow(doublings)).min(MAX_DELAY))
     }

@@ -53,6 +53,7 @@ impl Inherited {
     pub(super) fn harm(&self, live: &Value, selector: Option<&LabelSelector>) -> Option<(&InheritedKey, &'static str)> {
         let harmful = self.keys.iter().filter(|key| !key.is_harmless());
         let harms = harmful.filter_map(|key| Some((key, key.harm(&self.object, live, selector)?)));
+        // `false` sorts first, so a key in a selector wins.
         harms.min_by_key(|(key, _)| !key.may_select_children(&self.object))
     }
 }
@@ -79,7 +80,7 @@ impl InheritedKey {
         keys
     }
 
-    /// True if it is in the child's own metadata.
+    /// True if the key is in the child's own metadata, and not in a template or a selector.
     pub(super) fn is_on_child(&self) -> bool {
         self.map.starts_with("/metadata/")
     }

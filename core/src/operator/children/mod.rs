@@ -12,7 +12,7 @@
 //! | [note] | An annotation of the parent, with what must be known about a child when that does not exist |
 //! | released field | A field that is left to other clients. Its value is [carried](carry) over to a new object. |
 //! | [tracking] key | A deployer's label or annotation on the parent. A child that has it too has [inherited] it. |
-//! | stated, live | As the reconciler has passed the child, and as the server or the cache has it |
+//! | stated, live | The child as we want it, which [render] may adjust, and as the server or the cache has it |
 
 mod annotations;
 mod apply;

@@ -62,7 +62,8 @@ impl Ownership {
         self.is_changed = true;
     }
 
-    /// Removes and returns the entries that [`take_over`](Self::take_over) merges.
+    /// Removes and returns the entries that [`take_over`](Self::take_over) merges: our repairs', a predecessor's, and
+    /// the main author's if the object is `Unowned`, which means that it has neither a marker nor a controlling owner.
     fn remove_authors(&mut self, body: &Value, parent: &Parent, relation: &Relation<'_>) -> Vec<Value> {
         let repairer = parent.repair_manager();
         let main_author = if *relation == Relation::Unowned { self.main_author(body) } else { None };
@@ -179,11 +180,15 @@ fn is_comparable(entry: FieldsEntry<'_>, other: &Value) -> bool {
 fn is_predecessor(entry: FieldsEntry<'_>, parent: &Parent, relation: &Relation<'_>) -> bool {
     let has_our_name = entry.is_of(&parent.manager);
     match relation {
-        // Whichever client restored or replaced the object also owns what administrators and controllers had added.
+        // This controller has applied the first three: for this parent, with or without the marker now, or for an
+        // earlier one. A client that restored or replaced the object also owns what others had added, so its entry
+        // stays. A `Controlled` object has another controlling owner, and is not written.
         Relation::Marked | Relation::Unmarked | Relation::EarlierParent(_) | Relation::Controlled(_) => false,
+        // The marker names the field manager of another controller, whose child we adopt.
         Relation::OtherManager(manager) => entry.is_of(manager),
         Relation::Legacy => {
-            // The hand-written controller is the manager that has set the owner reference.
+            // The parent controls it without our marker, as after an upgrade from a hand-written controller. That
+            // controller had our name, or is the manager that has set the owner reference.
             let reference = item_element(&json!({"uid": parent.reference.uid}));
             has_our_name || FieldSet(entry.metadata_fields()).field("ownerReferences").child(&reference).owns_any()
         }

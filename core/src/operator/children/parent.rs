@@ -35,7 +35,7 @@ pub struct Parent {
     pub(super) tracking_keys: TrackingKeys,
     /// The parent is being deleted with the orphan policy, so its children stay.
     pub(super) is_orphaning: bool,
-    /// A hash of them, without the notes.
+    /// A hash of the parent's labels and annotations, without the notes.
     labels_and_annotations: u64,
 }
 

@@ -196,6 +196,7 @@ fn enter<'a>(body: &'a mut Value, name: &str, source: &Value) -> Option<&'a mut 
     body.get_mut(name)
 }
 
+/// For `/containers/*/image`, this returns `{"containers": [{"name": "app", "image": "app:1"}]}`.
 fn extract(value: &Value, path: &[String]) -> Option<Value> {
     let Some((segment, rest)) = path.split_first() else { return (!value.is_null()).then(|| value.clone()) };
     let Some(list) = value.as_array() else { return Some(json!({segment: extract(&value[segment], rest)?})) };
@@ -221,6 +222,7 @@ fn initialize_new_items(body: &mut Value, initial: &Value, live: &Value, path: &
             [initial, live].map(|list| items(list).iter().find(|other| other["name"] == item["name"]));
         match (initial, live) {
             (Some(initial), Some(live)) => initialize_new_items(item, initial, live, rest),
+            // The item is new, so it is sent as in a new object, with its released fields.
             (Some(initial), None) => item.clone_from(initial),
             (None, _) => {}
         }

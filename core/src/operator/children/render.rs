@@ -2,7 +2,10 @@
 //!
 //! A reconciler that copies all labels of its parent also copies Argo CD's, and Argo CD then deletes the child. So a
 //! new child does not get them. But a stored child may have them already, and a change of its templates would restart
-//! Pods or be refused. The bodies therefore depend on the stored child, which is the [`Baseline`]:
+//! Pods or be refused. The bodies therefore depend on the stored child, which is the [`Baseline`].
+//!
+//! An *inherited* key is a tracking key or a note of the parent in the child. It is *harmless* if no deployer deletes
+//! by it, as with Flux's labels and `managed-by: Helm`.
 //!
 //! | Inherited key | Place | New child | Stored child |
 //! |---|---|---|---|
@@ -36,7 +39,8 @@ pub(super) enum Baseline<'a> {
     New,
     Stored(&'a Value),
     /// There is none now. A new object may adopt the Pods of an earlier baseline, so it keeps the inherited keys that
-    /// were rendered for that. It only loses the claim labels that are no longer stated.
+    /// were rendered for that. It only loses the claim labels that are no longer stated. For a child that the cache saw
+    /// deleted, `Apply::follow_deleted` has first rendered with the last `spec` as `Stored`.
     Gone,
 }
 
@@ -55,9 +59,11 @@ pub(super) struct Rendered {
     pub(super) repaired: Option<Value>,
     /// Writes name this installation's Lease, because another installation has overwritten the child.
     pub(super) names_lease: bool,
-    /// The hash of the object that the latest choice of inherited keys has resulted in.
+    /// The hash of the child after `with_keys_of` has chosen its inherited keys; `None` before that. The same hash
+    /// again means that this rendering, and its repair, can stay.
     choice: Option<u64>,
-    /// The rendering before the labels of the stored claim templates were added.
+    /// The rendering to return to once the stored child is gone, if this one has labels that only that child's
+    /// immutable `volumeClaimTemplates` require. `None` if no such label was added.
     without_claim_labels: Option<Box<Rendered>>,
 }
 
@@ -96,6 +102,7 @@ impl Renderer<'_> {
     /// Follows the module's table. Returns `None` if the current rendering fits `baseline`, so that its repair stays.
     pub(super) fn render(&self, baseline: Baseline<'_>) -> Option<Rendered> {
         match baseline {
+            // Null has no keys, so following it leaves the harmful keys out.
             Baseline::New => self.with_keys_of(&Value::Null, |key| !key.is_harmless()),
             Baseline::Stored(live) if self.policy.is_create_only() || self.current.was_applied_to(live) => None,
             Baseline::Stored(live) => self.render_for_stored(live),
@@ -112,17 +119,20 @@ impl Renderer<'_> {
         // A harmless label alone is no reason for a write, because a Pod template may have the child's labels or its
         // `resourceVersion`. A Service gets it at once, because monitors select by it.
         if !type_of(self.current.body()).is("v1", "Service") {
+            // If the child was applied like this, it differs from the stated one only in inherited keys.
             let as_stored = self.with_keys_of(live, |_| true);
             if as_stored.as_ref().is_some_and(|rendered| rendered.was_applied_to(live)) {
                 return as_stored;
             }
         }
+        // The harmless keys in the child's own metadata are as stated. All others follow `live`.
         let rendered = self.with_keys_of(live, |key| !(key.is_harmless() && key.is_on_child()));
         self.with_claim_labels(rendered.as_ref().unwrap_or(self.current), live).or(rendered)
     }
 
-    /// Renders the keys that `follows_live` chooses as `live` has them, and the others as stated. `None` if there are
-    /// no inherited keys, or if the current rendering has resulted from the same object.
+    /// Renders the keys that `follows_live` chooses as `live` has them, and the others as stated. A chosen key that
+    /// `live` lacks is left out, unless something may select by it or it holds a rollout. `None` means that the current
+    /// rendering stays: there are no inherited keys, or it has resulted from the same object.
     fn with_keys_of(&self, live: &Value, follows_live: impl Fn(&InheritedKey) -> bool) -> Option<Rendered> {
         let inherited = self.inherited?;
         let mut object = inherited.object.clone();
@@ -139,7 +149,7 @@ impl Renderer<'_> {
         (choice != self.current.choice).then(|| Rendered { choice, ..self.rendering_of(object) })
     }
 
-    /// Adds the harmless labels that only the claim templates of `live` have. `None` if `rendered` needs none.
+    /// Adds the harmless labels that only the claim templates of `live` have. `None` if `rendered` can stay.
     fn with_claim_labels(&self, rendered: &Rendered, live: &Value) -> Option<Rendered> {
         if rendered.was_applied_to(live) {
             return None;

@@ -50,6 +50,7 @@ fn owned(value: &Value, set: &Value) -> Option<Value> {
             let keys = FieldSet(set).list_keys();
             let ours = items.iter().zip(keys.elements_of(items)).filter_map(|(item, step)| Some((item, step?)));
             let ours: Vec<Value> = ours.map(|(item, step)| owned(item, &set[step])).collect::<Option<_>>()?;
+            // Otherwise the set lists an item that `value` lacks.
             (ours.len() == keys.elements.len()).then(|| ours.into())
         }
         Value::Object(object) => {

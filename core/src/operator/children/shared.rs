@@ -167,7 +167,8 @@ fn is_applied(stated: &Value, live: &Value, ours: FieldSet<'_>) -> bool {
     })
 }
 
-/// Removes from `set` each map that `live` lacks, and in which `stated` has a key.
+/// Removes from `set` each map that `live` lacks, and in which `stated` has a key. A map whose node in `set`
+/// thereby becomes empty is removed too, since an empty node would own the whole map.
 ///
 /// The creator of `labels` still owns that map as a leaf after its last key was removed. Adding a label would then
 /// conflict with the creator, over no value.

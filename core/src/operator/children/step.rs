@@ -9,7 +9,7 @@
 //! | Belongs to someone else; see [`Relation`] | `NameTaken` |
 //! | Was kept for another parent, and has no controlling owner | `CheckFormerParent`, once |
 //! | Has no controlling owner, and would be adopted | `ConfirmParent`, once |
-//! | Has the right owner, and no [`Drift`] | `Done` |
+//! | Has the right owner, no [`Drift`] and, if it is create-only, the labels that its informer selects | `Done` |
 //! | Keeps its contents, or must lose its owner reference | `Patch` of its metadata |
 //! | Needs other `managedFields` before an apply | `Patch` of those |
 //! | Has a map or list where a null is stated | `JsonPatch` |
@@ -181,6 +181,7 @@ impl Desired {
         let body = self.body_for(live, facts);
         let mut ownership = Ownership::of(live, &parent.manager);
         ownership.take_over(&body, parent, &Relation::Marked);
+        // We own no field that `body` omits, and `take_over` has found no entry of a repair to merge into ours.
         (ownership.obsolete(&body).is_null() && ownership.into_entries().is_none()).then_some(body)
     }
 
@@ -230,6 +231,7 @@ impl Desired {
     fn step_to_update(&self, parent: &Parent, live: &Value, relation: &Relation<'_>, facts: &Facts<'_>) -> ChildStep {
         let mut body = self.body_for(live, facts);
         let mut ownership = Ownership::of(live, &parent.manager);
+        // Edits `managedFields`, so that the apply removes what is no longer stated, but keeps the released fields.
         ownership.take_over(&body, parent, relation);
         for released in &self.released {
             ownership.release(released, live);

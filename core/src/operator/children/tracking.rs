@@ -66,6 +66,7 @@ pub(super) fn add_stored_claim_labels(child: &mut Value, live: &Value) {
 fn add_labels_below(field: &str, stated: &mut Value, live: &Value) {
     if let Value::Array(list) = stated {
         for item in list {
+            // Items are paired by `name`, or by `metadata.name` as claim templates are. Missing names count as equal.
             let is_same = |it: &&Value| it["name"] == item["name"] && metadata(it).name() == metadata(item).name();
             let stored = items(live).iter().find(is_same).unwrap_or(&Value::Null);
             add_labels_below(field, item, stored);

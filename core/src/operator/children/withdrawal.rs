@@ -8,6 +8,7 @@
 //!    error is not about those.
 //! 2. **The field cannot be removed**, as when it is immutable once it is set. [`refuses_own_field`] shows that, unless
 //!    [`refuses_stated_field`] blames the body. [`abandonment`] then disowns the field, and its value stays.
+//!    Only a built-in kind gets this remedy, because a CRD's rule may allow the removal later.
 //!
 //! After either patch, the caller applies again, unless it has given up all of its fields.
 
@@ -63,6 +64,7 @@ pub(crate) fn abandonment(live: &Value, manager: &str, refusal: Option<&Refusal>
         for cause in causes {
             subtract(&mut rest["fieldsV1"], &innermost_part(FieldSet(owned), &cause.members()));
         }
+        // Our entry stays only if the errors name some of its fields, but not all.
         if rest["fieldsV1"] != *owned && !is_leaf(&rest["fieldsV1"]) {
             entries.push(rest);
         }
@@ -111,7 +113,7 @@ fn names_in(path: &str) -> Vec<&str> {
 
 /// What an apply does to one value of the live object.
 struct Withdrawal<'a> {
-    /// Its set `ours` has only the fields that the apply withdraws.
+    /// Here `at.ours` is not all that we own, but only what the apply withdraws: our fields that the body omits.
     at: FieldCursor<'a>,
     /// The value in the applied body.
     stated: &'a Value,

@@ -76,6 +76,7 @@ impl<'a> Pairing<'a> {
             index
         });
         let positions = index.get_mut(&wanted)?;
+        // `pop` yields the lowest position. It may already be taken through the index of other key fields.
         let position = core::iter::from_fn(|| positions.pop()).find(|position| !self.is_taken[*position])?;
         self.is_taken[position] = true;
         Some(position)

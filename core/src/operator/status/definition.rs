@@ -61,6 +61,7 @@ fn is_default_complete(root: &Value, types: &[Probe]) -> bool {
 fn accepts_default_status(root: &Value) -> bool {
     const RULES: [&str; 6] = ["x-kubernetes-validations", "allOf", "anyOf", "oneOf", "not", "minProperties"];
     let status = &root["properties"]["status"];
+    // A rule with `oldSelf` may forbid changing a field from the default that it would get with our default status.
     let is_frozen = |field: &Value| !field["default"].is_null() && field.to_string().contains("oldSelf");
     let needs_a_condition = items(&status["required"]).contains(&"conditions".into())
         && status["properties"]["conditions"]["minItems"].as_u64() > Some(0);

@@ -44,6 +44,7 @@ impl<'a> StatusOwnership<'a> {
     fn patch_map(&self, at: FieldCursor<'_>, wanted: &Value, previous: &Value) -> Map<String, Value> {
         // Every key of an atomic map is ours.
         let previous = if is_ours_as_a_whole(at) { at.live } else { previous };
+        // A key that is previous or ours, but is not wanted, is one that we no longer state.
         let stated = members(wanted).chain(members(previous)).map(|(name, _)| name.as_str());
         let mut patch = Map::new();
         for name in stated.chain(at.ours.field_names()).collect::<BTreeSet<_>>() {

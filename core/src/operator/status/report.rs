@@ -155,7 +155,8 @@ impl StatusReport {
     }
 
     /// Moves the unsaved fields of an earlier reconcile onto the parent's current `status`, and forgets the rest. A
-    /// field that another replica has changed since keeps that replica's value.
+    /// field that another replica has changed since keeps that replica's value, unless the server still drops a part
+    /// of that field.
     pub fn rebase(&mut self, status: &Value) {
         let mut edits = Edits::new(status);
         let dropped = self.dropped.unset_in(status);

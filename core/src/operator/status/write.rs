@@ -131,6 +131,7 @@ impl StatusWrite {
         };
         self.has_seen_difference |= !patch.is_empty();
 
+        // A claim never follows a claim, so one that the server rejects is not repeated forever.
         if source != StatusSource::Claim && self.needs_ownership(&ownership) {
             StatusStep::Claim(self.ownership_apply(live, patch))
         } else if patch.is_empty() {

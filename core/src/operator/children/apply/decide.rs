@@ -1,7 +1,7 @@
 //! Chooses the next request from the stored object.
 //!
-//! A Job that runs once has [a table of its own](super::job). For any other child, [`ChildStep`] says what the object
-//! needs, and the mode of the call what becomes of that:
+//! A Job that runs once first goes through [a table of its own](super::job). If it is `Ordinary` there, and for any
+//! other child, [`ChildStep`] says what the object needs, and the mode of the call what becomes of that:
 //!
 //! | Step | `Write` | `Plan` | `ReadOnly` |
 //! |---|---|---|---|

@@ -66,7 +66,7 @@ pub(super) enum Creation {
 }
 
 impl<'a> ChildHistory<'a> {
-    /// Reads the note of the cached parent. `desired` must still be as it was stated.
+    /// Reads the note of the cached parent. `desired.render_for` must not have been called yet.
     pub(super) fn new(setting: Setting<'a>, desired: &Desired, memory: &mut ChildMemory) -> Self {
         let Setting { parent, resource, created, .. } = setting;
         let has_data = has_irreplaceable_data(resource, desired.is_create_only()) && !desired.policy.is_disposable();
@@ -154,7 +154,8 @@ impl<'a> ChildHistory<'a> {
         desired.carrying_note(values)
     }
 
-    /// The child is about to be deleted and created again. The parent has its values by now, and no success.
+    /// The child is about to be deleted and created again. By now the parent notes no success, and notes the released
+    /// values, except for a Secret's, which are only kept in memory.
     pub(super) fn begin_recreation(&mut self, desired: &Desired, memory: &mut ChildMemory) {
         if let Some(Note::Released(values)) = self.values_note(desired, memory) {
             self.noted_values = Some(values);

@@ -11,8 +11,8 @@
 //!
 //! | The Job | Its success is | Other condition | [`JobCase`] |
 //! |---|---|---|---|
-//! | Is running, or has failed | | | `Ordinary` |
-//! | | noted | The note has the wrong `keep` | `WriteNote` |
+//! | Has not succeeded, and is not gone | | | `Ordinary` |
+//! | | noted | The note has the wrong `keep`, and the mode is `Write` | `WriteNote` |
 //! | Has succeeded, and is current | | The call is read-only | `AsStored` |
 //! | | unknown | | `ReadNote` |
 //! | Has succeeded, and is current | not noted | | `WriteNote` |

@@ -153,7 +153,8 @@ impl<'a> Apply<'a> {
         self.remember_deleted_values(last_state);
         self.remember_deleted_job(last_state);
 
-        // The new object may adopt the Pods of the old one, so its templates keep their inherited keys.
+        // The new object may adopt the Pods of the old one, so its templates keep their inherited keys. Without
+        // `metadata`, this baseline leaves the child's own labels and annotations as in a new child.
         let templates = json!({"spec": last_state["spec"]});
         self.desired.render_for(self.setting.parent, Baseline::Stored(&templates));
     }

@@ -2,6 +2,7 @@
 //!
 //! A child that may be recreated, but lacks the fields annotation, first gets that if a dry run shows that nothing else
 //! would change. The child is up to date either way, so a refusal of the annotation does not fail the call.
+//! A ConfigMap or a Secret does not get the annotation here, nor does any child in a plan or a read-only call.
 
 use super::state::UnchangedState;
 use super::write::Revision;

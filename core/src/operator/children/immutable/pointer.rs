@@ -65,6 +65,7 @@ impl fmt::Display for Pointer {
     }
 }
 
+/// `/ports/*/port` gives `[80, 443]` if `ports` is a list, and `{"http": 80, "https": 443}` if it is a map.
 fn select(value: &Value, path: &[String]) -> Value {
     let Some((segment, rest)) = path.split_first() else { return value.clone() };
     if segment != ALL {
@@ -85,6 +86,7 @@ fn copy(source: &Value, target: &mut Value, path: &[String]) {
     if let Some(list) = target.as_array_mut() {
         for (index, item) in list.iter_mut().enumerate().filter(|(_, item)| segment == ALL || item["name"] == *segment)
         {
+            // An item's counterpart in `source` has the same name, or else the same index.
             let by_name = items(source).iter().find(|other| item["name"].is_string() && other["name"] == item["name"]);
             copy(by_name.unwrap_or(&source[index]), item, rest);
         }

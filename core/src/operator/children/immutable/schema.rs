@@ -119,6 +119,7 @@ fn allows_first_value(expression: &str, path: &str) -> bool {
     }
     let new = format!("has(self{path})");
     let old = format!("has(oldSelf{path})");
+    // These tests fail if only the new object has the field, and so does the comparison. Any other is taken to hold.
     let failing = [format!("!{new}"), format!("{new}=={old}"), format!("{old}=={new}")];
     compared_path(expression) != Some(path) && !failing.iter().any(|test| test == expression)
 }

@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | We state it | Our value | *Reverted*, if that replaces a value that only others own |
 //! | We no longer state it, and only we own it | Removed | *Obsolete* |
+//! | A list item that we no longer state, even if others own fields in it, but not the item | Removed | *Obsolete* |
 //! | Any other: another client's, or a default | Kept | A [`Suspect`] |
 
 use super::path::{Path, PathSegment, ends_at_item};
@@ -228,6 +229,7 @@ fn merged_order(live_positions: &[Option<usize>], live_count: usize) -> Vec<Item
         match stated {
             None => order.push(ItemSource::Unstated(position)),
             Some(index) => {
+                // Places the stated items up to this one, and the new ones right after it, unless they are placed.
                 let end = past_new_items(index + 1).max(placed);
                 order.extend((placed..end).map(ItemSource::Stated));
                 placed = end;

@@ -7,13 +7,15 @@
 //! | [`Stage`] | Dry run | Result |
 //! |---|---|---|
 //! | `NewObject` | Create the desired child under another name | It has an error of the apply: `Invalid` |
-//! | `Merged` | Update to the draft | Accepted: `Repair`. Newly denied by admission: `Blocked` |
+//! | `Merged` | Update to the draft | Accepted: `Repair`. `Denied` or `Rejected`: `Blocked`, but see below |
 //! | `MergedAsNew` | Create the draft. Only if that is invalid may others' fields be removed | |
 //! | `Searching` | Update to variants of the draft; see [`Search`] | Accepted: `Repair`. Invalid contents: `Blocked` |
 //! | `OwnChanges` | If the draft reverts others' edits: update without that | Accepted: `Blocked` |
 //! | `OwnChangesAsNew` | Create that second draft | It has all errors of the update: `Blocked` |
 //! | | None; see [`Verdict`] | `Immutable`, `Blocked` or `Unexplained` |
 //! | `WithoutChange` | Update without the suspected change | Accepted: `Immutable`. Refused: `Unexplained` |
+//!
+//! `Merged` does not end in `Blocked` if admission has denied the apply too, or if the child has `Child::immutable`.
 
 mod compare;
 mod draft;
@@ -208,7 +210,6 @@ impl Diagnoser {
         )
     }
 
-    /// Requests a dry run of the update to a draft with these `changes`.
     fn try_update(&mut self, subject: Subject<'_>, changes: Changes, stage: fn(Draft) -> Stage) -> DiagnosisStep {
         let body = self.with_live_values(subject, &self.body);
         let draft = Draft::new(&body, subject.live, &subject.parent.manager, changes);

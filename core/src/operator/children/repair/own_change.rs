@@ -11,8 +11,8 @@
 //! | `Unclear` or `NotUs` | An error names it | `Blocked` |
 //! | Otherwise | | `Unexplained` |
 //!
-//! An error counts only if a new object does not have it too. It must be from the server's own validation, unless the
-//! field is from `Child::immutable`: then a webhook's counts as well.
+//! An error counts only if a new object does not have it too. It must be from the server's own validation, except in
+//! the first row and for a field from `Child::immutable`: there an admission webhook's counts as well.
 
 use super::compare::{drops_list_part, includes};
 use super::facts::{NewObject, RefusedDraft, Subject};
@@ -63,9 +63,10 @@ pub(super) enum Verdict {
 /// |---|---|
 /// | A new object gets the live value | `Nobody` |
 /// | We have not applied the live object, or have applied these very contents | `NotUs` |
+/// | It is a Secret with our marker, and its first key that differs was written through `stringData` | `NotUs` |
 /// | The field's [`History`] shows a change of ours that has an effect | `Us` |
 /// | It shows no change, or one without an effect | `NotUs` |
-/// | It is unknown, and the server refuses a new object or changes our value in it | `Unclear` |
+/// | It is unknown, and the server returns no new object, or changes our value in it | `Unclear` |
 /// | It is unknown, and we state a value that the live object lacks | `Us` |
 /// | It is unknown, and we have removed a part of the field | `Us` |
 /// | Otherwise | `NotUs` |
@@ -178,21 +179,24 @@ impl Subject<'_> {
     /// True if we have applied the live object for this parent, and possibly with other contents than are desired now.
     fn may_have_changed(self) -> bool {
         let Subject { desired, parent, live } = self;
+        // With `false`, only the object can show that it is our child. What this process remembers does not count.
         match Relation::of(live, parent, false) {
+            // It has our marker, the annotation with the hash of the contents that we last applied.
             Relation::Marked => {
-                // A write to `stringData` changes a value without taking it over.
+                // We write only `data`. Another client's write to `stringData` changes a value without taking it over.
                 let is_theirs = |key: &str| {
                     let owns =
                         |entry: FieldsEntry<'_>| FieldSet(entry.fields()).field("stringData").field(key).owns_any();
                     metadata(live).managed_fields().any(owns)
                 };
+                // The hash omits a Secret's values, so the first key whose live value differs decides, if there is one.
                 match desired.changed_secret_key(live) {
                     Some(key) => !is_theirs(key),
                     None => content_hash(live) != content_hash(desired.body()),
                 }
             }
-            // The content hash is gone. But only our applies set `ANCHOR`, so an entry that owns it is not one that we
-            // have taken over, and its fields have the values that we applied.
+            // It is our child, but lacks our marker. Only our applies state `ANCHOR`, an empty `generateName`. So an
+            // entry that owns it was not merely taken over, and its fields have the values that we applied.
             Relation::Unmarked | Relation::Legacy => metadata(live).managed_fields().any(|entry| {
                 entry.is_apply_of(&parent.manager) && FieldSet(entry.metadata_fields()).field(ANCHOR).owns_any()
             }),

@@ -214,6 +214,7 @@ impl Search {
         }
     }
 
+    /// True if `refusal` is of the same kind as the latest one, has errors, and has only errors like the latest's.
     fn has_no_new_error(&self, refusal: &Refusal) -> bool {
         mem::discriminant(refusal) == mem::discriminant(&self.latest)
             && !refusal.causes().is_empty()

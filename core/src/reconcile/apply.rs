@@ -116,6 +116,7 @@ impl<'a> ApplyChild<'a> {
         let parent_resource = &caches.rules().parents;
         let setting = Setting { parent, parent_resource, resource, mode, lists: kind.lists(), created };
 
+        // Tell `Apply` what is known of the child without a request: from the cache, or else from the parent's memory.
         let record = machine.memory.child(&id);
         record.is_disposable = desired.has_disposable_claims();
         let deleted = record.deleted.take();
@@ -134,6 +135,7 @@ impl<'a> ApplyChild<'a> {
         let mut apply = Box::new(Apply::new(setting, desired, record.memory.clone()));
         let step = apply.start(machine.clocks.now, entry);
         let errors = RequestErrors::default();
+        // `ReadingCache` is only a placeholder, because `check_claims` needs the call to choose the first state.
         let mut call = ApplyChild { id, kind, apply, state: State::ReadingCache, cached, deleted, errors };
         call.state = call.check_claims(machine, step)?;
         Ok(call)

@@ -5,7 +5,8 @@
 //!                            └─ the parent is leaving ─► FindingFinalizers ─► ReportingFinalizers
 //! ```
 //!
-//! Each state sends a request only if one is needed.
+//! Each state sends a request only if one is needed. A parent is *leaving* if it is being deleted, or if
+//! `Controller::only` rejects it. *Notes* are annotations of the parent that record which children were created.
 
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
@@ -66,7 +67,7 @@ enum State<'a> {
     /// The parent is read, because it lacks an annotation that records a created child.
     ReadingNotes,
     RewritingNotes,
-    /// A leaving parent is read, because only the server's finalizers show that a cleanup is due.
+    /// A leaving parent is read, because its cached finalizers may be outdated or hidden by a transform.
     FindingFinalizers,
     /// `Ready` is written, to name the finalizers of others.
     ReportingFinalizers(Box<WriteReport<'a>>),
@@ -146,8 +147,8 @@ impl<'a> Begin<'a> {
         self.report_finalizers(machine, &cached)
     }
 
-    /// Makes this the run of a cleanup, if the parent on the server has one of the controller's finalizers, or has lost
-    /// it.
+    /// Makes this the run of a cleanup, if the parent on the server has one of the controller's finalizers, or if it
+    /// [owes a cleanup](owes_cleanup) without one.
     fn finalizers_found(&mut self, machine: &mut Machine<'_>, live: Obj<DynamicObject>) -> State<'a> {
         let present = Cached::finalizers(&live);
         if machine.rules.policy.finalizers().any(|own| present.contains(&own.as_str())) {

@@ -6,7 +6,7 @@
 //! |---|---|---|
 //! | `Nothing` | any | none, and no status is written |
 //! | `Cleanup` | any | `EndingCleanup` |
-//! | `TearDown` | `Complete` | `Pruning`, of all children |
+//! | `TearDown` | `Complete` | `Pruning`, in which no child is wanted |
 //! | `Reconcile` | `Complete`, or `Failed` by a [partial failure](is_partial_failure) | `Pruning` |
 //! | `Reconcile` | `AwaitingRollout`, unless a deleted claim is the cause | `Recreating` |
 //! | `Reconcile` | any other but `Retrying` | `TellingRollout` |
@@ -16,8 +16,9 @@
 //! first step ─► ReadingVolumeRecord, if the cache hides it ─► Diagnosing ─► Publishing ─► verdict
 //! ```
 //!
-//! If the first step fails, the status reports that failure. The status comes last, because its `Ready` shows the
-//! rollout that a parent was ready.
+//! If the first step fails, the conclusion is made again with that failure, unless it is `Failed` already. The status
+//! comes last, because its `Ready` shows the rollout that a parent was ready. A finished cleanup of a deleted parent
+//! writes no status.
 
 use super::caches::Cached;
 use super::child_call::late_call;
@@ -66,6 +67,7 @@ impl<'a> Conclude<'a> {
     pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached, verdict: Verdict) -> Self {
         let is_partial = verdict == Verdict::Done && is_partial_failure(machine);
         let conclusion = conclusion_of(machine, verdict.clone());
+        // `Done` stays only for `Task::Nothing`. Otherwise the first step replaces it.
         let mut this = Conclude { cached, conclusion, children: None, state: State::Done(verdict) };
 
         let first_step = match (machine.run.task(), &this.conclusion) {
@@ -89,7 +91,8 @@ impl<'a> Conclude<'a> {
             Ok(children) => children,
             Err(failure) => {
                 add_failure(machine, &mut self.conclusion, failure);
-                // If pruning has found no slot, the parent now awaits the rollout, and its children still count.
+                // The new conclusion decides whether the children count. They do if pruning has found no slot, so that
+                // the parent now awaits the rollout.
                 self.judge_children(machine).unwrap_or_default()
             }
         };

@@ -1,6 +1,6 @@
 //! [`DataReport`]: what the end of a reconcile says about a parent's data. It reads only the caches.
 //!
-//! Each finding becomes an Event. For each of the two conditions, the first row that applies decides:
+//! Each finding becomes an Event. In each column, the first of the present findings that does not say "no" decides:
 //!
 //! | The finding | Replaces `Ready` | Makes `DataIntact` false |
 //! |---|---|---|
@@ -10,6 +10,7 @@
 //! | `NewSecret`: a generated Secret was added beside older data | no | yes |
 //!
 //! `DataIntact` exists only while it is false. The *volume record* is the message of the condition `DataIntactNotes`.
+//! It remembers which volume each claim had, so that a claim which was created again with another one is noticed.
 
 use super::caches::Cached;
 use super::machine::Machine;
@@ -56,6 +57,7 @@ impl DataReport {
         let (why_new, new_secret) = volumes.new_secret(machine).unzip();
         let is_password = matches!(why_new, Some(NewSecret::Replaces(_) | NewSecret::InheritsClaim));
 
+        // `NewPassword` yields to the error of a failed reconcile in `Ready`, but can still show in `DataIntact`.
         let new_password = new_secret.as_ref().filter(|_| is_password && !has_failed);
         let mut lost_data = deleted.as_ref().or(new_password).cloned().map(Condition::from);
         let mut warning = replaced.as_ref().or(new_secret.as_ref()).cloned().map(Condition::from);

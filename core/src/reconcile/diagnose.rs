@@ -61,6 +61,7 @@ impl Diagnose {
         conclusion: &Conclusion,
         children: Option<&Readiness>,
     ) -> Option<Self> {
+        // Forget the timers of the last run, even if no diagnosis follows. `due_request` sets those that are still due.
         for inquiry in machine.memory.children_mut().iter_mut().filter_map(|record| record.inquiry.as_mut()) {
             inquiry.unschedule();
         }
@@ -75,13 +76,14 @@ impl Diagnose {
             return None;
         }
 
-        // Tell each inquiry whether its workload is ready.
+        // A workload that is not diagnosed counts as ready, and its inquiry forgets the cause.
         for record in machine.memory.children_mut() {
             if let Some(inquiry) = record.inquiry.as_mut().filter(|_| unready.iter().all(|it| it.id != record.id)) {
                 inquiry.ready();
             }
         }
         for child in &unready {
+            // This comes first, because it finds a cause only while the child has no inquiry.
             let stored = stored_cause(machine, parent, child);
             let inquiry = inquiry(machine.memory, &child.id);
             if !is_known(inquiry, child) {

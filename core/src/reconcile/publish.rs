@@ -3,6 +3,7 @@
 //! ```text
 //! Writing ─┬─────────────────────────────────────────────────────────────────┬─► Warning, for each Event ─► Done
 //!          └─ rejected ─► WritingRejection ─┬─► SavingField, for each field ─┘
+//!                                           │      └─ fails, but is not rejected ─► Done, without the Events
 //!                                           └─ fails too ─► LastWarning ─► Done
 //! ```
 //!
@@ -76,6 +77,7 @@ impl<'a> Publish<'a> {
         events.extend(machine.run.take_warnings());
 
         let is_waiting = matches!(conclusion, Conclusion::Waiting(..));
+        // Lost data replaces `Ready` even if the conclusion has no condition, as during a short retry.
         let mut facts = ReadyFacts { lost_data: data.lost_data, is_waiting, ..ReadyFacts::default() };
         if let Some(ready) = conclusion.ready(children) {
             let is_of_children = conclusion.needs_children();
@@ -111,7 +113,7 @@ impl<'a> Publish<'a> {
         }
     }
 
-    /// Fails the reconcile, because the write of its status has failed.
+    /// Fails the reconcile, because the write of its status has failed. After a rejection, `Ready` is written alone.
     fn not_written(&mut self, machine: &mut Machine<'_>, failure: &Failure) -> State<'a> {
         self.verdict = Verdict::Retry(match &self.verdict {
             Verdict::Retry(cause) | Verdict::RetryAfter(cause, _) | Verdict::GiveUp(cause) => {

@@ -5,11 +5,13 @@
 //! | The fact | `Ready` |
 //! |---|---|
 //! | No data is lost, and the conclusion has no condition, as during a short retry | stays as it is |
-//! | The server has dropped a status field | `StatusFieldDropped`, with the message of a row below that is not true |
+//! | The server has dropped a status field | `StatusFieldDropped` |
 //! | Data is lost, or about to be | `ClaimDeleted` or `NewPassword` |
 //! | A second installation keeps changing a child | `Contested` |
 //! | The conclusion is ready, and the reconciler has reported a `Ready` that is not true | the reconciler's |
 //! | Otherwise | the conclusion's, with its [`Details`] |
+//!
+//! `StatusFieldDropped` keeps the message of the library's own condition if that is not true, but not the reconciler's.
 //!
 //! The conclusion of a complete reconcile has the readiness of the children, from `readiness.rs`. No `Ready` is written
 //! for a deselected parent, or over that of another operator (`foreign.rs`).

@@ -18,7 +18,8 @@
 //!
 //! The constructors return `None`, which lets the call proceed without a decision, in these cases:
 //!
-//! - The controller has no rollout, or [leaves the decision to its reconciler](is_gated).
+//! - The controller has no rollout. A call of `may_roll_out` then fails instead.
+//! - Only for `require_slot` and `end_complete`: the controller [leaves the decision to its reconciler](is_gated).
 //! - The parent is being deleted.
 //! - The reconcile was admitted already, and the event is not its end.
 //! - The run is a plan, which shows the whole rollout and so takes no slot.
@@ -168,6 +169,7 @@ impl AskRollout {
                 // The decisions until the next write of the status are made as if the state were stored.
                 let mut patch = state.patch(&cached, rules.condition_type(), machine.clocks.unix.as_secs());
                 cached["status"] = patch["status"].take();
+                // This leaves `cached` null. Only `parent_read` uses it, and that does not follow `Decided`.
                 machine.run.latest_parent.write_later(cached.take(), state.condition(rules.condition_type()));
                 State::Decided
             }
@@ -194,9 +196,9 @@ impl AskRollout {
         let Some(state) = &self.decision.write else { return without_write(machine, fleet, &self.decision) };
         let patch = state.patch(&live, fleet.rules().condition_type(), machine.clocks.unix.as_secs());
 
-        // Slots are counted from the cache, so try on a copy whether that would keep the state. `managedFields` do not
-        // show this write yet, so with them the status of a new parent would count as its CRD's default, and be
-        // dropped.
+        // Slots are counted from the cache, so try whether that would keep the state. For this, `live` is edited to
+        // look as it will after the write; only `patch` is sent. `managedFields` do not show this write yet, so with
+        // them the status of a new parent would count as its CRD's default, and be dropped.
         live["status"]["conditions"] = patch["status"]["conditions"].clone();
         if let Some(metadata) = live["metadata"].as_object_mut() {
             metadata.remove("managedFields");

@@ -39,6 +39,8 @@ pub(super) fn find_blockers(machine: &Machine<'_>) -> Option<Blockers> {
     let mut is_stopped = false;
     // It stays `None` for a parent that is not in the queue.
     let mut is_first = None;
+    // The holders that have stopped the rollout come first. Without any, the first few in the queue name the holders
+    // that delay a rollback.
     fleet.with_slots(&mut |slots, cache| {
         let census = Census { rules, cache, now: machine.clocks.unix };
         blockers.extend(slots.blockers(census));

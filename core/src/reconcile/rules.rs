@@ -50,7 +50,7 @@ impl Policy {
 /// | Pruning | follows the reconciler's return | is a call of `prune_children` |
 /// | The status | is reported, and written at the end | is a call of `set_status`, which states all fields |
 /// | The rollout is asked | before a child is written or pruned | by `may_roll_out`, and for changes after that |
-/// | A child that holds data | is neither pruned nor created twice | is like any other child |
+/// | A child that holds data | is neither pruned nor created twice, unless the user allows it | is like any other |
 /// | A child that differs in each run | fails the call after some runs | is written each time |
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Form {

@@ -87,6 +87,7 @@ impl ShareFields {
             && metadata(&self.live).managed_fields().len() < metadata(&live).managed_fields().len();
         self.live = live;
         let refused = |why| Err(Failure::Refused(cannot_apply(machine, &self.id, why)));
+        // The order matters: a stripped cache fails even if nothing is to do, and a cleanup fails only for a write.
         match self.fields.next_step(machine.parent, &self.live) {
             _ if is_stripped => refused(NO_INVENTORY),
             SharedStep::Done => Ok(State::Done { was_changed: false }),

@@ -1,14 +1,19 @@
 //! [`SharedApply`]: one apply to a shared object, which sets or removes the parent's fields.
 //!
-//! If the server rejects the apply, the first row that applies decides. A recovery ends with the apply again.
+//! If the server rejects the apply, the first row that applies decides.
 //!
 //! | The rejection | [`Recovery`] | States |
 //! |---|---|---|
 //! | `managedFields` name an API version that the CRD has dropped | `Migrate`, once | `Probing`, `Patching` |
 //! | is not from validation | `Retry` | |
-//! | A map or list would lose all of its contents | `Empty`, once | `Checking` if fields are set, `Patching` |
+//! | A map or list would become null (see below) | `Empty`, once | `Checking` if fields are set, `Patching` |
 //! | A field of ours cannot be removed from a built-in kind | `Abandon` | `Abandoning`, `Warning` |
 //! | is any other | `Blocked` | |
+//!
+//! `Empty` is chosen only if the apply removes all of our fields, or if nothing but those nulls is rejected.
+//!
+//! `Retry` and `Blocked` fail. The others end with the apply again, except for `Abandon` once all fields are given up,
+//! and for `Empty` and `Abandon` in a plan.
 
 use super::caches::ChildRef;
 use super::failure::{ErrorClass, Failure};
@@ -57,12 +62,13 @@ enum Recovery {
     Blocked,
 }
 
-/// The fields whose ownership was given up.
+/// The fields whose ownership was given up. Each [`Recovery::Abandon`] moves on to a later variant.
 #[derive(Clone, Copy, PartialEq)]
 enum Abandoned {
     Nothing,
     /// Those that the first rejection has named.
     Rejected,
+    /// No apply follows. Also set if the server has rejected the patch that abandons fields in a removal.
     All,
 }
 
@@ -161,6 +167,7 @@ impl SharedApply {
     fn may_abandon(&self, machine: &Machine<'_>, refusal: &Refusal) -> bool {
         // The rule of a CRD may depend on other fields, so it can allow the removal later.
         let is_final = is_built_in_group(&machine.caches.resource(&self.id).group);
+        // An apply that also sets fields may abandon only once, and only if the error names none of the fields it sets.
         let is_about_removal =
             self.is_removal || (self.abandoned == Abandoned::Nothing && !refuses_stated_field(&self.body, refusal));
         is_final && is_about_removal && refuses_own_field(&self.live, &self.manager, refusal)

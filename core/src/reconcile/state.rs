@@ -55,7 +55,7 @@ pub struct Reconcile {
     report: StatusReport,
     /// The server has rejected the reported fields.
     is_report_refused: bool,
-    /// The report has unsaved fields from a run before an edit of the parent's spec.
+    /// The report has unsaved fields from a run before the parent's spec was edited or its deletion began.
     report_predates_edit: bool,
 
     /// What the user's function has returned.
@@ -171,7 +171,7 @@ impl Reconcile {
         mem::take(&mut self.notices)
     }
 
-    /// True if the rollout has made the parent wait.
+    /// True if the parent has to wait, for the rollout or because a PersistentVolumeClaim is being deleted.
     pub fn awaits_rollout(&self) -> bool {
         self.turn.is_waiting()
     }

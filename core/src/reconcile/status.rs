@@ -10,7 +10,19 @@
 //! | is not [`Behind`](Freshness::Behind), and matches the digest of the last response | it replaces the read |
 //! | is any other | it is read from the server |
 //!
-//! A merge patch changes the values. An apply, which the rules call a claim, takes the ownership of fields.
+//! The *digest* is a hash of the status and its `managedFields`. If that of the cached parent is the same, its type
+//! hides nothing of the status, and nobody has written the status since that response.
+//!
+//! A merge patch changes the values, but owns only those that it changes. An apply, which `StatusWrite` calls a claim,
+//! changes no value and takes the ownership of the others. [`StatusWrite::next`] chooses by the last request:
+//!
+//! | After | Comes |
+//! |---|---|
+//! | a read | an apply if one is due, or else a patch if a value differs |
+//! | an apply | a patch if a value differs |
+//! | a patch | an apply if one is due, and nothing after that |
+//!
+//! An apply is due if we lack the ownership of a stated field, and either something has changed or we own no field.
 //!
 //! ```text
 //! Reading ─► Probing ─► Migrating ─► Applying ─► Patching ─► Applying ─► Stored      each only if it is needed
@@ -45,7 +57,7 @@ pub(super) struct WriteStatus {
     state: State,
     /// The parent as it was last seen.
     live: Value,
-    /// The kind of the last request about the status, which tells the rules what may follow.
+    /// The last request about the status: the row in the module's second table. A migration does not change it.
     source: StatusSource,
     /// The fields of the last successful write.
     fields: Option<StatedFields>,
@@ -56,7 +68,8 @@ pub(super) struct WriteStatus {
     /// Our own entries are migrated only once, so that two writers with different API versions cannot take turns for
     /// ever.
     has_migrated: bool,
-    /// Since the last read, an apply has met an API version that the CRD has dropped.
+    /// Since the last read, an apply has failed because `managedFields` name an API version that the CRD has dropped.
+    /// The first such apply is sent again after a migration. It is given up if nothing is migrated, or it fails again.
     has_met_dropped_version: bool,
 }
 
@@ -160,6 +173,7 @@ impl WriteStatus {
 
         // A migration writes all `managedFields`, and the digest covers only those of the status.
         let digest = digest.filter(|_| !is_migration_due);
+        // `confirm` returns the cached parent if it has the digest. Otherwise `live` is null until the read returns.
         this.state = match digest.and_then(|digest| digest.confirm(this.live.take(), &machine.rules.parents)) {
             Some(live) => this.decide(machine, live),
             None => machine.send(Request::ReadParent, State::Reading),
@@ -212,7 +226,8 @@ impl WriteStatus {
         machine.send(request, state)
     }
 
-    /// Goes on after an apply that has succeeded or was given up. The apply that follows the patch is the last request.
+    /// Goes on after an apply that has succeeded or was given up. The apply that follows the patch is the last request:
+    /// `next` would take what the server has defaulted or pruned for a difference, and patch again.
     fn after_apply(&mut self, machine: &mut Machine<'_>) -> State {
         let follows_patch = self.source == StatusSource::Patch;
         self.source = StatusSource::Claim;

@@ -71,7 +71,8 @@ impl Volumes {
         self.new_secret(machine).filter(|(why, _)| matches!(why, NewSecret::Replaces(_))).map(|(_, finding)| finding)
     }
 
-    /// Brings the `stored` record of each claim's volume up to date with the claims that have come and gone.
+    /// Brings the *volume record*, which says which volume each claim had, up to date with the claims that have come
+    /// and gone. `stored` is its text, from the parent's condition `DataIntactNotes`.
     pub(super) fn record(&self, machine: &Machine<'_>, stored: &str) -> VolumeRecord {
         let mut record = VolumeRecord::parse(stored, &machine.parent.reference.uid);
         for set in &self.sets {
@@ -85,7 +86,8 @@ impl Volumes {
         record
     }
 
-    /// The most serious finding about a generated Secret. Each is compared with the oldest claim of its StatefulSet.
+    /// The most serious finding about a generated Secret. Each is compared with the oldest claim of its StatefulSet,
+    /// because a database that was initialized with an earlier password does not accept a new one.
     pub(super) fn new_secret(&self, machine: &Machine<'_>) -> Option<(NewSecret, Readiness)> {
         let mut findings = Vec::new();
         for set in &self.sets {
@@ -147,6 +149,7 @@ pub(super) fn annotate_generated_secret(
     let has_changed_set = children.applied().iter().any(|child| is_changed_set(child));
     let is_unwanted = |name: &str| children.wanted().all(|id| id.key.name() != name);
 
+    // The predecessors are an earlier Secret of this name, and the generated ones that a StatefulSet may have used.
     let mut predecessors = Vec::new();
     if is_renewal {
         predecessors.push(String::from(metadata(secret).name()));

@@ -5,9 +5,9 @@
 //!                                                      └─► done, in the older form or if the parent is being deleted
 //! ```
 //!
-//! After `Reading`, a decision can only change to `Keep`. The whole pruning fails, before any write, if the rollout has
-//! no slot for a deletion, if a claim of a StatefulSet to delete is being deleted, or if a read fails. A list that is
-//! forbidden does not count as a failure.
+//! After `Reading`, a decision can only change to `Keep`. The whole pruning fails, before any child is written, if
+//! the rollout has no slot for a deletion, if a claim of a StatefulSet to delete is being deleted, or if a read fails.
+//! Neither a forbidden list nor a 404 for a child counts as a failure.
 
 use super::candidate::{Candidates, Decision, Keep, Part, PruneCandidate};
 use super::partial_failure::keep_after_failure;

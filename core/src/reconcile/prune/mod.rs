@@ -12,7 +12,7 @@
 //! | is another client's copy of a child | `Keep(Copy)` | `Parent::leftover` |
 //! | is being deleted already | `AwaitDeletion` | `Parent::leftover` |
 //! | may hold data, and `may_prune` does not allow its kind | `Keep(HoldsData)` | `retention.rs` |
-//! | is configuration beside an unwanted workload or unwanted data | `Keep(UserRemains)` | `retention.rs` |
+//! | is configuration beside an unwanted workload, or unwanted data that stays | `Keep(UserRemains)` | `retention.rs` |
 //! | is configuration beside a wanted workload that is not ready | `Keep(WorkloadUnready)` | `retention.rs` |
 //! | is configuration that a workload's template requires | `Keep(RequiredBy)` | `retention.rs` |
 //! | is configuration that a Pod needs | `Keep(UsedByPod)` | `pod_references.rs` |
@@ -26,10 +26,12 @@
 //! [`Decide`] makes the decisions, and this file carries them out, one candidate after the other:
 //!
 //! ```text
-//! Deciding ─► ConfirmingParent, once ─► Deleting, FixingOwner, RemovingFields ─► RemovingNotes ─► TellingRollout
-//!                                          ▲ └─ conflict ─► Rereading ─┐
-//!                                          └───────────────────────────┘
+//! Deciding ─► Deleting, FixingOwner, RemovingFields ─► RemovingNotes, only for Scope::Unwanted ─► TellingRollout
+//!                ▲ └─ conflict ─► Rereading ─┐
+//!                └───────────────────────────┘
 //! ```
+//!
+//! `ConfirmingParent` runs once, before the first removal of a child, fields or notes. `FixingOwner` does without it.
 
 mod candidate;
 mod decide;
@@ -83,7 +85,7 @@ pub struct Prune {
 enum Scope {
     /// What a parent that stays does not want, and the notes about that. A deselected parent wants nothing.
     Unwanted,
-    /// All children, for `delete_children`. The call fails until they are gone.
+    /// Each child that the module's table does not keep, for `delete_children`. The call fails until they are gone.
     AllChildren,
     /// Only the shared fields of a parent that is being deleted. The garbage collector deletes its children.
     SharedFields,
@@ -200,7 +202,10 @@ impl Prune {
         self.write_next(machine)
     }
 
-    /// Forgets the children that are not wanted, in memory and in the parent's notes.
+    /// Forgets the children that are not wanted, in memory and in the parent's notes. A note is an annotation that
+    /// outlasts a child, for example to record that a Job has succeeded.
+    ///
+    /// If the parent has to be confirmed first, this runs again afterwards. `RemovingNotes` may await no request.
     fn remove_notes(&self, machine: &mut Machine<'_>) -> Result<State, Failure> {
         let notes = unwanted_notes(machine);
         if machine.run.calls.unfinished_children().is_empty() {

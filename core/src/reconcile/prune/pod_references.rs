@@ -60,12 +60,14 @@ impl KeepPodReferences {
             let workload = Workload { kind: &resource.kind, object: &object };
             // A sum, because a workload that was applied twice would cancel itself out of an XOR.
             versions = versions.wrapping_add(hash(&metadata(&object).resource_version().into()));
+            // A plan replaces no Pod, so the current Pods count only if the workload is held back.
             if !machine.run.is_plan() || workload.may_use_earlier_template() {
                 lists.extend(workload.selector().map(|selector| PodList { workload: Arc::clone(&child), selector }));
             }
         }
 
         for candidate in candidates {
+            // While no workload has changed, the earlier finding holds. A candidate that is kept retains its reason.
             let is_kept = matches!(candidate.decision, Decision::Keep(_));
             if !is_kept && machine.memory.child(&candidate.id).needed_at == Some(versions) {
                 candidate.keep(machine, Keep::UsedByPod);

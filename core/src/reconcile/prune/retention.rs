@@ -44,7 +44,7 @@ fn holds_data(machine: &Machine<'_>, candidate: &PruneCandidate, volume_owners: 
 
 /// The children that may use a ConfigMap, a Secret or a ServiceAccount.
 struct Users {
-    /// The unwanted workloads that still exist, and the unwanted data, which may need its password.
+    /// The unwanted workloads that still exist, and the unwanted data that stays, which may need its password.
     unwanted: Vec<ChildRef>,
     wanted: Vec<Arc<ChildState>>,
     /// The workloads with the option `keep` that are not applied. Nothing updates them, so their readiness is ignored.

@@ -227,6 +227,7 @@ impl OperatorState {
         for (index, kind) in self.kinds.iter().enumerate().filter(|(_, kind)| kind.resource == *resource) {
             if let Some(object) = kind.objects.as_cached(object).filter(|_| kind.covers(child.namespace())) {
                 let id = ChildRef { kind: index, key: child.clone() };
+                // A child that may only be hidden by the filter is not taken for deleted: its next apply reads it.
                 if may_exist && kind.is_filtered() {
                     self.memory(parent).lock().child_left_out(&id);
                 } else {
@@ -234,6 +235,7 @@ impl OperatorState {
                 }
             }
         }
+        // `memory` creates a record, which would stay for good if the parent is gone.
         self.forget_if_deleted(parent);
     }
 
@@ -251,7 +253,8 @@ impl OperatorState {
         }
         self.records.lock().remove(key);
         self.remove_reads(key, |dependencies| {
-            // Checked again under the lock, because a new object of this name may be registering its reads.
+            // Checked again under the lock, because a new object of this name may have registered reads since the first
+            // check. Without those, a change of its inputs would not run it.
             if is_deleted() {
                 dependencies.forget(key);
             }

@@ -15,8 +15,9 @@
 //!                      ProbeAgain
 //! ```
 //!
-//! A server that is overloaded or unreachable gets the same request again, never a list in its place. After other
-//! failures the round repeats the request twice, and then lists.
+//! A request whose failure leaves the cursor usable is repeated: without a limit if the server is overloaded or
+//! unreachable, and otherwise at most twice in the whole round, which then lists. A short watch leads to a list without
+//! a repeat if it gets a 410, a 403 or a "too large resource version", or if it ends without progress.
 
 use super::cursor::Freshness;
 use super::failure::{Fault, reason};
@@ -151,6 +152,7 @@ impl CatchUp {
     }
 
     /// Makes the round repeat a failed probe or short watch: always in an outage, and otherwise [`MAX_RETRIES`] times.
+    /// It is called only if the reflector needs no list to recover from the failure.
     pub(super) fn request_failed(&mut self, fault: &Fault) {
         let is_outage = matches!(fault.code, 429 | 502..=504)
             || [reason::REFUSED, reason::DEADLINE].contains(&fault.reason.as_str());

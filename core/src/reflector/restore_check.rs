@@ -21,6 +21,9 @@
 //! | An open watch broke sooner | after 15 s |
 //! | A [brief](Attempt::Brief) probe has failed | after 70 s |
 //!
+//! "No response" is a connection that failed before the headers, and not a timeout. "At once" is after 1 s by default.
+//! The budget that informers share can postpone a probe. A break that repeats a proxy's idle timeout schedules none.
+//!
 //! A probe has a cost. Each new watch waits a minute for its first bookmark, and a busy kind keeps only 75 s of
 //! history, so the cursor may expire. A broken watch without an outage therefore gets one brief attempt. If that fails,
 //! the watch resumes at once and has time for a bookmark.

@@ -109,7 +109,8 @@ impl Inquiry {
 
     /// Records that the workload is ready, and forgets the cause.
     pub(crate) fn ready(&mut self) {
-        // A Pod in a crash loop is ready at times too. So after a known cause, a relapse is listed at once.
+        // A Pod in a crash loop is ready at times too. So after a known cause, a relapse is listed at once, unless
+        // the rate limit has reserved a time.
         let had_cause = !self.message.is_empty();
         let due = if had_cause && !self.is_queued { Time::ZERO } else { self.due };
         *self = Inquiry { spec_hash: self.spec_hash, due, is_queued: self.is_queued, ..Inquiry::default() };

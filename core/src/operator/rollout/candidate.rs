@@ -196,6 +196,7 @@ impl Candidate {
 
     /// True if nothing runs that a change could break: it was just created, or restored without its workloads.
     pub(super) fn is_new(&self) -> bool {
+        // `none -> v2` is no history if the controller has workloads: the lack of those then shows that nothing runs.
         let has_history =
             self.state.as_ref().is_some_and(|state| state.completed != UNKNOWN_REVISION || !self.may_have_workloads);
         !has_history && !self.is_recreating && self.is_empty()
@@ -239,12 +240,13 @@ impl Candidate {
         self.ready().observed_generation() == self.generation
     }
 
-    /// The Unix time since which `Ready` has not been false. It is unknown in a pause, and a controller may write none.
+    /// The Unix time since which `Ready` has not been false. `Ready` is `Unknown` in a pause, and may be absent.
     pub(super) fn not_unready_since(&self) -> Option<u64> {
         (!self.ready().is_false()).then(|| self.ready_time())
     }
 
-    /// The Unix time since which `Ready` is false. Time before its admission is left out: a change was withheld then.
+    /// The Unix time since which `Ready` is false. For a `Progressing` parent, the time before its admission is left
+    /// out, because `Ready` may then have been false only for a withheld change.
     pub(super) fn unready_since(&self) -> Option<u64> {
         let admission = self.state.as_ref().filter(|state| state.phase == RolloutPhase::Progressing);
         self.ready().is_false().then(|| self.ready_time().max(admission.map_or(0, |state| state.since)))

@@ -66,6 +66,8 @@ impl RolloutRules {
 
     pub(super) fn roles(&self, state: &RolloutState, is_canary: bool) -> Vec<Role> {
         let trial = &state.notes.trial;
+        // The revisions that it has left, or was about to leave. To an operator at v1, each of these shows a rollback:
+        // `v2` with the note `before:v1`, `v1 -> v2`, and the `v1 -> v1` of a parent that is going back.
         let has_moved = state.target != state.completed || trial.blame == Blame::Withdrawn;
         let left_revisions = [state.notes.before.as_deref(), has_moved.then_some(&*state.completed)];
         let is_returning = self.is_automatic && left_revisions.contains(&Some(self.revision()));
@@ -94,8 +96,8 @@ impl RolloutRules {
     /// True if a parent in this state has the role [`Role::Holder`].
     pub(super) fn is_holder(&self, state: &RolloutState) -> bool {
         let Some(blame) = self.blame(state) else { return false };
-        // A parent that goes back from `Repairing` gets no new admission, which would set these flags. It was unready
-        // before the withdrawn revision reached it, and may never recover.
+        // Only an admission sets these two flags, and a parent that goes back in the middle of its turn gets none.
+        // If that turn was `Repairing`, its fault is not the withdrawn revision's, and it may never recover.
         let Trial { counts_as_success, was_running, .. } = state.notes.trial;
         let has_earlier_fault = blame == Blame::Withdrawn && !counts_as_success && !was_running;
         state.phase == RolloutPhase::Progressing || (state.phase == RolloutPhase::Repairing && !has_earlier_fault)

@@ -65,6 +65,7 @@ pub struct Notes {
 }
 
 /// A parent's attempt at a revision, and what it says about that revision. Older notes have only two of these facts.
+/// For example, a healthy parent starts with `Blame::Revision` and `counts_as_success`, and an edit clears both.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Trial {
     pub(super) blame: Blame,
@@ -169,6 +170,7 @@ impl Notes {
         (!words.is_empty()).then(|| format!("{FORMAT} {target} {}", words.join(" ")))
     }
 
+    /// The stored word of each flag. The references are mutable so that reading and writing share this table.
     fn flags(&mut self) -> [(&'static str, &mut bool); 10] {
         [
             ("failing", &mut self.was_failing),

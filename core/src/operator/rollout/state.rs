@@ -129,7 +129,8 @@ impl RolloutState {
     pub fn patch(&self, parent: &Value, condition_type: &str, now: u64) -> Value {
         let mut conditions = items(conditions(parent).0).to_vec();
         let index = conditions.iter().position(|one| ConditionView(one).has_type(condition_type));
-        // The time stays while the status does, except that an admission to another revision restarts the timer.
+        // The repair timeout runs from `lastTransitionTime`. That stays while the status does, as from `Progressing` to
+        // `Repairing`, except that an admission to another revision restarts it.
         let is_same_target = RolloutState::read(parent, condition_type).is_some_and(|it| it.target == self.target);
         let keeps_time = is_same_target || !self.phase.is_changing();
         let earlier = index.map(|index| ConditionView(&conditions[index]));

@@ -1,8 +1,9 @@
 //! Finds out whether a generated Secret is newer than the data that it has to open.
 //!
 //! A database stores its password in its volume. If the operator generates another password for an old volume, the
-//! database rejects it. So the request that creates a create-only Secret also stores the annotation [`Generated`],
-//! and [`NewSecret::judge`] compares that with a PersistentVolumeClaim. The first row that applies decides:
+//! database rejects it. So if the controller watches PersistentVolumeClaims, the request that creates a create-only
+//! Secret also stores the annotation [`Generated`], and [`NewSecret::judge`] compares that with a claim. The first row
+//! that applies decides:
 //!
 //! | The Secret | Finding |
 //! |---|---|
@@ -54,6 +55,7 @@ pub(crate) struct Generated {
     pub(crate) at: u64,
     pub(crate) parent_created: u64,
     /// The Secrets that it may replace: the other create-only Secrets that the parent's StatefulSets required then.
+    /// If that reconcile had changed a StatefulSet already, those that it had not wanted so far count too.
     /// Its own name is among them if it was generated again after a loss.
     pub(crate) predecessors: Vec<String>,
 }

@@ -176,7 +176,8 @@ impl Program {
     }
 
     /// The CRDs to install: [`definitions`](Self::definitions), with a default status for the parents whose
-    /// `observedGeneration` a controller of `manager` writes. Deployers would take a parent without a status for ready.
+    /// `observedGeneration` a controller of `manager` writes, if their schema and type accept one. Deployers would take
+    /// a parent without a status for ready.
     ///
     /// # Errors
     ///

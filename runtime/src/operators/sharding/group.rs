@@ -6,7 +6,8 @@
 //!
 //! A replica that cannot work stays out of the group, so that its shards go to the others:
 //!
-//! - It is *yielding* while it lacks a permission or a CRD, has not joined yet, and the group has other members.
+//! - It is *yielding* while it lacks a permission or a CRD, has no election for its member Lease yet, and no list has
+//!   shown that it is alone.
 //! - It is *withdrawn* if no shard has synced here and the sources of one keep failing, until those sync.
 
 use super::host::{ManagedFactory, ShardHost};

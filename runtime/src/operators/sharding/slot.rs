@@ -131,8 +131,8 @@ impl Slot {
         }
     }
 
-    /// If each of the shard's controllers has a source that fails to sync, stops the shard and takes its factory. The
-    /// informers keep trying there, behind the closed fence.
+    /// If each of the shard's controllers has a source that fails to sync, closes the fence and takes the factory,
+    /// whose informers keep trying. The caller has to give up the shard's Lease.
     pub(super) fn withdraw(&mut self, limits: SyncLimits) -> Option<Withdrawal> {
         let since = self.running_since()?;
         let factory = self.factory.as_ref()?.core();

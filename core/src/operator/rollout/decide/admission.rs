@@ -2,7 +2,7 @@
 //!
 //! | The call or its parent | [`Ruling`] | Result |
 //! |---|---|---|
-//! | asks `may_roll_out`, has had its turn, and only skips a child | `Harmless` | This call goes ahead. |
+//! | asks `may_roll_out`, skips a child after its turn, and is neither held nor edited | `Harmless` | It goes ahead. |
 //! | has its slot already, or needs none; see [`Position`] | `GoesOn` | It is admitted. |
 //! | corrects drift, which is not the revision's doing | `Harmless` | This call goes ahead. |
 //! | has a PVC that is being deleted | `HasDeletedPvc` | It is refused, and gives up any slot. |
@@ -11,6 +11,8 @@
 //! | has failed at the revision that is being withdrawn | `PassesLimit` | It is admitted, even if no slot is free. |
 //! | has been unready for the repair timeout, and is edited or failed in an earlier slot | `PassesLimit` | Likewise |
 //! | is any other | `Queues` | It gets a slot if one is free for its [rank](Baseline), and waits otherwise. |
+//!
+//! Before the parent of a `Reconciler` takes a free slot, its Pods and those of the sentinels are read for restarts.
 //!
 //! In the older form, where the reconciler calls `may_roll_out` itself, only a parent with an edited spec passes the
 //! limit. With a deleted PVC, the second row applies only to a parent that is new or at this revision.
@@ -71,6 +73,7 @@ impl Case<'_> {
         let has_new_edit = parent.has_pending_edit() && !self.has_failed_edit(&notes);
         let is_edited = has_new_edit || self.withheld_input(&notes, event).is_some();
         let baseline = self.baseline(&notes, is_edited);
+        // This check of its Pods is made only until this revision has written a state for the parent.
         let may_have_crashed = self.is_rollback() && self.own_state().is_none() && !baseline.goes_back;
         if may_have_crashed && parent.restarts == Restarts::NotRead {
             return Ruling::NeedsRestarts;

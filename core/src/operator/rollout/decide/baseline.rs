@@ -39,6 +39,7 @@ impl Case<'_> {
             _ if !self.rules.is_automatic => Blame::Unknown,
             _ if goes_back => Blame::Withdrawn,
             // It was healthy until an earlier revision reached it, so this one has to cure it.
+            // `waiting_notes` clears the trial unless the parent has failed in an earlier slot.
             _ if notes.trial.blame == Blame::Revision && !is_edited => Blame::Revision,
             Health::Broken => Blame::Earlier,
             Health::Ready | Health::Unready if is_edited || failed_earlier || notes.was_failing => Blame::Unknown,

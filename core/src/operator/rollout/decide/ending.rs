@@ -2,9 +2,10 @@
 //!
 //! | The parent | Result |
 //! |---|---|
+//! | has a PVC that is being deleted | It gives up its turn. Outside a turn, the rows below apply. |
 //! | has completed this revision | It stays complete. If it fails while others wait, it *relapses*, and takes a slot. |
 //! | is in a turn that goes on; see [`Position`] | `turn_end` decides. |
-//! | has children of this revision, or is new and not held | It completes. |
+//! | has children of this revision and has not failed in an earlier slot, or is new and not held | It completes. |
 //! | is held | It is `Held`. |
 //! | has paused in its turn, and is still paused | It waits, or relapses. |
 //! | has failed in an earlier slot, with workloads that stay the same | A turn begins, and `turn_end` decides. |
@@ -60,6 +61,7 @@ impl Case<'_> {
         let was_ready = trial.counts_as_success || is_stored_as_ready;
         let has_failed = self.rules.is_automatic && was_ready && !is_touched && !ending.is_ready();
         let others_wait = || self.census.cache.count(RolloutPhase::Waiting.name()) > 0;
+        // A relapse takes a slot, which keeps the revision from the waiting parents.
         if (has_failed && others_wait()) || self.slots.awaits_relapse(self.key, self.parent) {
             self.relapse(trial, ending)
         } else if matches!(ending, RolloutEnding::Complete { .. }) {
@@ -108,7 +110,8 @@ impl Case<'_> {
             return self.read_own_pods();
         }
         trial.crashed_at = self.last_crash(self.census.now.as_secs()).filter(|time| self.timeout_left(*time).is_some());
-        // The revision is not blamed for a parent that has crashed before, whose Pods run, or whose turn is long past.
+        // The revision is not blamed for a parent that has crashed before, or whose Pods run. Nor is it blamed if the
+        // turn is long past, as long as no other parent wants a slot.
         let do_pods_run = self.parent.are_children_ready() && !ending.is_ready();
         let is_long_past = self.timeout_left(self.parent.state_since()).is_none() && !self.slots.is_wanted();
         if trial.had_crashed || do_pods_run || is_long_past {

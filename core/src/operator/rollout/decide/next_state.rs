@@ -40,6 +40,7 @@ impl Case<'_> {
             Some(state) => (&*state.completed, state.notes.before.as_deref()),
             None => (self.parent.completed().filter(|_| !self.parent.is_new()).unwrap_or(UNKNOWN_REVISION), None),
         };
+        // A turn starts from the last revision that has worked, so that a rollback to that one needs no new slot.
         let has_latest_worked = !self.parent.phase().is_some_and(RolloutPhase::is_changing)
             && latest != UNKNOWN_REVISION
             && !notes.trial.has_relapsed

@@ -2,11 +2,15 @@
 //!
 //! | The parent | Result |
 //! |---|---|
-//! | is not ready | It keeps its slot. |
-//! | had Pods, and has none to show whether the revision works | It keeps its slot, and says so. |
+//! | is not ready, and has been in doubt for the repair timeout | It loses its slot once the revision is proven. |
+//! | is not ready otherwise | It keeps its slot, for as long as `slots/capacity.rs` counts that. |
+//! | had Pods and has none, unless it is touched and the revision is proven | It keeps its slot, and says so. |
 //! | has relapsed, and has crashed lately or has not been ready for long | It keeps its slot for that time. |
 //! | is paused, or skips a child | It gives up its slot, and waits. |
 //! | is any other | It completes. |
+//!
+//! A parent that has taken a slot through `may_roll_out` and changed nothing (`is_untouched`) counts as ready here. A
+//! parent is *touched* if an edit, a pause or the like may explain its result, and *in doubt* with [`Blame::Unknown`].
 
 use super::{Blame, Case, Decision, Notes, Restarts, Role, RolloutEnding, RolloutPhase, SENTINELS, Trial};
 use super::{Duration, UNKNOWN_REVISION};
@@ -98,6 +102,7 @@ impl Case<'_> {
     }
 
     fn complete(&self, trial: Trial) -> Decision {
+        // Only what the census or a later relapse needs is kept. `Blame::Revision` makes the success a witness.
         let Trial { had_crashed, is_spare, .. } = trial;
         // Pods say nothing about the revision if all of them belong to workloads that it has not applied.
         let has_only_other_pods = self.parent.has_pods() && !self.parent.has_applied_pods();

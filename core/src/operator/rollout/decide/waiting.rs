@@ -1,5 +1,8 @@
 //! What a waiting parent reports and stores. It is not ready if the wait withholds a change, or the repair of a fault.
 //! Its [`Notes`] say how it was when it began to wait, so that later damage shows.
+//!
+//! A child `is_applied` if this reconcile has applied it without a refusal. For a waiting parent, that shows that the
+//! revision does not change the child. The others come from the cache, and only they have a count of `owned_fields`.
 
 use super::{Candidate, Case, ChildWrite, Decision, Noted, Notes, RolloutEvent, RolloutPhase, StoredChild, Trial};
 use super::{UNKNOWN_HASH, can_store};
@@ -138,11 +141,13 @@ impl Case<'_> {
     }
 
     /// Notes the children when the wait for this revision begins, and again when its first write is refused.
+    /// That write's hash is kept in `blocked`, where [`Self::withheld_input`] compares later ones with it.
     fn note_refusal(&self, notes: &mut Notes, stored: &Notes, refused: Option<&ChildWrite>) {
         let has_noted_nothing = *notes == Notes::default();
         let first_refused = refused.filter(|write| notes.blocked.is_none() && can_store(&write.id));
         if let Some(write) = first_refused {
             // If it is ready although it has been waiting, it has skipped this child, and the input has ended that.
+            // This is not `Notes::has_skipped`, which is only for a parent that has given up a slot.
             let has_skipped = !has_noted_nothing && self.parent.ready_since().is_some();
             let is_known = has_skipped || self.parent.changed_inputs.is_empty();
             notes.blocked = Some((write.id.clone(), if is_known { write.hash } else { UNKNOWN_HASH }));
@@ -177,10 +182,11 @@ impl Notes {
         }
     }
 
-    /// Notes the most fields that the controller has owned of each child that waits.
+    /// Notes the most fields that the controller has owned of each child that waits, for [`Self::edited_child`].
     fn count_fields(&mut self, parent: &Candidate, stored: &Notes) {
         let is_counted = |child: &&StoredChild| {
-            // A reconciler that ignores its refusal applies the child later in the same run, which hides the count.
+            // A reconciler that ignores its refusal applies the child later in the same run. `owned_fields` is then 0,
+            // so the stored count is kept.
             let has_count = child.owned_fields > 0 || (child.is_applied && stored.fields.contains_key(&child.id));
             has_count && matches!(self.children.get(&child.id), Some(Noted::Stored(_)))
         };

@@ -1,7 +1,7 @@
 //! [`Capacity`]: how many slots there are, and which of them are free for which [`Rank`]. It only counts.
 //!
-//! A *holder*, which is a parent in its turn, occupies a slot for the repair timeout. If it occupies the slot for
-//! longer, it is *overdue*. Whether it does depends on what its failure is blamed on:
+//! A [holder](Role::Holder) occupies a slot for the repair timeout. Not every parent in its turn is one: a `Released`
+//! one is not. A holder that occupies its slot for longer is *overdue*. That depends on what its failure is blamed on:
 //!
 //! | Blamed on | After the repair timeout, the holder |
 //! |---|---|
@@ -67,7 +67,9 @@ impl Capacity<'_> {
         let overdue = self.overdue();
         let occupied = self.recent(Role::Holder) + overdue;
         let free = limit.saturating_sub(occupied);
+        // A canary in its turn stops the others: for the repair timeout, and after that while any holder is overdue.
         let awaits_canary = || self.recent(Role::Canary) > 0 || (overdue > 0 && self.census.count(Role::Canary) > 0);
+        // If each slot has an overdue holder that its user may have broken, nothing shows whether the revision works.
         let are_all_in_doubt = || !self.census.is_proven() && self.census.old(Role::Doubtful) == occupied;
         if free > 0 && self.next_rank == Some(Rank::Canary) {
             Vacancy::ForCanaries(free)

@@ -34,7 +34,8 @@ pub struct Slots {
     /// The value is true for a witness: a healthy, unedited parent, which may take the spare slot.
     queue: BTreeMap<(Rank, Key), bool>,
     ranks: BTreeMap<Key, Rank>,
-    /// The parents that a new leader has not reconciled yet. One of them may rank first, or may have failed.
+    /// The parents that a new leader has not reconciled yet. No slot is given out while there are any, because one of
+    /// them may rank first, or may have failed.
     unseen: BTreeSet<Key>,
     last_seen: Duration,
     /// An unseen parent that was in the work queue at the last check.
@@ -42,6 +43,7 @@ pub struct Slots {
     /// The waiting parents that were woken to take a slot.
     invited: BTreeMap<Key, Invitation>,
     /// The parents with a [crash](Self::report_crash) that is not stored as a relapse yet, and whether they were woken.
+    /// No slot is given out while there are any, because the census does not show their failure yet.
     crashed: BTreeMap<Key, bool>,
     /// The holders that the waiting parents were last woken to name in `Ready`.
     announced_blockers: BTreeSet<Key>,
@@ -170,6 +172,7 @@ impl Slots {
     }
 
     pub(crate) fn rollback_delay(&self, census: Census<'_>) -> RollbackDelay {
+        // The parents that go back hold all slots if they are at least as many as the limit, and that is not 0.
         let holders = census.recent(Role::GoingBack);
         if holders == 0 || !self.unseen.is_empty() || !(1..=holders).contains(&self.limit(census)) {
             return RollbackDelay::default();

@@ -12,7 +12,8 @@
 //! | `BeforeSyncTasks` | those tasks | They are cancelled. |
 //!
 //! The stages share the shutdown timeout. Each gets at least [`ABORT_TIMEOUT`], so that one stuck task does not make
-//! the later ones fail too. The core's `Term` decides when to abort, and whether the Lease is released.
+//! the later ones fail too. A drain's `LeaderWork` gets that minimum only if a leader task is running.
+//! The core's `Term` decides when to abort, and whether the Lease is released.
 
 use super::{ManagerCore, ManagerPhase, ManagerStep, POLL_INTERVAL};
 use crate::guard;

@@ -23,7 +23,8 @@ use std::time::Duration;
 const FIRST_DELAY: Duration = Duration::from_millis(500);
 const MAX_DELAY: Duration = Duration::from_secs(10);
 
-/// How long a replica whose caches have synced waits for a complete inspection, before it accepts a partial one.
+/// How long a replica whose caches have synced waits before it accepts an inspection that an outage has interrupted, or
+/// that only awaits a CRD's schema.
 const COMPLETION_TIMEOUT: Duration = Duration::from_secs(5);
 
 const REJECTED: &str = "the API server rejects the credentials with 401; if the ServiceAccount was deleted, apply it and run \
@@ -155,8 +156,8 @@ impl NeedsCheck {
     }
 }
 
-/// Decides whether an inspection replaces the last one. A partial one must not let a replica start too early, so it
-/// counts only once a complete one `is_overdue`.
+/// Decides whether an inspection replaces the last one. One that an outage has interrupted, or that only awaits a
+/// schema, must not let a replica start too early, so it waits for `is_overdue`. Any other counts at once.
 fn is_acceptable(inspected: &Inspected, is_overdue: bool, had_error: bool) -> bool {
     if inspected.was_interrupted {
         // An outage does not show that an earlier error was fixed.

@@ -18,6 +18,7 @@ mod others;
 mod own_kind;
 mod pace;
 mod pruning;
+mod pruning_faults;
 mod refusals;
 mod requests;
 mod restores;

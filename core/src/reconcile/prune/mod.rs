@@ -189,6 +189,8 @@ impl Prune {
     ) -> Result<State, Failure> {
         let candidate = &mut self.candidates[0];
         match result {
+            // It has lost the option `keep`, and only `Decide` checks for data. That change runs the parent again.
+            Ok(Decision::Delete(_)) if !candidate.is_deletion() => candidate.decision = Decision::Done,
             Ok(decision) => candidate.decision = decision,
             Err(failure) if failure.is(ErrorClass::Conflict) && self.conflicts < MAX_CONFLICTS => {
                 self.conflicts += 1;

@@ -1,6 +1,7 @@
 //! A failed request must not make pruning delete what a complete reconcile would keep.
 
 use super::*;
+use k8s_openapi::api::core::v1::Namespace;
 
 #[test]
 fn child_that_stops_being_kept_during_the_patch_of_its_owner_keeps_its_data() {
@@ -31,4 +32,48 @@ fn child_that_stops_being_kept_during_the_patch_of_its_owner_keeps_its_data() {
     let is_deleted = || site.get("statefulsets", "db").is_null();
     until("the decision", || is_deleted() || site.ready("db").contains("LeftoverChild"));
     assert!(!is_deleted());
+}
+
+#[test]
+fn failure_in_another_namespace_spares_the_configuration_in_an_unwanted_one() {
+    let site = Site::simulated();
+    let definition = crd().to_string().replace("dbs", "grids").replace("Db", "Grid").replace("Namespaced", "Cluster");
+    let operator = Operator::new("grids", "1").crd(serde_json::from_str::<Value>(&definition).unwrap());
+    let running = site.run(&operator.controller_with(
+        || InformerSpec::<DynamicObject>::of(Resource::cluster("example.com", "v1", "grids", "Grid")),
+        |grids| {
+            let reconciler =
+                grids.manages_kind::<ConfigMap>().manages_kind::<Namespace>().reconcile(|grid, cx| async move {
+                    for child in grid.parse::<Value>()?["spec"]["children"].as_array().unwrap() {
+                        _ = cx.apply_child(&grid, child.clone()).await;
+                    }
+                    Ok(End::complete())
+                });
+            reconciler.prune_other_namespaces()
+        },
+    ));
+    let map_in = |namespace: &str| {
+        let mut map = config_map("settings", "");
+        map["metadata"]["namespace"] = namespace.into();
+        map
+    };
+    let exists_in =
+        |namespace: &str| site.cluster.get("configmaps", &format!("{namespace}/settings")).unwrap().is_some();
+    let want = |children: Value| {
+        let spec = json!({"children": children});
+        let grid = json!({"apiVersion": "example.com/v1", "kind": "Grid", "metadata": {"name": "grid"}, "spec": spec});
+        site.cluster.apply(&grid.to_string()).unwrap();
+    };
+    let tenant = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "tenant"}});
+    want(json!([tenant, map_in("tenant"), map_in("default")]));
+    until("the children", || exists_in("tenant") && exists_in("default"));
+    site.cluster.wait_idle(running.factory()).unwrap();
+
+    // The name is taken, so this apply fails.
+    site.cluster.apply(&map_in("shop").to_string()).unwrap();
+    want(json!([map_in("shop")]));
+    until("the failure", || {
+        condition(&site.cluster.get("grids", "grid").unwrap().unwrap(), "Ready")["status"] == "False"
+    });
+    assert_eq!([exists_in("tenant"), exists_in("default")], [true, false]);
 }

@@ -114,7 +114,8 @@ fn messages_spell_a_flag_as_the_operator_accepts_it() {
         ("--operator-image op:1 --operator-listen 127.0.0.1:90", "set --operator-listen to a port"),
         ("--operator-listen nowhere", "for --operator-listen"),
     ] {
-        let error = run("flagged_operator", "COLLIDING=1", &format!("--zones=a manifests {flags}")).unwrap_err();
+        let line = format!("--zones=a manifests {flags}");
+        let error = run("flagged_operator", "COLLIDING=1 WATCHING=1", &line).unwrap_err();
         assert!(error.contains(advice), "{flags}: {error}");
     }
 }

@@ -100,7 +100,8 @@ fn options_give_the_pinned_bodies() {
 
 #[test]
 fn inherited_labels_give_the_pinned_bodies() {
-    let tracking = json!({"labels": {PART_OF: "s", MANAGED_BY: "Helm"}, "annotations": {APPLIED: "1"}});
+    // A warning names the first inherited key, so these are in the order that they have without `preserve_order` too.
+    let tracking = json!({"annotations": {APPLIED: "1"}, "labels": {MANAGED_BY: "Helm", PART_OF: "s"}});
     let inheriting = |server: &Server, inherited: &Value, size: u8| {
         let holder = json!({"metadata": merged(json!({"name": "c"}), inherited)});
         let spec = json!({"size": size, "template": holder, "volumeClaimTemplates": [holder]});

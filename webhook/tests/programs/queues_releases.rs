@@ -15,6 +15,7 @@ use clap::{Arg, ArgMatches, Command};
 use informer_tokio::prelude::*;
 use informer_webhook::{FieldErrors, Review, Webhooks, WithWebhooks};
 use k8s_openapi::api::core::v1::ConfigMap;
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceConversion;
 use kube::{CustomResource, CustomResourceExt};
 use serde_json::json;
 
@@ -55,6 +56,7 @@ fn later(release: u8) -> Operator {
             version.storage = version.name == "v1";
         }
     } else if release == 6 {
+        crd.spec.conversion = Some(CustomResourceConversion { strategy: "None".into(), webhook: None });
         webhooks = Webhooks::new().guard_versions().validate(|_: &queues::Queue, _: &Review<queues::Queue>| Ok(()));
     } else if release >= 4 {
         crd = queues::Queue::crd();

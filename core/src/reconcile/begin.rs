@@ -312,8 +312,8 @@ fn after_failed_save(machine: &Machine<'_>, unsaved: &UnsavedReport, failure: &F
     let parent = machine.parent;
     let has_cleanup = parent.is_terminating && machine.rules.policy.finalizers().next().is_some();
     if has_cleanup && unsaved.predates_edit {
-        // The deletion must not wait for the reconciler's fields. Those of the cleanup itself are written first,
-        // because it may rely on them, as on the name of a last backup.
+        // The deletion must not wait for the reconciler's fields. If only the cleanup's own fields are unsaved, they
+        // are written first, because it may rely on them, as on the name of a last backup.
         return AfterFailedSave::KeepInMemory;
     }
     if !failure.is(ErrorClass::Rejected) {

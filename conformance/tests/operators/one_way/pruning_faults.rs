@@ -2,6 +2,7 @@
 
 use super::*;
 use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 
 #[test]
 fn child_that_stops_being_kept_during_the_patch_of_its_owner_keeps_its_data() {
@@ -42,6 +43,7 @@ fn failure_in_another_namespace_spares_the_configuration_in_an_unwanted_one() {
     let running = site.run(&operator.controller_with(
         || InformerSpec::<DynamicObject>::of(Resource::cluster("example.com", "v1", "grids", "Grid")),
         |grids| {
+            let grids = grids.manages_kind::<CustomResourceDefinition>();
             let reconciler =
                 grids.manages_kind::<ConfigMap>().manages_kind::<Namespace>().reconcile(|grid, cx| async move {
                     for child in grid.parse::<Value>()?["spec"]["children"].as_array().unwrap() {
@@ -65,15 +67,17 @@ fn failure_in_another_namespace_spares_the_configuration_in_an_unwanted_one() {
         site.cluster.apply(&grid.to_string()).unwrap();
     };
     let tenant = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "tenant"}});
-    want(json!([tenant, map_in("tenant"), map_in("default")]));
+    // Data in the cluster's scope must not stop the pruning of every namespace.
+    want(json!([crd(), tenant, map_in("tenant"), map_in("default")]));
     until("the children", || exists_in("tenant") && exists_in("default"));
     site.cluster.wait_idle(running.factory()).unwrap();
+    assert!(site.cluster.get("customresourcedefinitions", "dbs.example.com").unwrap().is_some());
 
     // The name is taken, so this apply fails.
     site.cluster.apply(&map_in("shop").to_string()).unwrap();
     want(json!([map_in("shop")]));
     until("the failure", || {
-        condition(&site.cluster.get("grids", "grid").unwrap().unwrap(), "Ready")["status"] == "False"
+        condition(&site.cluster.get("grids", "grid").unwrap().unwrap(), "Ready")["reason"] == "ReconcileFailed"
     });
     assert_eq!([exists_in("tenant"), exists_in("default")], [true, false]);
 }

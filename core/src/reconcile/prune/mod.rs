@@ -189,8 +189,13 @@ impl Prune {
     ) -> Result<State, Failure> {
         let candidate = &mut self.candidates[0];
         match result {
-            // It has lost the option `keep`, and only `Decide` checks for data. That change runs the parent again.
-            Ok(Decision::Delete(_)) if !candidate.is_deletion() => candidate.decision = Decision::Done,
+            // It has lost the option `keep`, and only `Decide` checks for data. So the next pruning decides.
+            Ok(Decision::Delete(_)) if !candidate.is_deletion() => {
+                let message =
+                    format!("the child {} has changed on the server, so it was not deleted", candidate.id.key);
+                self.first_failure.get_or_insert(Failure::TryAgain(message));
+                candidate.decision = Decision::Done;
+            }
             Ok(decision) => candidate.decision = decision,
             Err(failure) if failure.is(ErrorClass::Conflict) && self.conflicts < MAX_CONFLICTS => {
                 self.conflicts += 1;

@@ -78,11 +78,7 @@ fn namespaces_with_replacements(machine: &Machine<'_>, candidates: &Candidates) 
     for child in candidates.iter().filter(|candidate| candidate.part == Part::Child) {
         let resource = machine.caches.resource(&child.id);
         if is_workload(resource) || Retention::of_child(resource, child.stored.object()) == Retention::HoldsData {
-            let reach = namespace_of(machine, &child.id);
-            if reach == CLUSTER_SCOPE {
-                return None;
-            }
-            namespaces.insert(reach.into());
+            namespaces.insert(namespace_of(machine, &child.id).into());
         }
     }
     Some(namespaces)

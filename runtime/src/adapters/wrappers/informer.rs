@@ -283,7 +283,8 @@ macro_rules! informer_methods {
                 /// and the controllers keep running.
                 ///
                 /// The handlers receive no later change even if the call times out. So a later call, of this method or
-                /// of `save`, waits for them again and returns the same state, until you add another handler.
+                /// of `save`, waits for them again and returns the same state, until you add another handler. The informer
+                /// keeps the objects of that state, so its memory can double if the program goes on running.
                 ///
                 /// [Saving the cache](crate::manual::embedding#saving-the-cache) has an example.
                 ///

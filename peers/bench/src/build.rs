@@ -92,6 +92,16 @@ pub fn go(peer: &str, module: &str, of: &str) -> Result<PathBuf, Unbuilt> {
     Ok(program)
 }
 
+/// Copies a program to `FILE.ID`, for one side alone. Processes of one file share its code in the processor's caches, so
+/// sides that receive the same event would make it cheaper for each other.
+pub(crate) fn private_copy(file: &Path, id: &str) -> Result<PathBuf, Unbuilt> {
+    let copy = file.with_extension(id);
+    match std::fs::copy(file, &copy) {
+        Ok(_) => Ok(copy),
+        Err(error) => Err(Unbuilt { peer: copy.display().to_string(), why: format!("the copy failed: {error}") }),
+    }
+}
+
 /// Runs a build command. The error has the last lines of its output.
 fn run(peer: &str, command: &mut Command) -> Result<(), Unbuilt> {
     let unbuilt = |why: String| Unbuilt { peer: peer.to_string(), why };

@@ -1,8 +1,15 @@
-//! `peers/run real-large`: the first sync of our storage forms from a real kube-apiserver, beside the peers on their
-//! defaults. The Pods are the large ones of `peers/client-go/cmd/pods`.
+//! `peers/run real-large`: our storage forms on a real kube-apiserver, beside the peers on their defaults. It measures
+//! the first sync, and then the memory after every Pod has changed. The Pods are the large ones of
+//! `peers/client-go/cmd/pods`.
+
+mod side;
+mod turnovers;
+
+pub use side::{count_update, is_in_turnovers, serve};
 
 use crate::build::{self, Unbuilt};
 use crate::cluster::Cluster;
+use crate::options;
 use crate::report::Better::AtMost;
 use crate::report::{Bound, Report, Row, Side};
 use crate::run::{Program, once_with, shuffled, warm};
@@ -25,90 +32,172 @@ const CLIENT_GO_LEAN: &str = "client-go, no managedFields";
 const KUBE: &str = "kube-runtime";
 const POD: &str = "Pod";
 const LEAN: &str = "Pod, no managedFields";
-const OLDER: &str = "the same of k8s-openapi 0.28";
+const THREADS: &str = "the same on threads";
+const ONE_ARENA: &str = "the same on tokio, MALLOC_ARENA_MAX=1";
+const OLDER: &str = "k8s-openapi 0.28, no managedFields";
 const COMPACT: &str = "compact, no managedFields";
 const INDEXED: &str = "the same, indexed and read by a projection";
 const PROJECTION: &str = "projection";
 
-/// Column names, and the forms of `ours-forms`.
-const OURS: [(&str, &str); 6] = [
-    (POD, "pod"),
-    (LEAN, "lean"),
-    (OLDER, "older"),
-    (COMPACT, "compact"),
-    (INDEXED, "indexed"),
-    (PROJECTION, "projection"),
+#[derive(Clone, Copy, Debug)]
+enum Library {
+    ClientGo,
+    Kube,
+    Ours,
+}
+
+/// How a side is started.
+#[derive(Clone, Copy, Debug)]
+struct Setup {
+    /// Its name for `--only`.
+    id: &'static str,
+    /// The column heading.
+    name: &'static str,
+    library: Library,
+    /// The value of [`FORM`].
+    form: &'static str,
+    /// Further environment variables.
+    variables: &'static [(&'static str, &'static str)],
+}
+
+impl Setup {
+    const fn new(id: &'static str, name: &'static str, library: Library, form: &'static str) -> Self {
+        Setup { id, name, library, form, variables: &[] }
+    }
+}
+
+const SETUPS: [Setup; 11] = [
+    Setup::new("client-go", CLIENT_GO, Library::ClientGo, "defaults"),
+    Setup::new("client-go-lean", CLIENT_GO_LEAN, Library::ClientGo, "lean"),
+    Setup::new("kube-runtime", KUBE, Library::Kube, "defaults"),
+    Setup::new("pod", POD, Library::Ours, "pod"),
+    Setup::new("lean", LEAN, Library::Ours, "lean"),
+    Setup::new("threads", THREADS, Library::Ours, "threads"),
+    Setup { variables: &[("MALLOC_ARENA_MAX", "1")], ..Setup::new("one-arena", ONE_ARENA, Library::Ours, "lean") },
+    Setup::new("older", OLDER, Library::Ours, "older"),
+    Setup::new("compact", COMPACT, Library::Ours, "compact"),
+    Setup::new("indexed", INDEXED, Library::Ours, "indexed"),
+    Setup::new("projection", PROJECTION, Library::Ours, "projection"),
 ];
 
-const ROWS: [Row; 5] = [
+const ROWS: [Row; 11] = [
     Row { name: "sync, wall time", unit: "s" },
     Row { name: "sync, client CPU", unit: "µs per Pod" },
-    Row { name: "peak RSS", unit: "MiB" },
+    Row { name: "sync, peak RSS", unit: "MiB" },
     Row { name: "sync, server CPU", unit: "s" },
     Row { name: "get and read one Pod", unit: "µs" },
+    Row { name: "RSS after the sync", unit: "MiB" },
+    Row { name: "RSS after one turnover", unit: "MiB" },
+    Row { name: "RSS after two turnovers", unit: "MiB" },
+    Row { name: "RSS after three turnovers", unit: "MiB" },
+    Row { name: "peak RSS with the turnovers", unit: "MiB" },
+    Row { name: "CPU for an update", unit: "µs" },
 ];
 // Positions in `ROWS`.
 const WALL: usize = 0;
 const CPU: usize = 1;
 const PEAK: usize = 2;
+const SERVER_CPU: usize = 3;
 const READ: usize = 4;
+const AFTER_SYNC: usize = 5;
+const AFTER_TURNOVER: [usize; 3] = [6, 7, STEADY];
+const STEADY: usize = 8;
+const PEAK_IN_TURNOVERS: usize = 9;
+const UPDATE: usize = 10;
+
+/// The limit of the RSS after the last turnover, relative to that after the sync.
+const MAX_GROWTH: f64 = 1.25;
+
+/// The options of `peers/run real-large`.
+#[derive(Debug)]
+pub struct Options {
+    is_quick: bool,
+    setups: Vec<Setup>,
+}
+
+impl Options {
+    /// Parses `[--quick] [--only SIDE,...]`.
+    ///
+    /// # Errors
+    ///
+    /// For any other argument, and for an unknown side.
+    pub fn parse(args: &[&str]) -> Result<Self, String> {
+        let others = Vec::from_iter(args.iter().copied().filter(|arg| *arg != "--quick"));
+        let setups = match others[..] {
+            [] => SETUPS.into(),
+            ["--only", ids] => options::select("side", ids, &SETUPS.map(|setup| (setup.id, setup)))?,
+            _ => return Err(format!("unknown options {others:?}")),
+        };
+        Ok(Options { is_quick: args.contains(&"--quick"), setups })
+    }
+
+    fn has_side(&self, name: &str) -> bool {
+        self.setups.iter().any(|setup| setup.name == name)
+    }
+}
 
 /// The built programs.
 #[derive(Debug)]
 pub struct Programs {
-    ours: PathBuf,
-    kube: PathBuf,
-    client_go: PathBuf,
-    pods: PathBuf,
+    columns: Vec<Column>,
+    /// A side that is not measured. The first client waits for the server's watch cache to fill.
+    first_client: Column,
+    pods: Program,
 }
 
-/// Builds all sides.
+/// Builds the sides.
 ///
 /// # Errors
 ///
 /// If one cannot be built here.
-pub fn build() -> Result<Programs, Unbuilt> {
+pub fn build(options: &Options) -> Result<Programs, Unbuilt> {
     let [ours, kube] = build::watch_sides(["ours-forms", "kube-runtime-real"])?;
     let client_go = build::go(CLIENT_GO, "client-go", "./cmd/real")?;
-    Ok(Programs { ours, kube, client_go, pods: build::go("the Pod generator", "client-go", "./cmd/pods")? })
+    let mut columns = Vec::new();
+    for &setup in &options.setups {
+        let file = match setup.library {
+            Library::ClientGo => &client_go,
+            Library::Kube => &kube,
+            Library::Ours => &ours,
+        };
+        columns.push(Column::new(setup, build::private_copy(file, setup.id)?));
+    }
+    let first_client = Column::new(Setup::new("first", "the first client", Library::Ours, "projection"), ours);
+    let name = "the Pod generator";
+    Ok(Programs { columns, first_client, pods: Program { name, file: build::go(name, "client-go", "./cmd/pods")? } })
 }
 
 impl Programs {
-    /// Runs all rounds on one server.
+    /// Runs all rounds of the sync on one server, and then the turnovers.
     ///
     /// # Errors
     ///
-    /// If the server or a side fails.
-    pub fn measure(&self, quick: bool) -> Result<Report, String> {
-        let (objects, rounds) = if quick { (4_000, 1) } else { (20_000, 3) };
-        let (cluster, size) = Cluster::start(&self.pods, objects, "large")?;
+    /// If the server or a side fails, or a side misses an update.
+    pub fn measure(mut self, options: &Options) -> Result<Report, String> {
+        let (objects, rounds) = if options.is_quick { (4_000, 1) } else { (20_000, 3) };
+        let (cluster, size) = Cluster::start(&self.pods.file, objects, "large")?;
         let task = Task { server: cluster.address()?, objects };
-        // Not counted: the first client waits for the server's watch cache to fill.
-        Column::new(PROJECTION, self.ours.clone(), "projection").run(&task, &cluster)?;
-        let mut columns = vec![
-            Column::new(CLIENT_GO, self.client_go.clone(), "defaults"),
-            Column::new(CLIENT_GO_LEAN, self.client_go.clone(), "lean"),
-            Column::new(KUBE, self.kube.clone(), "defaults"),
-        ];
-        columns.extend(OURS.map(|(name, form)| Column::new(name, self.ours.clone(), form)));
+        self.first_client.sync(&task, &cluster)?;
         for round in 1..=rounds {
-            for column in shuffled(&mut columns) {
+            for column in shuffled(&mut self.columns) {
                 eprintln!("round {round} of {rounds}: {}", column.side.name);
                 warm(objects);
-                column.run(&task, &cluster)?;
+                column.sync(&task, &cluster)?;
             }
         }
+        turnovers::measure(&mut self.columns, &task, &cluster, &self.pods)?;
         Ok(Report {
-            title: format!("real-large: {objects} Pods of {size}, {rounds} rounds"),
+            title: format!("real-large: {objects} Pods of {size}, {rounds} rounds of the sync and one of turnovers"),
             rows: ROWS.into(),
-            sides: columns.into_iter().map(|column| column.side).collect(),
-            bounds: bounds(),
+            sides: self.columns.into_iter().map(|column| column.side).collect(),
+            bounds: bounds(options),
         })
     }
 }
 
-/// Those of whole Pods only guard against regressions, and leave a fifth for noise.
-fn bounds() -> Vec<Bound> {
+/// The bounds among the selected sides. Those of whole Pods beside a peer only guard against regressions, and leave a
+/// fifth for noise.
+fn bounds(options: &Options) -> Vec<Bound> {
     let limits = [
         (POD, KUBE, PEAK, 1.0),
         (POD, CLIENT_GO, WALL, 1.5),
@@ -117,34 +206,76 @@ fn bounds() -> Vec<Bound> {
         (INDEXED, CLIENT_GO, PEAK, 0.15),
         (INDEXED, COMPACT, READ, 0.15),
     ];
-    limits.map(|(side, by, row, limit)| Bound::new(ROWS[row].name, (side, row), (by, row), AtMost(limit))).into()
+    let mut bounds = Vec::new();
+    for (side, by, row, limit) in limits {
+        if options.has_side(side) && options.has_side(by) {
+            bounds.push(Bound::new(ROWS[row].name, (side, row), (by, row), AtMost(limit)));
+        }
+    }
+    for side in [LEAN, THREADS] {
+        if options.has_side(side) {
+            let what = "steady RSS, beside that after the sync";
+            bounds.push(Bound::new(what, (side, STEADY), (side, AFTER_SYNC), AtMost(MAX_GROWTH)));
+        }
+    }
+    bounds
 }
 
 /// A program in one form, and its results so far.
+#[derive(Debug)]
 struct Column {
     program: Program,
-    form: &'static str,
+    setup: Setup,
     side: Side,
 }
 
 impl Column {
-    fn new(name: &'static str, file: PathBuf, form: &'static str) -> Self {
-        Column { program: Program { name, file }, form, side: Side { name, values: vec![Vec::new(); ROWS.len()] } }
+    fn new(setup: Setup, file: PathBuf) -> Self {
+        Column { program: Program { name: setup.name, file }, setup, side: Side::new(setup.name, ROWS.len()) }
     }
 
-    fn run(&mut self, task: &Task, cluster: &Cluster) -> Result<(), String> {
-        let dir = cluster.dir.as_os_str();
+    fn environment<'a>(&self, cluster: &'a Cluster) -> Vec<(&'static str, &'a OsStr)> {
+        let mut environment = vec![(FORM, OsStr::new(self.setup.form)), (CLUSTER, cluster.dir.as_os_str())];
+        environment.extend(self.setup.variables.iter().map(|&(name, value)| (name, OsStr::new(value))));
+        environment
+    }
+
+    /// Runs a process that syncs and exits, and records one round.
+    fn sync(&mut self, task: &Task, cluster: &Cluster) -> Result<(), String> {
         let before = cluster.cpu_seconds();
-        let Outcome { sync, memory, reads } =
-            once_with(&self.program, &task.args(), &[(FORM, OsStr::new(self.form)), (CLUSTER, dir)])?;
-        let values: [_; ROWS.len()] = [
-            sync.map(|sync| sync.wall_s),
-            sync.map(|sync| sync.cpu_us_each),
-            memory.map(|memory| memory.peak_mib),
-            cluster.cpu_seconds().zip(before).map(|(after, before)| after - before),
-            reads.map(|reads| reads.cpu_us_each),
+        let Outcome { sync, memory, reads } = once_with(&self.program, &task.args(), &self.environment(cluster))?;
+        let values = [
+            (WALL, sync.map(|sync| sync.wall_s)),
+            (CPU, sync.map(|sync| sync.cpu_us_each)),
+            (PEAK, memory.map(|memory| memory.peak_mib)),
+            (SERVER_CPU, cluster.cpu_seconds().zip(before).map(|(after, before)| after - before)),
+            (READ, reads.map(|reads| reads.cpu_us_each)),
         ];
-        self.side.values.iter_mut().zip(values).for_each(|(row, value)| row.push(value));
+        for (row, value) in values {
+            self.side.values[row].push(value);
+        }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_selects_sides_and_the_bounds_among_them() {
+        let all = Options::parse(&[]).unwrap();
+        assert_eq!((all.is_quick, all.setups.len(), bounds(&all).len()), (false, 11, 8));
+
+        let some = Options::parse(&["--only", "threads,pod,kube-runtime", "--quick"]).unwrap();
+        assert!(some.is_quick);
+        assert_eq!(Vec::from_iter(some.setups.iter().map(|setup| setup.name)), [KUBE, POD, THREADS]);
+        assert_eq!(bounds(&some).len(), 2, "the peak beside kube-runtime, and the growth on threads");
+    }
+
+    #[test]
+    fn unknown_side_or_option_is_refused() {
+        assert_eq!(Options::parse(&["--only", "lean,fat"]).unwrap_err(), r#"unknown side "fat""#);
+        assert_eq!(Options::parse(&["--only"]).unwrap_err(), r#"unknown options ["--only"]"#);
     }
 }

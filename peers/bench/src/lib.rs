@@ -10,7 +10,7 @@
 //! of one run, or on a number of bytes or objects. A few bounds are absolute times.
 //!
 //! Tables, bounds and result files are defined once, in this crate. [`cache`] measures the store and the work queue, and
-//! [`forms`], [`link`] and [`static_build`] a first sync. [`operator`], [`fleet`], [`crowd`] and
+//! [`link`] and [`static_build`] a first sync. [`forms`] adds the steady state. [`operator`], [`fleet`], [`crowd`] and
 //! [`handover`] measure whole controllers on a real API server, and [`exporter`] and [`many`] programs that only watch.
 //! [`webhook`] measures an admission server, and [`overload`] what an operator does to a cluster whose admission is slow.
 

@@ -9,7 +9,10 @@ use informer_peers::{
 };
 use std::process::ExitCode;
 
-const USAGE: &str = "usage: peers/run real-large|crowd|many [--quick]
+const USAGE: &str =
+    "usage: peers/run real-large [--quick] [--only client-go,client-go-lean,kube-runtime,pod,lean,threads,
+                                              one-arena,older,compact,indexed,projection]
+       peers/run crowd|many [--quick]
        peers/run cache|link|webhook
        peers/run exporter|static [--rounds N]
        peers/run operator [--apps N] [--rounds N] [--only ours,defaults,update,apply,floor] [--ours FILE] [--secrets N]
@@ -28,7 +31,7 @@ fn main() -> ExitCode {
 fn run(args: &[&str]) -> u8 {
     let quick = args.len() > 1;
     let measured = match args[..] {
-        ["real-large"] | ["real-large", "--quick"] => forms::build().map(|built| built.measure(quick)),
+        ["real-large", ..] => forms::Options::parse(&args[1..]).map_or_else(misused, run_forms),
         ["cache"] => cache::build().map(|built| cache::measure(&built)),
         ["link"] => link::build().map(|built| built.measure()),
         ["crowd"] | ["crowd", "--quick"] => crowd::build().map(|built| built.measure(quick)),
@@ -71,6 +74,10 @@ fn run(args: &[&str]) -> u8 {
 
 fn misused(error: String) -> Result<Result<Report, String>, Unbuilt> {
     Ok(Err(format!("{error}\n{USAGE}")))
+}
+
+fn run_forms(options: forms::Options) -> Result<Result<Report, String>, Unbuilt> {
+    Ok(forms::build(&options)?.measure(&options))
 }
 
 fn run_operator(options: operator::Options) -> Result<Result<Report, String>, Unbuilt> {

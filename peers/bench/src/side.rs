@@ -66,7 +66,7 @@ impl Figures {
         self.0.get(row).copied()
     }
 
-    /// Prints them and ends the process at once, as [`Outcome::print_and_exit`].
+    /// Prints them and exits without running destructors.
     ///
     /// # Panics
     ///
@@ -123,16 +123,6 @@ impl Outcome {
     pub fn settle(&mut self) {
         std::thread::sleep(REST);
         self.memory = Some(Memory::now());
-    }
-
-    /// Prints the outcome and exits without running destructors, because freeing gigabytes of objects is slow.
-    ///
-    /// # Panics
-    ///
-    /// If standard output is closed.
-    pub fn print_and_exit(&self) -> ! {
-        println!("{}", serde_json::to_string(self).expect("numbers"));
-        std::process::exit(0)
     }
 }
 

@@ -1,12 +1,15 @@
 // Command real is client-go's side of `peers/run real-large`: a typed shared informer of Pods with one handler.
 // It drops managedFields if PEERS_FORM is "lean" (peers/bench/src/forms.rs).
 //
-// It takes HOST:PORT OBJECTS, and prints one line of JSON (peers/bench/src/side.rs).
+// It takes HOST:PORT OBJECTS, and prints one line of JSON (peers/bench/src/side.rs). It then responds to each line on
+// standard input with the number of updates so far (peers/bench/src/forms/side.rs).
 package main
 
 import (
+	"bufio"
 	"log"
 	"os"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -64,8 +67,10 @@ func main() {
 			log.Fatalf("transform: %v", err)
 		}
 	}
+	var updates atomic.Int64
 	handler, err := pods.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc: func(object any) { _ = object.(*corev1.Pod) },
+		AddFunc:    func(object any) { _ = object.(*corev1.Pod) },
+		UpdateFunc: func(_, _ any) { updates.Add(1) },
 	})
 	if err != nil {
 		log.Fatalf("handler: %v", err)
@@ -86,4 +91,7 @@ func main() {
 	time.Sleep(side.Rest)
 	result.Memory = side.MemoryNow()
 	side.Print(result)
+	for requests := bufio.NewScanner(os.Stdin); requests.Scan(); {
+		side.Print(updates.Load())
+	}
 }

@@ -1,11 +1,14 @@
-//! Our informer on tokio with one handler, in the storage form that `PEERS_FORM` names. See `informer_peers::forms`.
+//! Our informer with one handler, in the storage form that `PEERS_FORM` names. See `informer_peers::forms`.
+//!
+//! The form `threads` is `lean` on `informer-blocking`. The others run on tokio.
 
-use informer_peers::forms::{FORM, kubeconfig};
+use informer_peers::forms::{FORM, count_update, is_in_turnovers, kubeconfig, serve};
 use informer_peers::meter::Meter;
 use informer_peers::side::{Outcome, Task, Work};
 use informer_tokio::objects::ForeignProtobuf;
 use informer_tokio::{
-    Client, Compact, Config, Factory, Informer, InformerSpec, LossyObjectMeta, Object, Resource, projection,
+    Cause, Client, Compact, Config, Factory, Informer, InformerSpec, Lister, LossyObjectMeta, Notification, Object,
+    Resource, projection,
 };
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi_0_28::api::core::v1::Pod as OlderPod;
@@ -25,6 +28,7 @@ fn main() {
     match std::env::var(FORM).expect(FORM).as_str() {
         "pod" => run(pods(), no_index, |pod| pod.spec.is_some()),
         "lean" => run(pods().without_managed_fields(), no_index, |pod| pod.spec.is_some()),
+        "threads" => run_on_threads(pods().without_managed_fields(), |pod| pod.spec.is_some()),
         "older" => run(older().without_managed_fields(), no_index, |pod| pod.spec.is_some()),
         "compact" => run(compact(), no_index, |pod| black_box(pod.unpack()).spec.is_some()),
         "indexed" => run(compact(), index_by_node, |pod| node(pod).is_some()),
@@ -43,34 +47,62 @@ fn node(pod: &Compact<Pod>) -> Option<String> {
     Some(pod.read::<Placement>().ok()?.spec.node_name)
 }
 
-fn run<T: Object>(spec: InformerSpec<T>, add_index: fn(&Informer<T>), read: fn(&T) -> bool) -> ! {
-    let task = Task::from_args();
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
-    let mut outcome = Outcome::default();
+fn config() -> Config {
+    Config::from_kubeconfig(kubeconfig().expect("a cluster"), None).expect("a kubeconfig")
+}
 
+fn handle<T>(event: &Notification<T>) {
+    if matches!(black_box(event), Notification::Updated { cause: Cause::Watch, .. }) {
+        count_update();
+    }
+}
+
+fn run<T: Object>(spec: InformerSpec<T>, add_index: fn(&Informer<T>), read: fn(&T) -> bool) -> ! {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
     let meter = Meter::start();
     let (_factory, pods) = runtime.block_on(async {
-        let config = Config::from_kubeconfig(kubeconfig().expect("a cluster"), None).expect("a kubeconfig");
-        let factory = Factory::new(Client::connect(config).expect("a client"));
+        let factory = Factory::new(Client::connect(config()).expect("a client"));
         let pods = factory.informer_with(spec);
         add_index(&pods);
-        let handler = pods.handle(|event| _ = black_box(event));
+        let handler = pods.handle(handle::<T>);
         factory.start();
         factory.synced(SYNC_TIMEOUT).await.expect("a complete list");
         assert!(handler.synced().await, "the handler has seen everything");
-        (factory, pods.lister())
+        (factory, pods)
     });
-    outcome.sync = Some(Work::of(&meter, task.objects));
+    after_sync(&meter, &pods.lister(), read)
+}
+
+fn run_on_threads(spec: InformerSpec<Pod>, read: fn(&Pod) -> bool) -> ! {
+    let meter = Meter::start();
+    let factory = informer_blocking::Factory::new(informer_blocking::Client::connect(config()).expect("a client"));
+    let pods = factory.informer_with(spec);
+    let handler = pods.handle(handle::<Pod>);
+    factory.start();
+    factory.synced(SYNC_TIMEOUT).expect("a complete list");
+    assert!(handler.wait_synced(SYNC_TIMEOUT).expect("a plain thread"), "the handler has seen everything");
+    after_sync(&meter, &pods.lister(), read)
+}
+
+/// `meter` was started before the sync.
+fn after_sync<T: Object>(meter: &Meter, pods: &Lister<T>, read: fn(&T) -> bool) -> ! {
+    let task = Task::from_args();
+    let mut outcome = Outcome { sync: Some(Work::of(meter, task.objects)), ..Outcome::default() };
     assert_eq!(pods.len(), task.objects, "all objects are in the cache");
     outcome.settle();
+    if !is_in_turnovers() {
+        outcome.reads = Some(measure_reads(pods, read));
+    }
+    serve(&outcome)
+}
 
-    let mut sample: Vec<_> = pods.list().iter().step_by(task.objects.div_ceil(READS)).cloned().collect();
+fn measure_reads<T: Object>(pods: &Lister<T>, read: fn(&T) -> bool) -> Work {
+    let mut sample: Vec<_> = pods.list().iter().step_by(pods.len().div_ceil(READS)).cloned().collect();
     sample.sort_by_cached_key(|pod| pod.uid().to_string()); // a random order
     let keys: Vec<_> = sample.iter().map(|pod| pod.key().to_key()).collect();
     let meter = Meter::start();
     assert!(keys.iter().all(|key| read(&pods.get(key).expect("a cached Pod"))));
-    outcome.reads = Some(Work::of(&meter, keys.len()));
-    outcome.print_and_exit()
+    Work::of(&meter, keys.len())
 }
 
 #[derive(Deserialize)]

@@ -83,7 +83,7 @@ pub mod informer {
     pub use crate::reflector::probe_budget::{ProbeBudget, SharedProbeBudget};
     pub use crate::reflector::rollback::{Relist, Rollbacks};
     pub use crate::reflector::tuning::tune_for_custom_source;
-    pub use crate::store::commit::{changes_namespaces, left_out};
+    pub use crate::store::commit::{changes_namespaces, grow_key_table, left_out, outgrows_key_table};
     pub use crate::store::index::build::{has_label_index, namespaced_store};
 }
 

@@ -18,6 +18,11 @@ impl<P: Copy + Eq> Positions<P> {
         self.0.len()
     }
 
+    /// How many more positions are sure to fit before the table is rebuilt.
+    pub(crate) fn room(&self) -> usize {
+        self.0.capacity() - self.0.len()
+    }
+
     #[inline]
     pub(crate) fn find(&self, hash: u64, has_key: impl FnMut(&P) -> bool) -> Option<P> {
         self.0.find(hash, has_key).copied()

@@ -88,16 +88,16 @@ pub fn build() -> Result<Programs, Unbuilt> {
     let [ours, kube] = build::watch_sides(["ours-exporter", "kube-runtime-exporter"])?;
     let go = build::go(CLIENT_GO, "client-go", "./cmd/exporter")?;
     let variants = [
-        Variant { name: THREADS, file: ours.clone(), argument: "threads" },
-        Variant { name: TOKIO, file: ours.clone(), argument: "tokio" },
-        Variant { name: SHARED, file: ours.clone(), argument: "shared" },
-        Variant { name: PLAIN, file: ours.clone(), argument: "plain" },
-        Variant { name: PAGES, file: ours, argument: "pages" },
-        Variant { name: CLIENT_GO, file: go.clone(), argument: "defaults" },
-        Variant { name: TUNED, file: go.clone(), argument: "tuned" },
-        Variant { name: STRUCT, file: go, argument: "struct" },
-        Variant { name: KUBE, file: kube.clone(), argument: "cache" },
-        Variant { name: FLOOR, file: kube, argument: "discard" },
+        Variant::with_private_copy(THREADS, &ours, "threads")?,
+        Variant::with_private_copy(TOKIO, &ours, "tokio")?,
+        Variant::with_private_copy(SHARED, &ours, "shared")?,
+        Variant::with_private_copy(PLAIN, &ours, "plain")?,
+        Variant::with_private_copy(PAGES, &ours, "pages")?,
+        Variant::with_private_copy(CLIENT_GO, &go, "defaults")?,
+        Variant::with_private_copy(TUNED, &go, "tuned")?,
+        Variant::with_private_copy(STRUCT, &go, "struct")?,
+        Variant::with_private_copy(KUBE, &kube, "cache")?,
+        Variant::with_private_copy(FLOOR, &kube, "discard")?,
     ];
     let name = "the Pod generator";
     Ok(Programs { variants, pods: Program { name, file: build::go(name, "client-go", "./cmd/pods")? } })

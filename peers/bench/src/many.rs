@@ -74,10 +74,10 @@ pub fn build() -> Result<Programs, Unbuilt> {
     let [ours, kube] = build::watch_sides(["ours-many", "kube-runtime-many"])?;
     let go = build::go("client-go", "client-go", "./cmd/many")?;
     let variants = [
-        Variant { name: "ours, tokio", file: ours.clone(), argument: "tokio" },
-        Variant { name: "ours, threads", file: ours, argument: "threads" },
-        Variant { name: "client-go", file: go.clone(), argument: "watch" },
-        Variant { name: "kube-runtime", file: kube, argument: "watch" },
+        Variant::with_private_copy("ours, tokio", &ours, "tokio")?,
+        Variant::with_private_copy("ours, threads", &ours, "threads")?,
+        Variant::with_private_copy("client-go", &go, "watch")?,
+        Variant::with_private_copy("kube-runtime", &kube, "watch")?,
     ];
     Ok(Programs { variants, writer: Program { name: "the writer of ConfigMaps", file: go } })
 }

@@ -1,11 +1,12 @@
 //! [`Process`]: a side that keeps running, and that the runner measures from outside.
 
+use crate::build::{Unbuilt, private_copy};
 use crate::cluster::Cluster;
 use crate::forms::CLUSTER;
 use crate::meter::{Memory, cpu_seconds_of, page_faults_of};
 use std::fs;
 use std::io::{BufRead, BufReader, Lines, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 /// A column's name, and the command of its side.
@@ -13,6 +14,13 @@ pub(crate) struct Variant {
     pub(crate) name: &'static str,
     pub(crate) file: PathBuf,
     pub(crate) argument: &'static str,
+}
+
+impl Variant {
+    /// A side that runs at the same time as others, and so needs a [`private_copy`] of its program.
+    pub(crate) fn with_private_copy(name: &'static str, file: &Path, argument: &'static str) -> Result<Self, Unbuilt> {
+        Ok(Variant { name, file: private_copy(file, argument)?, argument })
+    }
 }
 
 /// A running side. Dropping it kills the process.

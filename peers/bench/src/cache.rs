@@ -4,7 +4,7 @@
 //! Each [`Job`] is a separate process. It takes the arguments `JOB OBJECTS`, and prints one line of [`Figures`].
 
 use crate::build::{self, Unbuilt};
-use crate::report::Better::AtMost;
+use crate::report::Better::{self, AtLeast, AtMost};
 use crate::report::{Bound, Report, Row, Side};
 use crate::run::{Program, once, shuffled};
 use crate::side::Figures;
@@ -22,16 +22,27 @@ const ROUNDS: usize = 5;
 struct Quantity {
     id: &'static str,
     row: Row,
-    limit: f64,
+    limit: Better,
 }
 
-const QUANTITIES: [Quantity; 6] = [
-    Quantity { id: "get", row: Row { name: "get by key", unit: "ns" }, limit: 1.1 },
-    Quantity { id: "namespace", row: Row { name: "list 500 objects of a namespace", unit: "µs" }, limit: 0.02 },
-    Quantity { id: "update-0", row: Row { name: "update, no index", unit: "ns" }, limit: 0.75 },
-    Quantity { id: "update-3", row: Row { name: "update, 3 indexes", unit: "ns" }, limit: 0.45 },
-    Quantity { id: "cycle", row: Row { name: "work queue: add, get and done", unit: "ns" }, limit: 0.6 },
-    Quantity { id: "reconcile", row: Row { name: "CPU from an event to its reconcile", unit: "µs" }, limit: 1.45 },
+const QUANTITIES: [Quantity; 9] = [
+    Quantity { id: "get", row: Row { name: "get by key", unit: "ns" }, limit: AtMost(1.1) },
+    Quantity { id: "namespace", row: Row { name: "list a namespace of 500", unit: "µs" }, limit: AtMost(0.02) },
+    Quantity { id: "update-0", row: Row { name: "update, no index", unit: "ns" }, limit: AtMost(0.75) },
+    Quantity { id: "update-3", row: Row { name: "update, 3 indexes", unit: "ns" }, limit: AtMost(0.45) },
+    Quantity { id: "cycle", row: Row { name: "work queue: add, get and done", unit: "ns" }, limit: AtMost(0.6) },
+    Quantity {
+        id: "reconcile",
+        row: Row { name: "CPU from an event to its reconcile", unit: "µs" },
+        limit: AtMost(1.45),
+    },
+    Quantity { id: "relist", row: Row { name: "worst read during a relist", unit: "ms" }, limit: AtMost(0.1) },
+    Quantity { id: "additions", row: Row { name: "worst read during additions", unit: "ms" }, limit: AtMost(3.0) },
+    Quantity {
+        id: "one-key",
+        row: Row { name: "two threads read one key", unit: "million per s" },
+        limit: AtLeast(0.3),
+    },
 ];
 
 /// What one process measures.
@@ -45,9 +56,22 @@ pub enum Job {
     /// Feeds prebuilt objects to a synced informer, one per call, until two workers have reconciled them all. Every object
     /// has its own key, so no side saves work by merging.
     Reconcile,
+    /// One thread applies a list in which every object has changed, while another gets objects by key.
+    Relist,
+    /// One thread adds a fifth more objects, one per call, while another gets objects by key.
+    Additions,
+    /// Two threads get the same key. Nothing writes.
+    OneKey,
 }
 
-const JOBS: [(&str, Job); 3] = [("store", Job::Store), ("queue", Job::Queue), ("reconcile", Job::Reconcile)];
+const JOBS: [(&str, Job); 6] = [
+    ("store", Job::Store),
+    ("queue", Job::Queue),
+    ("reconcile", Job::Reconcile),
+    ("relist", Job::Relist),
+    ("additions", Job::Additions),
+    ("one-key", Job::OneKey),
+];
 
 impl Job {
     /// Reads the job and the number of objects from the arguments of this process.
@@ -59,7 +83,7 @@ impl Job {
         let mut args = std::env::args().skip(1);
         let job = args.next().and_then(|word| JOBS.into_iter().find_map(|(name, job)| (name == word).then_some(job)));
         let objects = args.next().and_then(|word| word.parse().ok());
-        job.zip(objects).expect("usage: SIDE store|queue|reconcile OBJECTS")
+        job.zip(objects).expect("usage: SIDE store|queue|reconcile|relist|additions|one-key OBJECTS")
     }
 }
 
@@ -95,7 +119,7 @@ pub fn measure(programs: &[Program]) -> Result<Report, String> {
         }
     }
     let bounds = QUANTITIES.iter().enumerate();
-    let bounds = bounds.map(|(at, it)| Bound::new(it.row.name, (OURS, at), (CLIENT_GO, at), AtMost(it.limit)));
+    let bounds = bounds.map(|(at, it)| Bound::new(it.row.name, (OURS, at), (CLIENT_GO, at), it.limit));
     Ok(Report {
         title: format!("cache: {OBJECTS} objects, {ROUNDS} rounds"),
         rows: QUANTITIES.map(|quantity| quantity.row).into(),

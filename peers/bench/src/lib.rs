@@ -30,6 +30,7 @@ mod options;
 pub mod overload;
 mod process;
 pub mod queue;
+pub mod readers;
 mod relay;
 pub mod report;
 pub mod run;

@@ -1,6 +1,7 @@
 //! Our side of `peers/run cache`. `informer_peers::cache` describes its jobs.
 
 mod queue;
+mod readers;
 mod store;
 mod tiny;
 
@@ -13,6 +14,9 @@ fn main() {
         (Job::Store, objects) => store::measure(objects),
         (Job::Queue, keys) => informer_peers::queue::cycle::<queue::Ours>(keys),
         (Job::Reconcile, objects) => queue::reconcile(objects),
+        (Job::Relist, objects) => readers::relist(objects),
+        (Job::Additions, objects) => readers::additions(objects),
+        (Job::OneKey, objects) => readers::one_key(objects),
     };
     figures.print_and_exit()
 }

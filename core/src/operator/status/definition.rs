@@ -146,4 +146,38 @@ mod tests {
         complete_definition(&mut again, false, &[]);
         assert_eq!(again, definition);
     }
+
+    /// The schema of the status after completing a definition with the schema `root`.
+    fn completed_status(root: &Value) -> Value {
+        let mut definition = json!({"spec": {"versions": [{"schema": {"openAPIV3Schema": root}}]}});
+        complete_definition(&mut definition, true, &[]);
+        definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["status"].take()
+    }
+
+    #[test]
+    fn default_status_is_added_only_if_the_schema_certainly_accepts_it() {
+        let ours = json!({"observedGeneration": 0});
+        let frozen = json!({"default": 1, "x-kubernetes-validations": [{"rule": "self == oldSelf"}]});
+        for (status, expected) in [
+            (json!({}), &ours),
+            (json!({"required": ["id"], "properties": {"id": {"default": 1}}}), &ours),
+            (json!({"required": ["conditions"]}), &json!({"observedGeneration": 0, "conditions": []})),
+            (json!({"default": {}}), &json!({})),
+            (json!({"required": ["id"]}), &Value::Null),
+            (json!({"required": ["conditions"], "properties": {"conditions": {"minItems": 1}}}), &Value::Null),
+            (json!({"properties": {"observedGeneration": {"minimum": 1}}}), &Value::Null),
+            (json!({"minProperties": 2}), &Value::Null),
+            (json!({"properties": {"id": frozen}}), &Value::Null),
+        ] {
+            assert_eq!(completed_status(&json!({"properties": {"status": status}}))["default"], *expected, "{status}");
+        }
+        assert_eq!(completed_status(&json!({"anyOf": [{"required": ["status"]}]}))["default"], Value::Null);
+    }
+
+    #[test]
+    fn undeclared_status_keeps_unknown_fields_if_its_object_does() {
+        let status = completed_status(&json!({KEEPS_UNKNOWN: true}));
+        assert_eq!([&status[KEEPS_UNKNOWN], &status["properties"]["conditions"]["items"][KEEPS_UNKNOWN]], [true, true]);
+        assert_eq!(completed_status(&json!({}))[KEEPS_UNKNOWN], Value::Null);
+    }
 }

@@ -13,7 +13,7 @@
 //! The *digest* is a hash of the status and its `managedFields`. If that of the cached parent is the same, its type
 //! hides nothing of the status, and nobody has written the status since that response.
 //!
-//! A merge patch changes the values, but owns only those that it changes. An apply, which `StatusWrite` calls a claim,
+//! A merge patch changes the values, but owns only those that it changes. An ownership apply
 //! changes no value and takes the ownership of the others. [`StatusWrite::next`] chooses by the last request:
 //!
 //! | After | Comes |
@@ -220,7 +220,7 @@ impl WriteStatus {
         let (request, state) = match self.write.next(&self.live, self.source) {
             StatusStep::Done => return State::Stored,
             StatusStep::Patch(patch) => (Request::PatchStatus(PatchFormat::Merge, patch), State::Patching),
-            StatusStep::Claim(claim) => (Request::PatchStatus(PatchFormat::Apply, claim), State::Applying),
+            StatusStep::Apply(body) => (Request::PatchStatus(PatchFormat::Apply, body), State::Applying),
         };
         self.remember_unsettled(machine);
         machine.send(request, state)
@@ -230,7 +230,7 @@ impl WriteStatus {
     /// `next` would take what the server has defaulted or pruned for a difference, and patch again.
     fn after_apply(&mut self, machine: &mut Machine<'_>) -> State {
         let follows_patch = self.source == StatusSource::Patch;
-        self.source = StatusSource::Claim;
+        self.source = StatusSource::Apply;
         if follows_patch { State::Stored } else { self.next(machine) }
     }
 

@@ -12,8 +12,8 @@ const KEEPS_UNKNOWN: &str = "x-kubernetes-preserve-unknown-fields";
 
 /// Gives each version the status subresource, the schema of the conditions, and printer columns for them.
 ///
-/// Deployers take an object without a status for ready. So if a controller raises `observedGeneration`, that starts at 0.
-/// `types` are those that the controllers decode the objects as.
+/// Deployers take an object without a status for ready. So if a controller raises `observedGeneration`, the status gets
+/// the default `{"observedGeneration": 0}`, provided that every schema and each of the controllers' `types` accepts it.
 pub fn complete_definition(definition: &mut Value, raises_generation: bool, types: &[Probe]) {
     let mut schemas = items(&definition["spec"]["versions"]).iter().map(|it| &it["schema"]["openAPIV3Schema"]);
     let gets_default =
@@ -22,13 +22,7 @@ pub fn complete_definition(definition: &mut Value, raises_generation: bool, type
     for version in versions.into_iter().flatten().filter(|version| version.is_object()) {
         object_at(version, &["subresources", "status"]);
         if let Some(root) = version.pointer_mut("/schema/openAPIV3Schema") {
-            // The server prunes inside a declared property, even if its container keeps unknown fields.
-            if root[KEEPS_UNKNOWN] == true && root["properties"]["status"].is_null() {
-                let conditions = json!({"items": {KEEPS_UNKNOWN: true}});
-                object_at(root, &["properties"])["status"] =
-                    json!({KEEPS_UNKNOWN: true, "properties": {"conditions": conditions}});
-            }
-            let status = object_at(root, &["properties", "status"]);
+            let status = declare_status(root);
             if gets_default {
                 status["default"] = default_status(status);
             }
@@ -36,6 +30,17 @@ pub fn complete_definition(definition: &mut Value, raises_generation: bool, type
         }
         version["additionalPrinterColumns"] = with_columns(items(&version["additionalPrinterColumns"])).into();
     }
+}
+
+/// Returns the schema of the status, which is added to `root` if it is missing.
+fn declare_status(root: &mut Value) -> &mut Value {
+    // The server prunes inside a declared property, even if its container keeps unknown fields.
+    if root[KEEPS_UNKNOWN] == true && root["properties"]["status"].is_null() {
+        let conditions = json!({"items": {KEEPS_UNKNOWN: true}});
+        object_at(root, &["properties"])["status"] =
+            json!({KEEPS_UNKNOWN: true, "properties": {"conditions": conditions}});
+    }
+    object_at(root, &["properties", "status"])
 }
 
 fn default_status(schema: &Value) -> Value {
@@ -61,15 +66,15 @@ fn is_default_complete(root: &Value, types: &[Probe]) -> bool {
 fn accepts_default_status(root: &Value) -> bool {
     const RULES: [&str; 6] = ["x-kubernetes-validations", "allOf", "anyOf", "oneOf", "not", "minProperties"];
     let status = &root["properties"]["status"];
-    // A rule with `oldSelf` may forbid changing a field from the default that it would get with our default status.
-    let is_frozen = |field: &Value| !field["default"].is_null() && field.to_string().contains("oldSelf");
+    let fields = &status["properties"];
+    let has_own_default = !status["default"].is_null();
     let needs_a_condition = items(&status["required"]).contains(&"conditions".into())
-        && status["properties"]["conditions"]["minItems"].as_u64() > Some(0);
-    status["default"].is_null()
-        && !needs_a_condition
-        && status["properties"]["observedGeneration"]["minimum"].as_f64().is_none_or(|minimum| minimum <= 0.0)
-        && RULES.iter().all(|rule| status[rule].is_null() && !root[rule].to_string().contains("status"))
-        && !members(&status["properties"]).any(|(_, field)| is_frozen(field))
+        && fields["conditions"]["minItems"].as_u64() > Some(0);
+    let forbids_zero = fields["observedGeneration"]["minimum"].as_f64() > Some(0.0);
+    let has_rule = RULES.iter().any(|rule| !status[rule].is_null() || root[rule].to_string().contains("status"));
+    // With our default status, a field would get its own default, which a rule with `oldSelf` may then freeze.
+    let may_freeze = members(fields).any(|(_, it)| !it["default"].is_null() && it.to_string().contains("oldSelf"));
+    !(has_own_default || needs_a_condition || forbids_zero || has_rule || may_freeze)
 }
 
 /// Adds `observedGeneration` and the conditions, as a map list.
@@ -96,7 +101,10 @@ pub(super) fn complete_status_schema(status: &mut Value) {
 
 /// `Ready` comes first and `Age` last. A column of the user's replaces the one of its name.
 fn with_columns(own: &[Value]) -> Vec<Value> {
-    let condition = |name: &str, type_: &str, member: &str| json!({"name": name, "type": "string", "jsonPath": format!(r#".status.conditions[?(@.type=="{type_}")].{member}"#)});
+    let condition = |name: &str, type_: &str, member: &str| {
+        let path = format!(r#".status.conditions[?(@.type=="{type_}")].{member}"#);
+        json!({"name": name, "type": "string", "jsonPath": path})
+    };
     let is_missing = |column: &Value| own.iter().all(|own| own["name"] != column["name"]);
     let first = [
         condition("Ready", "Ready", "status"),

@@ -1,5 +1,6 @@
 //! [`StatusOwnership`]: which status fields are a controller's, and the merge patch that sets and removes them.
 
+use super::RESERVED;
 use crate::operator::fieldset::{FieldCursor, FieldOwners};
 use crate::operator::json::{is_leaf, managed_fields, members, normalize};
 use crate::operator::view::{FieldsEntry, metadata};
@@ -36,15 +37,27 @@ impl<'a> StatusOwnership<'a> {
         self.is_tracked && self.cursor().ours.field_names().all(|name| name == "conditions")
     }
 
+    /// True if we own each stored value that `wanted` states.
+    pub(super) fn owns_all_of(&self, wanted: &Value) -> bool {
+        members(wanted).all(|(name, wanted)| owns_stated(self.cursor().field(name), wanted))
+    }
+
+    /// True if we own a field that `wanted` does not state, whether or not the cached type shows it.
+    pub(super) fn owns_more_than(&self, wanted: &Value) -> bool {
+        let mut names = self.cursor().ours.field_names().filter(|name| !RESERVED.contains(name));
+        names.any(|name| owns_unstated(self.cursor().field(name), &wanted[name]))
+    }
+
     /// The merge patch that sets the fields `wanted`, and removes the others that we own or that `previous` has.
+    ///
+    /// If the status is `{"a": 1, "b": 1, "c": 1}` and we own `b`, then wanting `{"a": 2}` gives `{"a": 2, "b": null}`.
     pub(super) fn patch(&self, wanted: &Value, previous: &Value) -> Map<String, Value> {
         self.patch_map(self.cursor(), wanted, previous)
     }
 
     fn patch_map(&self, at: FieldCursor<'_>, wanted: &Value, previous: &Value) -> Map<String, Value> {
-        // Every key of an atomic map is ours.
+        // `managedFields` list no keys of an atomic map. We have stated all that it has.
         let previous = if is_ours_as_a_whole(at) { at.live } else { previous };
-        // A key that is previous or ours, but is not wanted, is one that we no longer state.
         let stated = members(wanted).chain(members(previous)).map(|(name, _)| name.as_str());
         let mut patch = Map::new();
         for name in stated.chain(at.ours.field_names()).collect::<BTreeSet<_>>() {
@@ -68,23 +81,20 @@ impl<'a> StatusOwnership<'a> {
     }
 
     /// The merge patch that removes our part of a field that we no longer state. `None` if nothing is removed.
-    ///
-    /// | The live value, by the first row that fits | What is removed |
-    /// |---|---|
-    /// | Missing | Nothing |
-    /// | `managedFields` show no other owner | All of it |
-    /// | A scalar or a list | All of it, unless others own items in it and `previous` lacks it |
-    /// | A map | Our part of each key, and the map too if no key is left |
     fn remove(&self, at: FieldCursor<'_>, previous: &Value) -> Option<Value> {
         if at.live.is_null() {
             return None;
         }
-        if self.is_tracked && !at.others.owns_any() {
+        let is_only_ours = self.is_tracked && !at.others.owns_any();
+        if is_only_ours {
             return Some(Value::Null);
         }
+        // A merge patch removes a list only as a whole. One with items of others stays, unless we have stated it.
         if !at.live.is_object() {
-            return (!previous.is_null() || !has_foreign_parts(at)).then_some(Value::Null);
+            let stays = has_foreign_parts(at) && previous.is_null();
+            return if stays { None } else { Some(Value::Null) };
         }
+        // A shared map loses our keys, and goes with its last one.
         let patch = self.patch_map(at, &Value::Null, previous);
         if members(at.live).all(|(name, _)| patch.get(name).is_some_and(Value::is_null)) {
             return Some(Value::Null);
@@ -112,8 +122,9 @@ fn has_foreign_parts(at: FieldCursor<'_>) -> bool {
 }
 
 /// True if we own every part of the live value that `wanted` states.
-pub(super) fn owns_stated(at: FieldCursor<'_>, wanted: &Value) -> bool {
-    if wanted.is_null() || at.live.is_null() || is_ours_as_a_whole(at) {
+fn owns_stated(at: FieldCursor<'_>, wanted: &Value) -> bool {
+    let is_nothing_to_own = wanted.is_null() || at.live.is_null();
+    if is_nothing_to_own || is_ours_as_a_whole(at) {
         true
     } else if !at.ours.owns_any() {
         false
@@ -124,13 +135,14 @@ pub(super) fn owns_stated(at: FieldCursor<'_>, wanted: &Value) -> bool {
     }
 }
 
-/// True if we own a part of a field of ours that `wanted` does not state. A map or list that only holds the parts of
-/// others does not count.
-pub(super) fn owns_unstated(at: FieldCursor<'_>, wanted: &Value) -> bool {
-    if at.ours.field_names().next().is_none() {
-        return wanted.is_null() && !has_foreign_parts(at);
+/// True if `wanted` omits the value at `at`, which is in our set, or a field of ours in it.
+fn owns_unstated(at: FieldCursor<'_>, wanted: &Value) -> bool {
+    let owns_fields_in_it = at.ours.field_names().next().is_some();
+    if owns_fields_in_it {
+        return at.ours.field_names().any(|name| owns_unstated(at.field(name), &wanted[name]));
     }
-    at.ours.field_names().any(|name| owns_unstated(at.field(name), &wanted[name]))
+    // A map or list that only holds the parts of others does not count, because no patch would remove it.
+    wanted.is_null() && !has_foreign_parts(at)
 }
 
 fn normalized(value: &Value) -> Value {
@@ -147,7 +159,8 @@ pub(super) fn shape(value: &Value) -> Value {
     members(value).filter(|(_, member)| !member.is_null()).map(|(name, member)| (name.clone(), shape(member))).collect()
 }
 
-/// The parts of `live` that the [`shape`] `stated` has, or that the merge patch `patch` changes.
+/// The parts of `live` that the [`shape`] `stated` has, or that the merge patch `patch` changes. Of `{"a": 1, "b": 1,
+/// "c": 1}`, the shape `{"a": 0}` and the patch `{"b": null}` leave `{"a": 1, "b": 1}`.
 pub(super) fn project(live: &Value, stated: &Value, patch: &Value) -> Value {
     if !live.is_object() || !(stated.is_object() || patch.is_object()) {
         return live.clone();

@@ -3,11 +3,10 @@
 //! A reconciler edits the stored fields, and only its edits are written. So a reconcile that ends early cannot remove a
 //! field, such as the id of a resource outside the cluster.
 //!
-//! ```text
-//! cx.report:   fields ─► edit ─┬─► update ─► (the write) ─► saved
-//! set_status:  state ──────────┤
-//! a later reconcile:  rebase ──┘   only if an earlier reconcile has left unsaved fields
-//! ```
+//! 1. `cx.report` gets the [`fields`](StatusReport::fields), lets the reconciler change them, and adds that as an
+//!    [`edit`](StatusReport::edit). `set_status` calls [`state`](StatusReport::state) instead.
+//! 2. The library writes the [`update`](StatusReport::update), and marks the fields as [`saved`](StatusReport::saved).
+//! 3. If some are left unsaved, the next reconcile starts with a [`rebase`](StatusReport::rebase).
 //!
 //! A field is *unsaved* while its reported value differs from the stored one: before the write, after a failed write,
 //! or if the server has dropped the field because the CRD lacks it.
@@ -68,11 +67,12 @@ impl StatusReport {
             return Err("the library writes observedGeneration, and conditions go to report_condition".into());
         }
 
+        // `fields` has started the edits, so no status is needed here.
         let edits = self.start(&Value::Null);
         for (name, value) in &mut patch {
             keep_stored_items(value, &before[name], &edits.wanted[name]);
         }
-        // A default that the reconciler has left as it is gets stored too.
+        // A field that has no value yet is written whole, even if the reconciler has left its default as it is.
         for (name, value) in members(after) {
             if edits.wanted[name].is_null() && !RESERVED.contains(&name.as_str()) {
                 patch.insert(name.clone(), value.clone());
@@ -107,11 +107,12 @@ impl StatusReport {
         !self.has_unsaved_fields() && self.conditions.is_empty()
     }
 
-    /// Records that the fields of `written`, an earlier state of this report, are stored, except for `dropped`.
+    /// Records that the fields of `written` are stored, except for `dropped`. `written` is a copy of this report from
+    /// when the write began, so the edits since then stay unsaved.
     pub fn saved(&mut self, written: &StatusReport, dropped: DroppedFields) {
         if let (Some(edits), Some(written)) = (&mut self.edits, &written.edits) {
             edits.stored = written.wanted.clone();
-            // These keep their earlier values, and so stay unsaved.
+            // A field of which the server has dropped a part counts as not written at all.
             for name in dropped.members() {
                 remove(&mut edits.stored, name);
                 if let Some(before) = written.stored.get(name) {
@@ -154,16 +155,17 @@ impl StatusReport {
         self.unsaved_names().into_iter().find(|name| decoded[name].is_null() && !is_zero(&self.wanted()[name]))
     }
 
-    /// Moves the unsaved fields of an earlier reconcile onto the parent's current `status`, and forgets the rest. A
-    /// field that another replica has changed since keeps that replica's value, unless the server still drops a part
-    /// of that field.
+    /// Moves the unsaved fields of an earlier reconcile onto the parent's current `status`, and forgets the rest.
+    ///
+    /// We failed to change `id` from `a` to `b`. If `status` still has `a`, then `b` is still wanted. If it has `c`,
+    /// another replica has written that since, and `c` stays.
     pub fn rebase(&mut self, status: &Value) {
         let mut edits = Edits::new(status);
         let dropped = self.dropped.unset_in(status);
         let mut patch = self.unsaved_patch();
         patch.retain(|name, _| {
             let is_unchanged = edits.stored[name] == self.stored()[name];
-            // Our own write changes a field if the server stores a part of it, and drops another.
+            // Then the change is from our own write, of which the server has stored only a part.
             let is_partly_dropped = dropped.members().any(|member| member == name);
             is_unchanged || is_partly_dropped
         });
@@ -224,10 +226,12 @@ fn keep_stored_items(patch: &mut Value, seen: &Value, stored: &Value) {
     if seen == stored || items(seen).len() != items(stored).len() {
         return;
     }
+    // Each item as the reconciler saw it, with its stored form. Equal items are matched in their order.
     let mut unused: Vec<_> = items(seen).iter().zip(items(stored)).collect();
     for item in list {
         if let Some(index) = unused.iter().position(|(seen, _)| *seen == item) {
-            *item = unused.remove(index).1.clone();
+            let (_, stored) = unused.remove(index);
+            item.clone_from(stored);
         }
     }
 }

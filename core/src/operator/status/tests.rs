@@ -25,20 +25,20 @@ fn write(fields: Value, conditions: Vec<Condition>, cached: &Value) -> StatusWri
 
 /// The status in the merge patch; null if there is none.
 fn patch(mut write: StatusWrite, live: &Value) -> Value {
-    match write.next(live, StatusSource::Claim) {
+    match write.next(live, StatusSource::Apply) {
         StatusStep::Done => Value::Null,
         StatusStep::Patch(mut patch) => {
             assert_eq!(patch["metadata"], json!({"resourceVersion": "7"}));
             patch["status"].take()
         }
-        StatusStep::Claim(claim) => panic!("a second claim: {claim}"),
+        StatusStep::Apply(apply) => panic!("a second apply: {apply}"),
     }
 }
 
-/// The status in the claim; null if there is none.
-fn claim(mut write: StatusWrite, live: &Value) -> Value {
-    if let StatusStep::Claim(mut claim) = write.next(live, StatusSource::Read) {
-        claim["status"].take()
+/// The status in the apply; null if there is none.
+fn apply(mut write: StatusWrite, live: &Value) -> Value {
+    if let StatusStep::Apply(mut apply) = write.next(live, StatusSource::Read) {
+        apply["status"].take()
     } else {
         Value::Null
     }
@@ -63,20 +63,20 @@ fn status_removes_only_the_fields_that_this_controller_owns() {
 }
 
 #[test]
-fn status_claim_has_the_stored_values_of_stated_and_dropped_fields() {
+fn status_ownership_apply_has_the_stored_values_of_stated_and_dropped_fields() {
     let status =
         json!({"observedGeneration": 1, "same": 1, "changed": 1, "dropped": 1, "theirs": 1, "map": {"a": 1, "b": 1}});
     let others = json!({"f:same": {}, "f:changed": {}, "f:theirs": {}, "f:map": {"f:a": {}, "f:b": {}}});
     let live = object(status, json!({"f:dropped": {}}), others);
     let fields = json!({"same": 1, "changed": 2, "new": 1, "map": {"a": 1}});
     assert_eq!(
-        claim(write(fields, vec![], &live), &live),
+        apply(write(fields, vec![], &live), &live),
         json!({"same": 1, "changed": 1, "dropped": 1, "map": {"a": 1}})
     );
 }
 
 #[test]
-fn status_is_not_claimed_after_a_restart_unless_it_was_never_ours() {
+fn status_gets_no_ownership_apply_after_a_restart_unless_it_was_never_ours() {
     let status = json!({"observedGeneration": 2, "error": "x"});
     let legacy = json!({"f:error": {}});
     let fields = json!({"error": "x"});
@@ -92,7 +92,7 @@ fn status_is_not_claimed_after_a_restart_unless_it_was_never_ours() {
     }
     let restored = object(status, Value::Null, legacy);
     assert!(!write(fields.clone(), vec![], &restored).is_settled(&restored));
-    assert_eq!(claim(write(fields.clone(), vec![], &restored), &restored), fields);
+    assert_eq!(apply(write(fields.clone(), vec![], &restored), &restored), fields);
 }
 
 #[test]

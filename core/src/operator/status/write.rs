@@ -13,7 +13,7 @@
 //! has. That records the other stated fields in `managedFields`, so that a later process can remove them once they are
 //! no longer stated.
 
-use super::fields::{StatusOwnership, owns_stated, owns_unstated, project, shape};
+use super::fields::{StatusOwnership, project, shape};
 use super::update::{StatusFields, StatusUpdate};
 use super::{DroppedFields, RESERVED};
 use crate::object::Resource;
@@ -27,36 +27,13 @@ use serde_json::{Map, Value, json};
 pub struct StatusWrite {
     pub(super) update: StatusUpdate,
     now: String,
-    previous: PreviousFields,
+    /// The [`shape`] of the fields that the controller has stated before, as far as `managedFields` may not show them.
+    /// Those that it no longer states are removed. `None` in the first write of a process, until `next` has guessed it.
+    previous: Option<Value>,
     /// The cached object has `managedFields`.
-    is_cache_tracked: bool,
-    /// Since this process last wrote, the stated field names have changed, or `managedFields` were erased.
-    is_ownership_outdated: bool,
-    /// The server's status was seen to differ from the update.
-    has_seen_difference: bool,
-}
-
-/// What shows the fields that the controller stated before, in addition to `managedFields`. Those of them that it no
-/// longer states are removed.
-enum PreviousFields {
-    /// This process has not stated the fields before, and [`StatusWrite::next`] has yet to choose the case.
-    Undecided,
-    /// The [`shape`] of what this process stated last.
-    Remembered(Value),
-    /// The [`shape`] of what an earlier process is taken to have stated.
-    Guessed(Value),
-    /// Only `managedFields` count.
-    FromManagedFields,
-}
-
-impl PreviousFields {
-    /// Null if no field is known.
-    fn shape(&self) -> &Value {
-        match self {
-            PreviousFields::Remembered(shape) | PreviousFields::Guessed(shape) => shape,
-            PreviousFields::Undecided | PreviousFields::FromManagedFields => &Value::Null,
-        }
-    }
+    cache_has_entries: bool,
+    /// The status was seen to differ from the update, or ownership has changed since this process last wrote.
+    has_change: bool,
 }
 
 /// The fields of the last successful update of an object in this process, in case `managedFields` lack them.
@@ -65,27 +42,24 @@ pub struct StatedFields {
     /// The fields' [`shape`], as text because one is kept for every object.
     shape: Box<str>,
     /// The cached object had `managedFields`.
-    was_tracked: bool,
+    had_entries: bool,
 }
 
 /// The request that an object is the response to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StatusSource {
-    /// A read.
     Read,
-    /// A [`StatusStep::Claim`]. If the server has rejected that, the object is the one from before it.
-    Claim,
-    /// A [`StatusStep::Patch`].
+    /// A [`StatusStep::Apply`]. If the server has rejected that, the object is the one from before it.
+    Apply,
     Patch,
 }
 
 /// What to do next. Requests go to the status subresource.
 #[derive(Debug, PartialEq, Eq)]
 pub enum StatusStep {
-    /// Nothing.
     Done,
     /// Send this ownership apply, with force.
-    Claim(Value),
+    Apply(Value),
     /// Send this merge patch.
     Patch(Value),
 }
@@ -93,14 +67,14 @@ pub enum StatusStep {
 impl StatusWrite {
     /// Prepares the write of `update` to the object `cached`. `now` is in RFC 3339 format.
     pub fn new(update: StatusUpdate, last: Option<&StatedFields>, cached: &Value, now: String) -> Self {
-        let remembered: Option<Value> = last.and_then(|last| serde_json::from_str(&last.shape).ok());
-        let is_cache_tracked = !managed_fields(cached).is_empty();
-        let is_ownership_outdated = update.fields.replacement().is_some_and(|fields| {
-            let has_lost_tracking = last.is_some_and(|last| last.was_tracked) && !is_cache_tracked;
-            has_lost_tracking || remembered.as_ref().is_some_and(|remembered| *remembered != shape(fields))
+        let previous: Option<Value> = last.and_then(|last| serde_json::from_str(&last.shape).ok());
+        let cache_has_entries = !managed_fields(cached).is_empty();
+        let has_change = update.fields.replacement().is_some_and(|fields| {
+            let were_entries_erased = last.is_some_and(|last| last.had_entries) && !cache_has_entries;
+            let states_other_names = previous.as_ref().is_some_and(|previous| *previous != shape(fields));
+            were_entries_erased || states_other_names
         });
-        let previous = remembered.map_or(PreviousFields::Undecided, PreviousFields::Remembered);
-        StatusWrite { update, now, previous, is_cache_tracked, is_ownership_outdated, has_seen_difference: false }
+        StatusWrite { update, now, previous, cache_has_entries, has_change }
     }
 
     /// True if `cached` shows that nothing has to be sent. It must not be older than this controller's last write.
@@ -108,9 +82,9 @@ impl StatusWrite {
         let ownership = StatusOwnership::of(cached, &self.update.manager);
         // Without `managedFields`, any field in the status could be one that this controller no longer wants.
         let possibly_ours = if ownership.is_tracked { &Value::Null } else { &cached["status"] };
-        let may_write = self.has_change()
+        let may_write = self.has_change
             || !self.patch_with(cached, &ownership, possibly_ours).is_empty()
-            || self.owns_unstated_field(&ownership)
+            || self.update.fields.replacement().is_some_and(|fields| ownership.owns_more_than(fields))
             || self.update.conditions.may_hide_removal(cached, &ownership)
             || self.needs_ownership(&ownership);
         !may_write
@@ -120,20 +94,20 @@ impl StatusWrite {
     pub fn next(&mut self, live: &Value, source: StatusSource) -> StatusStep {
         let ownership = StatusOwnership::of(live, &self.update.manager);
         let patch = match source {
-            StatusSource::Read | StatusSource::Claim => {
-                if matches!(self.previous, PreviousFields::Undecided) {
-                    self.previous = self.guess_previous_fields(live, &ownership);
+            StatusSource::Read | StatusSource::Apply => {
+                if self.previous.is_none() {
+                    self.previous = Some(self.guess_previous_fields(live, &ownership));
                 }
                 self.patch(live, &ownership)
             }
             // What still differs is what the server defaults or prunes.
             StatusSource::Patch => Map::new(),
         };
-        self.has_seen_difference |= !patch.is_empty();
+        self.has_change |= !patch.is_empty();
 
-        // A claim never follows a claim, so one that the server rejects is not repeated forever.
-        if source != StatusSource::Claim && self.needs_ownership(&ownership) {
-            StatusStep::Claim(self.ownership_apply(live, patch))
+        // An apply never follows an apply, so one that the server rejects is not repeated forever.
+        if source != StatusSource::Apply && self.needs_ownership(&ownership) {
+            StatusStep::Apply(self.ownership_apply(live, patch))
         } else if patch.is_empty() {
             StatusStep::Done
         } else {
@@ -156,7 +130,7 @@ impl StatusWrite {
     /// What to pass to the next write if this one succeeds. `None` unless it replaces the controller's fields.
     pub fn stated_fields(&self) -> Option<StatedFields> {
         let fields = self.update.fields.replacement()?;
-        Some(StatedFields { shape: shape(fields).to_string().into(), was_tracked: self.is_cache_tracked })
+        Some(StatedFields { shape: shape(fields).to_string().into(), had_entries: self.cache_has_entries })
     }
 
     /// The stated fields that `stored` lacks, which is the object of `resource` after the last request.
@@ -166,7 +140,7 @@ impl StatusWrite {
 
     /// The merge patch of the status of `live`.
     pub(super) fn patch(&self, live: &Value, ownership: &StatusOwnership<'_>) -> Map<String, Value> {
-        self.patch_with(live, ownership, self.previous.shape())
+        self.patch_with(live, ownership, self.previous.as_ref().unwrap_or(&Value::Null))
     }
 
     /// The merge patch of the status of `object`, if the controller has stated the fields in `previous` before.
@@ -194,29 +168,25 @@ impl StatusWrite {
         patch
     }
 
-    /// Guesses only if there are no `managedFields`, and the spec has changed since an earlier process wrote the
-    /// status. All keys of the stated maps then count as this controller's. So if it now states `{"zones": {"a": 1}}`,
-    /// a stored `zones.b` is removed, and a stored `url` stays.
-    fn guess_previous_fields(&self, live: &Value, ownership: &StatusOwnership<'_>) -> PreviousFields {
+    /// The [`shape`] of what an earlier process may have stated: all keys of the maps that we state now. If we state
+    /// `{"zones": {"a": 1}}`, a stored `zones.b` is thus removed, and a stored `url` stays.
+    ///
+    /// Null if there are `managedFields`, which need no guess, or if the spec has not changed since that process wrote.
+    fn guess_previous_fields(&self, live: &Value, ownership: &StatusOwnership<'_>) -> Value {
         let status = &live["status"];
         let has_spec_changed = !status["observedGeneration"].is_null() && self.update.changes_generation(live);
         if ownership.is_tracked || !has_spec_changed {
-            return PreviousFields::FromManagedFields;
+            return Value::Null;
         }
-        let stated = members(self.update.fields.json());
-        PreviousFields::Guessed(stated.map(|(name, _)| (name.clone(), shape(&status[name]))).collect())
-    }
-
-    fn has_change(&self) -> bool {
-        self.is_ownership_outdated || self.has_seen_difference
+        members(self.update.fields.json()).map(|(name, _)| (name.clone(), shape(&status[name]))).collect()
     }
 
     /// True if an ownership apply is due. Once we own some field, it waits for a change, so that a restart or an
     /// upgrade costs no request.
     fn needs_ownership(&self, ownership: &StatusOwnership<'_>) -> bool {
         let Some(fields) = self.update.fields.replacement() else { return false };
-        let is_due = self.has_change() || ownership.shows_no_field_of_ours();
-        is_due && members(fields).any(|(name, wanted)| !owns_stated(ownership.cursor().field(name), wanted))
+        let is_due = self.has_change || ownership.shows_no_field_of_ours();
+        is_due && !ownership.owns_all_of(fields)
     }
 
     /// The apply that takes ownership of the stated fields of `live`, and changes no value.
@@ -229,13 +199,5 @@ impl StatusWrite {
         let metadata = metadata(live);
         let metadata = json!({"name": metadata.stated_name(), "resourceVersion": metadata.resource_version()});
         json!({"apiVersion": live["apiVersion"], "kind": live["kind"], "metadata": metadata, "status": status})
-    }
-
-    /// True if this controller owns a field that it does not state, whether or not the cached type shows it.
-    fn owns_unstated_field(&self, ownership: &StatusOwnership<'_>) -> bool {
-        let Some(fields) = self.update.fields.replacement() else { return false };
-        let status = ownership.cursor();
-        let mut names = status.ours.field_names().filter(|name| !RESERVED.contains(name));
-        names.any(|name| owns_unstated(status.field(name), &fields[name]))
     }
 }

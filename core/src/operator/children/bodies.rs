@@ -8,7 +8,7 @@
 //! | The fingerprint, which stays in memory | no | yes | no |
 
 use super::coverage::is_built_in;
-use super::marker::{ANNOTATION, CREATE_ONLY_HASH, Marker};
+use super::marker::{ANNOTATION, CREATE_ONLY_HASH, Marker, content_hash};
 use super::parent::Parent;
 use super::policy::{Lifetime, Policy};
 use super::release::Released;
@@ -44,6 +44,11 @@ impl Bodies {
 
     pub(super) fn create(&self) -> &Value {
         self.create.as_ref().unwrap_or(&self.update)
+    }
+
+    /// The content hash in the marker.
+    pub(super) fn hash(&self) -> u64 {
+        content_hash(&self.update).unwrap_or(0)
     }
 
     /// Returns the fingerprint.

@@ -44,7 +44,7 @@ pub(super) enum Coverage {
 impl Coverage {
     const LOST: Coverage = Coverage::Lost(Vec::new());
 
-    /// Prepends an element to the path of a lost field.
+    /// Prepends an element to the path of a lost field. It is built lazily, because most fields are not lost.
     fn below(mut self, element: impl FnOnce() -> String) -> Self {
         if let Coverage::Lost(path) = &mut self {
             path.insert(0, element());
@@ -73,9 +73,9 @@ pub(super) fn coverage(body: &Value, live: &Value, manager: &str) -> Coverage {
     of_metadata.below(|| field_element("metadata")).max(of_contents)
 }
 
-/// If others have entries, we have lost every field. If nobody has one, a cache may have removed them.
+/// We have no entry. If others have one, we have lost every field. If nobody has one, a cache may have removed them.
 fn coverage_without_entry(body: &Value, live: &Value) -> Coverage {
-    // Labels and annotations do not change the generation, which decides doubtful cases.
+    // The generation settles a doubtful case, but an edit of labels or annotations does not raise it. So compare those.
     let matches =
         |part: &str| members(&body["metadata"][part]).all(|(name, value)| live["metadata"][part][name] == *value);
     let may_match = managed_fields(live).is_empty() && matches("labels") && matches("annotations");
@@ -118,8 +118,10 @@ impl Check {
         cases.max().unwrap_or(Coverage::Complete)
     }
 
-    /// We own the value as a leaf. For a map that has two meanings: it is atomic and intact, or it has no schema and
-    /// all of its keys have left our set. So each stated key is looked up.
+    /// We own the value as a leaf. A scalar or a list is then intact, and so is an atomic map.
+    ///
+    /// But a map without a schema also becomes a leaf if it loses all of our keys. We state `{"a": 1}`, and another
+    /// client sets `a` to 2: our set has `{}`, and theirs has `a`. So each stated key is looked up.
     fn leaf(self, at: FieldCursor<'_>, stated: &Value) -> Coverage {
         let check_key = |(name, value): (&String, &Value)| {
             if at.others.field(name).owns_any() {
@@ -137,8 +139,8 @@ impl Check {
     }
 
     /// We state `[]`, and our set lacks it. That is normal for a keyed list, which is in no set while it is empty.
-    /// An atomic list that another client has replaced is a leaf in that client's set.
     fn empty_list(self, at: FieldCursor<'_>) -> Coverage {
+        // Only an atomic list is a leaf in a set.
         let is_replaced = at.others.is_leaf();
         match at.live.as_array() {
             Some(list) if is_replaced && !list.is_empty() => Coverage::LOST,
@@ -148,28 +150,33 @@ impl Check {
     }
 
     /// The worst case among the items of a list whose items have keys, including their order.
+    ///
+    /// The stated `{"port": 53}` has the key `{"port": 53, "protocol": "TCP"}` in our set, which finds the live item.
     fn keyed_list(self, at: FieldCursor<'_>, stated: &[Value]) -> Coverage {
-        // Each stated item leads to its key in our set, and that key to a live item. Their positions should ascend.
         let owned = at.ours.list_keys();
-        let live_positions = pair(&owned.keys, items(at.live), &owned.names);
-        let mut worst = Coverage::Complete;
-        let mut previous_position = None;
-        for (item, key_index) in stated.iter().zip(pair(stated, &owned.keys, &owned.names)) {
-            let Some(key_index) = key_index else { return Coverage::LOST };
-            let position = live_positions[key_index];
-            let of_order = match position {
-                // The cache lacks the item, so a new order would not show.
-                None if stated.len() > 1 => Coverage::Unverified,
-                Some(_) if position < previous_position => Coverage::Doubtful,
-                None | Some(_) => Coverage::Complete,
-            };
-            previous_position = position;
+        let key_of_item = pair(stated, &owned.keys, &owned.names);
+        let position_of_key = pair(&owned.keys, items(at.live), &owned.names);
 
-            let element = owned.elements[key_index];
+        let mut worst = Coverage::Complete;
+        let mut positions = Vec::new();
+        for (item, key) in stated.iter().zip(key_of_item) {
+            let Some(key) = key else { return Coverage::LOST };
+            let element = owned.elements[key];
+            let position = position_of_key[key];
             let live = position.map_or(&Value::Null, |position| &at.live[position]);
-            let of_item = self.value(at.item(element, live), item).below(|| element.into());
-            worst = worst.max(of_order).max(of_item);
+            worst = worst.max(self.value(at.item(element, live), item).below(|| element.into()));
+            positions.push(position);
         }
-        worst
+        worst.max(coverage_of_order(&positions))
     }
+}
+
+/// `positions` has the live position of each stated item, or `None` if the cache lacks the item.
+fn coverage_of_order(positions: &[Option<usize>]) -> Coverage {
+    let of_neighbours = positions.windows(2).map(|neighbours| match neighbours {
+        [Some(first), Some(second)] if first < second => Coverage::Complete,
+        [Some(_), Some(_)] => Coverage::Doubtful,
+        _ => Coverage::Unverified,
+    });
+    of_neighbours.max().unwrap_or(Coverage::Complete)
 }

@@ -1,6 +1,6 @@
 //! [`Desired`]: a child that has been checked, and completed with its namespace, owner reference and marker.
 //!
-//! What is sent also depends on the stored child. It is kept in a [`Rendered`], which `render_for` replaces.
+//! What is sent also depends on the stored child. It is kept in a [`Rendered`], the only part that a call changes.
 
 use super::bodies::{Bodies, is_aggregated, is_secret};
 use super::child::{Child, Dependents, Options};
@@ -12,7 +12,7 @@ use super::note::NOTE_PREFIX;
 use super::parent::Parent;
 use super::policy::{Lifetime, Policy, Updates};
 use super::release::Released;
-use super::render::{Baseline, Rendered, Renderer};
+use super::render::Rendered;
 use crate::object::{Key, Resource};
 use crate::operator::json::{items, members, normalize, normalize_numbers, remove, text};
 use crate::operator::view::{MetadataView, WorkloadView, metadata, type_of};
@@ -60,7 +60,7 @@ pub struct Desired {
     pub(super) named_fields: Vec<ImmutableField>,
     /// `None` unless the child has a tracking key or a note of its parent.
     pub(super) inherited: Option<Inherited>,
-    rendered: Rendered,
+    pub(super) rendered: Rendered,
 }
 
 impl Desired {
@@ -90,9 +90,8 @@ impl Desired {
         let named_fields = named_fields(&body, &child.options)?;
         let with_inherited_keys = (!inherited_keys.is_empty()).then(|| body.clone());
         let (bodies, fingerprint) = Bodies::new(body, policy, &released, parent);
-        let rendered = Rendered::new(bodies);
         let inherited =
-            with_inherited_keys.map(|object| Inherited { keys: inherited_keys, object, content_hash: rendered.hash() });
+            with_inherited_keys.map(|object| Inherited { keys: inherited_keys, object, content_hash: bodies.hash() });
         let desired = Desired {
             key,
             fingerprint: fingerprint?,
@@ -103,27 +102,9 @@ impl Desired {
             ttl,
             named_fields,
             inherited,
-            rendered,
+            rendered: Rendered::new(bodies),
         };
         Ok((desired, resource))
-    }
-
-    /// Makes the bodies fit `baseline`.
-    pub(super) fn render_for(&mut self, parent: &Parent, baseline: Baseline<'_>) {
-        if let Some(rendered) = self.renderer(parent).render(baseline) {
-            self.rendered = rendered;
-        }
-    }
-
-    pub(super) fn renderer<'a>(&'a self, parent: &'a Parent) -> Renderer<'a> {
-        Renderer {
-            parent,
-            policy: self.policy,
-            released: &self.released,
-            inherited: self.inherited.as_ref(),
-            selector: self.selector.as_ref(),
-            current: &self.rendered,
-        }
     }
 
     /// Makes updates apply the `body` of a repair, until the child is rendered anew. A new object does not get it.
@@ -147,18 +128,17 @@ impl Desired {
 
     /// The fields that an update applies.
     pub(super) fn body(&self) -> &Value {
-        self.rendered.body()
+        self.rendered.repaired.as_ref().unwrap_or(self.stated())
     }
 
-    /// Like [`body`](Self::body), but without the values that a repair has taken from the stored object. It is from the
-    /// current rendering, so after `render_for` its tracking keys may differ from those that the reconciler passed.
+    /// Like [`body`](Self::body), but without the values that a repair has taken from the stored object.
     pub(super) fn stated(&self) -> &Value {
         &self.rendered.bodies.update
     }
 
     /// The content hash in its marker, which is 0 for a create-only child.
     pub fn hash(&self) -> u64 {
-        self.rendered.hash()
+        self.rendered.bodies.hash()
     }
 
     pub(super) fn is_create_only(&self) -> bool {

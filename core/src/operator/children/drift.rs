@@ -1,16 +1,8 @@
 //! [`Drift`]: whether a stored child still has the desired contents.
 //!
 //! Another marker is certain drift. With the same marker, `managedFields` show whether we still own what we apply,
-//! which is the [`Coverage`]. Where they leave that open, the generation of the last [`Verified`] state decides:
-//!
-//! | Coverage | Same generation | Unknown | Other generation |
-//! |---|---|---|---|
-//! | `Complete` | none | none | none |
-//! | `Unverified` | none | none | likely |
-//! | `Doubtful` | none | likely | likely |
-//! | `Lost` | certain | certain | certain |
-//!
-//! The values of a Secret are compared too.
+//! which is the [`Coverage`]. Where they leave that open, the generation of the last [`Verified`] state decides. The
+//! values of a Secret are compared too.
 
 use super::coverage::{Coverage, coverage};
 use super::desired::Desired;
@@ -38,13 +30,6 @@ pub(super) struct Verified {
     pub(super) generation: Option<i64>,
 }
 
-/// How the generation of an object compares with that of a state that matched the same desired body.
-enum Generation {
-    Same,
-    Unknown,
-    Other,
-}
-
 impl Desired {
     /// Compares the marker, and then the contents.
     pub(super) fn drift(&self, parent: &Parent, live: &Value, verified: Option<Verified>) -> Drift {
@@ -55,17 +40,14 @@ impl Desired {
             return Drift::None;
         }
         let verified = verified.filter(|then| then.fingerprint == self.fingerprint);
-        let generation = match verified.and_then(|then| then.generation) {
-            Some(then) if metadata(live).generation() == Some(then) => Generation::Same,
-            Some(_) => Generation::Other,
-            None => Generation::Unknown,
-        };
-        let drift = match (coverage(self.body(), live, &parent.manager), generation) {
-            (Coverage::Lost(_), _) => return Drift::Certain,
-            (Coverage::Complete, _) | (_, Generation::Same) | (Coverage::Unverified, Generation::Unknown) => {
-                Drift::None
-            }
-            (Coverage::Unverified, Generation::Other) | (Coverage::Doubtful, _) => Drift::Likely,
+        let verified_generation = verified.and_then(|then| then.generation);
+        let is_same_generation = verified_generation.is_some() && verified_generation == metadata(live).generation();
+        let is_other_generation = verified_generation.is_some() && !is_same_generation;
+        let drift = match coverage(self.body(), live, &parent.manager) {
+            Coverage::Lost(_) => return Drift::Certain,
+            Coverage::Doubtful if !is_same_generation => Drift::Likely,
+            Coverage::Unverified if is_other_generation => Drift::Likely,
+            Coverage::Doubtful | Coverage::Unverified | Coverage::Complete => Drift::None,
         };
         match self.changed_secret_key(live) {
             Some(key) if live["data"][key].is_string() => Drift::Certain,

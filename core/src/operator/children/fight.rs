@@ -69,8 +69,8 @@ impl fmt::Display for Rival {
 }
 
 impl Desired {
-    /// True if this controller's field manager has applied other contents. `kubectl rollout undo` also brings back another
-    /// marker, but then owns it.
+    /// True if our field manager has applied other contents for this parent, as another installation does. A marker with
+    /// another hash does not show that alone, because `kubectl rollout undo` brings one back. So we must also own it.
     pub(super) fn is_overwritten(&self, parent: &Parent, live: &Value) -> bool {
         let owns_marker = |entry: FieldsEntry<'_>| {
             FieldSet(entry.metadata_fields()).field("annotations").field(ANNOTATION).owns_any()
@@ -88,24 +88,27 @@ impl Desired {
             let lease = metadata(live).annotation(LEASE_ANNOTATION).and_then(|record| record.strip_prefix("1 "));
             return Rival { client: Client::Installation(lease.map(String::from)), action: "changes it".into() };
         }
-        let path = match (coverage(self.body(), live, &parent.manager), self.changed_secret_key(live)) {
-            (Coverage::Lost(path), _) if !self.is_create_only() => path,
-            (_, Some(key)) if !self.is_create_only() => [field_element("data"), field_element(key)].into(),
-            _ => Vec::new(),
-        };
+        let path = self.changed_path(parent, live).unwrap_or_default();
         let entries = metadata(live).managed_fields();
         Rival::at(&path, entries.filter(|entry| !entry.is_apply_of(&parent.manager) && !entry.is_for_status()))
+    }
+
+    /// The path elements of a field that another client has changed, if that is known.
+    fn changed_path(&self, parent: &Parent, live: &Value) -> Option<Vec<String>> {
+        if self.is_create_only() {
+            return None;
+        }
+        if let Coverage::Lost(path) = coverage(self.body(), live, &parent.manager) {
+            return Some(path);
+        }
+        self.changed_secret_key(live).map(|key| [field_element("data"), field_element(key)].into())
     }
 }
 
 impl Rival {
     /// Finds who has changed the field at the path elements `path`: the latest of the entries `others` that owns it.
     pub(in crate::operator) fn at<'a>(path: &[String], others: impl Iterator<Item = FieldsEntry<'a>>) -> Rival {
-        let owns_field = |entry: &FieldsEntry<'_>| {
-            // The owner of an atomic value owns everything in it.
-            let root = FieldSet(entry.fields());
-            path.iter().fold(root, |set, element| if set.is_leaf() { set } else { set.child(element) }).owns_any()
-        };
+        let owns_field = |entry: &FieldsEntry<'_>| FieldSet(entry.fields()).covers(path);
         // A client that removes a field leaves no entry for it.
         let writer = others.filter(owns_field).max_by_key(|entry| entry.time().text().unwrap_or_default());
         let field = if path.is_empty() { "it".into() } else { describe(path) };
@@ -150,7 +153,9 @@ impl Rewrites {
         writes.count = writes.count.saturating_add(1);
         writes.last = now;
         writes.is_delay_skipped = false;
+
         let Some(rival) = rival else {
+            // New contents end any fight over the old ones.
             writes.rivals.clear();
             writes.repeats = 0;
             return writes;
@@ -178,12 +183,15 @@ impl Rewrites {
         Some(FIRST_DELAY.saturating_mul(2u32.saturating_pow(doublings)).min(MAX_DELAY))
     }
 
-    /// Names the two installations that fight over the child, and says when that is over unless the other writes again.
-    /// Both get the same text, so that they do not fight over the status too.
+    /// Names the two installations that fight over the child, and says how long the fight counts as going on.
+    ///
+    /// If our delay is 2 s, it is over 5 s after our last write. The other installation would have written again by
+    /// then, even if its own delay is one doubling ahead.
     pub(crate) fn installations(&self, now: Time, own_lease: Option<&Key>) -> Option<(String, Duration)> {
         let Client::Installation(other) = &self.rival()?.client else { return None };
-        // The other delays its corrections too, and may be one doubling ahead.
-        let left = (2 * (self.full_delay()? + FIRST_DELAY)).checked_sub(now.since(self.last))?;
+        let quiet_time = 2 * (self.full_delay()? + FIRST_DELAY);
+        let left = quiet_time.checked_sub(now.since(self.last))?;
+        // Both installations get the same text, so that they do not fight over the status too.
         let mut leases =
             [own_lease.map(|key| key.as_str()), other.as_deref()].map(|lease| lease.unwrap_or("(unknown)"));
         leases.sort_unstable();
@@ -199,8 +207,9 @@ impl Rewrites {
     /// True if the last write should be reported: it got the child flagged, or it starts the delays.
     pub fn is_newly_flagged(&self) -> bool {
         let starts_delays = self.repeats == REPEATS_BEFORE_DELAY;
-        // A report directly after the first one would say nothing new.
-        self.count == THRESHOLD || (starts_delays && self.count > THRESHOLD + 1)
+        // The fifth write is reported. If the sixth starts the delays, another report would say nothing new.
+        let is_long_flagged = self.count > THRESHOLD + 1;
+        self.count == THRESHOLD || (starts_delays && is_long_flagged)
     }
 
     /// The number of writes, while the child is flagged.

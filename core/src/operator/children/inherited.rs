@@ -1,16 +1,9 @@
 //! [`Inherited`]: the places where a child has the [tracking keys](super::tracking) or the notes of its parent.
 //!
-//! A place is the JSON pointer of a map. Custom resources have templates and selectors too, so the pointer's text is
-//! all that shows what the map is for:
-//!
-//! | Example | [`Place`] | A key may be left out |
-//! |---|---|---|
-//! | `/metadata/labels` | `Labels`, or `PodLabels` in a Pod | yes, except in a Pod |
-//! | `/spec/jobTemplate/metadata/labels`, `/spec/volumeClaimTemplates/0/metadata/labels` | `Labels` | yes |
-//! | `/spec/template/metadata/labels` | `PodLabels` | no, because any other child may select by it |
-//! | `/spec/template/metadata/annotations`, `/spec/podAnnotations` | `Annotations` | yes |
-//! | `/spec/selector/matchLabels`, `/data` | `Other` | no |
+//! A place is the JSON pointer of a map, such as `/spec/template/metadata/labels`. Custom resources have templates and
+//! selectors too, so the pointer's text is all that shows what the map is for.
 
+use super::marker::content_hash;
 use super::note::NOTE_PREFIX;
 use super::tracking::{TrackingKeys, is_harmless, is_tracking_key};
 use crate::operator::json::{items, members, pointer_segment, remove, text};
@@ -40,31 +33,42 @@ pub(super) struct InheritedKey {
     pub(super) name: String,
 }
 
-/// What a map is for. The module's table has examples.
-enum Place {
-    Labels,
-    PodLabels,
-    Annotations,
-    Other,
-}
-
 impl Inherited {
-    /// A key that can still do harm, and a description of that. One in a selector is preferred, and then the first.
+    /// The child, in which the keys that `select` chooses are as `live` has them, unless they cannot be left out.
+    /// `selector` is that of the child's informer.
+    pub(super) fn matched_to(
+        &self,
+        live: &Value,
+        select: fn(&InheritedKey) -> bool,
+        selector: Option<&LabelSelector>,
+    ) -> Value {
+        let mut object = self.object.clone();
+        // The marker shows that all keys were applied, even if a cache or a webhook has dropped some.
+        if content_hash(live) == Some(self.content_hash) {
+            return object;
+        }
+        for key in self.keys.iter().filter(|key| select(key) && key.may_be_left_out(&self.object, selector)) {
+            key.match_stored(&mut object, live);
+        }
+        object
+    }
+
+    /// The first key that can still do harm, and a description of that. A key in a selector is preferred.
     pub(super) fn harm(&self, live: &Value, selector: Option<&LabelSelector>) -> Option<(&InheritedKey, &'static str)> {
         let harmful = self.keys.iter().filter(|key| !key.is_harmless());
-        let harms = harmful.filter_map(|key| Some((key, key.harm(&self.object, live, selector)?)));
-        // `false` sorts first, so a key in a selector wins.
-        harms.min_by_key(|(key, _)| !key.may_select_children(&self.object))
+        let mut harms = harmful.filter_map(|key| Some((key, key.harm(&self.object, live, selector)?)));
+        let in_selector = harms.clone().find(|(key, _)| key.may_select_children(&self.object));
+        in_selector.or_else(|| harms.next())
     }
 }
 
 impl InheritedKey {
-    /// Finds the `parents` tracking keys, and any notes, at any depth of `value`.
+    /// Finds the `parents` tracking keys, and any notes, at any depth of `value`. Each `map` is relative to `value`.
     pub(super) fn find(value: &Value, parents: &TrackingKeys) -> Vec<Self> {
         let here = |name: &str| InheritedKey { map: String::new(), name: name.into() };
         let below = |segment: &str, key: Self| InheritedKey { map: format!("/{segment}{}", key.map), ..key };
         let mut keys = Vec::new();
-        // A requirement in a selector's `matchExpressions`.
+        // A selector's `matchExpressions` name a key as in `{"key": "kapp.k14s.io/app", "operator": "Exists"}`.
         if !parents.is_empty() && value["operator"].is_string() && is_tracking_key(text(&value["key"]), "") {
             keys.push(here(text(&value["key"])));
         }
@@ -89,44 +93,33 @@ impl InheritedKey {
         is_harmless(&self.name)
     }
 
-    /// True if `child` can do without the key. `selector` is that of its informer.
-    pub(super) fn may_be_left_out(&self, child: &Value, selector: Option<&LabelSelector>) -> bool {
+    /// True if `child` can do without the key. That holds for annotations, and for labels that nothing selects by.
+    fn may_be_left_out(&self, child: &Value, selector: Option<&LabelSelector>) -> bool {
         let is_selected = selector.is_some_and(|selector| selector.requirements().any(|one| one.key() == self.name));
         // A child may be the parent in another rollout, and be meant to be held too.
         if self.is_on_child() && (is_selected || self.name == ROLLOUT_ANNOTATION) {
             return false;
         }
-        match self.place(child) {
-            Place::Labels | Place::Annotations => true,
-            Place::PodLabels | Place::Other => false,
-        }
-    }
-
-    fn place(&self, child: &Value) -> Place {
         match self.map.strip_suffix("/metadata/labels") {
-            Some("") if type_of(child).kind() != "Pod" => Place::Labels,
-            Some(holder) if holder.ends_with("/jobTemplate") || holder.contains("/volumeClaimTemplate") => {
-                Place::Labels
-            }
-            Some(_) => Place::PodLabels,
-            None if self.map.ends_with("/annotations") || self.map.ends_with("Annotations") => Place::Annotations,
-            None => Place::Other,
+            // Any other child may select by a Pod's labels. So only the templates of Jobs and claims can lose one.
+            Some("") => type_of(child).kind() != "Pod",
+            Some(template) => template.ends_with("/jobTemplate") || template.contains("/volumeClaimTemplate"),
+            // `/spec/podAnnotations` can lose a key, but `/spec/selector/matchLabels` and `/data` cannot.
+            None => self.map.ends_with("/annotations") || self.map.ends_with("Annotations"),
         }
     }
 
-    /// Leaves the key in `child` only if `live` has it, and removes a map that is then empty. A template gets the
-    /// stored value, since any change may restart Pods. The child's own metadata loses a key whose value differs.
-    pub(super) fn match_stored(&self, child: &mut Value, live: &Value) {
+    /// Leaves the key in `child` only if `live` has it.
+    fn match_stored(&self, child: &mut Value, live: &Value) {
         let stored = self.stored(child, live);
         let Some(map) = child.pointer_mut(&self.map).and_then(Value::as_object_mut) else { return };
         let Some(stated) = map.remove(&self.name) else { return };
-        if let Some(stored) = stored.filter(|stored| !self.is_on_child() || **stored == stated) {
-            map.insert(self.name.clone(), stored.clone());
+        // A template keeps the stored value, since any change may restart Pods. The child itself loses a changed key.
+        let kept = if self.is_on_child() { stored.filter(|stored| **stored == stated) } else { stored };
+        if let Some(kept) = kept {
+            map.insert(self.name.clone(), kept.clone());
         } else if map.is_empty() {
-            let Some((holder, name)) = self.map.rsplit_once('/') else { return };
-            if let Some(holder) = child.pointer_mut(holder) {
-                remove(holder, name);
-            }
+            remove_at(child, &self.map);
         }
     }
 
@@ -164,4 +157,9 @@ impl InheritedKey {
         let selects_pods = has_pods && ["/spec/selector", "/spec/template/"].iter().any(|it| self.map.starts_with(it));
         is_selector && !selects_pods
     }
+}
+
+fn remove_at(object: &mut Value, pointer: &str) -> Option<Value> {
+    let (holder, name) = pointer.rsplit_once('/')?;
+    remove(object.pointer_mut(holder)?, name)
 }

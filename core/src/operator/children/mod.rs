@@ -53,8 +53,7 @@ mod tests;
 mod tracking;
 mod withdrawal;
 
-pub(crate) use apply::Alteration;
-pub(crate) use apply::{Applied, ApplyEvent, ApplyFailure, ChildObject};
+pub(crate) use apply::{Alteration, Applied, ApplyEvent, ApplyFailure, ChildObject};
 pub use apply::{Apply, ApplyMode, PatchFormat, PlannedWrite, Purpose, Setting};
 pub use apply::{ApplyRequest, ApplyResponse, ApplyStep, CacheEntry};
 pub use candidates::can_be_child;

@@ -17,6 +17,7 @@ use crate::operator::view::{FieldsEntry, type_of};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
+use core::mem;
 use serde_json::{Value, json};
 
 /// The field managers of the kubectl commands that cannot create an object.
@@ -33,27 +34,29 @@ pub(super) struct Ownership {
 impl Ownership {
     /// Reads the entries of `live`. Ours is the one that `manager` has applied.
     pub(super) fn of(live: &Value, manager: &str) -> Self {
-        let mut ours = Value::Null;
-        let mut others = Vec::new();
-        for entry in managed_fields(live) {
-            if FieldsEntry(entry).is_apply_of(manager) {
-                ours = entry.clone();
-            } else {
-                others.push(entry.clone());
-            }
-        }
-        Ownership { ours, others, is_changed: false }
+        let entries = managed_fields(live).iter().cloned();
+        let (mut ours, others): (Vec<_>, _) = entries.partition(|entry| FieldsEntry(entry).is_apply_of(manager));
+        Ownership { ours: ours.pop().unwrap_or_default(), others, is_changed: false }
     }
 
-    /// Merges the entries of the object's previous authors into ours, and that of an earlier repair.
+    /// Merges into our entry those of an earlier repair, of an earlier controller, and of an unowned object's creator.
     pub(super) fn take_over(&mut self, body: &Value, parent: &Parent, relation: &Relation<'_>) {
-        let authors = self.remove_authors(body, parent, relation);
+        let repairer = parent.repair_manager();
+        let creator = if *relation == Relation::Unowned { self.creator(body) } else { None };
+        let (authors, others): (Vec<_>, _) = mem::take(&mut self.others).into_iter().partition(|entry| {
+            let entry = FieldsEntry(entry);
+            let is_creator = entry.manager() == creator.as_deref();
+            let is_author = is_creator || entry.is_of(&repairer) || is_predecessor(entry, parent, relation);
+            is_author && is_comparable(entry, body)
+        });
+        self.others = others;
         if authors.is_empty() {
             return;
         }
-        let inherited = json!({"fieldsV1": inheritable_fields(&authors)});
-        let mut set = union([&self.ours, &inherited]);
-        // A union with an empty set would own the object itself.
+
+        let taken_entry = json!({"fieldsV1": inheritable_fields(&authors)});
+        let mut set = union([&self.ours, &taken_entry]);
+        // `union` takes an empty set for a leaf, and so adds ".", by which we would own the object itself.
         remove(&mut set, ".");
         self.ours = json!({
             "manager": *parent.manager, "operation": "Apply", "apiVersion": body["apiVersion"],
@@ -62,61 +65,34 @@ impl Ownership {
         self.is_changed = true;
     }
 
-    /// Removes and returns the entries that [`take_over`](Self::take_over) merges: our repairs', a predecessor's, and
-    /// the main author's if the object is `Unowned`, which means that it has neither a marker nor a controlling owner.
-    fn remove_authors(&mut self, body: &Value, parent: &Parent, relation: &Relation<'_>) -> Vec<Value> {
-        let repairer = parent.repair_manager();
-        let main_author = if *relation == Relation::Unowned { self.main_author(body) } else { None };
-        let mut authors = Vec::new();
-        for entry in core::mem::take(&mut self.others) {
-            let view = FieldsEntry(&entry);
-            let is_main_author = view.manager() == main_author.as_deref();
-            let is_author = is_main_author || view.is_of(&repairer) || is_predecessor(view, parent, relation);
-            if is_author && is_comparable(view, body) {
-                authors.push(entry);
-            } else {
-                self.others.push(entry);
-            }
-        }
-        authors
-    }
-
-    /// The field manager that owns most of what `body` states, if one owns any. Others have only edited the object.
+    /// Guesses the field manager that has created the object: the one that owns most of what `body` states.
     ///
     /// If Helm owns the image and the ports that we state, and an autoscaler the replicas, that is Helm.
-    fn main_author(&self, body: &Value) -> Option<String> {
+    fn creator(&self, body: &Value) -> Option<String> {
         let all = union(&self.others);
-        let mut candidates = Vec::new();
-        for entry in self.others.iter().map(FieldsEntry) {
-            if !is_comparable(entry, body) || EDITORS.contains(&entry.manager().unwrap_or_default()) {
-                continue;
-            }
+        let owned_values = |entry: FieldsEntry<'_>| {
             let contents = members(body).filter(|(name, _)| *name != "metadata");
-            let owned_values = count_owned_in(contents, FieldSet(entry.fields()), FieldSet(&all));
-            if owned_values > 0 {
-                let time = entry.time().text().unwrap_or_default();
-                candidates.push(PossibleCreator { manager: entry.manager(), owned_values, time });
-            }
-        }
-        // Of two that own equally much, the earlier writer is the author.
-        let author = candidates.iter().max_by_key(|candidate| (candidate.owned_values, Reverse(candidate.time)));
-        author?.manager.map(String::from)
+            count_owned_in(contents, FieldSet(entry.fields()), FieldSet(&all))
+        };
+        let candidates = self.others.iter().map(FieldsEntry).filter(|entry| {
+            let is_editor = EDITORS.contains(&entry.manager().unwrap_or_default());
+            is_comparable(*entry, body) && !is_editor && owned_values(*entry) > 0
+        });
+        // Of two that own equally much, the earlier writer wins.
+        let creator = candidates.max_by_key(|it| (owned_values(*it), Reverse(it.time().text().unwrap_or_default())));
+        creator?.manager().map(String::from)
     }
 
     /// Removes the released fields from our entry, so that the next apply leaves them in place.
     pub(super) fn release(&mut self, released: &Released, live: &Value) {
-        self.edit_ours(|set| released.disown(set, live));
+        self.disown(&released.part_of(FieldSet(FieldsEntry(&self.ours).fields()), live));
     }
 
     /// Removes the field set `part` from our entry.
     pub(super) fn disown(&mut self, part: &Value) {
-        self.edit_ours(|set| subtract(set, part));
-    }
-
-    fn edit_ours(&mut self, edit: impl FnOnce(&mut Value)) {
         if let Some(set) = self.ours.get_mut("fieldsV1") {
             let before = set.clone();
-            edit(set);
+            subtract(set, part);
             self.is_changed |= *set != before;
         }
     }
@@ -148,15 +124,6 @@ impl Ownership {
     }
 }
 
-/// A field manager that may have created an unowned object.
-struct PossibleCreator<'a> {
-    manager: Option<&'a str>,
-    /// How many of the values that we state it owns.
-    owned_values: usize,
-    /// When it last wrote.
-    time: &'a str,
-}
-
 /// The fields of `authors` that become ours. Removing a finalizer or an owner could skip a cleanup or delete the object, so
 /// those are left out.
 fn inheritable_fields(authors: &[Value]) -> Value {
@@ -180,15 +147,11 @@ fn is_comparable(entry: FieldsEntry<'_>, other: &Value) -> bool {
 fn is_predecessor(entry: FieldsEntry<'_>, parent: &Parent, relation: &Relation<'_>) -> bool {
     let has_our_name = entry.is_of(&parent.manager);
     match relation {
-        // This controller has applied the first three: for this parent, with or without the marker now, or for an
-        // earlier one. A client that restored or replaced the object also owns what others had added, so its entry
-        // stays. A `Controlled` object has another controlling owner, and is not written.
+        // None has come before us. A client that has restored the object also owns what others had added, so it stays.
         Relation::Marked | Relation::Unmarked | Relation::EarlierParent(_) | Relation::Controlled(_) => false,
-        // The marker names the field manager of another controller, whose child we adopt.
         Relation::OtherManager(manager) => entry.is_of(manager),
         Relation::Legacy => {
-            // The parent controls it without our marker, as after an upgrade from a hand-written controller. That
-            // controller had our name, or is the manager that has set the owner reference.
+            // The hand-written controller had our name, or is the manager that has set the owner reference.
             let reference = item_element(&json!({"uid": parent.reference.uid}));
             has_our_name || FieldSet(entry.metadata_fields()).field("ownerReferences").child(&reference).owns_any()
         }
@@ -198,9 +161,11 @@ fn is_predecessor(entry: FieldsEntry<'_>, parent: &Parent, relation: &Relation<'
 
 /// Counts the values in `body` that `set` has. `all` is the union of all sets.
 ///
-/// A client that applies anything inside a list item or a map also owns the item's key, or the map. Those do not count.
+/// For `{"ports": [{"port": 53, "name": "dns"}]}`, the owner of all that gets 1, for the name. The item and its key
+/// `port` do not count, because any client that applies a field in the item owns those too.
 fn count_owned(body: &Value, set: FieldSet<'_>, all: FieldSet<'_>) -> usize {
     if set.is_leaf() {
+        // If another set has paths below it, this is only a map around the values of others.
         return usize::from(all.is_leaf() && !is_empty(body));
     }
     let Some(list) = body.as_array() else {

@@ -4,12 +4,12 @@
 //!
 //! | An apply would | Prevented by |
 //! |---|---|
-//! | Remove the field, if we have applied it before | [`disown`](Released::disown) |
+//! | Remove the field, if we have applied it before | Disowning its [`part_of`](Released::part_of) our set |
 //! | Replace an atomic value around the field, or remove an unstated map around it | [`preserve`](Released::preserve) |
 //! | Add a list item without the field's initial value | [`initialize_new_items`](Released::initialize_new_items) |
 
 use super::immutable::Pointer;
-use crate::operator::fieldset::{FieldSet, field_element, subtract};
+use crate::operator::fieldset::{FieldSet, field_element};
 use crate::operator::json::{items, remove, text};
 use alloc::format;
 use alloc::string::String;
@@ -78,14 +78,9 @@ impl Released {
         remove_from(body, &self.path.0).map_err(|why| format!("cannot release \"{}\": {why}", self.path))
     }
 
-    /// Takes the field out of our set. An apply removes what is in the set and is no longer stated.
-    pub(super) fn disown(&self, set: &mut Value, live: &Value) {
-        let mut paths = Vec::new();
-        find(FieldSet(set), live, &self.path.0, &mut Vec::new(), &mut paths);
-        for path in paths {
-            let part = FieldSet(set).select(&path);
-            subtract(set, &part);
-        }
+    /// The part of `set` that is this field, or null. For `/spec/replicas`, that is `{"f:spec": {"f:replicas": {}}}`.
+    pub(super) fn part_of(&self, set: FieldSet<'_>, live: &Value) -> Value {
+        part_of(set, live, &self.path.0)
     }
 
     /// Completes `body` where leaving the field out is not enough to keep it. `owned` is the union of all sets.
@@ -98,54 +93,56 @@ fn is_selected(item: &Value, segment: &str) -> bool {
     item["name"].is_string() && (segment == "*" || item["name"] == segment)
 }
 
-/// Removes the field at `path` from `value`. Fails if the path cannot select the items of a list.
+// Each function below follows the first segment of `path`, and calls itself with the rest.
+
+/// Fails if the path cannot select the items of a list.
 fn remove_from(value: &mut Value, path: &[String]) -> Result<(), &'static str> {
     let Some((segment, rest)) = path.split_first() else { return Ok(()) };
-    let Some(list) = value.as_array_mut() else {
-        if segment == "*" {
-            return Err("`*` selects only the items of a list");
+    if let Some(list) = value.as_array_mut() {
+        let is_index = segment.parse::<usize>().is_ok() && !list.iter().any(|item| is_selected(item, segment));
+        if is_index || list.iter().any(|item| !item["name"].is_string()) {
+            return Err("list items are selected by their `name`, or with `*`, and each must have a name");
         }
         if rest.is_empty() {
-            remove(value, segment);
+            list.retain(|item| !is_selected(item, segment));
         }
-        return value.get_mut(segment).map_or(Ok(()), |below| remove_from(below, rest));
-    };
-    let is_index = segment.parse::<usize>().is_ok() && !list.iter().any(|item| is_selected(item, segment));
-    if is_index || list.iter().any(|item| !item["name"].is_string()) {
-        return Err("list items are selected by their `name`, or with `*`, and each must have a name");
+        return list.iter_mut().filter(|item| is_selected(item, segment)).try_for_each(|item| remove_from(item, rest));
+    }
+    if segment == "*" {
+        return Err("`*` selects only the items of a list");
     }
     if rest.is_empty() {
-        list.retain(|item| !is_selected(item, segment));
+        remove(value, segment);
     }
-    list.iter_mut().filter(|item| is_selected(item, segment)).try_for_each(|item| remove_from(item, rest))
+    value.get_mut(segment).map_or(Ok(()), |below| remove_from(below, rest))
 }
 
-/// Adds to `found` the path elements of each node of `set` that `path` selects. `above` leads to `set`.
-fn find(set: FieldSet<'_>, live: &Value, path: &[String], above: &mut Vec<String>, found: &mut Vec<Vec<String>>) {
-    if !set.owns_any() {
-        return;
-    }
-    let Some((segment, rest)) = path.split_first() else { return found.push(above.clone()) };
-    let mut descend = |element: String, live: &Value| {
-        let below = set.child(&element);
-        above.push(element);
-        find(below, live, rest, above, found);
-        above.pop();
+fn part_of(set: FieldSet<'_>, live: &Value, path: &[String]) -> Value {
+    let Some((segment, rest)) = path.split_first() else { return set.0.clone() };
+    let mut part = Value::Null;
+    let mut add = |element: &str, live: &Value| match part_of(set.child(element), live, rest) {
+        Value::Null => {}
+        below => part[element] = below,
     };
-    let Some(list) = live.as_array() else { return descend(field_element(segment), &live[segment]) };
-    for (item, element) in list.iter().zip(set.list_keys().elements_of(list)) {
-        if let Some(element) = element.filter(|_| is_selected(item, segment)) {
-            descend(element.into(), item);
+    if let Some(list) = live.as_array() {
+        for (item, element) in list.iter().zip(set.list_keys().elements_of(list)) {
+            if let Some(element) = element.filter(|_| is_selected(item, segment)) {
+                add(element, item);
+            }
         }
+    } else {
+        add(&field_element(segment), &live[segment]);
     }
+    part
 }
 
 /// Adds to `body` what an apply needs to keep the field at `path` in `live`.
 ///
-/// An apply removes a map that is no longer stated, together with its unowned keys. So for `/spec/limits/cpu`, the body
-/// `{"spec": {}}` becomes `{"spec": {"limits": {}}}`. If `limits` is atomic, it also gets the live `cpu`.
+/// For `/spec/limits/cpu`, the body `{"spec": {}}` becomes `{"spec": {"limits": {}}}`, because an apply removes a map
+/// that is no longer stated, together with its unowned keys. If `limits` is atomic, it also gets the live `cpu`.
 fn preserve(body: &mut Value, live: &Value, owned: FieldSet<'_>, path: &[String]) {
-    if owned.is_leaf() {
+    let is_atomic = owned.is_leaf();
+    if is_atomic {
         return copy(body, live, path);
     }
     let Some((segment, rest)) = path.split_first() else { return };
@@ -156,7 +153,7 @@ fn preserve(body: &mut Value, live: &Value, owned: FieldSet<'_>, path: &[String]
                 preserve(own, item, owned.child(element.unwrap_or_default()), rest);
             }
         }
-    } else if body.is_object() && !rest.is_empty() && extract(&live[segment], rest).is_some() {
+    } else if body.is_object() && !rest.is_empty() && has_field(&live[segment], rest) {
         if let Some(own) = enter(body, segment, live) {
             preserve(own, &live[segment], owned.field(segment), rest);
         }
@@ -174,13 +171,17 @@ fn copy(body: &mut Value, source: &Value, path: &[String]) {
                 None => {}
             }
         }
-    } else if body.is_object() && extract(&source[segment], rest).is_some() {
+    } else if body.is_object() && has_field(&source[segment], rest) {
         if rest.is_empty() {
             body[segment] = source[segment].clone();
         } else if let Some(own) = enter(body, segment, source) {
             copy(own, &source[segment], rest);
         }
     }
+}
+
+fn has_field(value: &Value, path: &[String]) -> bool {
+    extract(value, path).is_some()
 }
 
 /// The item of `list` that has the name of `item`.
@@ -218,13 +219,12 @@ fn initialize_new_items(body: &mut Value, initial: &Value, live: &Value, path: &
         return;
     };
     for item in list.iter_mut().filter(|item| is_selected(item, segment)) {
-        let [initial, live] =
-            [initial, live].map(|list| items(list).iter().find(|other| other["name"] == item["name"]));
-        match (initial, live) {
-            (Some(initial), Some(live)) => initialize_new_items(item, initial, live, rest),
+        let has_same_name = |other: &&Value| other["name"] == item["name"];
+        let Some(initial) = items(initial).iter().find(has_same_name) else { continue };
+        match items(live).iter().find(has_same_name) {
+            Some(live) => initialize_new_items(item, initial, live, rest),
             // The item is new, so it is sent as in a new object, with its released fields.
-            (Some(initial), None) => item.clone_from(initial),
-            (None, _) => {}
+            None => item.clone_from(initial),
         }
     }
 }

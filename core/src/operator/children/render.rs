@@ -1,4 +1,4 @@
-//! [`Renderer`]: decides which of its parent's [tracking keys](super::tracking) a child is applied with.
+//! [`Desired::render_for`]: decides which of its parent's [tracking keys](super::tracking) a child is applied with.
 //!
 //! A reconciler that copies all labels of its parent also copies Argo CD's, and Argo CD then deletes the child. So a
 //! new child does not get them. But a stored child may have them already, and a change of its templates would restart
@@ -20,17 +20,15 @@
 //! selects by, and the annotation that holds a rollout.
 
 use super::bodies::Bodies;
-use super::inherited::{Inherited, InheritedKey};
+use super::desired::Desired;
+use super::inherited::InheritedKey;
 use super::marker::{ANNOTATION, content_hash};
 use super::parent::Parent;
-use super::policy::Policy;
-use super::release::Released;
 use super::tracking::add_stored_claim_labels;
 use crate::operator::json::{hash, is_empty, remove};
 use crate::operator::view::type_of;
-use crate::selector::LabelSelector;
 use alloc::boxed::Box;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// The object that a child is rendered for.
 #[derive(Clone, Copy)]
@@ -38,20 +36,19 @@ pub(super) enum Baseline<'a> {
     /// None has been seen. Each call starts with this one.
     New,
     Stored(&'a Value),
-    /// There is none now. A new object may adopt the Pods of an earlier baseline, so it keeps the inherited keys that
-    /// were rendered for that. It only loses the claim labels that are no longer stated. For a child that the cache saw
-    /// deleted, `Apply::follow_deleted` has first rendered with the last `spec` as `Stored`.
-    Gone,
+    /// This one was deleted. The new object may adopt its Pods, so the templates keep their inherited keys.
+    Replaces(&'a Value),
+    /// There is none. If this call has seen one, the inherited keys stay as they were rendered for that.
+    Missing,
 }
 
 impl<'a> Baseline<'a> {
-    /// `live` is null if there is no object.
     pub(super) fn of(live: &'a Value) -> Self {
-        if live.is_null() { Baseline::Gone } else { Baseline::Stored(live) }
+        if live.is_null() { Baseline::Missing } else { Baseline::Stored(live) }
     }
 }
 
-/// A child as it is applied to one baseline.
+/// What is sent for a child, given the objects that its call has seen so far.
 #[derive(Clone)]
 pub(super) struct Rendered {
     pub(super) bodies: Bodies,
@@ -59,118 +56,99 @@ pub(super) struct Rendered {
     pub(super) repaired: Option<Value>,
     /// Writes name this installation's Lease, because another installation has overwritten the child.
     pub(super) names_lease: bool,
-    /// The hash of the child after `with_keys_of` has chosen its inherited keys; `None` before that. The same hash
-    /// again means that this rendering, and its repair, can stay.
-    choice: Option<u64>,
-    /// The rendering to return to once the stored child is gone, if this one has labels that only that child's
-    /// immutable `volumeClaimTemplates` require. `None` if no such label was added.
+    /// The hash of the last result of `Inherited::matched_to`. While that stays the same, so does the rendering.
+    matched: Option<u64>,
+    /// The rendering before `add_claim_labels`. Only the stored child needs those labels, and a new one does not.
     without_claim_labels: Option<Box<Rendered>>,
 }
 
 impl Rendered {
     pub(super) fn new(bodies: Bodies) -> Self {
-        Rendered { bodies, repaired: None, names_lease: false, choice: None, without_claim_labels: None }
-    }
-
-    /// The body of an update.
-    pub(super) fn body(&self) -> &Value {
-        self.repaired.as_ref().unwrap_or(&self.bodies.update)
-    }
-
-    pub(super) fn hash(&self) -> u64 {
-        content_hash(self.body()).unwrap_or(0)
+        Rendered { bodies, repaired: None, names_lease: false, matched: None, without_claim_labels: None }
     }
 
     /// True if the marker of `live` shows that it was applied with these bodies.
     fn was_applied_to(&self, live: &Value) -> bool {
-        content_hash(live) == Some(self.hash())
+        content_hash(live) == Some(self.bodies.hash())
     }
 }
 
-/// What a rendering depends on, besides the baseline.
-pub(super) struct Renderer<'a> {
-    pub(super) parent: &'a Parent,
-    pub(super) policy: Policy,
-    pub(super) released: &'a [Released],
-    pub(super) inherited: Option<&'a Inherited>,
-    /// The label selector of the child's informer.
-    pub(super) selector: Option<&'a LabelSelector>,
-    pub(super) current: &'a Rendered,
-}
-
-impl Renderer<'_> {
-    /// Follows the module's table. Returns `None` if the current rendering fits `baseline`, so that its repair stays.
-    pub(super) fn render(&self, baseline: Baseline<'_>) -> Option<Rendered> {
+impl Desired {
+    /// Makes the bodies fit `baseline`, as in the module's table. Bodies that fit already keep their repair.
+    pub(super) fn render_for(&mut self, parent: &Parent, baseline: Baseline<'_>) {
         match baseline {
-            // Null has no keys, so following it leaves the harmful keys out.
-            Baseline::New => self.with_keys_of(&Value::Null, |key| !key.is_harmless()),
-            Baseline::Stored(live) if self.policy.is_create_only() || self.current.was_applied_to(live) => None,
-            Baseline::Stored(live) => self.render_for_stored(live),
-            Baseline::Gone => self.current.without_claim_labels.as_deref().cloned(),
-        }
-    }
-
-    /// The child without any inherited key that can be left out. `None` if that is the current rendering.
-    pub(super) fn without_inherited_keys(&self) -> Option<Rendered> {
-        self.with_keys_of(&Value::Null, |_| true)
-    }
-
-    fn render_for_stored(&self, live: &Value) -> Option<Rendered> {
-        // A harmless label alone is no reason for a write, because a Pod template may have the child's labels or its
-        // `resourceVersion`. A Service gets it at once, because monitors select by it.
-        if !type_of(self.current.body()).is("v1", "Service") {
-            // If the child was applied like this, it differs from the stated one only in inherited keys.
-            let as_stored = self.with_keys_of(live, |_| true);
-            if as_stored.as_ref().is_some_and(|rendered| rendered.was_applied_to(live)) {
-                return as_stored;
-            }
-        }
-        // The harmless keys in the child's own metadata are as stated. All others follow `live`.
-        let rendered = self.with_keys_of(live, |key| !(key.is_harmless() && key.is_on_child()));
-        self.with_claim_labels(rendered.as_ref().unwrap_or(self.current), live).or(rendered)
-    }
-
-    /// Renders the keys that `follows_live` chooses as `live` has them, and the others as stated. A chosen key that
-    /// `live` lacks is left out, unless something may select by it or it holds a rollout. `None` means that the current
-    /// rendering stays: there are no inherited keys, or it has resulted from the same object.
-    fn with_keys_of(&self, live: &Value, follows_live: impl Fn(&InheritedKey) -> bool) -> Option<Rendered> {
-        let inherited = self.inherited?;
-        let mut object = inherited.object.clone();
-        // The marker shows that all keys were applied, even if a cache or a webhook has dropped some.
-        let has_all_keys = content_hash(live) == Some(inherited.content_hash);
-        if !has_all_keys {
-            for key in &inherited.keys {
-                if follows_live(key) && key.may_be_left_out(&inherited.object, self.selector) {
-                    key.match_stored(&mut object, live);
+            // Null has no keys, so matching it leaves the harmful ones out.
+            Baseline::New => self.match_keys(parent, &Value::Null, |key| !key.is_harmless()),
+            Baseline::Stored(live) => self.render_for_stored(parent, live),
+            // Without the old `metadata`, the child's own labels and annotations are as in a new child.
+            Baseline::Replaces(deleted) => self.render_for_stored(parent, &json!({"spec": deleted["spec"]})),
+            Baseline::Missing => {
+                if let Some(earlier) = self.rendered.without_claim_labels.take() {
+                    self.rendered = *earlier;
                 }
             }
         }
-        let choice = Some(hash(&object));
-        (choice != self.current.choice).then(|| Rendered { choice, ..self.rendering_of(object) })
     }
 
-    /// Adds the harmless labels that only the claim templates of `live` have. `None` if `rendered` can stay.
-    fn with_claim_labels(&self, rendered: &Rendered, live: &Value) -> Option<Rendered> {
-        if rendered.was_applied_to(live) {
-            return None;
+    /// The body without any inherited key that can be left out. `None` if that is the current one.
+    pub(super) fn without_inherited_keys(&self, parent: &Parent) -> Option<Value> {
+        Some(self.with_matched_keys(parent, &Value::Null, |_| true)?.bodies.update)
+    }
+
+    fn render_for_stored(&mut self, parent: &Parent, live: &Value) {
+        if self.is_create_only() || self.rendered.was_applied_to(live) {
+            return;
         }
-        let mut object = rendered.bodies.create().clone();
+        // A child that differs only in inherited keys is not written, because a Pod template may have its labels or its
+        // `resourceVersion`. A Service gets a harmless label at once, because monitors select by it.
+        if !type_of(self.body()).is("v1", "Service") {
+            let as_stored = self.with_matched_keys(parent, live, |_| true);
+            if let Some(as_stored) = as_stored.filter(|rendered| rendered.was_applied_to(live)) {
+                self.rendered = as_stored;
+                return;
+            }
+        }
+        // The harmless keys in the child's own metadata are as stated. All others are as stored.
+        self.match_keys(parent, live, |key| !(key.is_harmless() && key.is_on_child()));
+        if !self.rendered.was_applied_to(live) {
+            self.add_claim_labels(parent, live);
+        }
+    }
+
+    /// Renders the inherited keys that `select` chooses as `live` has them, and the others as stated.
+    fn match_keys(&mut self, parent: &Parent, live: &Value, select: fn(&InheritedKey) -> bool) {
+        if let Some(rendered) = self.with_matched_keys(parent, live, select) {
+            self.rendered = rendered;
+        }
+    }
+
+    /// The result of [`match_keys`](Self::match_keys). `None` if that changes nothing.
+    fn with_matched_keys(&self, parent: &Parent, live: &Value, select: fn(&InheritedKey) -> bool) -> Option<Rendered> {
+        let object = self.inherited.as_ref()?.matched_to(live, select, self.selector.as_ref());
+        let matched = Some(hash(&object));
+        (matched != self.rendered.matched).then(|| Rendered { matched, ..self.rendering_of(parent, object) })
+    }
+
+    /// Adds the harmless labels that only the immutable claim templates of `live` have.
+    fn add_claim_labels(&mut self, parent: &Parent, live: &Value) {
+        let mut object = self.initial().clone();
         add_stored_claim_labels(&mut object, live);
-        if object == *rendered.bodies.create() {
-            return None;
+        if object == *self.initial() {
+            return;
         }
-        // The marker is not part of the contents that it hashes.
+        // The new marker's hash must not cover the old marker.
         remove(&mut object["metadata"]["annotations"], ANNOTATION);
         if is_empty(&object["metadata"]["annotations"]) {
             remove(&mut object["metadata"], "annotations");
         }
-        let without_claim_labels = Some(Box::new(rendered.clone()));
-        Some(Rendered { choice: rendered.choice, without_claim_labels, ..self.rendering_of(object) })
+        let without_claim_labels = Some(Box::new(self.rendered.clone()));
+        let matched = self.rendered.matched;
+        self.rendered = Rendered { matched, without_claim_labels, ..self.rendering_of(parent, object) };
     }
 
-    fn rendering_of(&self, object: Value) -> Rendered {
+    fn rendering_of(&self, parent: &Parent, object: Value) -> Rendered {
         // The released fields were checked against the stated object, whose fingerprint also stays.
-        let (bodies, _) = Bodies::new(object, self.policy, self.released, self.parent);
-        Rendered { names_lease: self.current.names_lease, ..Rendered::new(bodies) }
+        let (bodies, _) = Bodies::new(object, self.policy, &self.released, parent);
+        Rendered { names_lease: self.rendered.names_lease, ..Rendered::new(bodies) }
     }
 }

@@ -9,53 +9,56 @@ use super::retention::{Retention, is_workload};
 use super::step::{ANCHOR, MUST_NOT_EXIST};
 use crate::object::Resource;
 use crate::operator::fieldset::FieldSet;
-use crate::operator::json::{is_leaf, members};
+use crate::operator::json::members;
 use crate::operator::view::metadata;
 use alloc::vec::Vec;
 use serde_json::Value;
 
 /// The apply that creates the child whose last state was `deleted`.
 ///
-/// `None` for a workload or a kind that holds data, whose last state would not bring back its released fields or its contents.
-/// Also `None` if `deleted` lacks a field that was applied, as it does in a cache of metadata.
+/// `None` unless that state is all that the child needs. It lacks a workload's released fields and a volume's contents.
+/// A state from a cache of metadata also lacks the applied fields.
 pub(crate) fn restoration(deleted: &Value, resource: &Resource, parent: &Parent) -> Option<Value> {
     let is_simple = !is_workload(resource) && Retention::of(resource) != Retention::HoldsData;
     if !is_simple || !Relation::is_marked(deleted, parent) {
         return None;
     }
-    let entry = metadata(deleted).apply_of(&parent.manager)?;
+    let ours = metadata(deleted).apply_of(&parent.manager)?;
+    // A client that has written the contents may have taken over a field of ours, which our entry then lacks.
+    let mut others = metadata(deleted).managed_fields().filter(|entry| *entry != ours && !entry.is_for_status());
+    if others.any(|entry| members(entry.fields()).any(|(element, _)| element != "f:metadata")) {
+        return None;
+    }
 
-    // Our entry lists the anchor, but the server does not store its value.
+    // Our entry lists the anchor, but the server does not store its value, so `owned` would miss it.
     let mut anchored = deleted.clone();
     anchored["metadata"][ANCHOR] = "".into();
-    let mut body = owned(&anchored, entry.fields())?;
+    let mut body = owned(&anchored, FieldSet(ours.fields()))?;
     body["apiVersion"] = resource.api_version().into();
     body["kind"] = (*resource.kind).into();
     body["metadata"]["name"] = metadata(deleted).stated_name().into();
     body["metadata"][ANCHOR] = "".into();
     body["metadata"]["resourceVersion"] = MUST_NOT_EXIST.into();
-
-    // A client that owns more than metadata and status may have taken over a field of ours, which `body` then lacks.
-    let is_whole = metadata(deleted).managed_fields().all(|other| {
-        other == entry || other.is_for_status() || members(other.fields()).all(|(name, _)| name == "f:metadata")
-    });
-    is_whole.then_some(body)
+    Some(body)
 }
 
-/// The part of `value` that the `fieldsV1` set has; `None` if `value` lacks some of that.
-fn owned(value: &Value, set: &Value) -> Option<Value> {
+/// The part of `value` that `set` has. `{"a": 1, "b": 2}` and the set `{"f:a": {}}` give `{"a": 1}`.
+///
+/// `None` if `value` lacks a field or an item of the set.
+fn owned(value: &Value, set: FieldSet<'_>) -> Option<Value> {
     match value {
-        _ if is_leaf(set) => Some(value.clone()),
+        _ if set.is_leaf() => Some(value.clone()),
         Value::Array(items) => {
-            let keys = FieldSet(set).list_keys();
-            let ours = items.iter().zip(keys.elements_of(items)).filter_map(|(item, step)| Some((item, step?)));
-            let ours: Vec<Value> = ours.map(|(item, step)| owned(item, &set[step])).collect::<Option<_>>()?;
-            // Otherwise the set lists an item that `value` lacks.
-            (ours.len() == keys.elements.len()).then(|| ours.into())
+            let keys = set.list_keys();
+            let mut owned_items = Vec::new();
+            for (item, element) in items.iter().zip(keys.elements_of(items)) {
+                let Some(element) = element else { continue };
+                owned_items.push(owned(item, set.child(element))?);
+            }
+            (owned_items.len() == keys.elements.len()).then(|| owned_items.into())
         }
-        Value::Object(object) => {
-            let ours = members(set).filter_map(|(step, below)| Some((step.strip_prefix("f:")?, below)));
-            ours.map(|(name, below)| Some((name, owned(object.get(name)?, below)?))).collect()
+        Value::Object(fields) => {
+            set.field_names().map(|name| Some((name, owned(fields.get(name)?, set.field(name))?))).collect()
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => None,
     }

@@ -1,19 +1,7 @@
 //! [`ChildStep`]: the next request that brings a child to its desired state.
 //!
-//! A missing child is created. A cached one is done or updated if that is certainly right, and is otherwise read. For
-//! an object from the server, the first row that fits decides:
-//!
-//! | The object | Step |
-//! |---|---|
-//! | Is being deleted | `AwaitDeletion` |
-//! | Belongs to someone else; see [`Relation`] | `NameTaken` |
-//! | Was kept for another parent, and has no controlling owner | `CheckFormerParent`, once |
-//! | Has no controlling owner, and would be adopted | `ConfirmParent`, once |
-//! | Has the right owner, no [`Drift`] and, if it is create-only, the labels that its informer selects | `Done` |
-//! | Keeps its contents, or must lose its owner reference | `Patch` of its metadata |
-//! | Needs other `managedFields` before an apply | `Patch` of those |
-//! | Has a map or list where a null is stated | `JsonPatch` |
-//! | Otherwise | `Apply` |
+//! A missing child is created. A cached one is done or updated if that is certainly right, and is otherwise read.
+//! [`Desired::step_from_server`] decides all other cases.
 
 use super::annotations::Annotations;
 use super::coverage::is_built_in;
@@ -39,7 +27,7 @@ pub(super) const MUST_NOT_EXIST: &str = "9223372036854775807";
 /// `managedFields` entry. The entry then still shows that the object is ours after a replace has changed everything else.
 pub(super) const ANCHOR: &str = "generateName";
 
-/// The two names of one field of a Pod. The server fills in each from the other.
+/// The two names of one field of a Pod.
 const SERVICE_ACCOUNT: [&str; 2] = ["serviceAccountName", "serviceAccount"];
 
 /// What is known about the stored object.
@@ -121,18 +109,6 @@ pub(super) enum ChildStep {
     Apply(Value),
 }
 
-/// What an object from the server needs, given that it may be written.
-enum Need {
-    /// The object has no controlling owner, so writing it would adopt it. The parent must still exist for that.
-    ConfirmedParent,
-    Nothing,
-    /// A write of only its owner references and marker, and of these labels unless they are null.
-    Metadata {
-        labels: Value,
-    },
-    Contents,
-}
-
 impl Desired {
     pub(super) fn next_step(&self, parent: &Parent, stored: &Stored, facts: &Facts<'_>) -> ChildStep {
         match stored {
@@ -181,8 +157,9 @@ impl Desired {
         let body = self.body_for(live, facts);
         let mut ownership = Ownership::of(live, &parent.manager);
         ownership.take_over(&body, parent, &Relation::Marked);
-        // We own no field that `body` omits, and `take_over` has found no entry of a repair to merge into ours.
-        (ownership.obsolete(&body).is_null() && ownership.into_entries().is_none()).then_some(body)
+        let removes_fields = !ownership.obsolete(&body).is_null();
+        let needs_patch = ownership.into_entries().is_some();
+        (!removes_fields && !needs_patch).then_some(body)
     }
 
     fn step_from_server(&self, parent: &Parent, live: &Value, facts: &Facts<'_>) -> ChildStep {
@@ -193,51 +170,53 @@ impl Desired {
         if let Some(conflict) = relation.conflict(self.policy.may_adopt) {
             return ChildStep::NameTaken(conflict);
         }
-        // A child that outlives its parent has no owner reference to show that it still has one.
-        if let Relation::EarlierParent(Marker { keep: true, parent_uid, .. }) = relation {
-            if metadata(live).controller().is_none() && facts.deleted_parent != Some(parent_uid) {
-                return ChildStep::CheckFormerParent(parent_uid.into());
-            }
-        }
-        match self.need(parent, live, &relation, facts) {
-            Need::ConfirmedParent => ChildStep::ConfirmParent,
-            Need::Nothing => ChildStep::Done,
-            Need::Metadata { labels } => self.patch_metadata(parent, live, labels, facts),
-            Need::Contents => self.step_to_update(parent, live, &relation, facts),
-        }
-    }
-
-    fn need(&self, parent: &Parent, live: &Value, relation: &Relation<'_>, facts: &Facts<'_>) -> Need {
-        // The owner may be missing because the parent was deleted with the orphan policy.
-        let is_rightly_ownerless = !self.has_owner() && *relation == Relation::Marked;
-        let is_adoption = metadata(live).controller().is_none() && !is_rightly_ownerless;
-        if is_adoption && !facts.is_parent_confirmed {
-            return Need::ConfirmedParent;
+        if let Some(check) = self.check_before_adoption(live, &relation, facts) {
+            return check;
         }
 
         let has_right_owner = self.has_right_owner(parent, live);
-        let labels = if self.is_create_only() { self.selector_labels(live) } else { Value::Null };
-        if has_right_owner && labels.is_null() && self.drift(parent, live, facts.verified) == Drift::None {
-            return Need::Nothing;
+        let labels = self.missing_labels(live);
+        if has_right_owner && labels.is_none() && self.drift(parent, live, facts.verified) == Drift::None {
+            return ChildStep::Done;
         }
 
         let keeps_contents = self.is_create_only() || facts.is_finished_job;
         // An apply does not remove an owner reference that another client wrote.
         let must_lose_owner = !self.has_owner() && !has_right_owner;
-        if keeps_contents || must_lose_owner { Need::Metadata { labels } } else { Need::Contents }
+        if keeps_contents || must_lose_owner {
+            return self.patch_metadata(parent, live, labels, facts);
+        }
+        self.step_to_update(parent, live, &relation, facts)
+    }
+
+    /// Writing an object without a controlling owner adopts it. Returns the next check that has to precede that.
+    fn check_before_adoption(&self, live: &Value, relation: &Relation<'_>, facts: &Facts<'_>) -> Option<ChildStep> {
+        let is_rightly_ownerless = !self.has_owner() && *relation == Relation::Marked;
+        if metadata(live).controller().is_some() || is_rightly_ownerless {
+            return None;
+        }
+        // A child that outlives its parent has no owner reference to show that it still has one.
+        if let Relation::EarlierParent(Marker { keep: true, parent_uid, .. }) = *relation {
+            if facts.deleted_parent != Some(parent_uid) {
+                return Some(ChildStep::CheckFormerParent(parent_uid.into()));
+            }
+        }
+        // The owner may be missing because this parent was deleted with the orphan policy.
+        (!facts.is_parent_confirmed).then_some(ChildStep::ConfirmParent)
     }
 
     /// Returns the apply, or a patch that must precede it: first of the field ownership, then of explicit nulls.
     fn step_to_update(&self, parent: &Parent, live: &Value, relation: &Relation<'_>, facts: &Facts<'_>) -> ChildStep {
         let mut body = self.body_for(live, facts);
+
+        // The apply must remove what is no longer stated, but keep the released fields.
         let mut ownership = Ownership::of(live, &parent.manager);
-        // Edits `managedFields`, so that the apply removes what is no longer stated, but keeps the released fields.
         ownership.take_over(&body, parent, relation);
         for released in &self.released {
             ownership.release(released, live);
         }
-        let dropped = ownership.obsolete(&body);
-        ownership.take_from_clients(&dropped);
+        let obsolete = ownership.obsolete(&body);
+        ownership.take_from_clients(&obsolete);
         if let Some(entries) = ownership.into_entries() {
             return ChildStep::Patch(guarded(json!({"metadata": {"managedFields": entries}}), live));
         }
@@ -245,7 +224,7 @@ impl Desired {
             return ChildStep::JsonPatch(patch);
         }
         if is_built_in(&body) {
-            clear_service_account(&mut body, live, &dropped);
+            clear_service_account(&mut body, live, &obsolete);
         }
         ChildStep::Apply(body)
     }
@@ -259,14 +238,14 @@ impl Desired {
         guarded_operations(operations, live)
     }
 
-    /// The merge patch of labels that brings `live` back into its informer; null if it is there.
-    fn selector_labels(&self, live: &Value) -> Value {
-        let Some(selector) = &self.selector else { return Value::Null };
-        if selector.matches_labels(|name| metadata(live).label(name)) {
-            return Value::Null;
+    /// The merge patch of labels that brings a create-only child back into its informer. Any other gets them by an apply.
+    fn missing_labels(&self, live: &Value) -> Option<Value> {
+        let selector = self.selector.as_ref()?;
+        if !self.is_create_only() || selector.matches_labels(|name| metadata(live).label(name)) {
+            return None;
         }
         let labels = metadata(self.body()).labels();
-        selector.requirements().map(|required| (required.key(), labels[required.key()].clone())).collect()
+        Some(selector.requirements().map(|required| (required.key(), labels[required.key()].clone())).collect())
     }
 
     /// True if `live` has exactly the desired reference to the parent, or none if it outlives that. The garbage
@@ -284,14 +263,14 @@ impl Desired {
         })
     }
 
-    fn patch_metadata(&self, parent: &Parent, live: &Value, labels: Value, facts: &Facts<'_>) -> ChildStep {
+    fn patch_metadata(&self, parent: &Parent, live: &Value, labels: Option<Value>, facts: &Facts<'_>) -> ChildStep {
         let owners =
             if self.has_owner() { owners_with(parent, metadata(live)) } else { owners_without(parent, metadata(live)) };
         // The patch leaves the contents alone, so the desired hash would hide a change that is still to be applied.
         let hash = if self.is_create_only() { CREATE_ONLY_HASH } else { content_hash(live).unwrap_or(0) };
         let marker = Marker::of(self.body()).map(|marker| Marker { hash, ..marker }.to_string());
         let mut metadata = json!({"annotations": {ANNOTATION: marker}, "ownerReferences": owners});
-        if !labels.is_null() {
+        if let Some(labels) = labels {
             metadata["labels"] = labels;
         }
         let mut patch = json!({"metadata": metadata});
@@ -351,18 +330,19 @@ fn replace_with_nulls(body: &Value, live: &Value, pointer: &str, operations: &mu
     }
 }
 
-/// Where we drop one name of a Pod's service account, states both as empty. The other name would bring it back.
-fn clear_service_account(body: &mut Value, live: &Value, dropped: &Value) {
-    if dropped.is_null() {
-        return;
-    }
-    let Some(fields) = body.as_object_mut() else { return };
-    let is_dropped = SERVICE_ACCOUNT.iter().any(|name| !field(dropped, name).is_null());
-    let is_stale = SERVICE_ACCOUNT.iter().all(|name| !fields.contains_key(*name) && live[name].is_string());
-    if is_dropped && is_stale && live["containers"].is_array() {
+/// Removes the service account from each Pod spec in which we no longer state it. `obsolete` is the set of such fields.
+///
+/// If an apply only omits `serviceAccountName`, the server fills it in again from `serviceAccount`. So the Pod spec in
+/// `body` gets both names, with empty values.
+fn clear_service_account(body: &mut Value, live: &Value, obsolete: &Value) {
+    let Some(fields) = body.as_object_mut().filter(|_| !obsolete.is_null()) else { return };
+    let is_pod_spec = live["containers"].is_array();
+    let was_ours = SERVICE_ACCOUNT.iter().any(|name| !field(obsolete, name).is_null());
+    let is_only_stored = SERVICE_ACCOUNT.iter().all(|name| !fields.contains_key(*name) && live[name].is_string());
+    if is_pod_spec && was_ours && is_only_stored {
         fields.extend(SERVICE_ACCOUNT.map(|name| (name.into(), "".into())));
     }
     for (name, value) in fields {
-        clear_service_account(value, &live[name], field(dropped, name));
+        clear_service_account(value, &live[name], field(obsolete, name));
     }
 }

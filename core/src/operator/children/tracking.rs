@@ -55,31 +55,35 @@ impl TrackingKeys {
     }
 }
 
-/// Adds to each claim template in `child` the harmless tracking labels that only its counterpart in `live` has.
+/// Adds to each claim template, at any depth of `stated`, the harmless tracking labels that it has only in `live`.
 ///
-/// A StatefulSet's claim templates are immutable, so they must keep Helm's label after the parent has lost it.
-pub(super) fn add_stored_claim_labels(child: &mut Value, live: &Value) {
-    add_labels_below("", child, live);
+/// A StatefulSet's claim templates are immutable. So if the stored `volumeClaimTemplates[0]` has `managed-by: Helm`,
+/// the stated one gets that label too, even after the parent has lost it.
+pub(super) fn add_stored_claim_labels(stated: &mut Value, live: &Value) {
+    for (name, member) in stated.as_object_mut().into_iter().flatten() {
+        if name.starts_with("volumeClaimTemplate") {
+            visit_pairs(member, &live[name], add_harmless_labels);
+        } else {
+            visit_pairs(member, &live[name], add_stored_claim_labels);
+        }
+    }
 }
 
-/// `field` is the name of both `stated` and `live`, or of the lists that they are items of.
-fn add_labels_below(field: &str, stated: &mut Value, live: &Value) {
-    if let Value::Array(list) = stated {
-        for item in list {
-            // Items are paired by `name`, or by `metadata.name` as claim templates are. Missing names count as equal.
-            let is_same = |it: &&Value| it["name"] == item["name"] && metadata(it).name() == metadata(item).name();
-            let stored = items(live).iter().find(is_same).unwrap_or(&Value::Null);
-            add_labels_below(field, item, stored);
+fn add_harmless_labels(template: &mut Value, live: &Value) {
+    for (name, value) in members(&live["metadata"]["labels"]) {
+        if is_tracking_key(name, text(value)) && is_harmless(name) && metadata(template).label(name).is_none() {
+            merge(template, &json!({"metadata": {"labels": {name: value}}}));
         }
-    } else if field.starts_with("volumeClaimTemplate") {
-        for (name, value) in members(&live["metadata"]["labels"]) {
-            if is_tracking_key(name, text(value)) && is_harmless(name) && metadata(stated).label(name).is_none() {
-                merge(stated, &json!({"metadata": {"labels": {name: value}}}));
-            }
-        }
-    } else {
-        for (name, member) in stated.as_object_mut().into_iter().flatten() {
-            add_labels_below(name, member, &live[name]);
-        }
+    }
+}
+
+/// Visits `stated` with `live`. If `stated` is a list, it visits each item with the live one of its name, or with null.
+fn visit_pairs(stated: &mut Value, live: &Value, visit: fn(&mut Value, &Value)) {
+    let Value::Array(list) = stated else { return visit(stated, live) };
+    for item in list {
+        // A claim template has its name in `metadata`. Missing names count as equal.
+        let is_same = |it: &&Value| it["name"] == item["name"] && metadata(it).name() == metadata(item).name();
+        let stored = items(live).iter().find(is_same).unwrap_or(&Value::Null);
+        visit_pairs(item, stored, visit);
     }
 }

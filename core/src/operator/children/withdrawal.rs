@@ -4,17 +4,16 @@
 //! ways, and the caller tries the remedies in this order:
 //!
 //! 1. **The apply would leave a null**, as when we remove the last key of a map that another manager owns.
-//!    [`emptying`] sets that map to `{}`. If the body still states fields, [`refuses_only_nulls`] first shows that the
-//!    error is not about those.
-//! 2. **The field cannot be removed**, as when it is immutable once it is set. [`refuses_own_field`] shows that, unless
-//!    [`refuses_stated_field`] blames the body. [`abandonment`] then disowns the field, and its value stays.
-//!    Only a built-in kind gets this remedy, because a CRD's rule may allow the removal later.
+//!    [`emptying`] sets that map to `{}`.
+//! 2. **The field cannot be removed**, as when it is immutable once it is set. [`abandonment`] disowns the field, and
+//!    its value stays. Only a built-in kind gets this remedy, because a CRD's rule may allow the removal later.
 //!
-//! After either patch, the caller applies again, unless it has given up all of its fields.
+//! After either patch, the caller applies again, unless it has given up all of its fields. The `refuses_` functions
+//! show whether a remedy fits the error.
 
 use super::refusal::Refusal;
 use super::step::{guarded, guarded_operations};
-use crate::operator::fieldset::{FieldCursor, FieldOwners, FieldSet, field_element, field_name, subtract};
+use crate::operator::fieldset::{FieldOwners, FieldSet, field_element, field_name, subtract};
 use crate::operator::json::{is_empty, is_leaf, items, managed_fields, members, pointer_segment, text};
 use crate::operator::view::{FieldsEntry, metadata};
 use alloc::format;
@@ -36,16 +35,19 @@ fn has_path(set: FieldSet<'_>, names: &[&str]) -> bool {
     set.is_leaf()
         || set.children().any(|(element, below)| match field_name(element) {
             Some(field) => field == *name && has_path(below, rest),
+            // `names` has no segment for a list item.
             None => has_path(below, names),
         })
 }
 
 /// True if `refusal` may be about a field that `body` states, and not about a removal. Any field in a stated list may.
 pub(crate) fn refuses_stated_field(body: &Value, refusal: &Refusal) -> bool {
-    refusal.causes().iter().any(|cause| {
-        let stated = cause.members().into_iter().fold(body, |it, name| if it.is_array() { it } else { &it[name] });
-        !stated.is_null()
-    })
+    refusal.causes().iter().any(|cause| states(body, &cause.members()))
+}
+
+fn states(value: &Value, names: &[&str]) -> bool {
+    let Some((name, rest)) = names.split_first() else { return !value.is_null() };
+    value.is_array() || states(&value[name], rest)
 }
 
 /// The merge patch by which `manager` disowns the fields that `refusal` names, and leaves their values.
@@ -64,8 +66,9 @@ pub(crate) fn abandonment(live: &Value, manager: &str, refusal: Option<&Refusal>
         for cause in causes {
             subtract(&mut rest["fieldsV1"], &innermost_part(FieldSet(owned), &cause.members()));
         }
-        // Our entry stays only if the errors name some of its fields, but not all.
-        if rest["fieldsV1"] != *owned && !is_leaf(&rest["fieldsV1"]) {
+        let names_some = rest["fieldsV1"] != *owned;
+        let names_all = is_leaf(&rest["fieldsV1"]);
+        if names_some && !names_all {
             entries.push(rest);
         }
     }
@@ -86,12 +89,14 @@ fn innermost_part(set: FieldSet<'_>, names: &[&str]) -> Value {
 
 /// The JSON Patch that empties each map or list which stays, but loses all its contents when `manager` applies `body`.
 ///
-/// In that apply, Kubernetes 1.34 turns it into null, which the schema of a custom resource refuses.
+/// Another manager owns the map `spec.tags`, and we withdraw its only key. Kubernetes 1.34 would turn the map into null,
+/// which the schema of a custom resource refuses. So the patch replaces `/spec/tags` with `{}`.
 pub(crate) fn emptying(live: &Value, manager: &str, body: &Value) -> Option<Value> {
     let FieldOwners { ours, others } = FieldOwners::of_apply(live, manager);
-    let withdrawn = FieldOwners { ours: FieldSet(&ours).unstated(body), others };
+    let withdrawn = FieldSet(&ours).unstated(body);
+    let root = Withdrawal { live, stated: body, withdrawn: FieldSet(&withdrawn), others: FieldSet(&others) };
     let mut operations = Vec::new();
-    Withdrawal { at: withdrawn.cursor(live), stated: body }.add_emptying("", &mut operations);
+    root.add_emptying("", &mut operations);
     guarded_operations(operations, live)
 }
 
@@ -113,22 +118,25 @@ fn names_in(path: &str) -> Vec<&str> {
 
 /// What an apply does to one value of the live object.
 struct Withdrawal<'a> {
-    /// Here `at.ours` is not all that we own, but only what the apply withdraws: our fields that the body omits.
-    at: FieldCursor<'a>,
+    live: &'a Value,
     /// The value in the applied body.
     stated: &'a Value,
+    /// Our fields that the body omits.
+    withdrawn: FieldSet<'a>,
+    /// The fields of the other managers.
+    others: FieldSet<'a>,
 }
 
 impl<'a> Withdrawal<'a> {
     /// Adds an operation for each map or list, at or below `pointer`, that stays without any contents.
     fn add_emptying(&self, pointer: &str, operations: &mut Vec<Value>) {
-        if !self.at.ours.owns_any() || self.removes_value() {
+        if !self.withdrawn.owns_any() || self.removes_value() {
             return;
         }
         let contents = self.contents();
         let loses_all = !contents.is_empty() && contents.iter().all(|(_, part)| part.removes_value());
         if loses_all && is_empty(self.stated) {
-            let empty = if self.at.live.is_array() { json!([]) } else { json!({}) };
+            let empty = if self.live.is_array() { json!([]) } else { json!({}) };
             operations.push(json!({"op": "replace", "path": pointer, "value": empty}));
         }
         for (segment, part) in contents {
@@ -138,25 +146,31 @@ impl<'a> Withdrawal<'a> {
 
     /// True if the apply removes this value: nobody owns it afterwards, and we withdraw it or all of its contents.
     fn removes_value(&self) -> bool {
-        let FieldCursor { ours: withdrawn, others, .. } = self.at;
-        let loses_last_owner = withdrawn.owns_any() && !others.owns_any() && self.stated.is_null();
-        loses_last_owner && (withdrawn.owns_itself() || self.contents().iter().all(|(_, part)| part.removes_value()))
+        let loses_last_owner = self.withdrawn.owns_any() && !self.others.owns_any() && self.stated.is_null();
+        let loses_contents = || self.contents().iter().all(|(_, part)| part.removes_value());
+        loses_last_owner && (self.withdrawn.owns_itself() || loses_contents())
     }
 
     /// Each field or item of the live value, with its segment of a JSON pointer.
     fn contents(&self) -> Vec<(String, Withdrawal<'a>)> {
-        let Withdrawal { at, stated } = *self;
+        let Withdrawal { live, stated, withdrawn, others } = *self;
+        let part = |element: &str, live, stated| Withdrawal {
+            live,
+            stated,
+            withdrawn: withdrawn.child(element),
+            others: others.child(element),
+        };
         let mut contents = Vec::new();
-        for (name, _) in members(at.live) {
-            contents.push((pointer_segment(name), Withdrawal { at: at.field(name), stated: &stated[name] }));
+        for (name, value) in members(live) {
+            contents.push((pointer_segment(name), part(&field_element(name), value, &stated[name])));
         }
-        let keys = at.ours.list_keys();
+        // A live item and a stated one are the same if they have the same path element.
+        let keys = withdrawn.list_keys();
         let stated_elements = keys.elements_of(items(stated));
-        for (index, element) in keys.elements_of(items(at.live)).into_iter().enumerate() {
+        for (index, element) in keys.elements_of(items(live)).into_iter().enumerate() {
             let position = stated_elements.iter().position(|other| *other == element);
             let stated = position.map_or(&Value::Null, |position| &stated[position]);
-            let at = at.item(element.unwrap_or_default(), &at.live[index]);
-            contents.push((index.to_string(), Withdrawal { at, stated }));
+            contents.push((index.to_string(), part(element.unwrap_or_default(), &live[index], stated)));
         }
         contents
     }

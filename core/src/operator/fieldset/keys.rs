@@ -43,44 +43,37 @@ impl<'a> ListKeys<'a> {
 ///
 /// An item may omit a part of its key that the server defaults. It then gets a candidate that no item with a complete
 /// key has taken. So the ports `[53, 53/UDP]` and the candidates `[53/UDP, 53/TCP]` give `[1, 0]`.
-pub(crate) fn pair(items: &[Value], candidates: &[Value], names: &[String]) -> Vec<Option<usize>> {
-    let all_names: Vec<&str> = names.iter().map(String::as_str).collect();
-    let mut pairing = Pairing { candidates, is_taken: alloc::vec![false; candidates.len()], indexes: BTreeMap::new() };
-    let mut pairs: Vec<_> = items.iter().map(|item| pairing.take(item, all_names.clone())).collect();
+pub(crate) fn pair<'a>(items: &[Value], candidates: &[Value], names: &'a [String]) -> Vec<Option<usize>> {
+    let mut is_taken = alloc::vec![false; candidates.len()];
+    // A list can have thousands of items, so the candidates are indexed once for each combination of key fields.
+    let mut indexes = BTreeMap::new();
+    let mut take_first_equal = |item: &Value, names: Vec<&'a str>| {
+        let wanted = identity(item, &names);
+        let index = indexes.entry(names).or_insert_with_key(|names| positions_by_identity(candidates, names));
+        let position = *index.get(&wanted)?.iter().find(|position| !is_taken[**position])?;
+        is_taken[position] = true;
+        Some(position)
+    };
+
+    let all_names = || names.iter().map(String::as_str);
+    let mut pairs: Vec<_> = items.iter().map(|item| take_first_equal(item, all_names().collect())).collect();
+
+    // The remaining items are compared only in the key fields that they have.
     for (item, paired) in items.iter().zip(&mut pairs).filter(|(_, paired)| paired.is_none()) {
-        let stated: Vec<&str> = all_names.iter().copied().filter(|name| !item[name].is_null()).collect();
-        if !stated.is_empty() {
-            *paired = pairing.take(item, stated);
+        let stated_names: Vec<_> = all_names().filter(|name| !item[name].is_null()).collect();
+        if !stated_names.is_empty() {
+            *paired = take_first_equal(item, stated_names);
         }
     }
     pairs
 }
 
-/// Pairs list items with `candidates`, each of which is used at most once.
-struct Pairing<'a> {
-    candidates: &'a [Value],
-    is_taken: Vec<bool>,
-    /// For each combination of key fields: the positions of the candidates by their [`identity`], in descending order.
-    indexes: BTreeMap<Vec<&'a str>, BTreeMap<u64, Vec<usize>>>,
-}
-
-impl<'a> Pairing<'a> {
-    /// Takes the first free candidate that equals `item` in the fields `names`.
-    fn take(&mut self, item: &Value, names: Vec<&'a str>) -> Option<usize> {
-        let wanted = identity(item, &names);
-        let index = self.indexes.entry(names).or_insert_with_key(|names| {
-            let mut index = BTreeMap::<u64, Vec<usize>>::new();
-            for (position, candidate) in self.candidates.iter().enumerate().rev() {
-                index.entry(identity(candidate, names)).or_default().push(position);
-            }
-            index
-        });
-        let positions = index.get_mut(&wanted)?;
-        // `pop` yields the lowest position. It may already be taken through the index of other key fields.
-        let position = core::iter::from_fn(|| positions.pop()).find(|position| !self.is_taken[*position])?;
-        self.is_taken[position] = true;
-        Some(position)
+fn positions_by_identity(candidates: &[Value], names: &[&str]) -> BTreeMap<u64, Vec<usize>> {
+    let mut index = BTreeMap::<_, Vec<_>>::new();
+    for (position, candidate) in candidates.iter().enumerate() {
+        index.entry(identity(candidate, names)).or_default().push(position);
     }
+    index
 }
 
 /// A hash of the fields `names` of `item`, or of the whole item if there are no names.

@@ -44,6 +44,12 @@ impl<'a> FieldSet<'a> {
         self.is_leaf() || self.child(".").owns_any()
     }
 
+    /// True if the set has anything at `path`, or has an atomic value around it.
+    pub(crate) fn covers(self, path: &[String]) -> bool {
+        let Some((element, rest)) = path.split_first() else { return self.owns_any() };
+        self.is_leaf() || self.child(element).covers(rest)
+    }
+
     pub(crate) fn field(self, name: &str) -> Self {
         FieldSet(field(self.0, name))
     }

@@ -19,7 +19,7 @@ impl Apply<'_> {
         if !self.stored().is_null() || !needs_check {
             return None;
         }
-        match self.history.creation() {
+        match self.history.creation {
             Creation::Unchecked => Some(self.send(State::CheckingCreation, ApplyRequest::GetParent)),
             Creation::Allowed { .. } => None,
             Creation::Forbidden => {
@@ -38,12 +38,12 @@ impl Apply<'_> {
         let notes = Notes::of_json(parent, &self.setting.parent.manager);
         self.is_renewal = notes.permits_creation(&self.note_name());
         if self.is_lost(parent, &notes) && !self.is_renewal {
-            self.history.forbid_creation();
+            self.history.creation = Creation::Forbidden;
             self.remember_existence();
             // The child may only be missing from the cache.
             return self.read();
         }
-        self.history.allow_creation(metadata(parent).created().seconds());
+        self.history.creation = Creation::Allowed { parent_created: metadata(parent).created().seconds() };
         self.decide()
     }
 
@@ -61,7 +61,7 @@ impl Apply<'_> {
 
     /// The Unix time of the parent's creation, if the next apply creates a Secret that cannot be generated again.
     pub(crate) fn generates_secret_for(&self) -> Option<u64> {
-        let Creation::Allowed { parent_created } = self.history.creation() else { return None };
+        let Creation::Allowed { parent_created } = self.history.creation else { return None };
         parent_created
             .filter(|_| self.stored().is_null() && self.desired.is_secret() && self.history.is_irreplaceable())
     }
@@ -72,7 +72,7 @@ impl Apply<'_> {
         if mode != ApplyMode::Write || !self.history.is_irreplaceable() {
             return None;
         }
-        let needs_note = match self.history.creation() {
+        let needs_note = match self.history.creation {
             // The child was there. A permission to create it again must not stay for a later loss.
             Creation::Unchecked => !self.history.has_existed() || parent.notes.permits_creation(&self.note_name()),
             Creation::Allowed { .. } => true,

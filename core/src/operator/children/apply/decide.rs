@@ -1,19 +1,7 @@
-//! Chooses the next request from the stored object.
-//!
-//! A Job that runs once first goes through [a table of its own](super::job). If it is `Ordinary` there, and for any
-//! other child, [`ChildStep`] says what the object needs, and the mode of the call what becomes of that:
-//!
-//! | Step | `Write` | `Plan` | `ReadOnly` |
-//! |---|---|---|---|
-//! | `Done` | Finish | Finish, or try the patches so far in a dry run | Finish |
-//! | `Read` | Read the child | The same | The same |
-//! | `NameTaken` | Fail | The same | The same |
-//! | `AwaitDeletion` | Note its released values if needed, and fail | The same | Fail |
-//! | `CheckFormerParent`, `ConfirmParent` | Read that parent | The same | Fail |
-//! | `Patch`, `JsonPatch` | Send it | Patch our copy of the child | Fail |
-//! | `Apply` | Read the schema and check a creation if needed; send it | The same, as a dry run | Fail |
+//! Chooses the next request from the stored object. [`ChildStep`] says what the object needs, and the mode of the call
+//! whether that is sent.
 
-use super::state::{AdoptionState, SchemaUse};
+use super::state::AdoptionState;
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, PatchFormat, State};
 use crate::object::Version;
 use crate::operator::children::inherited::InheritedKey;
@@ -43,32 +31,38 @@ impl Apply<'_> {
         if let Err(failure) = self.count_decision() {
             return ApplyStep::Fail(failure);
         }
+
+        // Which of its parent's tracking keys the child gets depends on those that it has.
         self.desired.render_for(self.setting.parent, Baseline::of(self.stored.object()));
         if self.may_hide_inherited_keys() {
             return self.read();
         }
         self.warn_about_inherited_keys();
+
         if let Some(step) = self.decide_about_job() {
             return step;
         }
+
+        // If the child is deleted, its successor needs these values.
         if self.is_ours(self.stored()) {
             self.remember_released_values();
         }
+        // Another installation of this operator learns only from the child whom it fights.
         if self.is_overwritten() {
-            // Only this shows the other installation whom it fights.
             self.desired.name_lease();
         }
         let step = self.desired.next_step(self.setting.parent, &self.stored, &self.facts());
         self.take(step)
     }
 
-    /// Follows the module's table.
     fn take(&mut self, step: ChildStep) -> ApplyStep {
         match step {
+            // A plan has patched its copy of the child, and has yet to try that on the server.
             ChildStep::Done if self.unpatched.is_some() => self.rehearse_change(None),
             ChildStep::Done => self.finish_unchanged(),
             ChildStep::Read => self.read(),
             ChildStep::NameTaken(why) => ApplyStep::Fail(ApplyFailure::NameTaken(why)),
+            // Each step below leads to a write.
             _ if self.setting.mode == ApplyMode::ReadOnly => {
                 ApplyStep::Fail(ApplyFailure::TryAgain("its parent is being deleted".into()))
             }
@@ -87,32 +81,32 @@ impl Apply<'_> {
     }
 
     fn facts(&self) -> Facts<'_> {
-        let last = self.memory.up_to_date().filter(|last| last.uid == *self.stored_uid());
+        let last = self.history.memory.up_to_date().filter(|last| last.uid == *self.stored_uid());
         Facts {
             verified: last.map(|last| last.verified),
             is_known_child: self.is_known_child(),
             is_finished_job: self.is_finished_job(),
             is_parent_confirmed: self.progress.is_parent_confirmed,
             deleted_parent: self.progress.deleted_parent.as_deref(),
-            carried: self.history.carried(&self.memory),
+            carried: self.history.carried(),
             annotations: Some(self.annotations()),
         }
     }
 
-    /// True if this process has applied the stored object. Any object also counts as an irreplaceable child that has
-    /// existed, because an administrator may have put a lost password back by hand.
+    /// True if the stored object is our child even without a marker: this process has applied it, or it has the name of
+    /// an irreplaceable child that has existed. An administrator may have put a lost password back by hand.
     pub(super) fn is_known_child(&self) -> bool {
-        self.memory.was_applied(self.stored_uid()) || self.history.has_existed()
+        self.history.memory.was_applied(self.stored_uid()) || self.history.has_existed()
     }
 
-    /// True if another installation has replaced what this process has applied, and still desires.
+    /// True if this process has applied the desired contents, and another installation has replaced them since.
     fn is_overwritten(&self) -> bool {
-        self.memory.was_applied(self.stored_uid())
-            && self.memory.last_matched(self.desired.fingerprint)
+        self.history.memory.was_applied(self.stored_uid())
+            && self.history.memory.last_matched(self.desired.fingerprint)
             && self.desired.is_overwritten(self.setting.parent, self.stored())
     }
 
-    /// True if the cached object differs from the desired one, and the cache may omit a template with inherited keys.
+    /// True if the hashes may differ only because the cache omits a template, so that the rendering lacks its keys.
     fn may_hide_inherited_keys(&self) -> bool {
         let Stored::Cached(live) = &self.stored else { return false };
         self.desired.inherited.is_some() && !live.is_null() && content_hash(live) != Some(self.desired.hash())
@@ -120,13 +114,15 @@ impl Apply<'_> {
 
     /// Warns once for each child.
     fn warn_about_inherited_keys(&mut self) {
-        let Some(inherited) = self.desired.inherited.as_ref().filter(|_| !self.memory.has_warned) else { return };
+        let Some(inherited) = self.desired.inherited.as_ref().filter(|_| !self.history.memory.has_warned) else {
+            return;
+        };
         let Some((key, harm)) = inherited.harm(self.stored(), self.desired.selector.as_ref()) else { return };
         let InheritedKey { map, name } = key;
         let child = format!("{} {}", self.setting.resource.kind, self.desired.key);
         let warning = format!("{child} copies its parent's {name} to {map}: {harm}; copy only the keys that it needs");
         self.events.push(ApplyEvent::Warning(warning));
-        self.memory.has_warned = true;
+        self.history.memory.has_warned = true;
     }
 
     fn await_deletion(&mut self) -> ApplyStep {
@@ -134,7 +130,7 @@ impl Apply<'_> {
             let why = "it is being deleted, and a new one would not have its data; save that now";
             return ApplyStep::Fail(ApplyFailure::TryAgain(why.into()));
         }
-        match self.history.values_note(&self.desired, &self.memory) {
+        match self.history.values_note(&self.desired) {
             Some(note) => self.send(State::NotingValues, ApplyRequest::PatchParent(self.note_patch(&note))),
             None => ApplyStep::Fail(ApplyFailure::Terminating),
         }
@@ -155,28 +151,27 @@ impl Apply<'_> {
     }
 
     pub(super) fn read_schema_for_annotation(&mut self) -> ApplyStep {
-        let request = ApplyRequest::GetSchema { max_age: SCHEMA_AGE_FOR_ANNOTATION };
-        self.send(State::ReadingSchema(SchemaUse::FieldsAnnotation), request)
+        self.send(State::ReadingSchema(None), ApplyRequest::GetSchema { max_age: SCHEMA_AGE_FOR_ANNOTATION })
     }
 
     pub(super) fn remember_released_values(&mut self) {
         // A cache of metadata shows no values, which does not mean that there are none.
         if matches!(self.stored, Stored::Read(_)) || has_contents(self.stored.object()) {
-            self.memory.carried = self.desired.carried(self.stored());
+            self.history.memory.carried = self.desired.carried(self.stored());
         }
     }
 
     /// The reconciler may not have run between the last change of the object and its deletion.
     pub(super) fn remember_deleted_values(&mut self, object: &Value) {
         let version = Version::new(metadata(object).resource_version().unwrap_or_default());
-        if self.is_ours(object) && has_contents(object) && !self.memory.is_ahead_of(&version) {
-            self.memory.carried = self.desired.carried(object);
+        if self.is_ours(object) && has_contents(object) && !self.history.memory.is_ahead_of(&version) {
+            self.history.memory.carried = self.desired.carried(object);
         }
     }
 
-    /// True if `object` is this parent's child, or becomes that without a further condition.
+    /// True if `object` is this parent's child, or is adopted without `Child::adopt` or a check of a former parent.
     fn is_ours(&self, object: &Value) -> bool {
-        let was_applied = self.memory.was_applied(metadata(object).uid().unwrap_or_default());
+        let was_applied = self.history.memory.was_applied(metadata(object).uid().unwrap_or_default());
         match Relation::of(object, self.setting.parent, was_applied) {
             Relation::Marked | Relation::Unmarked | Relation::Legacy => true,
             Relation::EarlierParent(marker) => !marker.keep,

@@ -9,7 +9,7 @@
 //!
 //! A diagnosis leads to a repair, to a [recreation](super::recreate) if the child allows that, or to an error.
 
-use super::state::{DiagnosisState, OpenDiagnosis, RefusedApply, SchemaUse};
+use super::state::{DiagnosisState, OpenDiagnosis, RefusedApply};
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, PatchFormat, Purpose};
 use super::{State, Writes};
 use crate::operator::api_versions::migration_patch;
@@ -73,10 +73,10 @@ impl Apply<'_> {
         if self.desired.is_built_in() {
             return self.diagnose(refused);
         }
-        let cached = self.memory.diagnosis.as_ref();
+        let cached = self.history.memory.diagnosis.as_ref();
         let is_retry = cached.is_some_and(|cached| cached.key.fingerprint == self.desired.fingerprint);
         let max_age = if is_retry { SCHEMA_AGE_FOR_RETRY } else { SCHEMA_AGE_FOR_DIAGNOSIS };
-        self.send(State::ReadingSchema(SchemaUse::Diagnosis(refused)), ApplyRequest::GetSchema { max_age })
+        self.send(State::ReadingSchema(Some(refused)), ApplyRequest::GetSchema { max_age })
     }
 
     pub(super) fn resume_diagnosis(&mut self, state: DiagnosisState, result: Result<Value, Refusal>) -> ApplyStep {
@@ -92,18 +92,18 @@ impl Apply<'_> {
 
     pub(super) fn diagnose(&mut self, RefusedApply { body, refusal }: RefusedApply) -> ApplyStep {
         let key = self.diagnosis_key();
-        if let Some(cached) = &self.memory.diagnosis {
+        if let Some(cached) = &self.history.memory.diagnosis {
             if cached.key == key && cached.refusal.is_like(&refusal) && self.now < cached.expires {
                 return self.act_on(cached.diagnosis.clone());
             }
         }
 
         let live = self.stored();
-        let is_last_applied = self.is_known_child() && self.memory.last_matched(self.desired.fingerprint);
+        let is_last_applied = self.is_known_child() && self.history.memory.last_matched(self.desired.fingerprint);
         let with_history = |field: &ImmutableField| (field.clone(), self.desired.history(field, live, is_last_applied));
         let fields = key.immutable_fields.iter().map(with_history).collect();
-        let (diagnoser, object) = Diagnoser::start(self.subject(), body, refusal.clone(), fields);
-        let open = OpenDiagnosis { diagnoser: Box::new(diagnoser), key, refusal };
+        let (diagnoser, object) = Diagnoser::start(self.subject(), body, refusal, fields);
+        let open = OpenDiagnosis { diagnoser: Box::new(diagnoser), key };
         self.send(State::Diagnosis(DiagnosisState::Diagnosing(open)), ApplyRequest::DryRunCreate(object))
     }
 
@@ -139,11 +139,12 @@ impl Apply<'_> {
     }
 
     /// A repair fits only one version of the object, so it is not cached.
-    fn cache_diagnosis(&mut self, OpenDiagnosis { diagnoser, key, refusal }: OpenDiagnosis, diagnosis: &Diagnosis) {
+    fn cache_diagnosis(&mut self, OpenDiagnosis { diagnoser, key }: OpenDiagnosis, diagnosis: &Diagnosis) {
         if !matches!(diagnosis, Diagnosis::Repair(_)) {
             let lifetime = if diagnoser.was_obstructed { OBSTRUCTED_LIFETIME } else { DIAGNOSIS_LIFETIME };
+            let refusal = diagnoser.apply_refusal;
             let cached = CachedDiagnosis { key, refusal, diagnosis: diagnosis.clone(), expires: self.now + lifetime };
-            self.memory.diagnosis = Some(Box::new(cached));
+            self.history.memory.diagnosis = Some(Box::new(cached));
         }
     }
 

@@ -24,14 +24,17 @@ use serde_json::Value;
 
 pub(super) struct ChildHistory<'a> {
     parent: &'a Parent,
+    /// What the next call starts from.
+    pub(super) memory: ChildMemory,
     /// `None` unless the child is a Job that runs once.
     job: Option<DesiredJob>,
-    job_run: JobRun,
+    success_note: SuccessNote,
     /// The values in the parent's `Released` note.
     noted_values: Option<Carried>,
     /// What the controller remembers of an irreplaceable child. `None` for any other.
     past: Option<Past>,
-    creation: Creation,
+    /// Only `Apply::creation_checked` sets it.
+    pub(super) creation: Creation,
 }
 
 /// What decides whether a noted success is that of the desired Job.
@@ -42,15 +45,16 @@ struct DesiredJob {
     stated_template: u64,
     /// A success with any template counts.
     is_create_only: bool,
+    is_kept: bool,
 }
 
 /// Whether the parent has a note that the desired Job has succeeded.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum JobRun {
+pub(super) enum SuccessNote {
     /// The cached parent shows none, but it may be behind, or may drop annotations.
     Unknown,
-    Noted,
-    NotNoted,
+    Present,
+    Absent,
 }
 
 /// What the parent on the server says about creating the child.
@@ -66,32 +70,33 @@ pub(super) enum Creation {
 }
 
 impl<'a> ChildHistory<'a> {
-    /// Reads the note of the cached parent. `desired.render_for` must not have been called yet.
-    pub(super) fn new(setting: Setting<'a>, desired: &Desired, memory: &mut ChildMemory) -> Self {
+    /// Starts from `memory` and the note of the cached parent. `desired` is as the reconciler has stated it.
+    pub(super) fn new(setting: Setting<'a>, desired: &Desired, memory: ChildMemory) -> Self {
         let Setting { parent, resource, created, .. } = setting;
         let has_data = has_irreplaceable_data(resource, desired.is_create_only()) && !desired.policy.is_disposable();
         let mut history = ChildHistory {
             parent,
+            memory,
             job: desired.runs_once().then(|| DesiredJob::of(desired, parent)),
-            job_run: JobRun::Unknown,
+            success_note: SuccessNote::Unknown,
             noted_values: None,
             past: created.filter(|_| has_data),
             creation: Creation::Unchecked,
         };
         match parent.notes.get(parent, resource, &desired.key) {
             Some(Note::Released(values)) => history.noted_values = Some(values),
-            Some(note) if history.is_success(&note) => history.success_is_noted(note, memory),
+            Some(note) if history.is_success(&note) => history.found_success(note),
             Some(Note::Succeeded { .. } | Note::Created) | None => {}
         }
         // The cache may still have the version of the parent on which an earlier call wrote the note.
-        if history.success(memory).is_some_and(|success| success.noted_at.as_ref() == Some(&parent.version)) {
-            history.job_run = JobRun::Noted;
+        if history.remembered_success().is_some_and(|success| success.noted_at.as_ref() == Some(&parent.version)) {
+            history.success_note = SuccessNote::Present;
         }
         history
     }
 
-    pub(super) fn job_run(&self) -> JobRun {
-        self.job_run
+    pub(super) fn success_note(&self) -> SuccessNote {
+        self.success_note
     }
 
     /// True if `note` means that the desired Job need not run.
@@ -100,68 +105,68 @@ impl<'a> ChildHistory<'a> {
         job.is_create_only || [job.template, job.stated_template].contains(template)
     }
 
-    /// The success of the desired Job for this parent, if the controller remembers one.
-    pub(super) fn success<'m>(&self, memory: &'m ChildMemory) -> Option<&'m Success> {
-        let success = memory.success.as_deref()?;
+    /// The success in memory, unless it is of another Job or an earlier parent.
+    pub(super) fn remembered_success(&self) -> Option<&Success> {
+        let success = self.memory.success.as_deref()?;
         (success.parent_uid == self.parent.reference.uid && self.is_success(&success.note)).then_some(success)
     }
 
-    /// The note that the desired Job has succeeded. `None` for any other child.
-    pub(super) fn success_note(&self, keep: bool) -> Option<Note> {
-        self.job.as_ref().map(|job| Note::Succeeded { template: job.template, keep })
+    /// The note to write once the desired Job has succeeded. `None` for any other child.
+    pub(super) fn note_for_success(&self) -> Option<Note> {
+        self.job.as_ref().map(|job| Note::Succeeded { template: job.template, keep: job.is_kept })
     }
 
-    /// The Job has succeeded and was deleted, perhaps before its success was noted.
-    pub(super) fn succeeded_job_was_deleted(&self, keep: bool, memory: &mut ChildMemory) {
-        if let (JobRun::Unknown, Some(note)) = (self.job_run, self.success_note(keep)) {
-            self.remember_success(note, None, memory);
+    /// The desired Job has succeeded and was deleted, perhaps before its success was noted.
+    pub(super) fn found_deleted_success(&mut self) {
+        if let (SuccessNote::Unknown, Some(note)) = (self.success_note, self.note_for_success()) {
+            self.remember_success(note, None);
         }
     }
 
     /// The parent was seen with this note of a success.
-    pub(super) fn success_is_noted(&mut self, note: Note, memory: &mut ChildMemory) {
-        self.remember_success(note, Some(self.parent.version.clone()), memory);
-        self.job_run = JobRun::Noted;
-    }
-
-    fn remember_success(&self, note: Note, noted_at: Option<Version>, memory: &mut ChildMemory) {
-        memory.success = Some(Box::new(Success { note, parent_uid: self.parent.reference.uid.clone(), noted_at }));
-    }
-
-    /// This call has written this note of a success, which has replaced any other.
-    pub(super) fn success_was_written(&mut self, note: Note, memory: &mut ChildMemory) {
-        self.noted_values = None;
-        self.success_is_noted(note, memory);
+    pub(super) fn found_success(&mut self, note: Note) {
+        self.remember_success(note, Some(self.parent.version.clone()));
+        self.success_note = SuccessNote::Present;
     }
 
     /// Neither the parent on the server nor the controller's memory has a success.
-    pub(super) fn has_no_success(&mut self) {
-        self.job_run = JobRun::NotNoted;
+    pub(super) fn found_no_success(&mut self) {
+        self.success_note = SuccessNote::Absent;
     }
 
-    /// The values that a new object gets.
-    pub(super) fn carried<'m>(&'m self, memory: &'m ChildMemory) -> Option<&'m Carried> {
-        memory.carried.as_ref().or(self.noted_values.as_ref())
+    /// This call has written this note of a success, which has replaced any note of released values.
+    pub(super) fn wrote_success(&mut self, note: Note) {
+        self.noted_values = None;
+        self.found_success(note);
+    }
+
+    fn remember_success(&mut self, note: Note, noted_at: Option<Version>) {
+        let parent_uid = self.parent.reference.uid.clone();
+        self.memory.success = Some(Box::new(Success { note, parent_uid, noted_at }));
+    }
+
+    /// The released values that a new object gets.
+    pub(super) fn carried(&self) -> Option<&Carried> {
+        self.memory.carried.as_ref().or(self.noted_values.as_ref())
     }
 
     pub(super) fn has_noted_values(&self) -> bool {
         self.noted_values.is_some()
     }
 
-    /// The note of the values that the parent lacks. Only the parent can keep them over a restart.
-    pub(super) fn values_note(&self, desired: &Desired, memory: &ChildMemory) -> Option<Note> {
-        let values = memory.carried.as_ref().filter(|values| self.noted_values.as_ref() != Some(*values))?;
-        desired.carrying_note(values)
+    /// The note that keeps the released values over a restart. `None` if the parent has it, or the child gets none.
+    pub(super) fn values_note(&self, desired: &Desired) -> Option<Note> {
+        let values = self.memory.carried.as_ref()?;
+        if self.noted_values.as_ref() == Some(values) { None } else { desired.carrying_note(values) }
     }
 
-    /// The child is about to be deleted and created again. By now the parent notes no success, and notes the released
-    /// values, except for a Secret's, which are only kept in memory.
-    pub(super) fn begin_recreation(&mut self, desired: &Desired, memory: &mut ChildMemory) {
-        if let Some(Note::Released(values)) = self.values_note(desired, memory) {
+    /// The child is about to be deleted and created again. The parent has its `values_note`, and notes no success.
+    pub(super) fn begin_recreation(&mut self, desired: &Desired) {
+        if let Some(Note::Released(values)) = self.values_note(desired) {
             self.noted_values = Some(values);
         }
-        self.job_run = JobRun::NotNoted;
-        memory.forget_success();
+        self.success_note = SuccessNote::Absent;
+        self.memory.forget_success();
     }
 
     /// True if the child has data that the reconciler cannot state again, and the controller protects that.
@@ -173,26 +178,13 @@ impl<'a> ChildHistory<'a> {
     pub(super) fn has_existed(&self) -> bool {
         self.past == Some(Past::Existed) || self.creation == Creation::Forbidden
     }
-
-    pub(super) fn creation(&self) -> Creation {
-        self.creation
-    }
-
-    pub(super) fn allow_creation(&mut self, parent_created: Option<u64>) {
-        self.creation = Creation::Allowed { parent_created };
-    }
-
-    pub(super) fn forbid_creation(&mut self) {
-        self.creation = Creation::Forbidden;
-    }
 }
 
 impl DesiredJob {
     fn of(desired: &Desired, parent: &Parent) -> Self {
         let template_hash = |job: &Value| hash(WorkloadView(job).template());
         let stated_template = template_hash(desired.stated());
-        let plain = desired.renderer(parent).without_inherited_keys();
-        let template = plain.map_or(stated_template, |plain| template_hash(plain.body()));
-        DesiredJob { template, stated_template, is_create_only: desired.is_create_only() }
+        let template = desired.without_inherited_keys(parent).map_or(stated_template, |job| template_hash(&job));
+        DesiredJob { template, stated_template, is_create_only: desired.is_create_only(), is_kept: desired.is_kept() }
     }
 }

@@ -5,26 +5,8 @@
 //! ```
 //!
 //! Nothing deletes the Job before the note exists, so the result is not missed even if the controller is down.
-//!
-//! A Job is *gone* if it is missing or being deleted, and *current* if it has the desired content hash. The first row
-//! that fits decides:
-//!
-//! | The Job | Its success is | Other condition | [`JobCase`] |
-//! |---|---|---|---|
-//! | Has not succeeded, and is not gone | | | `Ordinary` |
-//! | | noted | The note has the wrong `keep`, and the mode is `Write` | `WriteNote` |
-//! | Has succeeded, and is current | | The call is read-only | `AsStored` |
-//! | | unknown | | `ReadNote` |
-//! | Has succeeded, and is current | not noted | | `WriteNote` |
-//! | | not noted | | `Ordinary`, so it runs |
-//! | Has succeeded, and is not gone | noted | Its lifetime has changed, and the call may write | `Ordinary` |
-//! | | noted | A plan has such a patch | `FinishPlan` |
-//! | Is gone, without showing a success | noted | | `Gone` |
-//! | Has succeeded | noted | It lacks its TTL, and the call may write | `SetTtl` |
-//! | Has succeeded, and is current | noted | | `UpToDate` |
-//! | Has succeeded | noted | | `AsStored` |
 
-use super::history::JobRun;
+use super::history::SuccessNote;
 use super::state::JobState;
 use super::{Apply, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, ChildObject, PatchFormat, Purpose, State};
 use crate::operator::children::marker::{Marker, content_hash};
@@ -34,66 +16,52 @@ use crate::operator::children::relation::Relation;
 use crate::operator::view::{conditions, metadata};
 use serde_json::{Value, json};
 
-enum JobCase {
-    /// It is applied like any other child, except that only the metadata of a Job with a noted success is patched.
-    Ordinary,
-    ReadNote,
-    WriteNote(Note),
-    /// Holds the merge patch.
-    SetTtl(Value),
-    FinishPlan,
-    UpToDate,
-    /// It is returned without being compared. A change that keeps the Pod template does not run it again.
-    AsStored,
-    Gone,
-}
-
 impl Apply<'_> {
-    /// The next step for a Job that runs once. `None` if the child is applied like any other.
+    /// The next step for a Job that runs once, and has succeeded or is gone. `None` if it is applied like any child.
     pub(super) fn decide_about_job(&mut self) -> Option<ApplyStep> {
-        Some(match self.job_case() {
-            JobCase::Ordinary => return None,
-            JobCase::ReadNote => self.send(State::Job(JobState::ReadingNote), ApplyRequest::GetParent),
-            JobCase::WriteNote(note) => self.write_success(note),
-            JobCase::SetTtl(body) => {
-                let request = ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Write, body };
-                self.send(State::Job(JobState::SettingTtl), request)
-            }
-            JobCase::FinishPlan => self.rehearse_change(None),
-            JobCase::UpToDate => self.finish_unchanged(),
-            JobCase::AsStored => self.return_stored(),
-            JobCase::Gone => self.succeed(ChildObject::Parsed(self.completed_job())),
-        })
-    }
-
-    fn job_case(&self) -> JobCase {
-        let Some(note) = self.history.success_note(self.desired.is_kept()) else { return JobCase::Ordinary };
+        let note = self.history.note_for_success()?;
         let live = self.stored();
         let has_succeeded = self.has_succeeded(live);
-        let is_gone = live.is_null() || metadata(live).is_terminating();
-        if !has_succeeded && !is_gone {
-            return JobCase::Ordinary;
+        if !has_succeeded && !is_gone(live) {
+            return None;
         }
         if let Some(corrected) = self.corrected_note() {
-            return JobCase::WriteNote(corrected);
+            return Some(self.write_success(corrected));
         }
+        let is_desired_success = has_succeeded && self.is_current(live);
+        if is_desired_success && self.setting.mode == ApplyMode::ReadOnly {
+            return Some(self.return_stored());
+        }
+        match self.history.success_note() {
+            SuccessNote::Unknown => Some(self.send(State::Job(JobState::ReadingNote), ApplyRequest::GetParent)),
+            SuccessNote::Absent if is_desired_success => Some(self.write_success(note)),
+            // The desired Job has yet to run.
+            SuccessNote::Absent => None,
+            SuccessNote::Present => self.decide_after_noted_success(),
+        }
+    }
 
-        let is_current_success = has_succeeded && self.is_current(live);
-        let is_read_only = self.setting.mode == ApplyMode::ReadOnly;
-        match self.history.job_run() {
-            _ if is_current_success && is_read_only => JobCase::AsStored,
-            JobRun::Unknown => JobCase::ReadNote,
-            JobRun::NotNoted if is_current_success => JobCase::WriteNote(note),
-            JobRun::NotNoted => JobCase::Ordinary,
-            JobRun::Noted if !is_gone && !is_read_only && self.has_other_lifetime(live) => JobCase::Ordinary,
-            JobRun::Noted if self.unpatched.is_some() => JobCase::FinishPlan,
-            JobRun::Noted if !has_succeeded => JobCase::Gone,
-            JobRun::Noted => match self.ttl_patch() {
-                Some(patch) if !is_read_only => JobCase::SetTtl(patch),
-                Some(_) | None if is_current_success => JobCase::UpToDate,
-                Some(_) | None => JobCase::AsStored,
-            },
+    /// The Job does not run again. At most its metadata and its TTL are written.
+    fn decide_after_noted_success(&mut self) -> Option<ApplyStep> {
+        let live = self.stored();
+        let may_write = self.setting.mode != ApplyMode::ReadOnly;
+        // `next_step` patches the owner reference and the marker of a finished Job, and leaves its contents.
+        if may_write && !is_gone(live) && self.has_other_lifetime(live) {
+            return None;
         }
+        // A plan has made that patch on its copy of the Job, and ends with the dry run.
+        if self.unpatched.is_some() {
+            return Some(self.rehearse_change(None));
+        }
+        if !self.has_succeeded(live) {
+            return Some(self.succeed(ChildObject::Parsed(self.completed_job())));
+        }
+        if let Some(body) = self.ttl_patch().filter(|_| may_write) {
+            let request = ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Write, body };
+            return Some(self.send(State::Job(JobState::SettingTtl), request));
+        }
+        // A change that keeps the Pod template does not run the Job again, and is not written.
+        Some(if self.is_current(live) { self.finish_unchanged() } else { self.return_stored() })
     }
 
     pub(super) fn resume_job(&mut self, state: JobState, result: Result<Value, Refusal>) -> ApplyStep {
@@ -105,7 +73,7 @@ impl Apply<'_> {
                 ApplyStep::Fail(ApplyFailure::TryAgain("its parent was deleted".into()))
             }
             (JobState::NotingSuccess(note), Ok(_)) => {
-                self.history.success_was_written(note, &mut self.memory);
+                self.history.wrote_success(note);
                 self.decide()
             }
             (JobState::SettingTtl, Ok(_) | Err(Refusal::NotFound)) => self.return_stored(),
@@ -115,11 +83,11 @@ impl Apply<'_> {
 
     /// `parent` is from the server.
     fn note_read(&mut self, parent: &Value) -> ApplyStep {
-        match (self.success_in(parent), self.history.success(&self.memory)) {
-            (Some(note), _) => self.history.success_is_noted(note, &mut self.memory),
+        match (self.success_in(parent), self.history.remembered_success()) {
+            (Some(note), _) => self.history.found_success(note),
             // The note is not written yet, or `kubectl replace` of the parent has removed it.
             (None, Some(remembered)) => return self.write_success(remembered.note.clone()),
-            (None, None) => self.history.has_no_success(),
+            (None, None) => self.history.found_no_success(),
         }
         self.decide()
     }
@@ -138,13 +106,13 @@ impl Apply<'_> {
     /// The reconciler may not have reached the Job between its success and its deletion.
     pub(super) fn remember_deleted_job(&mut self, job: &Value) {
         if self.desired.runs_once() && self.has_succeeded(job) && self.is_current(job) {
-            self.history.succeeded_job_was_deleted(self.desired.is_kept(), &mut self.memory);
+            self.history.found_deleted_success();
         }
     }
 
     /// True if the stored object is the Job whose success is noted.
     pub(super) fn is_finished_job(&self) -> bool {
-        self.history.job_run() == JobRun::Noted && self.has_succeeded(self.stored())
+        self.history.success_note() == SuccessNote::Present && self.has_succeeded(self.stored())
     }
 
     fn has_succeeded(&self, job: &Value) -> bool {
@@ -152,6 +120,7 @@ impl Apply<'_> {
             && conditions(job).iter().any(|condition| condition.has_type("Complete") && condition.is_true())
     }
 
+    /// True if `job` was applied with the desired contents.
     fn is_current(&self, job: &Value) -> bool {
         content_hash(job) == Some(self.desired.hash())
     }
@@ -163,11 +132,12 @@ impl Apply<'_> {
         is_kept != self.desired.is_kept() || (is_kept && has_owner != self.desired.has_owner())
     }
 
-    /// The note to write if the stored one differs in whether it outlasts pruning.
+    /// The note to write if `Child::keep` was added or removed since the success was noted.
     fn corrected_note(&self) -> Option<Note> {
-        let Note::Succeeded { template, keep } = self.history.success(&self.memory)?.note else { return None };
-        let may_write = self.history.job_run() == JobRun::Noted && self.setting.mode == ApplyMode::Write;
-        (may_write && keep != self.desired.is_kept()).then_some(Note::Succeeded { template, keep: !keep })
+        let Note::Succeeded { template, keep } = self.history.remembered_success()?.note else { return None };
+        let may_write = self.history.success_note() == SuccessNote::Present && self.setting.mode == ApplyMode::Write;
+        let is_kept = self.desired.is_kept();
+        (may_write && keep != is_kept).then_some(Note::Succeeded { template, keep: is_kept })
     }
 
     /// The merge patch that gives the Job its TTL, unless it has one.
@@ -184,4 +154,8 @@ impl Apply<'_> {
         job["status"] = json!({"succeeded": succeeded, "conditions": [{"type": "Complete", "status": "True"}]});
         job
     }
+}
+
+fn is_gone(job: &Value) -> bool {
+    job.is_null() || metadata(job).is_terminating()
 }

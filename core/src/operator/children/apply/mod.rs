@@ -48,14 +48,13 @@ use crate::time::Time;
 use alloc::string::String;
 use alloc::vec::Vec;
 use history::ChildHistory;
-use serde_json::{Value, json};
-use state::{SchemaUse, State};
+use serde_json::Value;
+use state::{RefusedApply, State};
 
 /// One call of `apply_child`. Call [`start`](Self::start), and then [`resume`](Self::resume) with each response.
 pub struct Apply<'a> {
     setting: Setting<'a>,
     desired: Desired,
-    memory: ChildMemory,
     history: ChildHistory<'a>,
     state: State,
     /// The child as it was last seen.
@@ -63,7 +62,7 @@ pub struct Apply<'a> {
     /// In a plan, the object on the server, once `stored` has the patches that would have been sent.
     unpatched: Option<Value>,
     schema: Schema,
-    /// See [`hash`](Self::hash).
+    /// The content hash as of `start`. Later renderings do not change it.
     hash: u64,
     /// The parent permits a new child in place of a lost one.
     pub(crate) is_renewal: bool,
@@ -79,7 +78,7 @@ struct Progress {
     writes: Writes,
     /// At most one repair is made.
     has_repaired: bool,
-    /// The change of another client that this call undoes.
+    /// The change of another client that this call undoes, or would undo if that were not delayed.
     rival: Option<Rival>,
     /// Why this call adopts the object.
     adoption: Option<String>,
@@ -101,14 +100,13 @@ enum Writes {
 
 impl<'a> Apply<'a> {
     /// Prepares a call. Store the [`memory`](Self::memory) again after each step, because the call may be cancelled.
-    pub fn new(setting: Setting<'a>, desired: Desired, mut memory: ChildMemory) -> Self {
+    pub fn new(setting: Setting<'a>, desired: Desired, memory: ChildMemory) -> Self {
         Apply {
-            history: ChildHistory::new(setting, &desired, &mut memory),
+            history: ChildHistory::new(setting, &desired, memory),
             schema: if desired.is_built_in() { Schema::Fields(Vec::new()) } else { Schema::Unread },
             hash: desired.hash(),
             setting,
             desired,
-            memory,
             state: State::Idle,
             stored: Stored::Missing,
             unpatched: None,
@@ -132,14 +130,14 @@ impl<'a> Apply<'a> {
         }
 
         // The apply is likely to be refused again, and only an object from the server can be diagnosed.
-        if self.memory.diagnosis.is_some() {
+        if self.history.memory.diagnosis.is_some() {
             return self.read();
         }
         match cached {
             CacheEntry::Missing | CacheEntry::Deleted(_) => self.decide(),
             CacheEntry::Undecodable => self.read(),
             CacheEntry::Present { version, .. } => {
-                let is_behind = self.memory.up_to_date().is_some_and(|last| version.is_before(&last.version));
+                let is_behind = self.history.memory.up_to_date().is_some_and(|last| version.is_before(&last.version));
                 if is_behind { self.read() } else { self.send(State::Reading, ApplyRequest::ReadCache) }
             }
         }
@@ -147,16 +145,14 @@ impl<'a> Apply<'a> {
 
     /// Takes from the last state of a deleted child what its successor needs.
     fn follow_deleted(&mut self, last_state: &Value) {
-        // Its marker is compared with the desired one, here and by a rollout.
+        // Rendered for that state, an unchanged child has the hash that it was deleted with. A rollout compares the
+        // two, and so does `remember_deleted_job`.
         self.desired.render_for(self.setting.parent, Baseline::of(last_state));
         self.hash = self.desired.hash();
         self.remember_deleted_values(last_state);
         self.remember_deleted_job(last_state);
 
-        // The new object may adopt the Pods of the old one, so its templates keep their inherited keys. Without
-        // `metadata`, this baseline leaves the child's own labels and annotations as in a new child.
-        let templates = json!({"spec": last_state["spec"]});
-        self.desired.render_for(self.setting.parent, Baseline::Stored(&templates));
+        self.desired.render_for(self.setting.parent, Baseline::Replaces(last_state));
     }
 
     /// Continues with the response to the last request.
@@ -164,11 +160,11 @@ impl<'a> Apply<'a> {
         self.now = now;
         match (core::mem::replace(&mut self.state, State::Idle), response) {
             (State::Reading, ApplyResponse::Cached(object)) => self.decide_on(Stored::Cached(object)),
-            (State::ReadingSchema(schema_use), ApplyResponse::Schema(fields)) => {
+            (State::ReadingSchema(refused), ApplyResponse::Schema(fields)) => {
                 self.schema = fields.map_or(Schema::Unavailable, Schema::Fields);
-                self.schema_read(schema_use)
+                self.schema_read(refused)
             }
-            // Only its metadata is decoded.
+            // The response to an apply is returned as bytes, so it is not parsed here.
             (State::Applying(target), ApplyResponse::Server(result)) => self.applied(result, target),
             (state, ApplyResponse::Server(result)) => match result.map(parse_value) {
                 Ok(Ok(object)) => self.dispatch(state, Ok(object)),
@@ -196,7 +192,7 @@ impl<'a> Apply<'a> {
 
     /// What to remember for the next call.
     pub fn memory(&self) -> &ChildMemory {
-        &self.memory
+        &self.history.memory
     }
 
     /// Takes the events since the last call. Handle them before the next request is sent.
@@ -228,18 +224,20 @@ impl<'a> Apply<'a> {
         }
     }
 
-    fn schema_read(&mut self, schema_use: SchemaUse) -> ApplyStep {
-        if let SchemaUse::Diagnosis(refused) = schema_use {
+    fn schema_read(&mut self, refused: Option<RefusedApply>) -> ApplyStep {
+        if let Some(refused) = refused {
             return self.diagnose(refused);
         }
-        // Otherwise every change of the child's status would ask for the schema again.
-        self.memory.refuses_fields_annotation |= !self.annotations().has_fields();
+        // The schema is unavailable. Unless that is remembered, every change of the child's status asks for it again.
+        if !self.annotations().has_fields() {
+            self.history.memory.refuses_fields_annotation = true;
+        }
         self.decide()
     }
 
     /// True if the cached object is the one that was last found to match this desired object.
     fn is_unchanged(&self, cached: &CacheEntry<'_>) -> bool {
-        let (CacheEntry::Present { uid, version }, Some(last)) = (cached, self.memory.up_to_date()) else {
+        let (CacheEntry::Present { uid, version }, Some(last)) = (cached, self.history.memory.up_to_date()) else {
             return false;
         };
         let is_same_object = *uid == last.uid && *version == last.version && last.lists == self.setting.lists;
@@ -267,13 +265,14 @@ impl<'a> Apply<'a> {
             was_changed: self.progress.writes == Writes::Effective,
             is_contested: self.progress.rival.is_some() && self.progress.writes == Writes::None,
         };
-        if let Some(patch) = self.note_existence() {
-            return self.send(State::UpdatingNote(applied), ApplyRequest::PatchParent(patch));
-        }
-        if !self.history.has_noted_values() || self.setting.mode == ApplyMode::ReadOnly {
-            return ApplyStep::Done(applied);
-        }
-        self.send(State::UpdatingNote(applied), ApplyRequest::PatchParent(self.note_removal()))
+        // The child exists, so it has the values that the parent has kept for it.
+        let has_obsolete_note = self.history.has_noted_values() && self.setting.mode != ApplyMode::ReadOnly;
+        let patch = match self.note_existence() {
+            Some(patch) => patch,
+            None if has_obsolete_note => self.note_removal(),
+            None => return ApplyStep::Done(applied),
+        };
+        self.send(State::UpdatingNote(applied), ApplyRequest::PatchParent(patch))
     }
 
     fn annotations(&self) -> Annotations<'_> {
@@ -283,7 +282,7 @@ impl<'a> Apply<'a> {
 
     /// The child as it would be created now.
     fn new_object(&self) -> Value {
-        let mut object = self.desired.new_object(self.history.carried(&self.memory));
+        let mut object = self.desired.new_object(self.history.carried());
         self.annotations().add_to(&mut object);
         object
     }

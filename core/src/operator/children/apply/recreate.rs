@@ -6,7 +6,7 @@
 //! 4. The parent's note gets the child's released values, or loses the success of a Job.
 //! 5. The child is deleted, provided that it has not changed since the diagnosis.
 
-use super::history::JobRun;
+use super::history::SuccessNote;
 use super::state::{PlanState, RecreateState};
 use super::{Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest, ApplyStep, State};
 use crate::operator::children::child::Dependents;
@@ -66,8 +66,8 @@ impl Apply<'_> {
                 .send(State::Plan(PlanState::Deleting(deletion.dependents)), ApplyRequest::DryRunDelete(deletion));
         }
         // A Job is replaced in order to run, even if its new template once succeeded.
-        let has_succeeded = self.history.job_run() == JobRun::Noted || self.success_in(parent).is_some();
-        let patch = match self.history.values_note(&self.desired, &self.memory) {
+        let has_succeeded = self.history.success_note() == SuccessNote::Present || self.success_in(parent).is_some();
+        let patch = match self.history.values_note(&self.desired) {
             Some(note) => self.note_patch(&note),
             None if has_succeeded => self.note_removal(),
             None => return self.delete(deletion),
@@ -76,7 +76,7 @@ impl Apply<'_> {
     }
 
     fn delete(&mut self, deletion: Deletion) -> ApplyStep {
-        self.history.begin_recreation(&self.desired, &mut self.memory);
+        self.history.begin_recreation(&self.desired);
         self.send(State::Recreate(RecreateState::Deleting(deletion.reason.clone())), ApplyRequest::Delete(deletion))
     }
 }

@@ -16,7 +16,8 @@ pub(super) enum State {
     Idle,
     /// Reads the child from the cache or the server.
     Reading,
-    ReadingSchema(SchemaUse),
+    /// Holds the apply to diagnose, unless the schema is read for the fields annotation.
+    ReadingSchema(Option<RefusedApply>),
     /// Reads the parent, because the child is about to be created.
     CheckingCreation,
     /// A patch that precedes the apply, or replaces it.
@@ -33,12 +34,6 @@ pub(super) enum State {
     Diagnosis(DiagnosisState),
     Recreate(RecreateState),
     Plan(PlanState),
-}
-
-/// What the schema of the child's kind is needed for.
-pub(super) enum SchemaUse {
-    FieldsAnnotation,
-    Diagnosis(RefusedApply),
 }
 
 /// The object that an apply was decided on.
@@ -85,7 +80,6 @@ pub(super) enum DiagnosisState {
 pub(super) struct OpenDiagnosis {
     pub(super) diagnoser: Box<Diagnoser>,
     pub(super) key: DiagnosisKey,
-    pub(super) refusal: Refusal,
 }
 
 pub(super) enum RecreateState {

@@ -35,7 +35,7 @@ impl Apply<'_> {
         let resource = self.setting.resource;
         // A Pod template may contain the version of a ConfigMap or a Secret, so writing one could restart Pods.
         let is_configuration = resource.group.is_empty() && matches!(&*resource.kind, "ConfigMap" | "Secret");
-        if is_configuration || self.setting.mode != ApplyMode::Write || self.memory.refuses_fields_annotation {
+        if is_configuration || self.setting.mode != ApplyMode::Write || self.history.memory.refuses_fields_annotation {
             return false;
         }
         let annotations = self.annotations();
@@ -49,12 +49,12 @@ impl Apply<'_> {
                 return self.send(State::Unchanged(UnchangedState::Annotating), request);
             }
             (UnchangedState::CheckingAnnotation(_), Ok(_)) => {
-                self.memory.refuses_fields_annotation = true;
+                self.history.memory.refuses_fields_annotation = true;
                 Revision::of(self.stored())
             }
             (UnchangedState::Annotating, Ok(annotated)) => Revision::of(&annotated),
             (_, Err(refusal)) => {
-                self.memory.refuses_fields_annotation = refusal.is_judgement();
+                self.history.memory.refuses_fields_annotation = refusal.is_judgement();
                 Revision::of(self.stored())
             }
         };

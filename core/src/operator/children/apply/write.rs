@@ -63,7 +63,7 @@ impl Apply<'_> {
                 self.desired.adoption(self.setting.parent, self.stored.object(), self.is_known_child());
         }
         self.progress.writes = self.progress.writes.max(Writes::Sent);
-        self.memory.begin_write();
+        self.history.memory.begin_write();
         self.events.push(ApplyEvent::Writing(self.alteration()));
         let state = match (format, &self.stored) {
             (PatchFormat::Merge | PatchFormat::Json, _) => State::Patching,
@@ -95,11 +95,11 @@ impl Apply<'_> {
         let live = self.stored.object();
         // Unless the desired object has changed, another client has deleted or edited the child.
         let is_same_child = live.is_null() || self.is_known_child();
-        if !is_same_child || !self.memory.last_matched(self.desired.fingerprint) {
+        if !is_same_child || !self.history.memory.last_matched(self.desired.fingerprint) {
             return None;
         }
         let rival = self.progress.rival.insert(self.desired.rival(self.setting.parent, live));
-        let delay = self.memory.writes.as_ref()?.delay(self.now, rival)?;
+        let delay = self.history.memory.writes.as_ref()?.delay(self.now, rival)?;
         self.events.push(ApplyEvent::RunAfter(delay));
         if live.is_null() {
             let why = format!("{rival} again and again, so it is created after a delay");
@@ -146,7 +146,7 @@ impl Apply<'_> {
 
     /// Remembers that this state of the child is up to date, and reports what this call did to it.
     pub(super) fn remember_up_to_date(&mut self, revision: &Revision) {
-        self.memory.set_up_to_date(UpToDate {
+        self.history.memory.set_up_to_date(UpToDate {
             uid: Uid::new(&revision.uid),
             version: Version::new(&revision.resource_version),
             lists: self.setting.lists,
@@ -158,10 +158,10 @@ impl Apply<'_> {
         }
         let rival = self.progress.rival.take();
         let description = rival.as_ref().map(ToString::to_string);
-        let writes = Rewrites::add(self.memory.writes.take(), self.now, self.setting.parent.generation, rival);
+        let writes = Rewrites::add(self.history.memory.writes.take(), self.now, self.setting.parent.generation, rival);
         if writes.is_newly_flagged() {
             self.events.push(ApplyEvent::Rewritten(description));
         }
-        self.memory.writes = Some(writes);
+        self.history.memory.writes = Some(writes);
     }
 }

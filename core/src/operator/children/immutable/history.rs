@@ -79,15 +79,15 @@ impl Desired {
     }
 
     /// True if our change of a field is a reason why a new object differs from `live`. `created` is what the server
-    /// makes of the new object, or null if it refuses that.
+    /// makes of the new object, unless it refuses that.
     pub(in crate::operator::children) fn has_effective_change(
         &self,
         field: &ImmutableField,
         live: &Value,
-        created: &Value,
+        created: Option<&Value>,
     ) -> bool {
         let recorded = field_hashes(live).and_then(|hashes| value_hashes(hashes.get(&field.pointer.to_string())?));
-        let new = if created.is_null() { self.initial() } else { created };
+        let new = created.unwrap_or(self.initial());
         let [stated, stored, new] = [self.stated(), live, new].map(|object| field.value(object));
         recorded.is_some_and(|recorded| recorded.has_effective_change(&stated, &stored, &new))
     }

@@ -1,7 +1,6 @@
 //! [`Pointer`]: a JSON pointer in which a list item is selected by its `name`, and all items or members by `*`.
 
-use crate::operator::json::pointer_segment;
-use crate::operator::json::{items, members, remove};
+use crate::operator::json::{items, members, pointer_segment, remove};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -14,7 +13,6 @@ const ALL: &str = "*";
 pub(in crate::operator::children) struct Pointer(pub(in crate::operator::children) Vec<String>);
 
 impl Pointer {
-    /// Splits `text`. It is well formed if no segment is empty.
     pub(in crate::operator::children) fn new(text: &str) -> Self {
         let segments = text.strip_prefix('/').unwrap_or_default().split('/');
         Pointer(segments.map(|segment| segment.replace("~1", "/").replace("~0", "~")).collect())
@@ -49,6 +47,7 @@ impl Pointer {
     }
 
     pub(super) fn remove_from(&self, object: &mut Value) {
+        // Null has none of the selected members.
         self.copy(&Value::Null, object);
     }
 
@@ -69,8 +68,8 @@ impl fmt::Display for Pointer {
 fn select(value: &Value, path: &[String]) -> Value {
     let Some((segment, rest)) = path.split_first() else { return value.clone() };
     if segment != ALL {
-        let below = items(value).iter().find(|item| item["name"] == *segment).unwrap_or(&value[segment]);
-        return select(below, rest);
+        let named_item = items(value).iter().find(|item| item["name"] == *segment);
+        return select(named_item.unwrap_or(&value[segment]), rest);
     }
     let of_items: Vec<_> = items(value).iter().map(|item| select(item, rest)).filter(|part| !part.is_null()).collect();
     if !of_items.is_empty() {
@@ -81,30 +80,32 @@ fn select(value: &Value, path: &[String]) -> Value {
     if of_members.is_empty() { Value::Null } else { of_members.into() }
 }
 
+/// For `/ports/*/port`, each item of `ports` in `target` gets the `port` of its counterpart in `source`.
 fn copy(source: &Value, target: &mut Value, path: &[String]) {
     let Some((segment, rest)) = path.split_first() else { return target.clone_from(source) };
     if let Some(list) = target.as_array_mut() {
-        for (index, item) in list.iter_mut().enumerate().filter(|(_, item)| segment == ALL || item["name"] == *segment)
-        {
-            // An item's counterpart in `source` has the same name, or else the same index.
+        let selected = list.iter_mut().enumerate().filter(|(_, item)| segment == ALL || item["name"] == *segment);
+        for (index, item) in selected {
+            // An item's counterpart has the same name, or else the same index.
             let by_name = items(source).iter().find(|other| item["name"].is_string() && other["name"] == item["name"]);
             copy(by_name.unwrap_or(&source[index]), item, rest);
         }
-        return;
-    }
-    if !target.is_object() {
-        return;
-    }
-    let names: Vec<String> =
-        if segment == ALL { members(target).map(|(name, _)| name.clone()).collect() } else { [segment.clone()].into() };
-    for name in names {
-        match target.get_mut(&name) {
-            Some(_) if rest.is_empty() && source[&name].is_null() => {
-                remove(target, &name);
-            }
-            Some(below) => copy(&source[&name], below, rest),
-            None if source[&name].is_null() => {}
-            None => target[&name] = source[&name].clone(),
+    } else if segment == ALL {
+        for name in Vec::from_iter(members(target).map(|(name, _)| name.clone())) {
+            copy_member(&source[&name], target, &name, rest);
         }
+    } else if target.is_object() {
+        copy_member(&source[segment], target, segment, rest);
+    }
+}
+
+/// `value` is what the source has in place of the member `name` of `target`.
+fn copy_member(value: &Value, target: &mut Value, name: &str, rest: &[String]) {
+    if rest.is_empty() && value.is_null() {
+        remove(target, name);
+    } else if let Some(member) = target.get_mut(name) {
+        copy(value, member, rest);
+    } else if !value.is_null() {
+        target[name] = value.clone();
     }
 }

@@ -1,5 +1,6 @@
 //! Finds the fields that the CEL rules of a custom kind require to equal their `oldSelf`.
 //!
+//! The rule `self.class == oldSelf.class` on `spec` gives `/spec/class`.
 //! Only the usual spellings are recognised. For any other rule, the user names the field.
 
 use super::{Basis, ImmutableField, Pointer};
@@ -25,12 +26,14 @@ pub fn immutable_fields_in_schema(document: &[u8], resource: &Resource) -> Optio
 /// Adds the fields of the rules in `schema` and below it. The parser has limited its depth.
 fn collect<'a>(schema: &'a Value, path: &mut Vec<&'a str>, fields: &mut Vec<ImmutableField>) {
     for rule in items(&schema["x-kubernetes-validations"]) {
+        // The functions below expect no white space, and read the optional `self.?a` as `self.a`.
         let expression: String = text(&rule["rule"]).split_whitespace().collect();
         let expression = expression.replace(".?", ".");
-        for below in constant_paths(&expression) {
-            let segments: Vec<_> = path.iter().copied().chain(below.split('.').skip(1)).map(unescape).collect();
+        for below_self in constant_paths(&expression) {
+            let names_below = below_self.split('.').skip(1);
+            let segments: Vec<_> = path.iter().copied().chain(names_below).map(unescape).collect();
             if segments.first().is_some_and(|first| first != "status") {
-                let basis = basis(rule, path, unset_values(&expression, &below));
+                let basis = basis(rule, path, unset_values(&expression, &below_self));
                 fields.push(ImmutableField { pointer: Pointer(segments), basis });
             }
         }
@@ -44,6 +47,7 @@ fn collect<'a>(schema: &'a Value, path: &mut Vec<&'a str>, fields: &mut Vec<Immu
     }
 }
 
+/// Predicts the error that the server reports if the `rule` at `path` fails.
 fn basis(rule: &Value, path: &[&str], unset: Vec<Value>) -> Basis {
     let place = path.join(".").replace(".*", "[*]") + text(&rule["fieldPath"]);
     let message = match text(&rule["message"]).trim() {
@@ -54,26 +58,37 @@ fn basis(rule: &Value, path: &[&str], unset: Vec<Value>) -> Basis {
     Basis::Rule { place, message, unset }
 }
 
-/// The paths below `self`, as in `.a.b`, that `expression` does not allow to change. It has no white space.
-fn constant_paths(expression: &str) -> Vec<String> {
+/// The outermost operator of an expression, with its operands.
+enum Expression<'a> {
+    Or(Vec<&'a str>),
+    And(Vec<&'a str>),
+    /// Neither, as in `self.a==oldSelf.a`.
+    Test(&'a str),
+}
+
+fn parse(expression: &str) -> Expression<'_> {
     let expression = without_parentheses(expression);
-    if split(expression, "?").len() > 1 {
-        return Vec::new();
+    match (split(expression, "||"), split(expression, "&&")) {
+        (alternatives, _) if alternatives.len() > 1 => Expression::Or(alternatives),
+        (_, requirements) if requirements.len() > 1 => Expression::And(requirements),
+        _ => Expression::Test(expression),
     }
-    let alternatives = split(expression, "||");
-    if alternatives.len() > 1 {
-        // A field that can be set once, as in `!has(oldSelf.a) || self.a == oldSelf.a`.
-        let mut paths: Vec<_> = alternatives.iter().flat_map(|part| constant_paths(part)).collect();
-        paths.retain(|path| {
-            alternatives.iter().all(|part| means_unset(part, path) || constant_paths(part).contains(path))
-        });
-        return paths;
+}
+
+/// The paths below `self` that `expression` does not allow to change. `self.a==oldSelf.a&&self.b>0` gives `.a`.
+fn constant_paths(expression: &str) -> Vec<String> {
+    let is_conditional = split(without_parentheses(expression), "?").len() > 1;
+    match parse(expression) {
+        _ if is_conditional => Vec::new(),
+        Expression::Test(test) => Vec::from_iter(compared_path(test).map(String::from)),
+        Expression::And(requirements) => requirements.into_iter().flat_map(constant_paths).collect(),
+        // A field that can be set once, as in `!has(oldSelf.a)||self.a==oldSelf.a`. No alternative may allow more.
+        Expression::Or(alternatives) => {
+            let keeps = |part: &str, path: &String| means_unset(part, path) || constant_paths(part).contains(path);
+            let paths = alternatives.iter().flat_map(|part| constant_paths(part));
+            paths.filter(|path| alternatives.iter().all(|part| keeps(part, path))).collect()
+        }
     }
-    let requirements = split(expression, "&&");
-    if requirements.len() > 1 {
-        return requirements.into_iter().flat_map(constant_paths).collect();
-    }
-    Vec::from_iter(compared_path(expression).map(String::from))
 }
 
 /// The path in `self.a == oldSelf.a`.
@@ -108,20 +123,17 @@ fn unset_values(expression: &str, path: &str) -> Vec<Value> {
 
 /// True if `expression` can hold when only the new object has the field at `path`.
 fn allows_first_value(expression: &str, path: &str) -> bool {
-    let expression = without_parentheses(expression);
-    let alternatives = split(expression, "||");
-    if alternatives.len() > 1 {
-        return alternatives.iter().any(|part| allows_first_value(part, path));
+    match parse(expression) {
+        Expression::Or(alternatives) => alternatives.iter().any(|part| allows_first_value(part, path)),
+        Expression::And(requirements) => requirements.iter().all(|part| allows_first_value(part, path)),
+        Expression::Test(test) => {
+            let new = format!("has(self{path})");
+            let old = format!("has(oldSelf{path})");
+            // These fail for a first value, and so does the comparison of the values. Any other test is taken to hold.
+            let failing = [format!("!{new}"), format!("{new}=={old}"), format!("{old}=={new}")];
+            compared_path(test) != Some(path) && !failing.iter().any(|failing| failing == test)
+        }
     }
-    let requirements = split(expression, "&&");
-    if requirements.len() > 1 {
-        return requirements.iter().all(|part| allows_first_value(part, path));
-    }
-    let new = format!("has(self{path})");
-    let old = format!("has(oldSelf{path})");
-    // These tests fail if only the new object has the field, and so does the comparison. Any other is taken to hold.
-    let failing = [format!("!{new}"), format!("{new}=={old}"), format!("{old}=={new}")];
-    compared_path(expression) != Some(path) && !failing.iter().any(|test| test == expression)
 }
 
 /// Splits at the operators that are outside of brackets and strings.
@@ -140,6 +152,7 @@ fn split<'a>(expression: &'a str, operator: &str) -> Vec<&'a str> {
 
 fn without_parentheses(mut expression: &str) -> &str {
     while let Some(inner) = expression.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')) {
+        // In `(a)||(b)`, the first parenthesis does not match the last.
         if outer_positions(expression) != [0] {
             break;
         }

@@ -12,7 +12,7 @@ use super::place::{Merge, Place};
 use crate::operator::fieldset::{FieldOwners, FieldSet, pair};
 use crate::operator::json::{difference, items, managed_fields, members, remove, text, union};
 use crate::operator::view::metadata;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -67,6 +67,7 @@ impl Draft {
         Draft::of_part(contents, body, live, manager, changes)
     }
 
+    /// Predicts only the `part` of the object: its [`contents`], or all that is [`editable`].
     fn of_part(part: fn(&Value) -> Value, body: &Value, live: &Value, manager: &str, changes: Changes) -> Self {
         let owners = FieldOwners::of_apply(live, manager);
         let all = union(managed_fields(live));
@@ -131,18 +132,18 @@ impl Merger {
     fn merge_fields(&mut self, stated: &Value, place: Place<'_>) -> Value {
         let live = place.at.live;
         let mut merged = live.clone();
-        // A change in an existing map or list is beside the parts of that one, and so does not count here.
+        // Whether the apply sets or removes a field of this very map. A change deeper in a field does not count.
         let mut has_change = false;
         for (name, value) in members(stated) {
             let value = self.below(PathSegment::Field(name.clone()), |merger| merger.merge(value, place.field(name)));
-            has_change |= value != live[name] && !(live[name].is_object() || live[name].is_array());
+            has_change |= value != live[name] && !has_parts(&live[name]);
             merged[name] = value;
         }
 
         let unstated: Vec<_> = members(live).map(|(name, _)| name).filter(|name| stated.get(name).is_none()).collect();
         has_change |= unstated.iter().any(|name| place.at.ours.field(name).owns_any());
         for name in unstated {
-            self.below(PathSegment::Field(name.clone()), |merger| merger.add_unstated(place.field(name), has_change));
+            self.add_unstated(PathSegment::Field(name.clone()), place.field(name), has_change);
         }
         merged
     }
@@ -153,29 +154,28 @@ impl Merger {
         let adds_item = live_positions.contains(&None);
         let mut merged = Vec::new();
         for source in merged_order(&live_positions, live.len()) {
-            let position = match source {
-                ItemSource::Stated(index) => live_positions[index],
-                ItemSource::Unstated(position) => Some(position),
-            };
-            let (element, item) = position.map_or(("", Place::NONE), |position| live[position]);
-            let value = self.below(item_segment(merged.len(), element, item), |merger| match source {
-                ItemSource::Stated(index) => merger.merge(&stated[index], item),
-                ItemSource::Unstated(_) => {
-                    merger.add_unstated(item, adds_item);
-                    item.at.live.clone()
+            match source {
+                ItemSource::Stated(index) => {
+                    let (element, item) = live_positions[index].map_or(("", Place::NONE), |position| live[position]);
+                    let segment = item_segment(merged.len(), element, item);
+                    merged.push(self.below(segment, |merger| merger.merge(&stated[index], item)));
                 }
-            });
-            merged.push(value);
+                ItemSource::Unstated(position) => {
+                    let (element, item) = live[position];
+                    self.add_unstated(item_segment(merged.len(), element, item), item, adds_item);
+                    merged.push(item.at.live.clone());
+                }
+            }
         }
         merged.into()
     }
 
-    /// Lists the current value, which we do not state although we state the map or list that holds it.
-    fn add_unstated(&mut self, place: Place<'_>, is_beside_change: bool) {
-        self.add_part(place, self.path.len(), is_beside_change);
+    /// Lists a field or item that we do not state, in a map or list that we do. It is the root of its suspects.
+    fn add_unstated(&mut self, segment: PathSegment, place: Place<'_>, is_beside_change: bool) {
+        self.below(segment, |merger| merger.add_part(place, merger.path.len(), is_beside_change));
     }
 
-    /// Lists the current value as obsolete. Or else it lists the parts of that value, and then the value as a suspect.
+    /// Lists the current value as obsolete if it is only ours. Otherwise its parts are listed, and then it is a suspect.
     fn add_part(&mut self, place: Place<'_>, root_length: usize, is_beside_change: bool) {
         let is_item = ends_at_item(&self.path);
         // Our item is removed even if others own fields in it.
@@ -184,23 +184,30 @@ impl Merger {
             self.draft.obsolete.insert(self.path.clone());
             return;
         }
-        if !place.all.is_leaf() {
-            let mut add = |segment, part| self.below(segment, |it| it.add_part(part, root_length, is_beside_change));
-            for (index, (element, item)) in place.items().into_iter().enumerate() {
-                add(item_segment(index, element, item), item);
-            }
-            // An item that lacks one of its scalars, such as a port without its name, is not what its author wanted.
-            let parts = members(place.at.live).filter(|(_, value)| !is_item || value.is_object() || value.is_array());
-            for (name, _) in parts {
-                add(PathSegment::Field(name.clone()), place.field(name));
-            }
+        for (segment, part) in removable_parts(place, is_item) {
+            self.below(segment, |merger| merger.add_part(part, root_length, is_beside_change));
         }
         self.draft.suspects.push(Suspect { path: self.path.clone(), root_length, is_beside_change });
     }
 }
 
+/// The items and fields that can be removed singly from the value at `place`. An atomic value has none.
+fn removable_parts(place: Place<'_>, is_item: bool) -> Vec<(PathSegment, Place<'_>)> {
+    if place.all.is_leaf() {
+        return Vec::new();
+    }
+    let items = place.items().into_iter().enumerate();
+    let items = items.map(|(index, (element, item))| (item_segment(index, element, item), item));
+    // An item that lacks one of its scalars, such as a port without its name, is not what its author wanted.
+    let fields = members(place.at.live).filter(|(_, value)| !is_item || has_parts(value));
+    items.chain(fields.map(|(name, _)| (PathSegment::Field(name.clone()), place.field(name)))).collect()
+}
+
+fn has_parts(value: &Value) -> bool {
+    value.is_object() || value.is_array()
+}
+
 /// Where an item of a merged list comes from.
-#[derive(Clone, Copy)]
 enum ItemSource {
     /// This index in the stated list.
     Stated(usize),
@@ -214,26 +221,21 @@ enum ItemSource {
 /// which is where it was if another client has changed its key. So the live `a X b` and the stated `a n b` give
 /// `a n X b`, and the stated `b a` gives `b a X`.
 fn merged_order(live_positions: &[Option<usize>], live_count: usize) -> Vec<ItemSource> {
-    let mut stated_at = alloc::vec![None; live_count];
-    for (index, position) in live_positions.iter().enumerate() {
-        if let Some(position) = position {
-            stated_at[*position] = Some(index);
+    let stated_at: BTreeMap<Option<usize>, usize> = live_positions.iter().copied().zip(0..).collect();
+    let mut unplaced = (0..live_positions.len()).peekable();
+    // Places the stated items before the index `end`, and the new items that follow them.
+    let mut place_until = |end: usize, order: &mut Vec<ItemSource>| {
+        while let Some(index) = unplaced.next_if(|index| *index < end || live_positions[*index].is_none()) {
+            order.push(ItemSource::Stated(index));
         }
-    }
-    let past_new_items = |start: usize| start + live_positions[start..].iter().take_while(|it| it.is_none()).count();
+    };
 
-    // The stated items before this index are in `order`.
-    let mut placed = past_new_items(0);
-    let mut order: Vec<_> = (0..placed).map(ItemSource::Stated).collect();
-    for (position, stated) in stated_at.into_iter().enumerate() {
-        match stated {
+    let mut order = Vec::new();
+    place_until(0, &mut order);
+    for position in 0..live_count {
+        match stated_at.get(&Some(position)) {
+            Some(index) => place_until(index + 1, &mut order),
             None => order.push(ItemSource::Unstated(position)),
-            Some(index) => {
-                // Places the stated items up to this one, and the new ones right after it, unless they are placed.
-                let end = past_new_items(index + 1).max(placed);
-                order.extend((placed..end).map(ItemSource::Stated));
-                placed = end;
-            }
         }
     }
     order

@@ -14,27 +14,6 @@ pub(in crate::operator::children) struct Subject<'a> {
     pub(crate) live: &'a Value,
 }
 
-/// What the server makes of the desired child as a new object, with its defaults and mutations.
-pub(super) enum NewObject {
-    Pending,
-    Returned(Value),
-    /// The server has refused it, or has found its generated name taken.
-    NotReturned,
-}
-
-impl NewObject {
-    pub(super) fn returned(&self) -> Option<&Value> {
-        match self {
-            NewObject::Returned(object) => Some(object),
-            NewObject::Pending | NewObject::NotReturned => None,
-        }
-    }
-
-    pub(super) fn or_null(&self) -> &Value {
-        self.returned().unwrap_or(&Value::Null)
-    }
-}
-
 /// A draft that the server has refused as an update, and has then judged as a new object.
 pub(super) struct RefusedDraft {
     pub(super) draft: Draft,

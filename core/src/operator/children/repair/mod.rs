@@ -2,20 +2,7 @@
 //!
 //! An apply keeps what it does not own: another client's port beside ours of the same name, or the defaults of another
 //! strategy. A merge patch can remove those, which is a [`Repair`]. The dry runs update the child to a [`Draft`], the
-//! predicted result of the apply. A stage that has no result leads to the next row:
-//!
-//! | [`Stage`] | Dry run | Result |
-//! |---|---|---|
-//! | `NewObject` | Create the desired child under another name | It has an error of the apply: `Invalid` |
-//! | `Merged` | Update to the draft | Accepted: `Repair`. `Denied` or `Rejected`: `Blocked`, but see below |
-//! | `MergedAsNew` | Create the draft. Only if that is invalid may others' fields be removed | |
-//! | `Searching` | Update to variants of the draft; see [`Search`] | Accepted: `Repair`. Invalid contents: `Blocked` |
-//! | `OwnChanges` | If the draft reverts others' edits: update without that | Accepted: `Blocked` |
-//! | `OwnChangesAsNew` | Create that second draft | It has all errors of the update: `Blocked` |
-//! | | None; see [`Verdict`] | `Immutable`, `Blocked` or `Unexplained` |
-//! | `WithoutChange` | Update without the suspected change | Accepted: `Immutable`. Refused: `Unexplained` |
-//!
-//! `Merged` does not end in `Blocked` if admission has denied the apply too, or if the child has `Child::immutable`.
+//! predicted result of the apply. Each [`Stage`] asks one question, until an answer gives the [`Diagnosis`].
 
 mod compare;
 mod draft;
@@ -45,7 +32,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use draft::{Changes, Draft, contents, merge_patch};
-use facts::{NewObject, RefusedDraft};
+use facts::RefusedDraft;
 use live_values::with_live_values;
 use own_change::{Evidence, Verdict};
 use path::{Path, describe_path, elements};
@@ -104,23 +91,31 @@ pub(super) struct Diagnoser {
     /// The body of the refused apply.
     body: Value,
     /// Why that apply was refused.
-    apply_refusal: Refusal,
+    pub(super) apply_refusal: Refusal,
     immutable_fields: Vec<(ImmutableField, History)>,
-    new_object: NewObject,
+    /// What the server makes of the desired child as a new object, with defaults and mutations, if it has returned one.
+    new_object: Option<Value>,
     /// `None` once the diagnosis is done.
     stage: Option<Stage>,
     /// Admission or a quota has refused a dry run, which may not last.
     pub(super) was_obstructed: bool,
 }
 
-/// The dry run in flight; see the module's table. A `Refusal` is that of the update to the draft beside it.
+/// The question that the dry run in flight asks, in their order.
 enum Stage {
+    /// Is the desired child valid as a new object?
     NewObject,
-    Merged(Draft),
-    MergedAsNew(Draft, Refusal),
+    /// Does the server accept the draft as an update?
+    Update(Draft),
+    /// It has refused that. Are the contents invalid in a new object too, or is it the change that is refused?
+    UpdateAsNew(Draft, Refusal),
+    /// Does it accept the draft without some parts of other clients?
     Searching(RefusedDraft, Box<Search>),
+    /// Does it accept a second draft, which reverts no edit of another client?
     OwnChanges(Draft),
+    /// It has refused that too. Is it the contents or the change?
     OwnChangesAsNew(Draft, Refusal),
+    /// Does it accept the update without the change that the [`Verdict`] suspects?
     WithoutChange(ImmutableChange),
 }
 
@@ -136,7 +131,7 @@ impl Diagnoser {
             body,
             apply_refusal: refusal,
             immutable_fields,
-            new_object: NewObject::Pending,
+            new_object: None,
             stage: Some(Stage::NewObject),
             was_obstructed: false,
         };
@@ -148,27 +143,24 @@ impl Diagnoser {
     pub(super) fn resume(&mut self, subject: Subject<'_>, result: Result<Value, Refusal>) -> DiagnosisStep {
         self.was_obstructed |= !matches!(result, Ok(_) | Err(Refusal::Invalid(_)));
         let Some(stage) = self.stage.take() else { return DiagnosisStep::Done(Diagnosis::Unexplained) };
-        let apply_causes = self.apply_refusal.causes();
         match (stage, result) {
-            (Stage::NewObject, Err(refusal)) if refusal.causes().iter().any(|it| apply_causes.contains(it)) => {
+            (Stage::NewObject, Err(refusal)) if self.repeats_an_error(&refusal) => {
                 DiagnosisStep::Done(Diagnosis::Invalid)
             }
             (Stage::NewObject, result) => {
-                self.new_object = match result {
-                    Ok(Value::Null) | Err(_) => NewObject::NotReturned,
-                    Ok(object) => NewObject::Returned(object),
-                };
-                self.try_update(subject, Changes::All, Stage::Merged)
+                self.new_object = result.ok().filter(|object| !object.is_null());
+                let draft = self.draft(subject, Changes::All);
+                self.send(update_to(subject, &draft.result()), Stage::Update(draft))
             }
 
-            (Stage::Merged(draft), Ok(_)) => self.repair(subject, &draft, &draft.obsolete),
-            (Stage::Merged(_), Err(Refusal::Denied { .. } | Refusal::Rejected(_))) if !self.expects_denial(subject) => {
+            (Stage::Update(draft), Ok(_)) => self.repair(subject, &draft, &draft.obsolete),
+            (Stage::Update(_), Err(Refusal::Denied { .. } | Refusal::Rejected(_))) if !self.expects_denial(subject) => {
                 blocked("admission has denied a dry run of its repair".into())
             }
-            (Stage::Merged(draft), Err(refusal)) => {
-                self.send(create(subject, &draft), Stage::MergedAsNew(draft, refusal))
+            (Stage::Update(draft), Err(refusal)) => {
+                self.send(create(subject, &draft), Stage::UpdateAsNew(draft, refusal))
             }
-            (Stage::MergedAsNew(draft, refusal), result) => {
+            (Stage::UpdateAsNew(draft, refusal), result) => {
                 self.start_search(subject, RefusedDraft { draft, refusal, as_new: result.err() })
             }
             (Stage::Searching(update, mut search), result) => {
@@ -190,6 +182,11 @@ impl Diagnoser {
         }
     }
 
+    /// True if `refusal` has one of the errors of the apply.
+    fn repeats_an_error(&self, refusal: &Refusal) -> bool {
+        refusal.causes().iter().any(|cause| self.apply_refusal.causes().contains(cause))
+    }
+
     /// True if admission has denied the apply too, or may be what protects a field from `Child::immutable`.
     fn expects_denial(&self, subject: Subject<'_>) -> bool {
         matches!(self.apply_refusal, Refusal::Denied { .. }) || !subject.desired.named_fields.is_empty()
@@ -201,19 +198,12 @@ impl Diagnoser {
         // A write to `stringData` changes a Secret's values without taking them over.
         let is_unchanged_immutable =
             |path: &[&str]| !subject.desired.is_secret() && unchanged().any(|(field, _)| field.contains(path));
-        with_live_values(
-            body,
-            subject.live,
-            self.new_object.or_null(),
-            &subject.parent.manager,
-            &is_unchanged_immutable,
-        )
+        let new_object = self.new_object.as_ref().unwrap_or(&Value::Null);
+        with_live_values(body, subject.live, new_object, &subject.parent.manager, &is_unchanged_immutable)
     }
 
-    fn try_update(&mut self, subject: Subject<'_>, changes: Changes, stage: fn(Draft) -> Stage) -> DiagnosisStep {
-        let body = self.with_live_values(subject, &self.body);
-        let draft = Draft::new(&body, subject.live, &subject.parent.manager, changes);
-        self.send(update_to(subject, &draft.result()), stage(draft))
+    fn draft(&self, subject: Subject<'_>, changes: Changes) -> Draft {
+        Draft::new(&self.with_live_values(subject, &self.body), subject.live, &subject.parent.manager, changes)
     }
 
     fn send(&mut self, dry_run: DiagnosisStep, stage: Stage) -> DiagnosisStep {
@@ -225,7 +215,7 @@ impl Diagnoser {
         let Subject { desired, parent, live } = subject;
         let mut search = Box::new(Search::new(&update.draft, update.refusal.clone(), is_built_in(live)));
         // Before the first apply, the obsolete fields are those of a previous author.
-        if Relation::of(live, parent, false) != Relation::Marked {
+        if !Relation::is_marked(live, parent) {
             search.allow_keeping_obsolete_fields(&update.draft);
         }
         // If the same contents are valid in a new object, no part of them conflicts with ours.
@@ -251,14 +241,18 @@ impl Diagnoser {
             ),
             // The draft already has only our own changes.
             SearchStep::NotFound if update.draft.reverted.is_empty() => self.judge(subject, &update),
-            SearchStep::NotFound => self.try_update(subject, Changes::OnlyOurs, Stage::OwnChanges),
+            SearchStep::NotFound => {
+                let draft = self.draft(subject, Changes::OnlyOurs);
+                self.send(update_to(subject, &draft.result()), Stage::OwnChanges(draft))
+            }
         }
     }
 
     /// Decides why `update`, which has only our own changes, is refused.
     fn judge(&mut self, subject: Subject<'_>, update: &RefusedDraft) -> DiagnosisStep {
-        let Diagnoser { immutable_fields, new_object, .. } = self;
-        match (Evidence { subject, immutable_fields, new_object, update }).verdict() {
+        let new_object = self.new_object.as_ref();
+        let evidence = Evidence { subject, immutable_fields: &self.immutable_fields, new_object, update };
+        match evidence.verdict() {
             Verdict::Proven(change) => DiagnosisStep::Done(Diagnosis::Immutable(change)),
             Verdict::Suspected(change, without_change) => {
                 self.send(update_to(subject, &without_change), Stage::WithoutChange(change))
@@ -268,7 +262,7 @@ impl Diagnoser {
         }
     }
 
-    /// Ends with the update to `draft` without the parts `removed`, which the server has accepted.
+    /// The server has accepted `draft` without the parts `removed`: obsolete fields of ours, and any parts of others.
     fn repair(&self, subject: Subject<'_>, draft: &Draft, removed: &BTreeSet<Path>) -> DiagnosisStep {
         let Subject { desired, parent, live } = subject;
         let mut patch = merge_patch(live, &draft.without(removed));

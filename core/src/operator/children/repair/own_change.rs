@@ -15,7 +15,7 @@
 //! the first row and for a field from `Child::immutable`: there an admission webhook's counts as well.
 
 use super::compare::{drops_list_part, includes};
-use super::facts::{NewObject, RefusedDraft, Subject};
+use super::facts::{RefusedDraft, Subject};
 use super::path::{Path, names};
 use crate::operator::children::immutable::{History, ImmutableField};
 use crate::operator::children::marker::content_hash;
@@ -23,7 +23,7 @@ use crate::operator::children::refusal::Refusal;
 use crate::operator::children::relation::Relation;
 use crate::operator::children::step::ANCHOR;
 use crate::operator::fieldset::FieldSet;
-use crate::operator::view::{ClaimView, FieldsEntry, WorkloadView, metadata, type_of};
+use crate::operator::view::{ClaimView, WorkloadView, metadata, type_of};
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -57,24 +57,15 @@ pub(super) enum Verdict {
     Unexplained,
 }
 
-/// Who has made a new object differ from the live one in a field. The first row that fits decides:
-///
-/// | Case | Author |
-/// |---|---|
-/// | A new object gets the live value | `Nobody` |
-/// | We have not applied the live object, or have applied these very contents | `NotUs` |
-/// | It is a Secret with our marker, and its first key that differs was written through `stringData` | `NotUs` |
-/// | The field's [`History`] shows a change of ours that has an effect | `Us` |
-/// | It shows no change, or one without an effect | `NotUs` |
-/// | It is unknown, and the server returns no new object, or changes our value in it | `Unclear` |
-/// | It is unknown, and we state a value that the live object lacks | `Us` |
-/// | It is unknown, and we have removed a part of the field | `Us` |
-/// | Otherwise | `NotUs` |
+/// Who has made a new object differ from the live one in a field.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Author {
+    /// They do not differ.
     Nobody,
     Us,
+    /// Another client, a restore, or admission.
     NotUs,
+    /// Admission changes or refuses our value, and nothing records what we stated before.
     Unclear,
 }
 
@@ -82,7 +73,8 @@ enum Author {
 pub(super) struct Evidence<'a> {
     pub(super) subject: Subject<'a>,
     pub(super) immutable_fields: &'a [(ImmutableField, History)],
-    pub(super) new_object: &'a NewObject,
+    /// What the server has returned for the desired child as a new object.
+    pub(super) new_object: Option<&'a Value>,
     /// The update with only our own changes.
     pub(super) update: &'a RefusedDraft,
 }
@@ -92,16 +84,12 @@ impl Evidence<'_> {
         if self.is_shrinking_claim() {
             return Verdict::Blocked("a claim cannot shrink; state its stored size, or use Child::release".into());
         }
-        let authors: Vec<_> =
-            self.immutable_fields.iter().map(|(field, history)| (field, self.author(field, *history))).collect();
-        let by = |wanted: Author| authors.iter().filter(move |(_, author)| *author == wanted).map(|(field, _)| *field);
-        let in_errors_by = |author: Author| Vec::from_iter(by(author).filter(|field| self.is_in_errors(field)));
-
-        let proven = in_errors_by(Author::Us);
+        let proven = self.refused_fields_by(Author::Us);
         if !proven.is_empty() {
             return Verdict::Proven(self.change(&proven));
         }
-        let suspected: Vec<_> = by(Author::Us).filter(|field| field.is_named()).collect();
+        // The webhook that protects a field from `Child::immutable` may not say which field it objects to.
+        let suspected: Vec<_> = self.fields_by(Author::Us).filter(|field| field.is_named()).collect();
         if !suspected.is_empty() {
             let mut without_change = self.update.draft.result();
             for field in &suspected {
@@ -109,7 +97,7 @@ impl Evidence<'_> {
             }
             return Verdict::Suspected(self.change(&suspected), without_change);
         }
-        let unclear = in_errors_by(Author::Unclear);
+        let unclear = self.refused_fields_by(Author::Unclear);
         if !unclear.is_empty() {
             return Verdict::Blocked(format!(
                 "admission changes or refuses {}, and nothing records whether this controller has changed it, so the object \
@@ -117,7 +105,7 @@ impl Evidence<'_> {
                 list(&unclear)
             ));
         }
-        if !in_errors_by(Author::NotUs).is_empty() {
+        if !self.refused_fields_by(Author::NotUs).is_empty() {
             return Verdict::Blocked(
                 "the stored object differs in an immutable value that this controller has not changed, so it is not recreated; \
                  state the stored value, use Child::release, or delete the object"
@@ -134,29 +122,38 @@ impl Evidence<'_> {
         is_claim && has_volume && self.update.update_causes().any(|cause| cause.field == CLAIM_SIZE)
     }
 
-    /// True if an error that counts names `field`.
-    fn is_in_errors(&self, field: &ImmutableField) -> bool {
-        let counts = matches!(self.update.refusal, Refusal::Invalid(_)) || field.is_named();
-        counts && self.update.update_causes().any(|cause| field.explains(cause))
+    fn fields_by(&self, author: Author) -> impl Iterator<Item = &ImmutableField> {
+        let fields =
+            self.immutable_fields.iter().filter(move |(field, history)| self.author(field, *history) == author);
+        fields.map(|(field, _)| field)
+    }
+
+    /// The fields of `author` that an error of the update names.
+    fn refused_fields_by(&self, author: Author) -> Vec<&ImmutableField> {
+        let is_from_validation = matches!(self.update.refusal, Refusal::Invalid(_));
+        let fields = self.fields_by(author).filter(|field| is_from_validation || field.is_named());
+        fields.filter(|field| self.update.update_causes().any(|cause| field.explains(cause))).collect()
     }
 
     fn author(&self, field: &ImmutableField, history: History) -> Author {
         let Subject { desired, live, .. } = self.subject;
-        if self.new_object.returned().is_some_and(|new| field.value(new) == field.value(live)) {
+        if self.new_object.is_some_and(|new| field.value(new) == field.value(live)) {
             return Author::Nobody;
         }
         if !self.subject.may_have_changed() {
             return Author::NotUs;
         }
         match history {
-            History::Changed if desired.has_effective_change(field, live, self.new_object.or_null()) => Author::Us,
+            History::Changed if desired.has_effective_change(field, live, self.new_object) => Author::Us,
             History::Changed | History::Unchanged => Author::NotUs,
             History::Unknown => self.author_without_history(field),
         }
     }
 
+    /// We state the image `db:2`, a new object gets `db:2`, and the live one has `db:1`. Then the change is ours. If a
+    /// new object got `mirror/db:2`, we could not tell which image we have stated for the live one.
     fn author_without_history(&self, field: &ImmutableField) -> Author {
-        let Some(new_object) = self.new_object.returned() else { return Author::Unclear };
+        let Some(new_object) = self.new_object else { return Author::Unclear };
         let stated = field.value(self.subject.desired.body());
         let live = field.value(self.subject.live);
         let new = field.value(new_object);
@@ -170,7 +167,7 @@ impl Evidence<'_> {
     }
 
     fn change(&self, fields: &[&ImmutableField]) -> ImmutableChange {
-        let new = self.new_object.returned().unwrap_or(self.subject.desired.initial());
+        let new = self.new_object.unwrap_or(self.subject.desired.initial());
         ImmutableChange { fields: list(fields), selector: WorkloadView(new).selector().clone() }
     }
 }
@@ -179,24 +176,15 @@ impl Subject<'_> {
     /// True if we have applied the live object for this parent, and possibly with other contents than are desired now.
     fn may_have_changed(self) -> bool {
         let Subject { desired, parent, live } = self;
-        // With `false`, only the object can show that it is our child. What this process remembers does not count.
-        match Relation::of(live, parent, false) {
-            // It has our marker, the annotation with the hash of the contents that we last applied.
-            Relation::Marked => {
-                // We write only `data`. Another client's write to `stringData` changes a value without taking it over.
-                let is_theirs = |key: &str| {
-                    let owns =
-                        |entry: FieldsEntry<'_>| FieldSet(entry.fields()).field("stringData").field(key).owns_any();
-                    metadata(live).managed_fields().any(owns)
-                };
-                // The hash omits a Secret's values, so the first key whose live value differs decides, if there is one.
-                match desired.changed_secret_key(live) {
-                    Some(key) => !is_theirs(key),
-                    None => content_hash(live) != content_hash(desired.body()),
-                }
-            }
-            // It is our child, but lacks our marker. Only our applies state `ANCHOR`, an empty `generateName`. So an
-            // entry that owns it was not merely taken over, and its fields have the values that we applied.
+        // Only the object can show that it is our child. What this process remembers does not count.
+        let is_known_child = false;
+        match Relation::of(live, parent, is_known_child) {
+            Relation::Marked => match desired.changed_secret_key(live) {
+                // The content hash omits a Secret's values. We write only `data`, so `stringData` shows another client.
+                Some(key) => !is_written_as_string_data(live, key),
+                None => content_hash(live) != content_hash(desired.body()),
+            },
+            // Only our applies state the anchor. An entry without it has just been taken over from an earlier author.
             Relation::Unmarked | Relation::Legacy => metadata(live).managed_fields().any(|entry| {
                 entry.is_apply_of(&parent.manager) && FieldSet(entry.metadata_fields()).field(ANCHOR).owns_any()
             }),
@@ -205,6 +193,10 @@ impl Subject<'_> {
             }
         }
     }
+}
+
+fn is_written_as_string_data(secret: &Value, key: &str) -> bool {
+    metadata(secret).managed_fields().any(|entry| FieldSet(entry.fields()).field("stringData").field(key).owns_any())
 }
 
 fn list(fields: &[&ImmutableField]) -> String {

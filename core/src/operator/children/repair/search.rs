@@ -32,9 +32,8 @@ pub(super) struct Search {
     tried: usize,
     /// The edits that were made, and that are not known to be necessary.
     unproven: Vec<Edit>,
-    /// A built-in kind says so if an error is about a limit. A CRD's rule does not.
     is_built_in: bool,
-    /// The removed fields that may only have exceeded a limit.
+    /// The removed fields that may only have exceeded a limit, and have yet to be tried under another name.
     to_rename: Vec<Path>,
     /// What the draft lacks after the edits so far.
     removed: BTreeSet<Path>,
@@ -65,7 +64,7 @@ enum DryRun {
     Renaming,
 }
 
-/// The signs that a suspect is what the server objects to, the strongest first.
+/// The signs that a suspect is what the server objects to. The derived order compares the strongest sign first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Suspicion {
     is_root_near_error: bool,
@@ -169,7 +168,7 @@ impl Search {
         SearchStep::NotFound
     }
 
-    /// Outer parts come first. If one has to go, its parts need no dry run.
+    /// Takes back the latest unproven edit. If `rollingUpdate` has to go anyway, its `maxSurge` needs no dry run.
     fn undo_next(&mut self, draft: &Draft) -> SearchStep {
         while let Some(edit) = self.unproven.pop() {
             let path = edit.path();
@@ -206,15 +205,14 @@ impl Search {
 
     /// Records that the draft is invalid without `edit`.
     fn mark_necessary(&mut self, edit: Edit) {
-        match edit {
-            Edit::Remove(Suspect { path, .. }) if !self.is_built_in && !ends_at_item(&path) => {
-                self.to_rename.push(path)
-            }
-            Edit::Remove(_) | Edit::Keep(_) => {}
+        let Edit::Remove(suspect) = edit else { return };
+        // A built-in kind says so if an error is about a limit. A CRD's rule does not.
+        if !self.is_built_in && !ends_at_item(&suspect.path) {
+            self.to_rename.push(suspect.path);
         }
     }
 
-    /// True if `refusal` is of the same kind as the latest one, has errors, and has only errors like the latest's.
+    /// True if `refusal` has some or all of the errors of the latest one, and no others.
     fn has_no_new_error(&self, refusal: &Refusal) -> bool {
         mem::discriminant(refusal) == mem::discriminant(&self.latest)
             && !refusal.causes().is_empty()
@@ -228,7 +226,7 @@ impl Search {
     fn suspicion(&self, suspect: &Suspect) -> Suspicion {
         let root = field_names(suspect.root());
         Suspicion {
-            is_root_near_error: self.is_near_error(suspect.root(), suspect.root()),
+            is_root_near_error: self.is_near_error(suspect.root(), root.len()),
             is_beside_change: suspect.is_beside_change,
             is_root_named: self.latest.causes().iter().any(|cause| cause.members().starts_with(&root)),
         }
@@ -237,7 +235,8 @@ impl Search {
     /// True if `edit` is worth a dry run, given the errors that remain.
     fn may_help(&self, edit: &Edit) -> bool {
         let suspect = match edit {
-            Edit::Keep(path) => return self.is_near_error(path, &[]),
+            // Keeping a field loses nothing, so no depth is too great for it.
+            Edit::Keep(path) => return self.is_near_error(path, 0),
             Edit::Remove(suspect) => suspect,
         };
         // An error at `ports[1].name` allows the removal of a port. One at `ports` does not, since it may be a limit.
@@ -245,22 +244,22 @@ impl Search {
         if ends_at_item(&suspect.path) && !self.latest.causes().iter().any(|cause| cause.is_in_item_of(&list)) {
             return false;
         }
-        suspect.is_beside_change || self.is_near_error(&suspect.path, suspect.root())
+        suspect.is_beside_change || self.is_near_error(&suspect.path, field_names(suspect.root()).len())
     }
 
-    /// True if an error is in the part at `path`. Also true if the part is in the map that holds the error's field, and
-    /// its `root` is at most one level deeper than that field. List items do not count as levels.
+    /// True if the part at `path` contains the field of an error, or is beside that. List items do not count as levels.
     ///
-    /// An error at `spec.a.b` is near `spec.a`, and near anything with the root `spec.a.c` or `spec.a.c.d`. It is not
-    /// near the root `spec.a.c.d.e`, which is too deep, nor `spec.x`.
-    fn is_near_error(&self, path: &[PathSegment], root: &[PathSegment]) -> bool {
-        let root_depth = field_names(root).len();
+    /// An error at `spec.a.b` is near `spec.a`, which contains it. It is also near `spec.a.c` and any part of that, but
+    /// only while the part's root is at most one level deeper than the error: `spec.a.c.d`, and not `spec.a.c.d.e`.
+    fn is_near_error(&self, path: &[PathSegment], root_depth: usize) -> bool {
         let path = field_names(path);
         self.latest.causes().iter().any(|cause| {
             let error = cause.members();
-            // The holder of `spec` would be the whole object.
-            let holder = if error.len() > 1 { &error[..error.len() - 1] } else { &error[..] };
-            error.starts_with(&path) || (path.starts_with(holder) && root_depth <= error.len() + 1)
+            let contains_error = error.starts_with(&path);
+            // The map around a top-level field would be the whole object.
+            let map_around_error = if error.len() > 1 { &error[..error.len() - 1] } else { &error[..] };
+            let is_beside_error = path.starts_with(map_around_error) && root_depth <= error.len() + 1;
+            contains_error || is_beside_error
         })
     }
 }

@@ -54,7 +54,6 @@ impl Annotations<'_> {
         self.has_fields().then(|| self.desired.fields_record(&self.immutable_fields()))
     }
 
-    /// True if the child gets the fields annotation.
     pub(super) fn has_fields(self) -> bool {
         // An empty annotation would say that the schema has no immutable field.
         let is_unknown = || matches!(self.schema, Schema::Unavailable) && self.immutable_fields().is_empty();
@@ -66,7 +65,6 @@ impl Annotations<'_> {
         self.desired.recreation().is_some() && matches!(self.schema, Schema::Unread)
     }
 
-    /// The fields of the child that are known to be immutable.
     pub(super) fn immutable_fields(self) -> Vec<ImmutableField> {
         match self.schema {
             Schema::Fields(fields) => self.desired.immutable_fields(fields),

@@ -46,7 +46,6 @@ impl Bodies {
         self.create.as_ref().unwrap_or(&self.update)
     }
 
-    /// The content hash in the marker.
     pub(super) fn hash(&self) -> u64 {
         content_hash(&self.update).unwrap_or(0)
     }

@@ -43,7 +43,6 @@ impl CreatedChildren {
         (!annotations.is_empty()).then(|| annotations_patch(parent, annotations.into()))
     }
 
-    /// The names of the notes.
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.notes.keys().map(String::as_str)
     }

@@ -12,7 +12,6 @@ use crate::operator::json::members;
 use crate::operator::view::metadata;
 use serde_json::Value;
 
-/// Whether an object has the desired contents.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Drift {
     None,
@@ -31,7 +30,6 @@ pub(super) struct Verified {
 }
 
 impl Desired {
-    /// Compares the marker, and then the contents.
     pub(super) fn drift(&self, parent: &Parent, live: &Value, verified: Option<Verified>) -> Drift {
         if metadata(live).annotation(ANNOTATION) != self.marker() {
             return Drift::Certain;

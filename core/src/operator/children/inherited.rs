@@ -101,7 +101,7 @@ impl InheritedKey {
             return false;
         }
         match self.map.strip_suffix("/metadata/labels") {
-            // Any other child may select by a Pod's labels. So only the templates of Jobs and claims can lose one.
+            // Any other child may select by the labels of a Pod, and so by those of a Pod template.
             Some("") => type_of(child).kind() != "Pod",
             Some(template) => template.ends_with("/jobTemplate") || template.contains("/volumeClaimTemplate"),
             // `/spec/podAnnotations` can lose a key, but `/spec/selector/matchLabels` and `/data` cannot.

@@ -62,7 +62,6 @@ pub(super) struct DiagnosisKey {
     pub(super) immutable_fields: Vec<ImmutableField>,
 }
 
-/// The success of a Job that runs once.
 #[derive(Clone)]
 pub(super) struct Success {
     pub(super) note: Note,

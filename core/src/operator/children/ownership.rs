@@ -147,8 +147,10 @@ fn is_comparable(entry: FieldsEntry<'_>, other: &Value) -> bool {
 fn is_predecessor(entry: FieldsEntry<'_>, parent: &Parent, relation: &Relation<'_>) -> bool {
     let has_our_name = entry.is_of(&parent.manager);
     match relation {
-        // None has come before us. A client that has restored the object also owns what others had added, so it stays.
-        Relation::Marked | Relation::Unmarked | Relation::EarlierParent(_) | Relation::Controlled(_) => false,
+        // We have applied it. A client that has restored it also owns what others had added, so that entry stays.
+        Relation::Marked | Relation::Unmarked | Relation::EarlierParent(_) => false,
+        // Such an object is never written.
+        Relation::Controlled(_) => false,
         Relation::OtherManager(manager) => entry.is_of(manager),
         Relation::Legacy => {
             // The hand-written controller had our name, or is the manager that has set the owner reference.

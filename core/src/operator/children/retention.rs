@@ -18,7 +18,6 @@ pub(crate) enum Retention {
 }
 
 impl Retention {
-    /// The retention of a kind.
     pub(crate) fn of(resource: &Resource) -> Self {
         match (&*resource.group, &*resource.plural) {
             ("", "persistentvolumeclaims" | "persistentvolumes" | "namespaces")

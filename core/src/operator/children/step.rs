@@ -37,7 +37,6 @@ pub enum Stored {
     Missing,
     /// From the cache, which may be behind and may omit fields.
     Cached(Value),
-    /// From the server.
     Read(Value),
 }
 
@@ -86,7 +85,6 @@ impl Facts<'_> {
     }
 }
 
-/// The next request for a child.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum ChildStep {
     /// None is needed.
@@ -238,7 +236,7 @@ impl Desired {
         guarded_operations(operations, live)
     }
 
-    /// The merge patch of labels that brings a create-only child back into its informer. Any other gets them by an apply.
+    /// The merge patch of labels that brings a create-only child back into its informer. An apply does so for others.
     fn missing_labels(&self, live: &Value) -> Option<Value> {
         let selector = self.selector.as_ref()?;
         if !self.is_create_only() || selector.matches_labels(|name| metadata(live).label(name)) {
@@ -278,7 +276,6 @@ impl Desired {
         ChildStep::Patch(guarded(patch, live))
     }
 
-    /// The body of an apply to `live`.
     fn body_for(&self, live: &Value, facts: &Facts<'_>) -> Value {
         let mut body = self.body().clone();
         let owned = union(managed_fields(live));

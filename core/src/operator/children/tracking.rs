@@ -49,7 +49,6 @@ impl TrackingKeys {
         self.0.is_empty()
     }
 
-    /// True if the parent has this tracking key with this value.
     pub(super) fn contains(&self, name: &str, value: &str) -> bool {
         is_tracking_key(name, value) && self.0.contains(&FixedState::default().hash_one((name, value)))
     }

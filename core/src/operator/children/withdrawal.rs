@@ -89,7 +89,7 @@ fn innermost_part(set: FieldSet<'_>, names: &[&str]) -> Value {
 
 /// The JSON Patch that empties each map or list which stays, but loses all its contents when `manager` applies `body`.
 ///
-/// Another manager owns the map `spec.tags`, and we withdraw its only key. Kubernetes 1.34 would turn the map into null,
+/// Another manager owns the map `spec.tags`, and we withdraw its only key. Kubernetes 1.34 would turn it into null,
 /// which the schema of a custom resource refuses. So the patch replaces `/spec/tags` with `{}`.
 pub(crate) fn emptying(live: &Value, manager: &str, body: &Value) -> Option<Value> {
     let FieldOwners { ours, others } = FieldOwners::of_apply(live, manager);
@@ -123,7 +123,6 @@ struct Withdrawal<'a> {
     stated: &'a Value,
     /// Our fields that the body omits.
     withdrawn: FieldSet<'a>,
-    /// The fields of the other managers.
     others: FieldSet<'a>,
 }
 

@@ -15,7 +15,6 @@ use serde_json::Value;
 pub(crate) struct StatusDigest(u64);
 
 impl StatusDigest {
-    /// The digest of an object as the server has returned it.
     pub(crate) fn of(object: &Value) -> Self {
         let metadata = &object["metadata"];
         let mut parts = alloc::vec![&object["status"], &metadata["name"]];

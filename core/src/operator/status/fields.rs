@@ -26,7 +26,6 @@ impl<'a> StatusOwnership<'a> {
         StatusOwnership { is_tracked: !managed_fields(object).is_empty(), status: &object["status"], owners }
     }
 
-    /// A cursor at the status.
     pub(super) fn cursor(&self) -> FieldCursor<'_> {
         self.owners.cursor(self.status)
     }

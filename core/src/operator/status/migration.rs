@@ -60,7 +60,6 @@ impl ParentMigration {
         ParentMigration { live: live.clone(), manager: manager.into(), untested, gone: BTreeSet::new() }
     }
 
-    /// Returns the next request.
     pub(crate) fn step(&mut self) -> MigrationStep {
         while let Some(version) = self.untested.first() {
             let moves = |entry: FieldsEntry<'_>| is_ours(entry, &self.manager) || entry.api_version() != Some(version);

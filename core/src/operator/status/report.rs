@@ -39,7 +39,6 @@ struct Edits {
 }
 
 impl Edits {
-    /// Starts from the fields in `status`, without a change.
     fn new(status: &Value) -> Self {
         let stored = stored_fields(status);
         Edits { wanted: stored.clone(), stored }
@@ -198,7 +197,6 @@ impl StatusReport {
         self.edits.as_ref().map_or(&Value::Null, |edits| &edits.wanted)
     }
 
-    /// The merge patch that stores the unsaved fields.
     fn unsaved_patch(&self) -> Map<String, Value> {
         difference(self.stored(), self.wanted())
     }

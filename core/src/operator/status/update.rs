@@ -83,7 +83,6 @@ impl StatusUpdate {
             ^ self.conditions.fingerprint()
     }
 
-    /// True if `observedGeneration` is a part of this update.
     pub(super) fn states_generation(&self) -> bool {
         self.writes_generation && !matches!(self.fields, StatusFields::Untouched)
     }

@@ -116,7 +116,6 @@ impl StatusWrite {
         }
     }
 
-    /// The wanted condition of this type.
     pub(crate) fn condition(&self, type_: &str) -> Option<&Value> {
         self.update.conditions.stated().find(|(name, _)| *name == type_).map(|(_, wanted)| wanted)
     }

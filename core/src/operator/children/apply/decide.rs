@@ -136,7 +136,6 @@ impl Apply<'_> {
         }
     }
 
-    /// Bounds the requests of a call.
     pub(super) fn count_decision(&mut self) -> Result<(), ApplyFailure> {
         self.progress.decisions += 1;
         if self.progress.decisions > MAX_DECISIONS {

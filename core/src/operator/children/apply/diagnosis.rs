@@ -40,7 +40,6 @@ const NOT_KNOWN_IMMUTABLE: &str = "the object is not recreated, because the refu
     to be immutable; if only a new object can have your change, name the field with Child::immutable";
 
 impl Apply<'_> {
-    /// True if a diagnosis can find a way past `refusal`.
     pub(super) fn may_resolve(&self, refusal: &Refusal) -> bool {
         let is_denial = matches!(refusal, Refusal::Denied { .. });
         let has_subject = !refusal.causes().is_empty() || (is_denial && !self.desired.named_fields.is_empty());

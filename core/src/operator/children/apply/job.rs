@@ -132,7 +132,7 @@ impl Apply<'_> {
         is_kept != self.desired.is_kept() || (is_kept && has_owner != self.desired.has_owner())
     }
 
-    /// The note to write if `Child::keep` was added or removed since the success was noted.
+    /// The note to write if `keep` or `outlive_parent` was added or removed since the success was noted.
     fn corrected_note(&self) -> Option<Note> {
         let Note::Succeeded { template, keep } = self.history.remembered_success()?.note else { return None };
         let may_write = self.history.success_note() == SuccessNote::Present && self.setting.mode == ApplyMode::Write;

@@ -37,11 +37,11 @@ pub use io::{PatchFormat, PlannedWrite, Purpose, Setting};
 
 use super::annotations::{Annotations, Schema};
 use super::desired::Desired;
-use super::fight::Rival;
 use super::memory::ChildMemory;
 use super::note::{Note, Notes};
 use super::refusal::Refusal;
 use super::render::Baseline;
+use super::rival::Rival;
 use super::step::Stored;
 use crate::object::number::parse_value;
 use crate::time::Time;
@@ -71,7 +71,6 @@ pub struct Apply<'a> {
     now: Time,
 }
 
-/// What this call has done so far.
 #[derive(Default)]
 struct Progress {
     decisions: u32,
@@ -265,7 +264,7 @@ impl<'a> Apply<'a> {
             was_changed: self.progress.writes == Writes::Effective,
             is_contested: self.progress.rival.is_some() && self.progress.writes == Writes::None,
         };
-        // The child exists, so it has the values that the parent has kept for it.
+        // The parent keeps released values only until the child is up to date again.
         let has_obsolete_note = self.history.has_noted_values() && self.setting.mode != ApplyMode::ReadOnly;
         let patch = match self.note_existence() {
             Some(patch) => patch,

@@ -44,7 +44,6 @@ pub(super) enum Target {
     Read(Value),
 }
 
-/// An apply that the server has refused.
 pub(super) struct RefusedApply {
     pub(super) body: Value,
     pub(super) refusal: Refusal,

@@ -74,7 +74,6 @@ impl Apply<'_> {
         self.send(state, ApplyRequest::Patch { format, purpose: Purpose::Write, body })
     }
 
-    /// What a write would do to the stored object.
     pub(crate) fn alteration(&self) -> Alteration {
         let live = self.stored();
         let was_applied_alike =

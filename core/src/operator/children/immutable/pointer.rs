@@ -57,7 +57,6 @@ impl Pointer {
     }
 }
 
-/// Prints the pointer as a user would write it.
 impl fmt::Display for Pointer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|segment| write!(f, "/{}", pointer_segment(segment)))

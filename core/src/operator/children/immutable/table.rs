@@ -6,7 +6,6 @@
 use crate::operator::view::ClaimView;
 use serde_json::Value;
 
-/// One immutable field.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Row {
     pub(super) pointer: &'static str,

@@ -175,7 +175,7 @@ impl Merger {
         self.below(segment, |merger| merger.add_part(place, merger.path.len(), is_beside_change));
     }
 
-    /// Lists the current value as obsolete if it is only ours. Otherwise its parts are listed, and then it is a suspect.
+    /// Lists the current value as obsolete if it is only ours. Otherwise its parts come first, and it is a suspect.
     fn add_part(&mut self, place: Place<'_>, root_length: usize, is_beside_change: bool) {
         let is_item = ends_at_item(&self.path);
         // Our item is removed even if others own fields in it.
@@ -207,7 +207,6 @@ fn has_parts(value: &Value) -> bool {
     value.is_object() || value.is_array()
 }
 
-/// Where an item of a merged list comes from.
 enum ItemSource {
     /// This index in the stated list.
     Stated(usize),
@@ -268,7 +267,6 @@ fn remove_paths(mut object: Value, paths: &BTreeSet<Path>) -> Value {
     object
 }
 
-/// The merge patch that turns the contents of `live` into `wanted`.
 pub(super) fn merge_patch(live: &Value, wanted: &Value) -> Value {
     difference(&contents(live), wanted).into()
 }

@@ -17,7 +17,6 @@ pub(in crate::operator::children) struct Subject<'a> {
 /// A draft that the server has refused as an update, and has then judged as a new object.
 pub(super) struct RefusedDraft {
     pub(super) draft: Draft,
-    /// Why the update was refused.
     pub(super) refusal: Refusal,
     /// Why a new object with the same contents is refused, if it is.
     pub(super) as_new: Option<Refusal>,

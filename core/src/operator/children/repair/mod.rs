@@ -42,7 +42,6 @@ use serde_json::{Value, json};
 /// Why an apply was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Diagnosis {
-    /// The object can be repaired.
     Repair(Repair),
     /// The desired object is invalid by itself.
     Invalid,
@@ -86,11 +85,9 @@ pub(super) enum DiagnosisStep {
     Done(Diagnosis),
 }
 
-/// One diagnosis in progress.
 pub(super) struct Diagnoser {
     /// The body of the refused apply.
     body: Value,
-    /// Why that apply was refused.
     pub(super) apply_refusal: Refusal,
     immutable_fields: Vec<(ImmutableField, History)>,
     /// What the server makes of the desired child as a new object, with defaults and mutations, if it has returned one.
@@ -182,7 +179,6 @@ impl Diagnoser {
         }
     }
 
-    /// True if `refusal` has one of the errors of the apply.
     fn repeats_an_error(&self, refusal: &Refusal) -> bool {
         refusal.causes().iter().any(|cause| self.apply_refusal.causes().contains(cause))
     }

@@ -184,7 +184,7 @@ impl Subject<'_> {
                 Some(key) => !is_written_as_string_data(live, key),
                 None => content_hash(live) != content_hash(desired.body()),
             },
-            // Only our applies state the anchor. An entry without it has just been taken over from an earlier author.
+            // Only our applies state the anchor. An entry without it was taken over, and has another author's values.
             Relation::Unmarked | Relation::Legacy => metadata(live).managed_fields().any(|entry| {
                 entry.is_apply_of(&parent.manager) && FieldSet(entry.metadata_fields()).field(ANCHOR).owns_any()
             }),

@@ -43,7 +43,6 @@ pub(super) struct Search {
     latest: Refusal,
 }
 
-/// One change to a draft.
 enum Edit {
     /// Keeps an obsolete field, which the apply would remove.
     Keep(Path),
@@ -118,7 +117,6 @@ impl Search {
         self.candidates.extend(suspects.into_iter().cloned().map(Edit::Remove));
     }
 
-    /// Continues with the result of the last dry run.
     pub(super) fn resume(&mut self, draft: &Draft, result: Result<(), Refusal>) -> SearchStep {
         let Some(dry_run) = self.in_flight.take() else { return SearchStep::NotFound };
         match (dry_run, result) {
@@ -235,7 +233,7 @@ impl Search {
     /// True if `edit` is worth a dry run, given the errors that remain.
     fn may_help(&self, edit: &Edit) -> bool {
         let suspect = match edit {
-            // Keeping a field loses nothing, so no depth is too great for it.
+            // An obsolete field has no root, so its depth does not matter.
             Edit::Keep(path) => return self.is_near_error(path, 0),
             Edit::Remove(suspect) => suspect,
         };

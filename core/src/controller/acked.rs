@@ -19,9 +19,8 @@
 //!   server's final state, and is redelivered until it is settled.
 //! - A deletion and recreation may arrive as one item whose uid differs from that of the last delivered object.
 //! - A resync repeats only existing objects. A deletion that is not settled is retried by its own backoff.
-//! - An item can deliver a recreated object before its add is recorded. If a coalescing ring then cancels that add
-//!   with a delete, no notification names the key. The adapters' `items` finds such keys, and your own driver needs a
-//!   ring that does not coalesce.
+//! - Your own driver must not coalesce notifications, or the deletion of an object that was recreated and delivered
+//!   ahead of its add can be lost. The adapters' `items` handles that case.
 //!
 //! The stream is [synced](Acknowledged::poll_synced) once each initial key has been acknowledged with any verdict, so a
 //! key that always fails does not block the sync.
@@ -55,7 +54,7 @@
 //! ```
 
 use crate::controller::{Controller, ControllerConfig, Counts, Finished, Run, Verdict};
-use crate::listener::last_delivered::Shown;
+use crate::listener::last_delivered::Shown as LastDelivered;
 use crate::listener::{Cause, Notification};
 use crate::object::{Key, Obj};
 #[cfg(debug_assertions)]
@@ -119,27 +118,27 @@ impl<T> fmt::Debug for Given<T> {
 /// Decides when each key is delivered and what its item contains; see the [module](self).
 pub struct Acknowledged<T> {
     controller: Controller,
-    /// The last delivered object of each key, kept until its deletion is settled.
-    delivered: Shown<T>,
+    /// An object stays here until its deletion is settled.
+    delivered: LastDelivered<T>,
     /// The pending or delivered keys whose last notification was a deletion.
     deleted: BTreeMap<Key, SinceDeletion>,
-    /// Initial keys that have not been acknowledged yet.
-    initial: HashSet<Key, FixedState>,
+    unacknowledged_initial: HashSet<Key, FixedState>,
     sync: SyncProgress,
     /// The number of dequeued keys that had nothing to deliver.
     skipped: u64,
 }
 
-/// What the stream has delivered for a key since the notification of its deletion.
+/// Whether a key was delivered again after its last notification, which was a deletion.
+///
+/// The cache is ahead of the notifications, so `take` can deliver a recreated object before its add arrives. If that
+/// object is deleted too, coalescing drops both its add and its delete. [`enqueue_hidden_deletions`] finds such keys.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SinceDeletion {
-    /// No object, or one whose deletion is already queued.
+    /// No object was delivered, or its deletion is queued already.
     NoObject,
-    /// A new object from the cache, whose add is still in the ring.
-    ObjectAheadOfRing,
+    RecreatedObject,
 }
 
-/// How far the stream is with its initial state.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SyncProgress {
     /// More initial notifications may come.
@@ -159,9 +158,9 @@ impl<T> Acknowledged<T> {
         controller.open();
         Acknowledged {
             controller,
-            delivered: Shown::new(seed),
+            delivered: LastDelivered::new(seed),
             deleted: BTreeMap::new(),
-            initial: HashSet::with_hasher(FixedState::with_seed(seed)),
+            unacknowledged_initial: HashSet::with_hasher(FixedState::with_seed(seed)),
             sync: SyncProgress::Receiving,
             skipped: 0,
         }
@@ -179,7 +178,7 @@ impl<T> Acknowledged<T> {
             return;
         }
         if matches!(notification, Notification::Added { initial: true, .. }) {
-            self.initial.insert(key.clone());
+            self.unacknowledged_initial.insert(key.clone());
         }
         _ = self.controller.enqueue(now, key);
         self.check_step();
@@ -206,7 +205,7 @@ impl<T> Acknowledged<T> {
     /// Returns true exactly once: when the initial notifications have ended and each of their keys is acknowledged.
     #[must_use]
     pub fn poll_synced(&mut self) -> bool {
-        let has_synced = self.sync == SyncProgress::Acknowledging && self.initial.is_empty();
+        let has_synced = self.sync == SyncProgress::Acknowledging && self.unacknowledged_initial.is_empty();
         if has_synced {
             self.sync = SyncProgress::Reported;
         }
@@ -220,6 +219,7 @@ impl<T> Acknowledged<T> {
         loop {
             let run = self.controller.next(now)?;
             let object = read_cache(run.key());
+            // `put` returns the object that it replaces. A deleted one stays until the deletion is settled.
             let last = match &object {
                 Some(object) => self.delivered.put(object.clone()),
                 None => self.delivered.get(run.key()).cloned(),
@@ -229,9 +229,9 @@ impl<T> Acknowledged<T> {
                 continue;
             }
             if let Some(since) = self.deleted.get_mut(run.key()) {
-                *since = if object.is_some() { SinceDeletion::ObjectAheadOfRing } else { SinceDeletion::NoObject };
+                *since = if object.is_some() { SinceDeletion::RecreatedObject } else { SinceDeletion::NoObject };
             }
-            let initial = self.initial.contains(run.key());
+            let initial = self.unacknowledged_initial.contains(run.key());
             self.check_step();
             return Some(Given { run, object, last, initial });
         }
@@ -240,14 +240,13 @@ impl<T> Acknowledged<T> {
     /// Finishes a key with nothing to deliver: its object was deleted before the first delivery, or the deletion is settled.
     fn skip(&mut self, now: Time, run: Run) {
         self.skipped += 1;
-        self.initial.remove(run.key());
-        let key = run.key().clone();
-        self.controller.finished(now, run, Verdict::Done);
-        self.forget_if_idle(&key);
+        self.unacknowledged_initial.remove(run.key());
+        let finished = self.controller.finished(now, run, Verdict::Done);
+        self.forget_deletion_unless_pending(&finished.key);
     }
 
-    /// Forgets that a key without a delivered object was deleted, unless the key will be dequeued again.
-    fn forget_if_idle(&mut self, key: &Key) {
+    /// A pending key keeps its entry in `deleted`, because its next item may deliver a recreated object.
+    fn forget_deletion_unless_pending(&mut self, key: &Key) {
         if self.controller.state(key).is_none() {
             self.deleted.remove(key);
         }
@@ -259,13 +258,12 @@ impl<T> Acknowledged<T> {
     ///
     /// If the item belongs to another stream.
     pub fn answer(&mut self, now: Time, item: Given<T>, verdict: Verdict) -> Finished {
-        let is_deletion = item.object.is_none();
-        let settled_deletion = (is_deletion && settles(&verdict)).then(|| item.key().clone());
-        self.initial.remove(item.key());
+        let settles_deletion = item.object.is_none() && settles(&verdict);
+        self.unacknowledged_initial.remove(item.key());
         let finished = self.controller.finished(now, item.run, verdict);
-        if let Some(key) = settled_deletion {
-            self.delivered.remove(&key);
-            self.forget_if_idle(&key);
+        if settles_deletion {
+            self.delivered.remove(&finished.key);
+            self.forget_deletion_unless_pending(&finished.key);
         }
         self.check_step();
         finished
@@ -329,7 +327,7 @@ impl<T> Acknowledged<T> {
     /// Runs in debug builds if there are few initial keys. The controller and the queue check themselves.
     #[cfg(debug_assertions)]
     fn check_step(&self) {
-        if self.initial.capacity() <= 2 * CHECKED {
+        if self.unacknowledged_initial.capacity() <= 2 * CHECKED {
             self.check_initial();
         }
     }
@@ -339,7 +337,7 @@ impl<T> Acknowledged<T> {
         if self.controller.queue().is_shutting_down() {
             return;
         }
-        for key in &self.initial {
+        for key in &self.unacknowledged_initial {
             assert!(self.controller.state(key).is_some(), "initial key {key} blocks the sync but is not queued");
         }
     }
@@ -360,11 +358,11 @@ pub(crate) fn tell_preloaded<T>(stream: &mut Acknowledged<T>, now: Time, notific
     }
 }
 
-/// Enqueues the keys of objects that were delivered ahead of the ring, and have left the cache. Call it after the ring
-/// has cancelled an add with a delete, because no notification will name these keys.
+/// Enqueues the keys whose [recreated object](SinceDeletion) was delivered and has left the cache again. Call it after
+/// coalescing has dropped an add and a delete.
 pub(crate) fn enqueue_hidden_deletions<T>(stream: &mut Acknowledged<T>, now: Time, is_cached: &dyn Fn(&Key) -> bool) {
     for (key, since) in &mut stream.deleted {
-        if *since == SinceDeletion::ObjectAheadOfRing && !is_cached(key) {
+        if *since == SinceDeletion::RecreatedObject && !is_cached(key) {
             *since = SinceDeletion::NoObject;
             _ = stream.controller.enqueue(now, key.clone());
         }

@@ -24,21 +24,14 @@
 //! | Cause | Call | The key is ready | Priority |
 //! |---|---|---|---|
 //! | An event | [`enqueue`](Controller::enqueue), `enqueue_event` | After the debounce | Normal |
-//! | A list or a resync | `enqueue_event` | At once | Low |
-//! | An event that was deferred during a run | `enqueue_event_since` | After the rest of its debounce | Normal |
-//! | The end of a hold for a namespace | `enqueue_from` | At once | Low |
-//! | The end of another hold | `return_held` | At once | Normal, or low if demoted |
-//! | A retry or a requeue | [`finished`](Controller::finished), [`enqueue_after`] | After a delay | Normal, or low if demoted |
-//! | Work of the library alone | [`follow_up_after`] | After a delay | Normal |
-//!
-//! - The *backlog* is the keys of low priority. A key is *demoted* when its next run has to wait with them, because it
-//!   has failed after a long wait for the server. An event of normal priority ends that.
-//! - A key is *held* if the caller of `next_if` has refused it. It leaves the queue until the caller returns it.
-//! - A *follow-up* is a run that does not call the reconciler, for example to write delayed progress to the status.
-//! - A *trigger* is the number that says what has queued a key. It is 0 for a retry or requeue, [`FOLLOW_UP_SOURCE`]
-//!   for a follow-up, and otherwise the driver's choice. The queue stores it as an [`Origin`].
+//! | A list or a resync | `enqueue_event` | At once | Low: it joins the *backlog* |
+//! | A retry or a requeue | [`finished`](Controller::finished), [`enqueue_after`] | After a delay | Normal, unless [demoted](Controller::demote) |
+//! | A *follow-up*: a run for the library's own work | [`follow_up_after`] | After a delay | Normal |
 //!
 //! The queue has one timer for each key. The debounce, the retry and the requeue share it, and the earliest wins.
+//!
+//! A key's *trigger* is a number that says what has queued it, for logs and metrics. It is 0 for a retry or requeue,
+//! [`FOLLOW_UP_SOURCE`] for a follow-up, and otherwise the driver's choice. In the queue its type is [`Origin`].
 //!
 //! # Deadlines
 //!
@@ -85,7 +78,6 @@ pub struct Run {
     key: Key,
     attempt: u32,
     ticket: Ticket,
-    /// Identifies the run to the [`RunTracker`].
     tracker_id: u64,
     /// How many runs the controller had started, this one included.
     pub(super) serial: u64,
@@ -94,7 +86,7 @@ pub struct Run {
     /// The key has waited with the backlog because of its last failure.
     pub(super) was_demoted: bool,
     deadline: Option<Time>,
-    origin: Origin,
+    trigger: Origin,
     pub(super) queued_at: Time,
     started: Time,
     min_retry_delay: Duration,
@@ -104,7 +96,7 @@ impl Run {
     /// The trigger that has queued the key, as given to [`Controller::enqueue_from`]; 0 for a retry or requeue.
     #[doc(hidden)]
     pub fn source(&self) -> u16 {
-        self.origin.number()
+        self.trigger.number()
     }
 
     /// When the run was handed out.
@@ -156,9 +148,9 @@ pub struct Controller {
     /// The deadlines of the running reconciles.
     tracker: RunTracker,
     debounce: Duration,
-    /// The keys that are waiting out the debounce, with the trigger of their first event.
+    /// The keys that wait for the debounce, with the trigger of their first event. The queue's timers have none.
     debounced: BTreeMap<Key, Origin>,
-    /// The timers of [`follow_up_after`]. They are apart from the queue's, which keeps only a key's earliest one.
+    /// Used only for its timers, so that a follow-up does not displace the key's later retry or requeue.
     follow_ups: WorkQueue<Key>,
 }
 
@@ -211,26 +203,25 @@ impl Controller {
         priority: Priority,
         trigger: u16,
     ) -> bool {
-        let debounce = self.debounce.saturating_sub(now.since(arrived));
-        if debounce.is_zero() || priority == Priority::Low {
+        let rest_of_debounce = self.debounce.saturating_sub(now.since(arrived));
+        if rest_of_debounce.is_zero() || priority == Priority::Low || self.has_queued_run(now, &key) {
             return self.enqueue_from(now, key, priority, trigger);
         }
 
-        // A run that is queued and has not started yet will see this event too, so the event needs no timer.
-        let now = self.clock.advance(now);
-        self.queue.advance(now);
-        if self.queue.state(&key).is_some_and(|state| matches!(state.place, Place::Ready | Place::ProcessingAgain)) {
-            return self.enqueue_from(now, key, priority, trigger);
-        }
-
-        // The key's timer would queue a demoted key with the backlog, and knows no trigger.
+        // An event has normal priority, but the timer would put a demoted key into the backlog.
         self.queue.end_demotion(&key);
-        let added = self.queue.add_after(now, key.clone(), debounce);
+        let added = self.queue.add_after(self.clock.advance(now), key.clone(), rest_of_debounce);
         if added {
             self.debounced.entry(key).or_insert(Origin::from_number(trigger));
         }
         self.check_step();
         added
+    }
+
+    /// True if a run of `key` is queued and has not started. That run will see a new event without any timer.
+    fn has_queued_run(&mut self, now: Time, key: &Key) -> bool {
+        self.queue.advance(self.clock.advance(now));
+        self.queue.state(key).is_some_and(|state| matches!(state.place, Place::Ready | Place::ProcessingAgain))
     }
 
     /// Like [`enqueue_event`](Self::enqueue_event), without the debounce.
@@ -247,8 +238,7 @@ impl Controller {
         skip_delays_until(self, now, Time::from_nanos(u64::MAX));
     }
 
-    /// Moves the follow-ups that are due to the queue.
-    fn queue_follow_ups(&mut self, now: Time) {
+    fn queue_due_follow_ups(&mut self, now: Time) {
         while let Some((key, ticket)) = self.follow_ups.get(now) {
             self.follow_ups.done(now, ticket);
             self.queue.add_from(now, key, Priority::Normal, Origin::FOLLOW_UP);
@@ -263,8 +253,8 @@ impl Controller {
         self.next_if(now, |_, _| true)
     }
 
-    /// Like [`next`](Self::next), but removes the keys for which `may_run(key, trigger)` is false from the queue,
-    /// without counting a reconcile or resetting their backoff. The caller must enqueue them again later.
+    /// Like [`next`](Self::next), but the caller *holds* each key for which `may_run(key, trigger)` is false. A held
+    /// key leaves the queue, without a run and with its backoff intact, until the caller enqueues it again.
     #[doc(hidden)]
     pub fn next_if(&mut self, now: Time, may_run: impl FnMut(&Key, u16) -> bool) -> Option<Run> {
         self.next_at_least(now, Priority::Low, may_run)
@@ -281,21 +271,21 @@ impl Controller {
         if !self.may_start() {
             return None;
         }
-        self.queue_follow_ups(now);
+        self.queue_due_follow_ups(now);
         loop {
             let (key, ticket) = self.queue.get_at_least(now, lowest)?;
-            let origin = self.debounced.remove(&key).unwrap_or(self.queue.origin(&ticket));
-            // The caller merges later events into a key that it holds, so that key has to come back as a reconcile.
-            let origin_if_held = if origin == Origin::FOLLOW_UP { Origin::UNNAMED } else { origin };
-            if may_run(&key, origin_if_held.number()) {
-                return Some(self.start_run(now, key, ticket, origin));
+            let trigger = self.debounced.remove(&key).unwrap_or(self.queue.origin(&ticket));
+            // A held key returns with the trigger that `may_run` has got. It may have had events by then, so it must
+            // not return as a follow-up, which would skip the reconciler.
+            let trigger_on_return = if trigger == Origin::FOLLOW_UP { Origin::UNNAMED } else { trigger };
+            if may_run(&key, trigger_on_return.number()) {
+                return Some(self.start_run(now, key, ticket, trigger));
             }
             self.queue.done(now, ticket);
         }
     }
 
-    /// Starts the run of a key that the queue has just handed out.
-    fn start_run(&mut self, now: Time, key: Key, ticket: Ticket, origin: Origin) -> Run {
+    fn start_run(&mut self, now: Time, key: Key, ticket: Ticket, trigger: Origin) -> Run {
         self.follow_ups.cancel_delay_of(&key);
         let queued_at = self.queue.queued_at(&ticket);
         let priority = self.queue.priority(&ticket);
@@ -314,20 +304,21 @@ impl Controller {
             priority,
             was_demoted,
             deadline,
-            origin,
+            trigger,
             queued_at,
             started: now,
             min_retry_delay: Duration::ZERO,
         }
     }
 
-    /// Returns a held key to the queue. A demoted key returns to the backlog.
+    /// Returns a [held](Self::next_if) key to the queue at once: with normal priority, unless it was demoted.
     pub(super) fn return_held(&mut self, now: Time, key: Key, trigger: u16) -> bool {
         let priority = self.queue.returning_priority(&key);
         self.enqueue_from(now, key, priority, trigger)
     }
 
     /// Makes the next run of this key wait with the backlog, unless an event of normal priority follows this call.
+    /// It is for a run that has failed after a long wait for the server.
     pub(super) fn demote(&mut self, run: &Run) {
         self.queue.demote(&run.ticket);
     }
@@ -528,13 +519,11 @@ impl Controller {
         self.check_counts();
     }
 
-    #[cfg(not(debug_assertions))]
-    fn check_step(&self) {}
-
     /// The cheap checks, which debug builds run after each change. The queue checks itself.
-    #[cfg(debug_assertions)]
     fn check_step(&self) {
-        self.check_counts();
+        if cfg!(debug_assertions) {
+            self.check_counts();
+        }
     }
 
     fn check_counts(&self) {
@@ -561,12 +550,12 @@ pub fn enqueue_after(controller: &mut Controller, now: Time, key: Key, delay: Du
 /// The trigger of a follow-up, as [`Run::source`] returns it.
 pub const FOLLOW_UP_SOURCE: u16 = Origin::FOLLOW_UP.number();
 
-/// Schedules a run of `key` that does not call the reconciler. Any run that starts earlier cancels it, and any other
-/// cause that joins it in the queue makes it a reconcile.
+/// Schedules a run of `key` that does not call the reconciler, for example to write delayed progress to the status.
+/// Any run that starts earlier cancels it. If the key is queued for another cause too, the run is a full reconcile.
 pub fn follow_up_after(controller: &mut Controller, now: Time, key: Key, delay: Duration) {
     let now = controller.clock.advance(now);
     controller.follow_ups.add_after(now, key, delay);
-    controller.queue_follow_ups(now);
+    controller.queue_due_follow_ups(now);
 }
 
 /// True if `key` waits for a worker, or for the end of its debounce.
@@ -618,7 +607,7 @@ pub fn skip_delays_until(controller: &mut Controller, now: Time, until: Time) {
     let now = controller.clock.advance(now);
     controller.queue.skip_delays_until(now, until);
     controller.follow_ups.skip_delays_until(now, until);
-    controller.queue_follow_ups(now);
+    controller.queue_due_follow_ups(now);
     controller.check_step();
 }
 

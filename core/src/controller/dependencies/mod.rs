@@ -16,6 +16,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::hash::BuildHasher;
 use foldhash::quality::FixedState;
+use hashbrown::hash_table::Entry;
 use hashbrown::{HashMap, HashTable};
 use selectors::{Link, SelectorIndex};
 use smallvec::SmallVec;
@@ -32,6 +33,7 @@ pub enum Query {
 }
 
 impl Query {
+    /// [`Dependencies::affected`] computes the same hashes for keys and index values, without building a query.
     fn hash_with(&self, hasher: &FixedState) -> u64 {
         match self {
             Query::Key(key) => hasher.hash_one(key.as_str()),
@@ -65,12 +67,11 @@ pub fn index_values<T>(indexers: &Indexers<T>, name: &str, object: &Obj<T>, foun
 struct Readers {
     hash: u64,
     query: Arc<Query>,
-    /// Where a selector is in the [`SelectorIndex`].
+    /// Where a selector is in the [`SelectorIndex`]. Empty for other queries.
     path: Box<[Link]>,
     keys: HashMap<Key, ReadBy, FixedState>,
 }
 
-/// Which reconcile of a key has last made a read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ReadBy {
     CurrentRun,
@@ -81,7 +82,7 @@ enum ReadBy {
 pub struct Dependencies {
     hasher: FixedState,
     readers: HashTable<Readers>,
-    /// How many queries read each index.
+    /// How many queries read each index. An event needs the object's values only in these.
     indexes: BTreeMap<String, usize>,
     selectors: SelectorIndex,
     /// The queries of each key.
@@ -104,19 +105,22 @@ impl Dependencies {
     /// Records a read. Call it before reading, so that no change falls between the two.
     pub fn register(&mut self, reader: &Key, query: Query) {
         let hash = query.hash_with(&self.hasher);
-        let mut entry =
-            self.readers.entry(hash, |known| *known.query == query, |known| known.hash).or_insert_with(|| {
+        let readers = match self.readers.entry(hash, |known| *known.query == query, |known| known.hash) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(vacant) => {
                 let mut path = Box::default();
                 match &query {
                     Query::Key(_) => {}
                     Query::Index(name, _) => *self.indexes.entry(name.clone()).or_default() += 1,
                     Query::Selector(namespace, selector) => path = self.selectors.insert(namespace, selector, hash),
                 }
-                Readers { hash, query: Arc::new(query), path, keys: HashMap::with_hasher(self.hasher.clone()) }
-            });
-        let is_new_reader = entry.get_mut().keys.insert(reader.clone(), ReadBy::CurrentRun).is_none();
+                let keys = HashMap::with_hasher(self.hasher.clone());
+                vacant.insert(Readers { hash, query: Arc::new(query), path, keys }).into_mut()
+            }
+        };
+        let is_new_reader = readers.keys.insert(reader.clone(), ReadBy::CurrentRun).is_none();
         if is_new_reader {
-            self.by_key.entry(reader.clone()).or_default().push(Arc::clone(&entry.get().query));
+            self.by_key.entry(reader.clone()).or_default().push(Arc::clone(&readers.query));
         }
     }
 
@@ -130,42 +134,42 @@ impl Dependencies {
         self.retain(reader, |_| false);
     }
 
-    /// Forgets the reads of `reader` that `keep` rejects. The others count as those of an earlier run from now on. A
-    /// query without readers is removed.
     fn retain(&mut self, reader: &Key, keep: impl Fn(ReadBy) -> bool) {
-        let Some(queries) = self.by_key.get_mut(reader) else { return };
-        queries.retain(|query| {
-            let Ok(mut entry) =
-                self.readers.find_entry(query.hash_with(&self.hasher), |known| Arc::ptr_eq(&known.query, query))
-            else {
-                return false;
-            };
-            let keys = &mut entry.get_mut().keys;
-            if let Some(read_by) = keys.get_mut(reader)
-                && keep(*read_by)
-            {
-                *read_by = ReadBy::EarlierRun;
-                return true;
-            }
+        let Some((reader, mut queries)) = self.by_key.remove_entry(reader) else { return };
+        queries.retain(|query| self.keep_or_remove(&reader, query, &keep));
+        if !queries.is_empty() {
+            self.by_key.insert(reader, queries);
+        }
+    }
 
-            keys.remove(reader);
-            if keys.is_empty() {
-                let (removed, _) = entry.remove();
-                match &**query {
-                    Query::Key(_) => {}
-                    Query::Index(name, _) => {
-                        let (name, count) = self.indexes.remove_entry(name).expect("every query is counted");
-                        if count > 1 {
-                            self.indexes.insert(name, count - 1);
-                        }
-                    }
-                    Query::Selector(..) => self.selectors.remove(&removed.path),
+    /// Returns true if the read is kept. It then counts as one of an earlier run.
+    fn keep_or_remove(&mut self, reader: &Key, query: &Arc<Query>, keep: impl Fn(ReadBy) -> bool) -> bool {
+        let hash = query.hash_with(&self.hasher);
+        let Ok(mut entry) = self.readers.find_entry(hash, |it| Arc::ptr_eq(&it.query, query)) else { return false };
+        let keys = &mut entry.get_mut().keys;
+        if let Some(read_by) = keys.get_mut(reader).filter(|read_by| keep(**read_by)) {
+            *read_by = ReadBy::EarlierRun;
+            return true;
+        }
+        keys.remove(reader);
+        if keys.is_empty() {
+            let (unread, _) = entry.remove();
+            self.unindex(&unread);
+        }
+        false
+    }
+
+    /// Removes a query that has lost its last reader from `indexes` or `selectors`.
+    fn unindex(&mut self, unread: &Readers) {
+        match &*unread.query {
+            Query::Key(_) => {}
+            Query::Index(name, _) => {
+                let (name, count) = self.indexes.remove_entry(name).expect("every query is counted");
+                if count > 1 {
+                    self.indexes.insert(name, count - 1);
                 }
             }
-            false
-        });
-        if queries.is_empty() {
-            self.by_key.remove(reader);
+            Query::Selector(..) => self.selectors.remove(&unread.path),
         }
     }
 
@@ -179,8 +183,8 @@ impl Dependencies {
         self.by_key.get(reader).into_iter().flatten().map(|query| &**query)
     }
 
-    /// Appends the keys that have a read whose result contains one of `states`, the old and new state of an object.
-    /// `index_values` reports the values of all states in an index. A key appears once for each such read.
+    /// Appends the keys that a change of `object` affects, once for each query that returns one of its `states`: the
+    /// old and the new one. `index_values(name, found)` passes their values in the index `name` to `found`.
     pub fn affected<'a, M: Meta + 'a>(
         &self,
         object: KeyRef<'_>,
@@ -188,6 +192,7 @@ impl Dependencies {
         index_values: impl Fn(&str, &mut dyn FnMut(&str)),
         keys: &mut Vec<Key>,
     ) {
+        // The hashes of the queries that may return the object: by its key, by an index, or by its labels.
         let mut hashes = SmallVec::<[u64; 4]>::new();
         hashes.push(self.hasher.hash_one(object.as_str()));
         for name in self.indexes.keys() {

@@ -1,18 +1,13 @@
 //! [`SelectorIndex`]: finds the selectors that may match an object, from the object's labels.
 //!
-//! It is a trie of hashes with one root for each namespace. A selector is a path with one node for each requirement that
-//! needs a label to be present, and an `in` list has one edge to its node for each value. An event visits only the nodes whose
-//! requirements the object meets. `!=`, `notin`, `!` and the bounds of `<` and `>` are left to the caller.
-//!
-//! For example, `app=web,tier in (a,b),!canary` in the namespace `shop` is this path:
+//! It is a trie with one root for each namespace. A selector is a path, with one step for each requirement that needs a
+//! label. An event follows only the edges that the object's labels name. The other requirements (`!=`, `notin`, `!` and
+//! the bounds of `<` and `>`) are left to the caller. So `app=web,tier in (a,b),!canary` in the namespace `shop` is:
 //!
 //! ```text
 //! root of shop ── app=web ──► node ─┬─ tier=a ─┬─► node ── End ──► the hash of the query
 //!                                   └─ tier=b ─┘
 //! ```
-//!
-//! A node is not stored. It is the hash of the node before it and of its requirement, so selectors that begin alike
-//! share their nodes.
 
 use crate::object::Meta;
 use crate::selector::{LabelSelector, LabelTest, Requirement};
@@ -23,30 +18,37 @@ use foldhash::quality::FixedState;
 use hashbrown::HashMap;
 use smallvec::SmallVec;
 
-/// The meaning of an edge.
+/// The hash of the previous node and of a requirement. So selectors that begin alike share their nodes.
+type Node = u64;
+
+/// The hash of a node and of an [`Edge`] that leaves it.
+type EdgeId = u64;
+
+/// The target of an [`Edge::Continues`].
+const NOWHERE: u64 = 0;
+
 #[derive(Hash)]
 enum Edge<'a> {
     /// The label with this name has this value.
     Value(&'a str, &'a str),
     /// The label with this name has any value.
     Present(&'a str),
-    /// A path goes on from here. It leads nowhere, and saves looking up every label at the other nodes.
-    Branch,
+    /// Marks a node from which a path continues. At any other node, a search need not try the object's labels.
+    Continues,
     /// A path ends here. The edge leads to the hash of the selector's query.
     End,
 }
 
 /// One edge of a selector's path.
 pub(super) struct Link {
-    edge: u64,
+    edge: EdgeId,
     target: u64,
 }
 
-/// A trie of label requirements, in which each selector is a path.
 pub(super) struct SelectorIndex {
     hasher: FixedState,
-    /// For the hash of a node and an [`Edge`]: the targets, and how many selectors use each.
-    edges: HashMap<u64, HashMap<u64, usize, FixedState>, FixedState>,
+    /// The targets of each edge, and how many selectors use each target.
+    edges: HashMap<EdgeId, HashMap<u64, usize, FixedState>, FixedState>,
 }
 
 impl SelectorIndex {
@@ -60,19 +62,19 @@ impl SelectorIndex {
 
     /// Adds the path of a selector, which ends at `query_hash`. Pass the result to [`remove`](Self::remove).
     pub(super) fn insert(&mut self, namespace: &str, selector: &LabelSelector, query_hash: u64) -> Box<[Link]> {
-        let mut remaining: Vec<_> = selector.requirements().filter(|needed| !edges_of(needed).is_empty()).collect();
+        let mut remaining: Vec<_> = selector.requirements().filter(|it| !edges_of(it).is_empty()).collect();
         let mut node = self.hasher.hash_one(namespace);
         let mut path = Vec::new();
-        // The requirement with the least overlap is next. So `in` lists that share values with other selectors' come
-        // last, where few events reach them.
-        while let Some(next) = (0..remaining.len()).min_by_key(|index| self.overlap(node, remaining[*index])) {
-            let requirement = remaining.remove(next);
-            let target = self.target(node, requirement);
-            path.extend(edges_of(requirement).into_iter().map(|edge| Link { edge: self.edge(node, edge), target }));
-            path.push(Link { edge: self.edge(node, Edge::Branch), target: 0 });
-            node = target;
+        // A search visits every target of an edge. So a requirement whose edges have many targets already, such as an
+        // `in` list that overlaps with those of other selectors, goes to the end of the path, which few searches reach.
+        while let Some(best) = (0..remaining.len()).min_by_key(|index| self.other_targets(node, remaining[*index])) {
+            let requirement = remaining.remove(best);
+            let next = self.node_after(node, requirement);
+            path.extend(edges_of(requirement).into_iter().map(|edge| self.link(node, edge, next)));
+            path.push(self.link(node, Edge::Continues, NOWHERE));
+            node = next;
         }
-        path.push(Link { edge: self.edge(node, Edge::End), target: query_hash });
+        path.push(self.link(node, Edge::End, query_hash));
 
         for link in &path {
             let targets = self.edges.entry(link.edge).or_insert_with(|| HashMap::with_hasher(self.hasher.clone()));
@@ -96,7 +98,7 @@ impl SelectorIndex {
     }
 
     /// The nodes whose requirements an object meets.
-    pub(super) fn reached(&self, namespace: &str, object: &impl Meta) -> SmallVec<[u64; 8]> {
+    pub(super) fn reached(&self, namespace: &str, object: &impl Meta) -> SmallVec<[Node; 8]> {
         // A breadth-first search from two roots: that of all namespaces, and that of the object's.
         let mut nodes = SmallVec::new();
         nodes.push(self.hasher.hash_one(""));
@@ -106,7 +108,7 @@ impl SelectorIndex {
         let mut visited = 0;
         while let Some(&node) = nodes.get(visited) {
             visited += 1;
-            if !self.edges.contains_key(&self.edge(node, Edge::Branch)) {
+            if !self.edges.contains_key(&self.edge_id(node, Edge::Continues)) {
                 continue;
             }
             for (name, value) in object.labels() {
@@ -118,28 +120,30 @@ impl SelectorIndex {
     }
 
     /// The query hashes of the selectors whose paths end at `node`.
-    pub(super) fn query_hashes(&self, node: u64) -> impl Iterator<Item = u64> {
+    pub(super) fn query_hashes(&self, node: Node) -> impl Iterator<Item = u64> {
         self.targets(node, Edge::End)
     }
 
-    fn targets(&self, node: u64, edge: Edge<'_>) -> impl Iterator<Item = u64> {
-        self.edges.get(&self.edge(node, edge)).into_iter().flat_map(|targets| targets.keys().copied())
+    fn targets(&self, node: Node, edge: Edge<'_>) -> impl Iterator<Item = u64> {
+        self.edges.get(&self.edge_id(node, edge)).into_iter().flat_map(|targets| targets.keys().copied())
     }
 
     /// How many other nodes the edges of `requirement` already lead to from `node`.
-    fn overlap(&self, node: u64, requirement: &Requirement) -> usize {
-        let own = self.target(node, requirement);
-        let existing = edges_of(requirement).into_iter().filter_map(|edge| self.edges.get(&self.edge(node, edge)));
+    fn other_targets(&self, node: Node, requirement: &Requirement) -> usize {
+        let own = self.node_after(node, requirement);
+        let existing = edges_of(requirement).into_iter().filter_map(|edge| self.edges.get(&self.edge_id(node, edge)));
         existing.map(|targets| targets.len() - usize::from(targets.contains_key(&own))).sum()
     }
 
-    /// The key in `edges` of an edge that leaves `node`.
-    fn edge(&self, node: u64, edge: Edge<'_>) -> u64 {
+    fn link(&self, node: Node, edge: Edge<'_>, target: u64) -> Link {
+        Link { edge: self.edge_id(node, edge), target }
+    }
+
+    fn edge_id(&self, node: Node, edge: Edge<'_>) -> EdgeId {
         self.hasher.hash_one((node, edge))
     }
 
-    /// The node to which `requirement` leads from `node`.
-    fn target(&self, node: u64, requirement: &Requirement) -> u64 {
+    fn node_after(&self, node: Node, requirement: &Requirement) -> Node {
         self.hasher.hash_one((node, edges_of(requirement)))
     }
 }

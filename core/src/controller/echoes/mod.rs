@@ -3,8 +3,8 @@
 //! The *echo* of a write is its watch event. Without this, a reconciler that writes an error with a varying text to its
 //! status would skip its backoff, and run again at once, for ever.
 //!
-//! What an update does depends on how the key's [last run](LastRun) has ended, and on whether the update is
-//! [attributed](Attribution) to the key's own writes:
+//! An update is a *proven* echo if the write's `resourceVersion` precondition shows that. Without a
+//! precondition it is at most *likely*. What the update does also depends on how the key's last run has ended:
 //!
 //! | The last run | Proven echo | Likely echo | Any other update |
 //! |---|---|---|---|
@@ -39,9 +39,9 @@ use writes::{Attribution, RecentWrites};
 /// How many updates are deferred during one run. Any further update enqueues the key.
 const MAX_DEFERRED: usize = 16;
 
-/// The shortest delay after the first, second and later failures in a row that have each changed the parent. The
+/// The shortest retry delay after the first, second and later failures in a row that have each changed the parent. The
 /// default backoff alone would store 11 versions of the parent in 10 s, and send each to all of its watchers.
-const DELAYS: [Duration; 4] = [Duration::ZERO, Duration::from_secs(1), Duration::from_secs(4), LONGEST_DELAY];
+const RETRY_DELAYS: [Duration; 4] = [Duration::ZERO, Duration::from_secs(1), Duration::from_secs(4), LONGEST_DELAY];
 const LONGEST_DELAY: Duration = Duration::from_secs(16);
 
 /// A part of the status, named for people, that keeps a parent from coming to rest.
@@ -57,7 +57,6 @@ pub enum StatusLoop {
 #[derive(Default)]
 pub struct Echoes(BTreeMap<Key, History>);
 
-/// What is known about the recent runs of one key.
 #[derive(Default)]
 struct History {
     activity: Activity,
@@ -65,8 +64,8 @@ struct History {
     writes: RecentWrites,
     /// What has changed in the status since the last run ended.
     status_change: Option<StatusChange>,
-    /// The failed runs in a row that have changed the parent, as an index into [`DELAYS`].
-    changing_failures: usize,
+    /// An index into [`RETRY_DELAYS`].
+    next_retry_delay: usize,
     throttle: LoopThrottle,
     peers: PeerLoop,
 }
@@ -79,16 +78,14 @@ enum Activity {
     Running { deferred: Vec<(Time, ParentUpdate)> },
 }
 
-/// How the key's last finished run has ended.
 #[derive(Clone, Copy, Default)]
 enum LastRun {
     /// It has succeeded without changing the status, or nothing is known of it.
     #[default]
     Succeeded,
-    /// It has succeeded and changed the status. Its echo runs the key after `delay`.
-    ChangedStatus {
-        delay: Duration,
-    },
+    /// It has succeeded and changed the status.
+    ChangedStatus { echo_delay: Duration },
+    /// It has failed, and will be retried.
     Failed,
     /// It has failed, and is not retried.
     GaveUp,
@@ -119,17 +116,18 @@ impl Echoes {
 
     /// Handles an update of the parent `key`, now or when its run ends.
     pub fn updated(&mut self, now: Time, controller: &mut Controller, key: Key, update: ParentUpdate) {
-        if let Some(history) = self.0.get_mut(&key) {
-            match &mut history.activity {
-                Activity::Idle => return history.handle_update(now, now, controller, key, &update),
-                Activity::Running { deferred } if deferred.len() < MAX_DEFERRED => return deferred.push((now, update)),
-                Activity::Running { .. } => {}
-            }
+        let Some(history) = self.0.get_mut(&key) else {
+            controller.enqueue_event(now, key, Priority::Normal, update.source);
+            return;
+        };
+        match &mut history.activity {
+            Activity::Idle => history.handle_update(now, now, controller, key, &update),
+            Activity::Running { deferred } if deferred.len() < MAX_DEFERRED => deferred.push((now, update)),
+            Activity::Running { .. } => _ = controller.enqueue_event(now, key, Priority::Normal, update.source),
         }
-        controller.enqueue_event(now, key, Priority::Normal, update.source);
     }
 
-    /// An update of the parent `peer` enqueues the other parents `keys`.
+    /// Notes for [`PeerLoop`] that an update of the parent `peer` enqueues the other parents `keys`.
     pub fn peer_updated(&mut self, peer: &Key, keys: &[Key]) {
         let Some(rounds) = self.0.get(peer).map(|history| history.peers.rounds()) else { return };
         for key in keys {
@@ -151,7 +149,7 @@ impl Echoes {
     ) -> Option<StatusLoop> {
         let (key, mut history) = self.0.remove_entry(run.key())?;
         let status_loop = history.record_end(run.started(), verdict);
-        history.delay_changing_failure(run, verdict);
+        history.delay_retry_after_write(run, verdict);
         if let Activity::Running { deferred } = mem::take(&mut history.activity) {
             for (arrived, update) in deferred {
                 history.handle_update(now, arrived, controller, key.clone(), &update);
@@ -166,7 +164,8 @@ impl Echoes {
     /// Forgets the writes of `key`, but not its deferred updates. Call it when its parent is deleted or was listed
     /// again, because a restored server reuses versions, and when the key leaves the controller.
     pub fn forget(&mut self, key: &Key) {
-        if let Some(History { activity: activity @ Activity::Running { .. }, .. }) = self.0.remove(key) {
+        let Some(History { activity, .. }) = self.0.remove(key) else { return };
+        if matches!(activity, Activity::Running { .. }) {
             self.0.insert(key.clone(), History { activity, ..History::default() });
         }
     }
@@ -177,36 +176,38 @@ impl History {
     fn record_end(&mut self, started: Time, verdict: &Verdict) -> Option<StatusLoop> {
         let change = self.status_change.take();
         let peer_loop = self.peers.run_ended(change.as_ref()).map(StatusLoop::WithPeers);
-        let mut own_loop = None;
-        match (verdict.is_success(), change) {
-            (true, Some(change)) => {
-                own_loop = self.throttle.count_run(started, change).map(StatusLoop::Own);
-                self.last_run = LastRun::ChangedStatus { delay: self.throttle.delay(verdict) };
-            }
-            (true, None) => {
-                self.writes.clear();
-                self.throttle = LoopThrottle::default();
-                self.last_run = LastRun::Succeeded;
-            }
-            (false, _) => {
-                // The late echo of a successful run has to run the key, although this run has failed.
-                if matches!(self.last_run, LastRun::ChangedStatus { .. }) {
-                    self.writes.forget_earlier_run();
-                }
-                self.throttle = LoopThrottle::default();
-                self.last_run = if matches!(verdict, Verdict::GiveUp(_)) { LastRun::GaveUp } else { LastRun::Failed };
-            }
+        if !verdict.is_success() {
+            self.record_failure(verdict);
+            return peer_loop;
         }
+        let Some(change) = change else {
+            // The parent has come to rest.
+            self.writes.clear();
+            self.throttle = LoopThrottle::default();
+            self.last_run = LastRun::Succeeded;
+            return peer_loop;
+        };
+        let own_loop = self.throttle.count_run(started, change).map(StatusLoop::Own);
+        self.last_run = LastRun::ChangedStatus { echo_delay: self.throttle.delay(verdict) };
         own_loop.or(peer_loop)
     }
 
-    /// Delays the retry of a failed run that has changed the parent, by the next of the [`DELAYS`].
-    fn delay_changing_failure(&mut self, run: &mut Run, verdict: &Verdict) {
+    fn record_failure(&mut self, verdict: &Verdict) {
+        // A failed key's echoes are dropped. The late echo of an earlier success must run it, so forget that write.
+        if matches!(self.last_run, LastRun::ChangedStatus { .. }) {
+            self.writes.forget_earlier_run();
+        }
+        self.throttle = LoopThrottle::default();
+        self.last_run = if matches!(verdict, Verdict::GiveUp(_)) { LastRun::GaveUp } else { LastRun::Failed };
+    }
+
+    /// Delays the retry of a failed run that has changed the parent, by the next of the [`RETRY_DELAYS`].
+    fn delay_retry_after_write(&mut self, run: &mut Run, verdict: &Verdict) {
         if !verdict.is_success() && self.writes.has_changed_parent() {
-            run.delay_retry(DELAYS[self.changing_failures]);
-            self.changing_failures = (self.changing_failures + 1).min(DELAYS.len() - 1);
+            run.delay_retry(RETRY_DELAYS[self.next_retry_delay]);
+            self.next_retry_delay = (self.next_retry_delay + 1).min(RETRY_DELAYS.len() - 1);
         } else {
-            self.changing_failures = 0;
+            self.next_retry_delay = 0;
         }
     }
 
@@ -223,16 +224,15 @@ impl History {
             self.throttle.spec_changed();
         }
         let delay = match (self.last_run, self.writes.attribute(update)) {
-            (LastRun::ChangedStatus { delay }, Attribution::Proven) => {
-                self.throttle.echo_arrived(now + delay);
-                delay
+            (LastRun::ChangedStatus { echo_delay }, Attribution::Proven) => {
+                self.throttle.echo_arrived(now + echo_delay);
+                echo_delay
             }
-            (LastRun::ChangedStatus { .. } | LastRun::Succeeded, _) | (_, Attribution::Unknown) => Duration::ZERO,
-            // No retry would see the change, should it be another client's after all.
+            (LastRun::Failed, Attribution::Proven | Attribution::Likely) => return,
+            (LastRun::GaveUp, Attribution::Proven) => return,
+            // It may be another client's change after all, and no retry would see it.
             (LastRun::GaveUp, Attribution::Likely) => LONGEST_DELAY,
-            (LastRun::GaveUp, Attribution::Proven) | (LastRun::Failed, Attribution::Likely | Attribution::Proven) => {
-                return;
-            }
+            (LastRun::ChangedStatus { .. } | LastRun::Succeeded, _) | (_, Attribution::Unknown) => Duration::ZERO,
         };
         if delay.is_zero() {
             controller.enqueue_event_since(now, arrived, key, Priority::Normal, update.source);

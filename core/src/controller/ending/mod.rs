@@ -1,16 +1,16 @@
 //! [`Conclusion`]: what the library does when a reconciler that returns an [`End`] has ended.
 //!
-//! The first row that applies decides. A *retryable failure* is an error that asks for a plain retry, or a failed call
-//! that the reconciler has ignored.
+//! If it has returned an `End` and no call has failed, the `End` decides. Otherwise the reconcile has failed, even if
+//! the reconciler has ignored the call's error, and the first row that applies decides:
 //!
-//! | The reconcile | Conclusion |
+//! | The failure | Conclusion |
 //! |---|---|
-//! | Returned an `End`, and no call has failed | As the `End` says; `AwaitingRollout` if it lacks a slot and is not paused |
-//! | Failed, but did not time out, after only the rollout had refused a call | `AwaitingRollout` |
-//! | Had a retryable failure, and its namespace is being deleted | `Waiting` |
-//! | Had a retryable failure, and `delete_children` waits for a child | `Waiting` |
-//! | Had a retryable failure that is transient, and has failed for under 5 s | `Retrying`, so `Ready` stays |
-//! | Failed in any other way | `Failed` |
+//! | Follows a call that lacked a rollout slot; no other call has failed, and it is no timeout | `AwaitingRollout` |
+//! | Is anything but a plain retry, such as a panic, a timeout or a retry after a given delay | `Failed` |
+//! | Comes from a namespace that is being deleted | `Waiting` |
+//! | Is that `delete_children` waits for a child | `Waiting` |
+//! | Is transient, and the parent has failed for under 5 s | `Retrying`, so `Ready` stays |
+//! | Is any other | `Failed` |
 
 mod end;
 #[cfg(test)]
@@ -52,7 +52,7 @@ pub(crate) struct ReconcileFacts {
     pub awaits_deletion: bool,
     /// The rollout has not admitted the parent.
     pub awaits_rollout: bool,
-    /// A call has failed for that reason. The reconciler may have wrapped the error, or panicked on it.
+    /// A call was refused for want of a slot; that is no `failed_call`. The reconciler may have panicked on it.
     pub was_refused_a_slot: bool,
 }
 
@@ -63,7 +63,7 @@ pub(crate) enum Conclusion {
     Complete(Option<Duration>),
     /// Report the readiness of the stored children.
     AwaitingRollout(Option<Duration>),
-    /// Report this.
+    /// Report this readiness.
     Waiting(Readiness, Duration),
     /// Report that nothing is known.
     Paused(Option<Duration>),
@@ -76,28 +76,27 @@ pub(crate) enum Conclusion {
 impl Conclusion {
     /// Decides how a reconcile ends, by the table of the [module](self).
     pub(crate) fn of(facts: ReconcileFacts) -> Self {
-        let waiting =
-            |reason, message: &str| Conclusion::Waiting(Readiness::in_progress(reason, message), WAITING_INTERVAL);
-        match (facts.returned, facts.failed_call) {
-            (Ok(end), None) => Conclusion::of_end(end, facts.awaits_rollout),
-            (Err(verdict), None) if facts.was_refused_a_slot && !matches!(verdict, Verdict::CutShort(_)) => {
-                Conclusion::AwaitingRollout(None)
-            }
+        let failure = match (facts.returned, &facts.failed_call) {
+            (Ok(end), None) => return Conclusion::of_end(end, facts.awaits_rollout),
+            (Ok(_), Some(ignored)) => Verdict::Retry(ignored.clone()),
+            (Err(verdict), _) => verdict,
+        };
+        let only_lacks_slot = facts.was_refused_a_slot && facts.failed_call.is_none();
+        let deletion_message = facts.failed_call.filter(|_| facts.awaits_deletion);
+        let wait = |reason, why: &str| Conclusion::Waiting(Readiness::in_progress(reason, why), WAITING_INTERVAL);
 
-            // The retryable failures.
-            (Err(Verdict::Retry(_)), _) | (Ok(_), Some(_)) if facts.is_namespace_terminating => {
-                waiting("NamespaceTerminating", "no child can be created while its namespace is being deleted")
-            }
-            (Err(Verdict::Retry(_)) | Ok(_), Some(message)) if facts.awaits_deletion => {
-                waiting("Terminating", &message)
-            }
-            (Err(Verdict::Retry(error)), _) | (Ok(_), Some(error)) => {
-                let is_tolerated = facts.is_transient && facts.failing_for < TRANSIENT_FAILURE_TIME;
-                let verdict = Verdict::Retry(error);
-                if is_tolerated { Conclusion::Retrying(verdict) } else { Conclusion::Failed(verdict) }
-            }
-
-            (Err(verdict), _) => Conclusion::Failed(verdict),
+        if only_lacks_slot && !matches!(failure, Verdict::CutShort(_)) {
+            Conclusion::AwaitingRollout(None)
+        } else if !matches!(failure, Verdict::Retry(_)) {
+            Conclusion::Failed(failure)
+        } else if facts.is_namespace_terminating {
+            wait("NamespaceTerminating", "no child can be created while its namespace is being deleted")
+        } else if let Some(message) = deletion_message {
+            wait("Terminating", &message)
+        } else if facts.is_transient && facts.failing_for < TRANSIENT_FAILURE_TIME {
+            Conclusion::Retrying(failure)
+        } else {
+            Conclusion::Failed(failure)
         }
     }
 

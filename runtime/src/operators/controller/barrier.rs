@@ -2,18 +2,16 @@
 //!
 //! It asks each cache to catch up with one [`Round`], and normally waits for all. But one broken cache should not stop
 //! every controller, so some are *skipped*. Only the controllers that have a skipped cache as a source go on waiting
-//! for it. Any other reconcile that reads it fails, except where the table says that it reads as empty.
+//! for it, and any other reconcile that reads it fails. After the grace period, [`skip_after`], these are skipped:
 //!
-//! | A cache that is behind | Is skipped | In a plan |
-//! |---|---|---|
-//! | Is of another cluster | After the grace period | Is not skipped for that |
-//! | Has synced, and now gets 403 or 404 | After the grace period, with `holds_controllers` | The same |
-//! | Has synced, now gets 404, and is no source | After the grace period | The same |
-//! | Has synced, now gets 503, and is no source | After the grace period, once no other cache is awaited | Is not skipped |
-//! | Has never synced, and gets 403 or 404 | At once, and reads as empty | If its CRD or permission is missing; reads fail |
-//! | Has never synced, and fails otherwise | Once it has failed for the grace period | The same |
+//! | A cache that is behind, and | Is skipped |
+//! |---|---|
+//! | Is of another cluster | Unless this is a plan |
+//! | Has synced, but now gets 403 or 404 | With `holds_controllers`; or for a 404, if it is no source |
+//! | Has synced, but now gets 503 | If it is no source, no other cache is awaited, and this is no plan |
 //!
-//! The grace period is [`skip_after`]. A cache whose informer has not started is not awaited.
+//! [`Wait::of`] decides about a cache that has never synced, which may read as empty instead. A cache whose informer
+//! has not started is not awaited.
 
 use super::running::ControllerCore;
 use super::startup::GATE_PATIENCE;
@@ -26,19 +24,19 @@ use crate::sync::atomic::Ordering;
 use crate::sync::{Arc, Weak};
 use informer_core::time::{Duration, Time};
 
+type Caches = Vec<Arc<dyn AnyCache>>;
+type Controllers = [Arc<ControllerCore>];
+
 /// A wait for all caches of a factory to confirm one round of catching up.
 pub(crate) struct Barrier {
     round: Round,
     since: Time,
-    /// The observer has received the caches that are behind.
-    reported: bool,
-    /// The caches of the factory's own cluster that were skipped for a 503.
-    unavailable: Vec<Weak<dyn AnyCache>>,
-    /// The caches that the leader tasks wait for, from the first call of `holds_tasks` on.
+    has_reported_lag: bool,
+    skipped_for_503: Vec<Weak<dyn AnyCache>>,
+    /// The caches that the leader tasks wait for. `None` before the first `holds_tasks`, and empty once they may start.
     awaited_by_tasks: Option<Vec<Weak<dyn AnyCache>>>,
 }
 
-/// What to do about a cache that has started and is behind, judging by its first list.
 enum Wait {
     Continue,
     /// Go on without it, and let reconciles read it as empty.
@@ -50,14 +48,14 @@ enum Wait {
 impl Barrier {
     pub(crate) fn new(factory: &FactoryCore, round: Round) -> Self {
         // A plan runs each key once, so it could not wait for a cache that it has marked as behind.
-        if factory.needs_fresh_caches && factory.plan.get().is_none() {
+        if factory.needs_fresh_caches && !is_plan(factory) {
             *factory.registry().term_round.lock() = Some(round);
         }
         Barrier {
             round,
             since: factory.clock().now(),
-            reported: false,
-            unavailable: Vec::new(),
+            has_reported_lag: false,
+            skipped_for_503: Vec::new(),
             awaited_by_tasks: None,
         }
     }
@@ -72,23 +70,13 @@ impl Barrier {
             return Ok(());
         }
         let controllers = factory.controllers();
-        let mut caches = factory.registry().caches();
-        for controller in &controllers {
-            controller.add_source_caches(&mut caches);
-        }
-
+        let mut caches = with_sources(factory.registry().caches(), &controllers);
         let waited = factory.clock().now().since(self.since);
         // A starting server briefly refuses requests too.
         if waited >= skip_after(limits.timeout) {
-            let is_plan = factory.plan.get().is_some();
-            caches.retain(|cache| {
-                // Neither a restart nor another replica brings back a cluster that is down.
-                let is_remote = cache.shared().is_remote_from(factory.shared()) && !is_plan;
-                let may_skip = is_remote || may_skip_refused(cache, &controllers, limits);
-                !(may_skip && self.skip_if_behind(cache, factory))
-            });
-            if !is_plan {
-                caches = self.skip_unavailable(caches, &controllers, factory, limits.timeout);
+            self.skip_remote_and_refused(&mut caches, &controllers, factory, limits);
+            if !is_plan(factory) {
+                self.skip_unavailable(&mut caches, &controllers, factory, limits.timeout);
             }
         }
 
@@ -100,39 +88,55 @@ impl Barrier {
         } else if waited >= limits.timeout {
             self.suggest_member_option(&caches, factory);
             return Err(behind);
-        } else if waited >= GATE_PATIENCE && !self.reported {
-            self.reported = true;
+        } else if waited >= GATE_PATIENCE && !self.has_reported_lag {
+            self.has_reported_lag = true;
             factory.observe(&Observed::CachesBehind { informers: &behind });
             self.suggest_member_option(&caches, factory);
         }
         Ok(())
     }
 
-    /// Skips the caches that get 503 and are no source, if nothing else is awaited. Returns the other caches.
+    /// The first two rows of the table. Removes the skipped ones from `caches`.
+    fn skip_remote_and_refused(
+        &self,
+        caches: &mut Caches,
+        controllers: &Controllers,
+        factory: &FactoryCore,
+        limits: SyncLimits,
+    ) {
+        let is_plan = is_plan(factory);
+        caches.retain(|cache| {
+            // Neither a restart nor another replica brings back a cluster that is down.
+            let is_remote = cache.shared().is_remote_from(factory.shared());
+            let may_skip = (is_remote && !is_plan) || may_skip_refused(cache, controllers, limits);
+            let is_skipped = may_skip && self.skip_if_behind(cache, factory);
+            !is_skipped
+        });
+    }
+
+    /// The last row of the table. Removes the skipped ones from `caches`.
     fn skip_unavailable(
         &mut self,
-        caches: Vec<Arc<dyn AnyCache>>,
-        controllers: &[Arc<ControllerCore>],
+        caches: &mut Caches,
+        controllers: &Controllers,
         factory: &FactoryCore,
         timeout: Duration,
-    ) -> Vec<Arc<dyn AnyCache>> {
+    ) {
         let is_down = |cache: &Arc<dyn AnyCache>| {
             let status = cache.status();
             status.synced.load(Ordering::Acquire) && status.is_unavailable() && !is_source(cache, controllers)
         };
         // While other caches are behind too, the 503 may be for the whole server, and not for one aggregated API.
         if caches.iter().any(|cache| !is_down(cache) && self.await_or_skip(cache, factory, timeout).is_some()) {
-            return caches;
+            return;
         }
-        let (skipped, others): (Vec<_>, Vec<_>) =
-            caches.into_iter().partition(|cache| is_down(cache) && self.skip_if_behind(cache, factory));
-        self.unavailable = skipped.iter().map(Arc::downgrade).collect();
-        others
+        let skipped = caches.extract_if(.., |cache| is_down(cache) && self.skip_if_behind(cache, factory));
+        self.skipped_for_503 = skipped.map(|cache| Arc::downgrade(&cache)).collect();
     }
 
     /// Warns about each of `caches` that is awaited only because its factory has the manager's URL.
     fn suggest_member_option(&self, caches: &[Arc<dyn AnyCache>], factory: &FactoryCore) {
-        if factory.plan.get().is_some() {
+        if is_plan(factory) {
             return;
         }
         for cache in caches {
@@ -177,20 +181,16 @@ impl Barrier {
         !slow.is_empty()
     }
 
-    /// The skipped sources in other clusters that are only slow, and the caches that were skipped for a 503 and have
-    /// not got a 404 since.
-    fn likely_to_catch_up(&self, factory: &FactoryCore, timeout: Duration) -> Vec<Arc<dyn AnyCache>> {
-        let mut caches = Vec::new();
-        for controller in factory.controllers() {
-            controller.add_source_caches(&mut caches);
-        }
+    /// The skipped sources in other clusters that are only slow, and those skipped for a 503 that get no 404 by now.
+    fn likely_to_catch_up(&self, factory: &FactoryCore, timeout: Duration) -> Caches {
+        let mut caches = with_sources(Vec::new(), &factory.controllers());
         caches.retain(|cache| cache.shared().is_remote_from(factory.shared()) && is_slow(&**cache, timeout));
-        let unavailable = self.unavailable.iter().filter_map(Weak::upgrade);
+        let unavailable = self.skipped_for_503.iter().filter_map(Weak::upgrade);
         caches.extend(unavailable.filter(|cache| may_catch_up(&**cache) && !cache.status().is_unserved()));
         caches
     }
 
-    /// Goes on without a cache that has not caught up. Returns true if it is skipped.
+    /// Returns true if the cache is skipped, and false if it has caught up.
     fn skip_if_behind(&self, cache: &Arc<dyn AnyCache>, factory: &FactoryCore) -> bool {
         let status = cache.status();
         let Some(lag) = cache.poll_catch_up(self.round) else { return false };
@@ -207,8 +207,7 @@ impl Barrier {
         true
     }
 
-    /// Asks the cache to catch up, and returns its lag if it is still awaited. Skips it if its first list keeps
-    /// failing.
+    /// Asks the cache to catch up, and returns its lag if it is still awaited. Skips it if [`Wait::of`] says so.
     fn await_or_skip(&self, cache: &Arc<dyn AnyCache>, factory: &FactoryCore, timeout: Duration) -> Option<Lagging> {
         let lag = cache.poll_catch_up(self.round).filter(|lag| lag.started)?;
         match Wait::of(cache, factory, timeout) {
@@ -222,38 +221,47 @@ impl Barrier {
 }
 
 impl Wait {
-    /// The last two rows of the table of the [module](self).
+    /// Skips a cache that has never synced: at once for a 403 or 404, and for other failures after the grace period.
     fn of(cache: &Arc<dyn AnyCache>, factory: &FactoryCore, timeout: Duration) -> Self {
         if !cache.fails_to_sync(skip_after(timeout)) {
             return Wait::Continue;
         }
-        let is_plan = factory.plan.get().is_some();
         let gets_403_or_404 = cache.status().cannot_sync();
-        match (gets_403_or_404, is_plan) {
+        if !gets_403_or_404 {
+            Wait::SkipAndFailReaders
+        } else if !is_plan(factory) {
             // A reconciler may rely on an empty lister for a kind that it treats as optional.
-            (true, false) => Wait::Skip,
-            // The informer may still sync.
-            (true, true) if missing_kind_code(&**cache).is_none() => Wait::Continue,
+            Wait::Skip
+        } else if missing_kind_code(&**cache).is_some() {
             // With an empty lister, a plan would list changes that do not happen once the kind can be read.
-            (true, true) | (false, _) => Wait::SkipAndFailReaders,
+            Wait::SkipAndFailReaders
+        } else {
+            // Neither its CRD nor its permission is missing, so it may still sync.
+            Wait::Continue
         }
     }
 }
 
-/// True if the cache has synced, now gets 403 or 404, and may be skipped for that.
-fn may_skip_refused(cache: &Arc<dyn AnyCache>, controllers: &[Arc<ControllerCore>], limits: SyncLimits) -> bool {
-    let status = cache.status();
-    let gets_403_or_404 = status.synced.load(Ordering::Acquire) && status.is_refused();
-    let is_removed_and_unused = || status.is_unserved() && !is_source(cache, controllers);
-    gets_403_or_404 && (limits.holds_controllers || is_removed_and_unused())
+fn is_plan(factory: &FactoryCore) -> bool {
+    factory.plan.get().is_some()
 }
 
-fn is_source(cache: &Arc<dyn AnyCache>, controllers: &[Arc<ControllerCore>]) -> bool {
-    let mut sources = Vec::new();
+fn may_skip_refused(cache: &Arc<dyn AnyCache>, controllers: &Controllers, limits: SyncLimits) -> bool {
+    let status = cache.status();
+    let gets_403_or_404 = status.synced.load(Ordering::Acquire) && status.is_refused();
+    let gets_404_and_is_unused = || status.is_unserved() && !is_source(cache, controllers);
+    gets_403_or_404 && (limits.holds_controllers || gets_404_and_is_unused())
+}
+
+fn is_source(cache: &Arc<dyn AnyCache>, controllers: &Controllers) -> bool {
+    with_sources(Vec::new(), controllers).iter().any(|source| Arc::ptr_eq(source, cache))
+}
+
+fn with_sources(mut caches: Caches, controllers: &Controllers) -> Caches {
     for controller in controllers {
-        controller.add_source_caches(&mut sources);
+        controller.add_source_caches(&mut caches);
     }
-    sources.iter().any(|source| Arc::ptr_eq(source, cache))
+    caches
 }
 
 /// True if a skipped cache is likely to catch up. One that keeps failing is not, and a task may be there to remove its cluster.

@@ -181,7 +181,7 @@ impl<T: Object> ControllerBuilder<T> {
         resource: Resource,
         rule: impl Fn(&Value) -> Readiness + Send + Sync + 'static,
     ) -> Self {
-        self.settings.rules.push((resource, std::sync::Arc::new(rule)));
+        self.settings.readiness_rules.push((resource, std::sync::Arc::new(rule)));
         self
     }
 

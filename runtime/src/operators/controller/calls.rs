@@ -35,7 +35,7 @@ pub fn apply_child<T: Object>(
 ) -> Pending<'static, AppliedChild> {
     cx.block_pruning();
     let is_alive = |latest: Obj<T>| latest.uid() == parent.uid() && !latest.metadata().is_terminating();
-    let session = session_at_any_time(cx, parent, client);
+    let session = session_even_if_ended(cx, parent, client);
     let is_parent_alive = cx.get(&parent.key()).is_some_and(is_alive);
     start_apply(session, child, is_parent_alive)
 }
@@ -76,21 +76,18 @@ pub fn set_status<T: Object + Serialize>(
     conditions: Vec<Condition>,
     client: Arc<dyn SendRequest>,
 ) -> Pending<'static, bool> {
-    let newer = cx
-        .get(&parent.key())
-        .filter(|cached| cached.uid() == parent.uid() && parent.version().is_before(&cached.version()));
-    let cached = Box::new(newer.unwrap_or_else(|| parent.clone()));
+    let is_newer = |cached: &Obj<T>| cached.uid() == parent.uid() && parent.version().is_before(&cached.version());
+    let latest = Box::new(cx.get(&parent.key()).filter(is_newer).unwrap_or_else(|| parent.clone()));
     let conditions = conditions.into_iter().map(|condition| cx.redacted(condition)).collect();
-    start_set_status(session(cx, parent, client), &fields, conditions, cached)
+    start_set_status(session(cx, parent, client), &fields, conditions, latest)
 }
 
 /// Fails if `parent` is not the reconciled object, or the reconcile has ended.
 fn session<T: Object>(cx: &Context<T>, parent: &Obj<T>, client: Arc<dyn SendRequest>) -> Result<Session, Error> {
-    session_at_any_time(cx, parent, client)?.in_time()
+    session_even_if_ended(cx, parent, client)?.in_time()
 }
 
-/// Like [`session`], but also after the reconcile has ended.
-fn session_at_any_time<T: Object>(
+fn session_even_if_ended<T: Object>(
     cx: &Context<T>,
     parent: &Obj<T>,
     client: Arc<dyn SendRequest>,
@@ -107,9 +104,9 @@ fn session_at_any_time<T: Object>(
 // A future is compiled in the crate that boxes it. These functions are not generic, so that this is not the user's crate.
 
 fn start_apply(session: Result<Session, Error>, child: Child, is_parent_alive: bool) -> Pending<'static, AppliedChild> {
-    // If the library has reported the reconcile as complete, the machine has to learn of a late call.
-    let session = session
-        .and_then(|session| if session.state.rules.form.is_reconciler() { Ok(session) } else { session.in_time() });
+    // A `Reconciler`'s late call goes on to the procedure, because the library may have reported it as complete.
+    let refuse_if_ended = |it: Session| if it.state.rules.form.is_reconciler() { Ok(it) } else { it.in_time() };
+    let session = session.and_then(refuse_if_ended);
     Box::pin(async move { session?.apply(child, is_parent_alive).await })
 }
 
@@ -137,17 +134,20 @@ fn start_set_status(
     conditions: Vec<Condition>,
     cached: Box<dyn Cached>,
 ) -> Pending<'static, bool> {
-    let call = session.and_then(|session| {
+    // `fields` is borrowed, so it is serialized before the future starts.
+    let prepared = session.and_then(|session| {
         let update = StatusUpdate::new(&fields, conditions.clone(), session.parent.generation, &session.parent.manager);
-        Ok((update.map_err(|why| Error::Context(format!("invalid status: {why}")))?, session))
+        let update = update.map_err(|why| Error::Context(format!("invalid status: {why}")))?;
+        Ok((session, update))
     });
     Box::pin(async move {
-        let (update, session) = call?;
+        let (session, update) = prepared?;
         session.drive(|machine| SetStatus::start(machine, &*cached, update, conditions)).await
     })
 }
 
-/// Calls `access` with the run's report, under the lock of its machine.
+/// Calls `access` with the run's report, under the run's lock. An error of `access` fails the reconcile, even if the
+/// reconciler ignores it. That is why the functions below raise their errors inside it.
 fn with_report<R>(
     scope: Option<&ReconcileScope>,
     access: impl FnOnce(&mut StatusReport) -> Result<R, String>,
@@ -157,17 +157,22 @@ fn with_report<R>(
     Ok(scope.run.machine.lock().report(state.as_deref().map(|state| state as _), access)?)
 }
 
-/// Returns the status fields that an edit starts from, and then `defaults` as JSON.
-fn reported_fields(
+/// The status fields that an edit starts from, and the defaults of the user's type.
+struct FieldsToEdit {
+    current: Value,
+    defaults: Value,
+}
+
+fn fields_to_edit(
     scope: Option<&ReconcileScope>,
     parent: &dyn Cached,
     defaults: &dyn erased_serde::Serialize,
-) -> Result<(Value, Value), Error> {
+) -> Result<FieldsToEdit, Error> {
     let parent = parent.masked(READINESS_FIELDS)?;
     let defaults = serde_json::to_value(defaults);
     with_report(scope, |report| {
         let defaults = defaults.map_err(|error| error.to_string())?;
-        Ok((report.fields(&parent["status"], defaults.clone()), defaults))
+        Ok(FieldsToEdit { current: report.fields(&parent["status"], defaults.clone()), defaults })
     })
 }
 
@@ -178,10 +183,10 @@ fn report_edit(
     after: &dyn erased_serde::Serialize,
 ) -> Result<(), Error> {
     // Through text, which keeps the digits of an `f32`.
-    let parse = |json: serde_json::Result<Vec<u8>>| parse_value(json?);
-    let states = parse(before).and_then(|before| Ok((before, parse(serde_json::to_vec(after))?)));
+    let parse_after = || serde_json::to_vec(after).and_then(parse_value);
+    let parsed = before.and_then(parse_value).and_then(|before| Ok((before, parse_after()?)));
     with_report(scope, |report| {
-        let (before, mut after) = states.map_err(|error| error.to_string())?;
+        let (before, mut after) = parsed.map_err(|error| error.to_string())?;
         if let Some(scope) = scope {
             scope.run.traffic.lock().secrets.redact_edit(&before, &mut after);
         }
@@ -205,11 +210,9 @@ fn check_readable(scope: Option<&ReconcileScope>, parent: &dyn Cached, round_tri
     let mut parent = parent.to_json()?;
     reported.restore_unsaved(&mut parent["status"]);
     // A type of the user's may require fields that are reported later.
-    let decoded = round_trip(parent.to_string().as_bytes()).ok();
-    match decoded.and_then(|decoded| reported.unreadable_field(&decoded["status"])) {
-        Some(name) => with_report(scope, |_| Err(format!("the parent's type has no field status.{name}"))),
-        None => Ok(()),
-    }
+    let Ok(decoded) = round_trip(parent.to_string().as_bytes()) else { return Ok(()) };
+    let Some(name) = reported.unreadable_field(&decoded["status"]) else { return Ok(()) };
+    with_report(scope, |_| Err(format!("the parent's type has no field status.{name}")))
 }
 
 /// Fails if the parent's type is a projection that drops a part of the status. A report writes defaults for the fields
@@ -310,12 +313,14 @@ impl<T: Object> Context<T> {
         if const { T::PROJECTION.is_some() } {
             check_whole_status(parent, round_trip::<T>)?;
         }
-        let (stored, defaults) = reported_fields(self.scope(), parent, &F::default())?;
+        let FieldsToEdit { current, defaults } = fields_to_edit(self.scope(), parent, &F::default())?;
         // A stored value that does not fit must not block the cleanup of a parent that is being deleted.
-        let scope = self.scope().filter(|_| !parent.metadata().is_terminating());
-        let misfits = scope.map_or(Misfits::Ignore, ReconcileScope::misfits);
+        let misfits = match self.scope() {
+            Some(scope) if !parent.metadata().is_terminating() => scope.misfits(),
+            Some(_) | None => Misfits::Ignore,
+        };
         let mut fields: F = with_report(self.scope(), |_| {
-            decode_status_fields(&stored, &defaults, misfits).map_err(|error| error.to_string())
+            decode_status_fields(&current, &defaults, misfits).map_err(|error| error.to_string())
         })?;
         let before = serde_json::to_vec(&fields as &dyn erased_serde::Serialize);
         edit(&mut fields);
@@ -348,11 +353,10 @@ impl<T: Object> Context<T> {
     ///
     /// If a child's informer caches only metadata and its kind has a status, or the context has no controller.
     pub fn readiness(&self) -> Result<Readiness, Error> {
-        let Some((scope, state)) = self.scope().and_then(|scope| Some((scope, scope.state()?))) else {
-            return Err(Error::Context(
-                "cannot tell what is ready: the context has no controller with children".into(),
-            ));
-        };
+        let refused =
+            || Error::Context("cannot tell what is ready: the context has no controller with children".into());
+        let scope = self.scope().ok_or_else(refused)?;
+        let state = scope.state().ok_or_else(refused)?;
         let uid = self.get(&scope.run.key).map(|parent| parent.uid().to_string()).unwrap_or_default();
         Ok(scope.run.machine.lock().readiness(&*state, &scope.run.key, &uid, state.manager())?)
     }
@@ -360,9 +364,9 @@ impl<T: Object> Context<T> {
     /// Returns the condition `Ready` for `set_status`: false with the message of an error, and otherwise as
     /// [`readiness`](Self::readiness) says. `result` is that of the code which has applied the children.
     pub fn ready_condition<R, E: Display>(&self, result: &Result<R, E>) -> Condition {
-        let is_waiting = self.scope.as_ref().is_some_and(|scope| scope.run.machine.lock().was_refused_a_slot());
+        let awaits_slot = self.scope.as_ref().is_some_and(|scope| scope.run.machine.lock().was_refused_a_slot());
         let readiness = match result {
-            Err(error) if !is_waiting => Err(error.to_string()),
+            Err(error) if !awaits_slot => Err(error.to_string()),
             Ok(_) | Err(_) => self.readiness().map_err(|error| error.to_string()),
         };
         readiness.unwrap_or_else(|message| Readiness::failed(RECONCILE_FAILED, message)).into()

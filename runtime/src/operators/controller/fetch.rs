@@ -1,13 +1,16 @@
 //! Implements `cx.fetch`: a tracked read of an object whose contents are not in an informer's cache.
 //!
-//! The informer caches only a [`Stamp`] for each object: its key, uid and resource version. Without a stamp the object
-//! does not exist. Otherwise `fetch` GETs the full object, and reuses that copy until the informer shows a newer version or
-//! relists, so the copy is as fresh as a cached object. It is freed when no reconcile key depends on it.
+//! The informer caches only a [`Stamp`] for each object: its key, uid and resource version. `fetch` GETs the full
+//! object, and keeps that *copy* while a reconcile key depends on it.
 //!
-//! A GET can be ahead of the watch, so a copy may be of an object that was created after the deletion that the informer shows.
-//! An object that has a copy therefore counts as deleted only after a 404.
+//! | The informer has | The copy | `fetch` |
+//! |---|---|---|
+//! | A stamp | Is at least as new, and no relist has followed it | Returns the copy |
+//! | A stamp | Is missing or outdated | Sends a GET |
+//! | No stamp | Is missing | Returns `None` |
+//! | No stamp | Exists | Sends a GET: the copy may be of a new object that the watch has not shown yet |
 
-use super::scope::record_failure;
+use super::scope::{ReconcileScope, record_failure};
 use crate::api::adapter::Verbs;
 use crate::controller::Context;
 use crate::error::Error;
@@ -20,12 +23,11 @@ use informer_core::__private::controller::Query;
 use informer_core::__private::decode::decode_json;
 use informer_core::{DynamicObject, Key, Obj, Object, Resource, Version};
 
-/// How a fetch continues after it has looked at the caches.
-enum Start {
-    /// No request is needed. Holds the current copy, or `None` if the object does not exist.
-    Done(Option<Json>),
-    /// A GET is needed. Holds the source that caches the response; `None` in a unit test's context.
-    Request(Option<Arc<ReadSource>>),
+enum Lookup {
+    /// The current copy, or `None` if the object does not exist.
+    Hit(Option<Json>),
+    /// A GET is needed. The source keeps its response; a unit test's context has none.
+    Miss(Option<Arc<ReadSource>>),
 }
 
 /// Implements `ContextExt::fetch`.
@@ -33,41 +35,43 @@ pub fn fetch<T, K: Object>(cx: &Context<T>, key: &Key, client: Arc<dyn SendReque
     crate::api::projection::remember(K::PROJECTION);
     let resource = K::resource();
     let key = if resource.namespaced { key.clone() } else { Key::new("", key.name()) };
-    let json = finish(start(cx, &resource, &key), resource, key.clone(), client);
+    let json = get_on_miss(look_up(cx, &resource, &key), resource, key.clone(), client);
     let scope = cx.scope.clone();
     Box::pin(async move {
-        let object = json.await.and_then(|json| {
-            if let Some(scope) = &scope {
-                scope.run.hands_out(&K::resource(), || json.clone());
-            }
-            let decode =
-                |json: &[u8]| if K::PROJECTION.is_some() { K::decode(json, &K::resource()) } else { decode_json(json) };
-            let object = json.map(|json| decode(&json)).transpose();
-            object.map_err(|error| Error::Context(format!("cannot decode {key}: {error}")))
-        });
+        let object = json.await.and_then(|json| decode_object(scope.as_deref(), &key, json));
         object.inspect_err(|error| record_failure(scope.as_deref(), error))
     })
 }
 
+fn decode_object<K: Object>(scope: Option<&ReconcileScope>, key: &Key, json: Option<Json>) -> Result<Option<K>, Error> {
+    let Some(json) = json else { return Ok(None) };
+    if let Some(scope) = scope {
+        scope.run.hands_out(&K::resource(), || Some(json.clone()));
+    }
+    let object = if K::PROJECTION.is_some() { K::decode(&json, &K::resource()) } else { decode_json(&json) };
+    object.map(Some).map_err(|error| Error::Context(format!("cannot decode {key}: {error}")))
+}
+
 /// Registers the read and looks for a current copy. Runs when `fetch` is called, before its future is polled.
-fn start<T>(cx: &Context<T>, resource: &Resource, key: &Key) -> Result<Start, Error> {
+fn look_up<T>(cx: &Context<T>, resource: &Resource, key: &Key) -> Result<Lookup, Error> {
     if resource.namespaced && key.namespace().is_empty() {
         return Err(Error::Context(format!("cannot fetch {} {key}: its key needs a namespace", resource.kind)));
     }
-    let Some(scope) = &cx.scope else { return Ok(Start::Request(None)) };
+    let Some(scope) = &cx.scope else { return Ok(Lookup::Miss(None)) };
     let state = scope.state();
     let reads = state.as_ref().map_or(&[][..], |state| &state.reads);
-    let (source, fetched) = choose_source(reads, resource, key).inspect_err(|_| {
-        // The read fails too, but is tracked, so the key runs again if the namespace is added to the parents'.
+    let Some((source, fetched)) = choose_source(reads, resource, key) else {
+        // These reads fail too, but they are tracked, so the key runs again if its namespace comes to be watched.
         for (_, fetched) in sources_of(reads, resource) {
             _ = cx.try_read(&fetched.stamps, key);
         }
-    })?;
+        return Err(not_declared(reads, resource, key));
+    };
     let stamp = cx.read(&fetched.stamps, key)?;
     Ok(match (stamp, fetched.copies.lock().get(key)) {
-        (None, None) => Start::Done(None),
-        (Some(stamp), Some(copy)) if copy.is_current(&stamp, source) => Start::Done(Some(copy.json.clone())),
-        (Some(_), _) | (None, Some(_)) => Start::Request(Some(Arc::clone(source))),
+        (None, None) => Lookup::Hit(None),
+        (Some(stamp), Some(copy)) if copy.is_current(&stamp, source) => Lookup::Hit(Some(copy.json.clone())),
+        (Some(_), _) | (None, Some(_)) => Lookup::Miss(Some(Arc::clone(source))),
     })
 }
 
@@ -76,12 +80,14 @@ fn choose_source<'a>(
     reads: &'a [Arc<ReadSource>],
     resource: &Resource,
     key: &Key,
-) -> Result<(&'a Arc<ReadSource>, &'a Fetched), Error> {
+) -> Option<(&'a Arc<ReadSource>, &'a Fetched)> {
     let covering = sources_of(reads, resource).filter(|(source, _)| source.cache.covers(key.namespace()));
-    // A namespace can leave a set. Of equal sources it takes the first, as `Context::read` does if they share an informer.
-    if let Some(chosen) = covering.min_by_key(|(source, _)| source.cache.namespaces().is_some()) {
-        return Ok(chosen);
-    }
+    // A multi-namespace informer comes last, because it can lose the namespace. Among equals the first wins, as in
+    // `Context::read`.
+    covering.min_by_key(|(source, _)| source.cache.namespaces().is_some())
+}
+
+fn not_declared(reads: &[Arc<ReadSource>], resource: &Resource, key: &Key) -> Error {
     let kind = &resource.kind;
     let advice = match sources_of(reads, resource).next() {
         Some(_) => {
@@ -89,7 +95,7 @@ fn choose_source<'a>(
         }
         None => format!("call Controller::fetches::<{kind}>()"),
     };
-    Err(Error::Context(format!("cannot fetch {kind} {key}: {advice}")))
+    Error::Context(format!("cannot fetch {kind} {key}: {advice}"))
 }
 
 fn sources_of<'a>(
@@ -100,27 +106,27 @@ fn sources_of<'a>(
     of_resource.filter_map(|source| Some((source, source.fetched.as_ref()?)))
 }
 
-/// Sends the GET, if one is needed. Not generic, so that it is compiled once.
-fn finish(
-    start: Result<Start, Error>,
+/// Not generic, so that it is compiled once.
+fn get_on_miss(
+    lookup: Result<Lookup, Error>,
     resource: Resource,
     key: Key,
     client: Arc<dyn SendRequest>,
 ) -> Pending<'static, Option<Json>> {
     Box::pin(async move {
-        let source = match start? {
-            Start::Done(json) => return Ok(json),
-            Start::Request(source) => source,
+        let source = match lookup? {
+            Lookup::Hit(json) => return Ok(json),
+            Lookup::Miss(source) => source,
         };
         // Read before the request, so that a relist during the request invalidates the copy.
         let lists = source.as_deref().map_or(0, completed_lists);
-        let earlier = source.as_deref().and_then(|source| source.copy_of(&key));
+        let old_copy = source.as_deref().and_then(|source| source.copy_of(&key));
         let get = Verbs::new(resource, "").get::<DynamicObject>(key.borrowed(), None)?;
         let json: Json = match client.send_request(get.undecoded()).await {
             // If the informer has not shown the deletion yet, that will run this key again.
             Err(error) if error.is_not_found() => {
-                if let (Some(source), Some(earlier)) = (source, earlier) {
-                    source.discard(&key, &earlier);
+                if let (Some(source), Some(old_copy)) = (source, old_copy) {
+                    source.discard(&key, &old_copy);
                 }
                 return Ok(None);
             }
@@ -128,10 +134,8 @@ fn finish(
         };
         if let Some(source) = source {
             let Header { metadata } = decode(&json)?;
-            source.keep(
-                key,
-                FetchedCopy { json: json.clone(), version: Version::new(&metadata.resource_version), lists },
-            );
+            let version = Version::new(&metadata.resource_version);
+            source.keep(key, FetchedCopy { json: json.clone(), version, lists });
         }
         Ok(Some(json))
     })
@@ -142,8 +146,6 @@ fn completed_lists(source: &ReadSource) -> u64 {
 }
 
 impl FetchedCopy {
-    /// True if the copy is at least as new as the informer's version (a GET can be ahead of the watch), and the informer
-    /// has not relisted since.
     fn is_current(&self, stamp: &Obj<Stamp>, source: &ReadSource) -> bool {
         let is_as_new = stamp.version() == self.version || stamp.version().is_before(&self.version);
         is_as_new && self.lists == completed_lists(source)

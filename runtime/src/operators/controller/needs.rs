@@ -4,6 +4,7 @@ use super::running::ControllerCore;
 use super::unsynced::missing_kind_code;
 use crate::factory::FactoryCore;
 use crate::informer::AnyCache;
+use crate::reconcile::state::OperatorState;
 use crate::sync::Arc;
 use informer_core::__private::needs::{ControllerUse, KindUse, Needs, StatusUse, Usage};
 use informer_core::__private::reconcile::PODS;
@@ -16,6 +17,7 @@ pub(super) struct Declared {
     pub(super) name: Arc<str>,
     /// The namespaces of its `Operator`, if that names any.
     pub(super) namespaces: Option<BTreeSet<String>>,
+    /// The needs that the program has stated itself.
     pub(super) stated: Vec<Need>,
 }
 
@@ -44,7 +46,7 @@ impl ControllerCore {
     /// The sources that this controller waits for because of a 403.
     pub(crate) fn forbidden_sources(&self) -> Vec<KindUse> {
         let sources = self.state.lock().caches.all.clone();
-        sources.iter().filter(|cache| is_forbidden(&***cache)).filter_map(|cache| cache.kind_use()).collect()
+        sources.iter().filter(|cache| is_forbidden(cache)).filter_map(|cache| cache.kind_use()).collect()
     }
 
     /// Adds what its parents show about the permissions.
@@ -65,59 +67,56 @@ impl ControllerCore {
             sources: sources.iter().filter_map(|source| source.kind_use()).collect(),
             ..ControllerUse::default()
         };
+        let namespaces = self.declared.related_namespaces(controller.parents.as_ref());
         if let Some(state) = self.shared.operator.upgrade() {
-            controller.children = state.kinds.iter().filter_map(|kind| kind.cache.kind_use()).collect();
-            let fetched = state.reads.iter().filter(|source| source.fetched.is_some());
-            controller.fetched = fetched.filter_map(|source| source.cache.kind_use()).collect();
-            controller.has_rollout = state.fleet.is_some();
-
+            describe_operator(&state, &mut controller);
             if state.fleet.as_ref().is_some_and(|fleet| fleet.rules.replaces_stuck_pods()) {
-                let namespaces = self.declared.related_namespaces(controller.parents.clone());
                 let why = format!("the controller {} replaces stuck Pods", controller.name);
                 needs.add_stated(&Need::new(PODS, &["list", "delete"]), &namespaces, &why);
             }
-
-            // The library writes the status for a `Reconciler`. A reconciler of an older form can call `set_status`, if
-            // it has a field manager.
-            let rules = &state.rules;
-            controller.status = match rules.policy.ready_type {
-                Some(_) if rules.writes_ready() => StatusUse::Always,
-                Some(_) => StatusUse::Possible,
-                None if state.field_manager.is_some() && !rules.form.is_reconciler() => StatusUse::Possible,
-                None => StatusUse::Never,
-            };
-            if rules.writes_ready() && rules.writes_generation {
-                needs.observed_parents.push(rules.parents.clone());
+            if state.rules.writes_ready() && state.rules.writes_generation {
+                needs.observed_parents.push(state.rules.parents.clone());
             }
-            controller.has_reconciler = rules.form.is_reconciler();
-            controller.has_finalizer = rules.policy.finalizers().next().is_some();
-            controller.has_cleanup_deadline = rules.policy.cleanup_deadline.is_some();
         }
         needs.add_controller(&controller);
-
-        let namespaces = self.declared.related_namespaces(controller.parents);
         for need in &self.declared.stated {
             needs.add_stated(need, &namespaces, &format!("the controller {} states that need", controller.name));
         }
     }
 }
 
+fn describe_operator(state: &OperatorState, controller: &mut ControllerUse) {
+    let rules = &state.rules;
+    let fetched = state.reads.iter().filter(|source| source.fetched.is_some());
+    controller.children = state.kinds.iter().filter_map(|kind| kind.cache.kind_use()).collect();
+    controller.fetched = fetched.filter_map(|source| source.cache.kind_use()).collect();
+    controller.has_rollout = state.fleet.is_some();
+    controller.has_reconciler = rules.form.is_reconciler();
+    controller.has_finalizer = rules.policy.finalizers().next().is_some();
+    controller.has_cleanup_deadline = rules.policy.cleanup_deadline.is_some();
+
+    let may_call_set_status = state.field_manager.is_some() && !rules.form.is_reconciler();
+    let may_write_status = rules.policy.ready_type.is_some() || may_call_set_status;
+    let otherwise = if may_write_status { StatusUse::Possible } else { StatusUse::Never };
+    controller.status = if rules.writes_ready() { StatusUse::Always } else { otherwise };
+}
+
 /// True if the cache gets 403, and has either never synced, or was skipped by a new leader.
-fn is_forbidden(cache: &dyn AnyCache) -> bool {
+fn is_forbidden(cache: &Arc<dyn AnyCache>) -> bool {
     let status = cache.status();
     let has_lost_access = || status.failure.lock().as_ref().is_some_and(|failure| failure.code == 403);
-    missing_kind_code(cache) == Some(403) || (status.freshness.is_skipped() && has_lost_access())
+    missing_kind_code(&**cache) == Some(403) || (status.freshness.is_skipped() && has_lost_access())
 }
 
 impl Declared {
     /// Where the controller's related objects are: in the operator's namespaces if those include the parents', and
     /// otherwise where the parents are. One empty name means the whole cluster.
-    fn related_namespaces(&self, parents: Option<KindUse>) -> Vec<String> {
-        let parents = parents.filter(|parents| parents.resource.namespaced).map(|parents| parents.namespaces);
-        match (&self.namespaces, parents) {
-            (Some(own), Some(parents)) if !parents.iter().all(|name| own.contains(name)) => parents,
-            (Some(own), _) => own.iter().cloned().collect(),
-            (None, parents) => parents.unwrap_or_else(|| vec![String::new()]),
+    fn related_namespaces(&self, parents: Option<&KindUse>) -> Vec<String> {
+        let of_parents = parents.filter(|it| it.resource.namespaced).map(|it| it.namespaces.clone());
+        let includes_parents = |own: &BTreeSet<String>| of_parents.iter().flatten().all(|name| own.contains(name));
+        match &self.namespaces {
+            Some(own) if includes_parents(own) => own.iter().cloned().collect(),
+            Some(_) | None => of_parents.unwrap_or_else(|| vec![String::new()]),
         }
     }
 }

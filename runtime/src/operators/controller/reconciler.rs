@@ -3,18 +3,12 @@
 //! The library has to write `Ready` however the user's function ends, even if it panics, or if its future is dropped
 //! on timeout. So a reconcile has two futures, and they communicate through the run's state:
 //!
-//! 1. The worker runs [`Functions::reconcile`] like any reconciler. That registers the run as the parent's
-//!    [`ActiveRun`], calls the user's function, and stores its `End` in the run's machine. Its own result is the
-//!    function's error, or else a placeholder.
-//! 2. The worker then runs [`ControllerCore::conclude`], which takes the `ActiveRun` and returns the real verdict. If
-//!    no run was registered, the result of the first future stands.
+//! 1. [`Functions::reconcile`] registers an [`ActiveRun`] for the parent, calls the user's function, and stores its
+//!    `End` in the run's state. It returns the function's error, or else `Outcome::done()` as a placeholder.
+//! 2. [`ControllerCore::conclude`] takes the `ActiveRun`, writes the status, and returns the real verdict.
 //!
-//! | The parent | The first future | Is concluded |
-//! |---|---|---|
-//! | Is gone, or does not decode in a follow-up | Does nothing | No |
-//! | Decodes | Calls the reconciler or the cleanup, if one is due | Yes |
-//! | Decodes, and the run is a follow-up | Does the library's delayed work | No |
-//! | Does not decode | If it is [ours](Responsibility), gives up with the decode error | If it is ours |
+//! There is no `ActiveRun`, and so no second future, for a follow-up, for a parent that is gone, and for one that does
+//! not decode and is not certainly [ours](Responsibility).
 
 use super::builder::ControllerBuilder;
 use super::context::Context;
@@ -58,21 +52,14 @@ pub struct Functions<T> {
     pub cleanup: Option<UserFunction<T>>,
 }
 
-/// The library's part at the end of a reconcile.
+/// The second future of a reconcile.
 pub(super) type Concluding = Pin<Box<dyn Future<Output = Verdict> + Send>>;
 
 /// Calls the user's function for one parent, given its newer state if there is one.
 type Invoke = Box<dyn FnOnce(Begun) -> UserFuture<End> + Send>;
 
-/// Applies `Controller::only` to a parent that does not decode. It returns `None` if too little of the parent fits.
-type GuessSelection = Box<dyn FnOnce(&Obj<DynamicObject>) -> Option<Guess> + Send>;
-
-/// The result of a [`GuessSelection`].
-struct Guess {
-    is_selected: bool,
-    /// Whether the test has seen enum variants that the parent does not have.
-    variants: Variants,
-}
+/// Applies `Controller::only` to the part of an undecodable parent that fits its type. `None` if too little fits.
+type GuessResponsibility = Box<dyn FnOnce(&Obj<DynamicObject>) -> Option<Responsibility> + Send>;
 
 /// Whether this controller reports the error of a parent that does not decode.
 enum Responsibility {
@@ -84,7 +71,7 @@ enum Responsibility {
     Foreign,
 }
 
-/// The function `check_parent` of the parents' type.
+/// [`check_parent`] for the parents' type.
 type CheckParent = fn(&[u8], &Resource) -> Result<(), DecodeError>;
 
 impl<T: Object + Serialize> Functions<T> {
@@ -102,8 +89,8 @@ impl<T: Object + Serialize> Functions<T> {
             Lookup::Undecodable(_) if scope.is_follow_up => return done(),
             Lookup::Undecodable(object) => {
                 // A parent with our finalizer is ours, whatever `only` says.
-                let test = self.selection_guess().filter(|_| !has_finalizer(&scope, &object.metadata().finalizers));
-                return fail_undecodable(scope, client, object.error().into(), test);
+                let guess = self.guess_by_only().filter(|_| !has_finalizer(&scope, &object.metadata().finalizers));
+                return fail_undecodable(scope, client, object.error().into(), guess);
             }
         };
         let cached = Arc::new(parent.clone());
@@ -113,16 +100,20 @@ impl<T: Object + Serialize> Functions<T> {
         let functions = Arc::clone(self);
         let is_selected = self.only.as_ref().is_none_or(|only| only(&parent));
         let invoke = Box::new(move |begun| functions.invoke(begun, parent, cx));
-        reconcile(scope, client, cached, is_selected, check_parent::<T>, invoke)
+        run_function(scope, client, cached, is_selected, check_parent::<T>, invoke)
     }
 
-    /// `None` if the controller has no `only`.
-    fn selection_guess(&self) -> Option<GuessSelection> {
+    fn guess_by_only(&self) -> Option<GuessResponsibility> {
         let only = self.only.clone()?;
         let resource = self.resource.clone();
         Some(Box::new(move |stored| {
             let (parent, variants) = approximate_parent(stored.json().as_bytes(), &resource)?;
-            Some(Guess { is_selected: only(&Obj::of(parent)?), variants })
+            let is_selected = only(&Obj::of(parent)?);
+            Some(match variants {
+                Variants::Stored if is_selected => Responsibility::Ours,
+                Variants::Invented if is_selected => Responsibility::Uncertain,
+                Variants::Stored | Variants::Invented => Responsibility::Foreign,
+            })
         }))
     }
 
@@ -144,7 +135,7 @@ impl<T: Object + Serialize> Functions<T> {
     fn decode(&self, newer: &Obj<DynamicObject>, misfits: Misfits) -> Result<Obj<T>, Error> {
         match decode_parent(newer.json().as_bytes(), &self.resource, misfits) {
             Ok(object) => Ok(Obj::new(newer.key(), newer.uid(), newer.version().to_version(), object)),
-            Err(error) => Err(Error::Context(undecodable(&error))),
+            Err(error) => Err(Error::Context(cannot_decode(&error))),
         }
     }
 }
@@ -154,7 +145,7 @@ fn has_finalizer(scope: &ReconcileScope, present: &[String]) -> bool {
 }
 
 /// Registers the [`ActiveRun`], so that the controller concludes this reconcile however its function ends.
-fn activate(
+fn register_run(
     scope: &ReconcileScope,
     client: Arc<dyn SendRequest>,
     parent: Arc<dyn AnyParent>,
@@ -170,7 +161,7 @@ fn activate(
 }
 
 /// The first future for a parent that decodes. It is not generic, so that it is compiled once.
-fn reconcile(
+fn run_function(
     scope: Arc<ReconcileScope>,
     client: Arc<dyn SendRequest>,
     parent: Arc<dyn AnyParent>,
@@ -179,7 +170,7 @@ fn reconcile(
     invoke: Invoke,
 ) -> UserFuture<Outcome> {
     Box::pin(async move {
-        let session = activate(&scope, client, parent.clone())?;
+        let session = register_run(&scope, client, parent.clone())?;
         if let Some(begun) = session.drive(|machine| Begin::start(machine, &*parent, is_selected)).await? {
             // The cleanup runs even if a status value does not fit its type, but after a warning.
             if let (Function::Cleanup, Some(stored)) = (begun.function, &begun.newer)
@@ -196,7 +187,6 @@ fn reconcile(
     })
 }
 
-/// The only future of a follow-up. It registers no [`ActiveRun`], so nothing concludes it.
 fn follow_up(
     scope: Arc<ReconcileScope>,
     client: Arc<dyn SendRequest>,
@@ -209,63 +199,56 @@ fn follow_up(
     })
 }
 
-/// The first future for a parent that does not decode. The conclusion shows `error` in its status. Without a `test`,
+/// The first future for a parent that does not decode. The conclusion shows `error` in its status. Without a `guess`,
 /// the parent is known to be ours.
 fn fail_undecodable(
     scope: Arc<ReconcileScope>,
     client: Arc<dyn SendRequest>,
     error: String,
-    test: Option<GuessSelection>,
+    guess: Option<GuessResponsibility>,
 ) -> UserFuture<Outcome> {
     Box::pin(async move {
         let state = scope.state().ok_or(Error::Stopped)?;
         let resource = state.rules.parents.clone();
         let get = Verbs::new(resource.clone(), "").get::<DynamicObject>(scope.run.key.borrowed(), None)?;
         let parent = Arc::new(dynamic(&client.send_request(get.undecoded()).await?, &resource).map_err(Error::from)?);
-        let responsibility = match test {
-            Some(test) => Responsibility::of(&state, &parent, test)?,
+        let responsibility = match guess {
+            Some(guess) => Responsibility::of(&state, &parent, guess)?,
             None => Responsibility::Ours,
         };
+        let message = cannot_decode(&error);
         match responsibility {
-            Responsibility::Ours => {}
+            Responsibility::Ours => {
+                let session = register_run(&scope, client, parent.clone())?;
+                session.drive(|machine| Ok(Begin::undecodable(machine, &*parent))).await?;
+                Err(ReconcileError::give_up(message))
+            }
             Responsibility::Uncertain => {
                 let session = Session::new(Some(state), &scope.run, &*parent, client)?;
-                session.drive(|machine| Ok(WarnOfMisfit::undecodable(machine, undecodable(&error)))).await?;
-                return Ok(Outcome::done());
+                session.drive(|machine| Ok(WarnOfMisfit::undecodable(machine, message))).await?;
+                Ok(Outcome::done())
             }
-            Responsibility::Foreign => return Ok(Outcome::done()),
+            Responsibility::Foreign => Ok(Outcome::done()),
         }
-        activate(&scope, client, parent.clone())?.drive(|machine| Ok(Begin::undecodable(machine, &*parent))).await?;
-        Err(ReconcileError::give_up(undecodable(&error)))
     })
 }
 
 impl Responsibility {
     /// Decides for a controller with `only`. For example, `only` selects by `spec.class`, and `spec.replicas` is a
     /// string. The class still decodes, so the installation that it names reports the error.
-    fn of(state: &OperatorState, parent: &Obj<DynamicObject>, test: GuessSelection) -> Result<Self, Error> {
+    fn of(state: &OperatorState, parent: &Obj<DynamicObject>, guess: GuessResponsibility) -> Result<Self, Error> {
         let stored = parent.to_json().map_err(Error::from)?;
-        // A parent whose status we have written counts as selected, because it cannot leave until it decodes.
+        // If too little of it fits for a guess, it is ours only if its `Ready` is certainly ours to write.
+        let without_guess = if state.rules.policy.owns_condition { Self::Ours } else { Self::Foreign };
+        // A parent whose status we have written stays selected until it decodes again.
         let was_selected = has_own_status(&stored, state.manager());
-        let guess = if was_selected { None } else { test(parent) };
-        let is_selected = match &guess {
-            Some(guess) => guess.is_selected,
-            // If too little of it fits for a guess, it is ours only if its `Ready` is certainly ours to write.
-            None => was_selected || state.rules.policy.owns_condition,
-        };
-
+        let by_selection = if was_selected { Self::Ours } else { guess(parent).unwrap_or(without_guess) };
         // The value that does not fit may be the one that assigns the parent to another installation.
-        Ok(if !is_selected || has_foreign_ready(&stored, state.manager()) {
-            Responsibility::Foreign
-        } else if guess.is_some_and(|guess| guess.variants == Variants::Invented) {
-            Responsibility::Uncertain
-        } else {
-            Responsibility::Ours
-        })
+        Ok(if has_foreign_ready(&stored, state.manager()) { Self::Foreign } else { by_selection })
     }
 }
 
-fn undecodable(error: &dyn std::fmt::Display) -> String {
+fn cannot_decode(error: &dyn std::fmt::Display) -> String {
     format!("the operator cannot decode this object: {error}")
 }
 
@@ -286,15 +269,15 @@ impl ControllerCore {
             return self.conclude_rollout(scope, state.fleet.as_ref()?, verdict);
         }
         let active = state.records.lock().get_mut(&scope.run.key)?.active.take()?;
-        let conclusion = Conclusion { session: Session::of(&state, &active).ok()?, parent: active.parent };
+        let concluder = Concluder { session: Session::of(&state, &active).ok()?, parent: active.parent };
         let verdict = verdict.clone();
         Some(Box::pin(async move {
-            match guard::guarded(conclusion.run(verdict)).await {
+            match guard::guarded(concluder.run(verdict)).await {
                 Ok(verdict) => verdict,
                 // A readiness rule is user code too. The second attempt reports its panic on the parent.
                 Err(panic) => {
                     let verdict = Verdict::Panicked(panic);
-                    guard::guarded(conclusion.run(verdict.clone())).await.unwrap_or(verdict)
+                    guard::guarded(concluder.run(verdict.clone())).await.unwrap_or(verdict)
                 }
             }
         }))
@@ -314,21 +297,20 @@ impl ControllerCore {
     }
 }
 
-/// The library's part at the end of a reconcile. When it is dropped, also on cancellation, it keeps the part of the
-/// status report that was not written, for the next reconcile.
-struct Conclusion {
+/// When it is dropped, also on cancellation, it keeps the unwritten part of the status report for the next reconcile.
+struct Concluder {
     session: Session,
     parent: Arc<dyn AnyParent>,
 }
 
-impl Conclusion {
+impl Concluder {
     async fn run(&self, verdict: Verdict) -> Verdict {
         let result = self.session.drive(|machine| Ok(Conclude::start(machine, &*self.parent, verdict))).await;
         result.unwrap_or_else(|error| Verdict::Retry(error.to_string()))
     }
 }
 
-impl Drop for Conclusion {
+impl Drop for Concluder {
     fn drop(&mut self) {
         _ = self.session.step(|machine| machine.keep_unsaved_report());
     }

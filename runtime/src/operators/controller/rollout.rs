@@ -1,8 +1,8 @@
 //! How a running controller acts on its rollout, and reports it.
 //!
 //! A rollout limits how many parents change at once. A parent needs a *slot* for that, and waits while none is free.
-//! The [`Fleet`] has the slots, and the rollout state that each cached parent has stored. Its *census* counts those
-//! states. The core decides who gets a slot, and this file connects that to the controller's queue:
+//! The [`Fleet`] has the slots, and a *census* of the rollout states that the cached parents have stored. The core
+//! decides who gets a slot, and this file connects that to the controller's queue:
 //!
 //! | When | This file |
 //! |---|---|
@@ -27,11 +27,10 @@ use informer_core::controller::Verdict;
 use informer_core::listener::Notification;
 use informer_core::object::Meta;
 use informer_core::queue::Priority;
-use informer_core::{DynamicObject, Object};
+use informer_core::{DynamicObject, Key, Object};
 #[cfg(feature = "metrics")]
 use {
     informer_core::__private::rollout::{ParentCache, RolloutPhase, RolloutState},
-    informer_core::Key,
     informer_core::time::Duration,
 };
 
@@ -53,31 +52,33 @@ impl Fleet {
     pub(super) fn parent_changed<T: Object>(&self, controller: &ControllerCore, event: &Notification<T>) {
         let key = event.key().to_key();
         let metadata = event.object().metadata();
-        // The annotation holds or releases one parent, and the label marks a canary. A predicate may drop their change.
-        let has_instruction_changed = event.old().map(|old| old.metadata()).is_some_and(|old| {
+        // The annotation holds or releases one parent, and the label of the same name marks a canary.
+        let has_new_instruction = event.old().map(|old| old.metadata()).is_some_and(|old| {
             old.annotation(ROLLOUT_ANNOTATION) != metadata.annotation(ROLLOUT_ANNOTATION)
                 || old.label(ROLLOUT_ANNOTATION) != metadata.label(ROLLOUT_ANNOTATION)
         });
-        let takes_part = || {
-            let memory = controller.shared.operator.upgrade().and_then(|state| state.known_memory(&key));
-            memory.is_some_and(|memory| memory.lock().is_in_rollout())
-                || self.state(&key).is_some_and(|state| state.phase.is_changing())
-        };
-
         if matches!(event, Notification::Deleted { .. }) || metadata.is_terminating() {
             self.slots.lock().forget(&key);
-        } else if has_instruction_changed && takes_part() {
+        } else if has_new_instruction && (controller.remembers_in_rollout(&key) || self.is_changing(&key)) {
             controller.enqueue_from([key], Priority::Normal, Trigger::PRIMARY);
         } else if controller.shared.is_cancelled() {
-            // This is a standby, or was aborted. It reconciles nothing, so only the states that the leader stores in the
-            // parents show which revision is being rolled out.
+            // A standby reconciles nothing, so it learns from the parents which revision the leader rolls out.
             self.watch_revision(&key);
         }
         controller.fill_rollout_slots(self);
     }
+
+    fn is_changing(&self, parent: &Key) -> bool {
+        self.state(parent).is_some_and(|state| state.phase.is_changing())
+    }
 }
 
 impl ControllerCore {
+    fn remembers_in_rollout(&self, parent: &Key) -> bool {
+        let memory = self.shared.operator.upgrade().and_then(|state| state.known_memory(parent));
+        memory.is_some_and(|memory| memory.lock().is_in_rollout())
+    }
+
     /// Enqueues a waiting parent for each free slot of the rollout.
     pub(super) fn fill_rollout_slots(&self, fleet: &Fleet) {
         self.wait_for_queued_parents(fleet);
@@ -87,7 +88,8 @@ impl ControllerCore {
         }
     }
 
-    /// Keeps the rollout from passing a canary that only waits for a worker. It takes the controller's lock under that of the slots.
+    /// Tells the slots which parents only wait for a worker, so that the rollout does not go on without such a canary.
+    /// It takes the controller's lock under that of the slots.
     pub(super) fn wait_for_queued_parents(&self, fleet: &Fleet) {
         fleet.slots.lock().wait_for_queued(system_wall_clock(), |key| {
             let state = self.state.lock();
@@ -98,28 +100,26 @@ impl ControllerCore {
     /// Records in the rollout that a reconcile has ended. Call it before the key can run again.
     pub(super) fn record_in_rollout(&self, scope: &ReconcileScope) {
         let Some(state) = self.shared.operator.upgrade() else { return };
-        let Some(fleet) = state.fleet.as_ref().filter(|_| !scope.is_follow_up) else { return };
-        let is_waiting = scope.run.machine.lock().awaits_rollout();
-        fleet.slots.lock().reconciled(system_wall_clock(), &scope.run.key, is_waiting);
+        let Some(fleet) = &state.fleet else { return };
+        if !scope.is_follow_up {
+            let is_waiting = scope.run.machine.lock().awaits_rollout();
+            fleet.slots.lock().reconciled(system_wall_clock(), &scope.run.key, is_waiting);
+        }
     }
 
     /// Ends the reconcile of a reconciler that calls `may_roll_out` itself. `None` means that `verdict` stands.
-    ///
-    /// | The reconciler | The library |
-    /// |---|---|
-    /// | Has returned a plain error after a call was refused for want of a slot | Counts the run as done, because the parent only waits |
-    /// | Has succeeded without asking for a slot, while its parent is changing | Records a pause on the parent |
     pub(super) fn conclude_rollout(
         &self,
         scope: &Arc<ReconcileScope>,
         fleet: &Fleet,
         verdict: &Verdict,
     ) -> Option<Concluding> {
-        let is_changing = || fleet.state(&scope.run.key).is_some_and(|state| state.phase.is_changing());
         let end = scope.run.machine.lock().manual_end(verdict);
         match end {
+            // Its error only says that the parent waits for a slot.
             ManualEnd::Waiting => Some(Box::pin(std::future::ready(Verdict::Done))),
-            ManualEnd::Paused if is_changing() => self.record_pause(scope, fleet, verdict),
+            // It has succeeded without calling `may_roll_out`.
+            ManualEnd::Paused if fleet.is_changing(&scope.run.key) => self.record_pause(scope, fleet, verdict),
             ManualEnd::Paused | ManualEnd::AsReturned => None,
         }
     }
@@ -133,14 +133,15 @@ impl ControllerCore {
         let connect: Connect = self.connect?;
         let session = Session::new(scope.state(), &scope.run, &*parent, connect(&cx));
         let verdict = verdict.clone();
-        let conclusion = crate::guard::guarded(async move {
-            let pause = async { session?.drive(|machine| AskRollout::end(machine, RolloutEnding::Paused)).await };
-            match pause.await {
-                Ok(_) => verdict,
-                Err(error) => Verdict::Retry(error.to_string()),
+        let write = async move { session?.drive(|machine| AskRollout::end(machine, RolloutEnding::Paused)).await };
+        let guarded_write = crate::guard::guarded(write);
+        Some(Box::pin(async move {
+            match guarded_write.await {
+                Ok(Ok(_)) => verdict,
+                Ok(Err(error)) => Verdict::Retry(error.to_string()),
+                Err(panic) => Verdict::Panicked(panic),
             }
-        });
-        Some(Box::pin(async move { conclusion.await.unwrap_or_else(Verdict::Panicked) }))
+        }))
     }
 
     /// `None` if the controller has no rollout.

@@ -1,14 +1,15 @@
 //! [`ReconcileScope`]: the state that one reconcile shares with its API calls.
 //!
 //! Each call that the reconciler starts consults the scope through [`RequestScope`]. The scope refuses writes once the
-//! reconcile is cancelled. It also records:
+//! reconcile is cancelled, and records:
 //!
-//! - waits for the controller's own API server, which limit how many reconciles start;
-//! - `Retry-After`, for the delay before the next attempt;
-//! - refused requests, so that the manager knows which missing permissions a parent needs;
-//! - writes to the parent (the reconciled object), so that later calls know its newest version, and their echoes are
-//!   recognised;
-//! - every write, under `read_own_writes`, so that the key does not run again before the caches contain it.
+//! | What | So that |
+//! |---|---|
+//! | Waits for the controller's own API server | Fewer reconciles start while it is slow |
+//! | `Retry-After` | The next attempt waits that long |
+//! | Requests that get 401 or 403 | The manager knows which missing permissions a parent needs |
+//! | Writes to the parent, which is the reconciled object | Later calls know its version, and its echo is recognised |
+//! | Every write, under `read_own_writes` | The key does not run again before the caches contain it |
 
 use super::own_writes::{ExpectedWrite, Sources};
 use super::running::ControllerCore;
@@ -38,7 +39,7 @@ pub(super) struct ReconcileScope {
     pub(super) shared: Arc<ControllerShared>,
     pub(super) controller: Weak<ControllerCore>,
     pub(super) id: RunId,
-    /// The value of [`ControllerShared::term`] when the reconcile began.
+    /// The value of [`ControllerShared::term`] when the reconcile began. That changes when the Lease is lost.
     pub(super) term: u64,
     /// The run is for a timer of the library, and does not call the reconciler.
     pub(super) is_follow_up: bool,
@@ -58,11 +59,10 @@ impl RefUnwindSafe for ReconcileScope {}
 impl ReconcileScope {
     /// True if the controller was aborted or may not run, the Lease of this term was lost, or an unsynced cache was read.
     pub(super) fn is_cancelled(&self) -> bool {
-        self.shared.is_cancelled() || self.has_term_ended() || self.stale_read.get().is_some()
+        self.shared.is_cancelled() || self.has_lost_lease() || self.stale_read.get().is_some()
     }
 
-    /// True if the Lease was lost since the reconcile began. That differs from `run.has_ended()`, its own end.
-    fn has_term_ended(&self) -> bool {
+    fn has_lost_lease(&self) -> bool {
         self.shared.term.load(Ordering::SeqCst) != self.term
     }
 
@@ -76,22 +76,21 @@ impl ReconcileScope {
         self.state().map(|state| state.rules.policy.misfits).unwrap_or_default()
     }
 
-    /// True if the write was to the reconciled object.
     fn is_parent(&self, written: &Written) -> bool {
-        let primary = || self.state()?.primary.upgrade();
-        written.key == self.run.key
-            && primary().is_some_and(|primary| is_same_collection(&primary.scope().resource, &written.resource))
+        if written.key != self.run.key {
+            return false;
+        }
+        let primary = self.state().and_then(|state| state.primary.upgrade());
+        primary.is_some_and(|primary| is_same_collection(&primary.scope().resource, &written.resource))
     }
 
-    /// Keeps what decides how a failure after this request is retried.
     fn record_for_retry(&self, report: &RequestReport) {
         *self.retry_after.lock() = report.retry_after;
-        self.run.traffic.lock().is_last_request_transient =
-            report.code.is_none_or(|code| matches!(code, 409 | 429 | 500..));
+        let is_transient = matches!(report.code, None | Some(409 | 429 | 500..));
+        self.run.traffic.lock().is_last_request_transient = is_transient;
     }
 
-    /// Notes the permissions that a refused request lacks.
-    fn record_refusal(&self, report: &RequestReport) {
+    fn record_missing_permissions(&self, report: &RequestReport) {
         if matches!(report.code, Some(401 | 403))
             && !self.run.has_ended()
             && let Some(state) = self.state()
@@ -102,23 +101,20 @@ impl ReconcileScope {
         }
     }
 
-    /// Keeps the newest known version of the parent. The saved response is dropped if the request may have outdated it;
-    /// `report_body` saves that of a write to the parent.
+    /// Keeps the parent's newest version, and drops its saved body if the request may have outdated that.
     fn record_parent_version(&self, report: &RequestReport) {
         if let Some(written) = report.written.as_ref().filter(|written| self.is_parent(written)) {
             self.run.traffic.lock().parent_version.clone_from(&written.version);
+            // `report_body` follows with the new one.
             *self.run.parent_response.lock() = None;
-        } else if report.code.is_none_or(|code| code >= 400) {
-            // Any failed request invalidates the saved response: a conflict, or a write with an unknown outcome, may
-            // mean that the parent has changed.
+        } else if matches!(report.code, None | Some(400..)) {
+            // A conflict, or a write with an unknown outcome, may mean that the parent has changed.
             *self.run.parent_response.lock() = None;
         }
     }
 
-    /// Replaces the verdict with a retry if the reconcile read an unsynced cache, or was cancelled in a controller that
-    /// can lead again. Its writes were refused, so its result cannot be trusted. A panic is kept.
-    ///
-    /// It also removes the values of fetched Secrets.
+    /// Removes the values of Secrets from the verdict. If the reconcile's writes were refused, its result cannot be
+    /// trusted, so it becomes a retry. A panic stays, and so does a cancelled run's verdict if no term follows.
     pub(super) fn override_verdict(&self, mut verdict: Verdict) -> Verdict {
         if let Some(message) = message_mut(&mut verdict) {
             self.redact(message);
@@ -143,17 +139,18 @@ impl RequestScope for ReconcileScope {
         !self.is_cancelled()
     }
 
+    // For an API call, the scope ends with the Lease. The end of the reconcile itself is `run.has_ended()`.
     fn can_end(&self) -> bool {
         self.shared.rejoins
     }
 
     fn has_ended(&self) -> bool {
-        self.has_term_ended()
+        self.has_lost_lease()
     }
 
     fn skips_deletion_of(&self, resource: &Resource, key: KeyRef<'_>) -> bool {
-        let is_primary = |primary: &Resource| is_same_collection(primary, resource);
-        self.shared.skipped_deletions.as_ref().is_some_and(is_primary) && key == self.run.key.borrowed()
+        let Some(parents) = &self.shared.skipped_deletions else { return false };
+        is_same_collection(parents, resource) && key == self.run.key.borrowed()
     }
 
     fn read_too_early(&self, subject: &str) {
@@ -184,30 +181,32 @@ impl RequestScope for ReconcileScope {
         self.controller.upgrade().is_some_and(|controller| controller.has_member(server))
     }
 
+    /// A request to a member cluster says nothing about our permissions or the parent.
     fn report_member(&self, report: &RequestReport) {
         self.record_for_retry(report);
     }
 
     fn report(&self, report: &RequestReport) {
         self.record_for_retry(report);
-        self.record_refusal(report);
+        self.record_missing_permissions(report);
         self.record_parent_version(report);
     }
 
-    fn report_body(&self, written: &Written, body: &[u8]) {
+    fn report_body(&self, written: &Written, response_body: &[u8]) {
         if !written.is_delete && self.is_parent(written) {
-            *self.run.parent_response.lock() = Some(body.into());
+            *self.run.parent_response.lock() = Some(response_body.into());
         }
     }
 
     /// Records a write to the parent, so that its echo is recognised.
-    fn report_request(&self, written: &Written, body: &[u8]) {
+    fn report_request(&self, written: &Written, request_body: &[u8]) {
         if written.is_delete || written.key != self.run.key || self.run.has_ended() {
             return;
         }
-        let (Some(controller), Some(version)) = (self.controller.upgrade(), &written.version) else { return };
+        let Some(controller) = self.controller.upgrade() else { return };
+        let Some(version) = &written.version else { return };
         if controller.primary().is_some_and(|cache| is_same_collection(&cache.scope().resource, &written.resource)) {
-            let write = ParentWrite::new(body, version.clone());
+            let write = ParentWrite::new(request_body, version.clone());
             controller.state.lock().echoes.written(&self.run.key, write);
         }
     }

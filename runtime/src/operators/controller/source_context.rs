@@ -71,13 +71,15 @@ impl SourceContext {
             return self.enqueue_for_update(object.to_key(), update, keys.into_iter().collect());
         }
 
-        // When a namespace is no longer watched, its objects leave the cache although they still exist. Only those keys
-        // are enqueued that will be held until it is back. Any other key would find a live object missing.
-        let will_be_held =
-            |key: &Key| self.added.is_none() && !self.core.cluster_scoped && key.namespace() == object.namespace();
-        let keys = keys.into_iter().filter(|key| cause != Cause::NamespaceRemoved || will_be_held(key));
+        let keys = keys.into_iter().filter(|key| cause != Cause::NamespaceRemoved || self.is_held_with(key, object));
         let is_backlog = matches!(cause, Cause::List | Cause::Resync | Cause::NamespaceAdded);
         self.enqueue(keys, if is_backlog { Priority::Low } else { Priority::Normal });
+    }
+
+    /// True if `key` does not run while the namespace of `object` is not watched. The objects of such a namespace leave
+    /// the cache although they exist, so any other key must not be enqueued for that: it would find them missing.
+    fn is_held_with(&self, key: &Key, object: KeyRef<'_>) -> bool {
+        self.added.is_none() && !self.core.cluster_scoped && key.namespace() == object.namespace()
     }
 
     /// Enqueues the `keys` that an update of `parent` affects. For the parent itself, that may be an echo.
@@ -86,7 +88,7 @@ impl SourceContext {
             keys.retain(|key| *key != parent);
             self.core.enqueue_update(parent.clone(), update);
         }
-        // Parents whose specs are edited in turn do not run each other.
+        // The other keys may be in a loop of status changes with this parent. An edit of its spec is no part of one.
         if !update.changes_generation {
             self.core.state.lock().echoes.peer_updated(&parent, &keys);
         }
@@ -107,18 +109,23 @@ impl SourceContext {
     /// For [`SourceRole::Parents`]: updates the parent's records, the rollout, the metrics and the expected echoes.
     pub(super) fn parent_changed<T: Object>(&self, event: &Notification<T>) {
         if let Some(state) = self.core.shared.operator.upgrade() {
-            if matches!(event, Notification::Deleted { .. }) {
+            let is_deleted = matches!(event, Notification::Deleted { .. });
+            if is_deleted {
+                let key = event.key().to_key();
+                state.forget_if_deleted(&key);
+                self.core.state.lock().forget_if_gone(&key);
+                // With a finalizer, a deletion shows as an update first. Only a relist may have missed that.
                 let metadata = event.object().metadata();
-                let finalizers: Vec<&str> = metadata.finalizers().filter(|_| !metadata.is_terminating()).collect();
-                self.parent_left_cache(&state, &event.key().to_key(), event.cause(), &finalizers);
+                if event.cause() == Cause::Watch && !metadata.is_terminating() {
+                    self.warn_of_stranded_finalizer(&state, &key, &metadata.finalizers().collect::<Vec<_>>());
+                }
             }
             if let Some(fleet) = &state.fleet {
                 fleet.parent_changed(&self.core, event);
             }
             #[cfg(feature = "metrics")]
             if let Some(health) = &state.parent_health {
-                let is_cached = !matches!(event, Notification::Deleted { .. });
-                health.update(event.key().to_key(), is_cached.then_some(event.object()), &state.rules);
+                health.update(event.key().to_key(), (!is_deleted).then_some(event.object()), &state.rules);
             }
         }
 
@@ -133,15 +140,11 @@ impl SourceContext {
         }
     }
 
-    /// Forgets a parent that has left the cache. `finalizers` is empty if it was being deleted.
-    fn parent_left_cache(&self, state: &OperatorState, key: &Key, cause: Cause, finalizers: &[&str]) {
-        state.forget_if_deleted(key);
-        self.core.state.lock().forget_if_gone(key);
-        // With a finalizer, a deletion would have shown as an update first. A relist may have missed that.
-        let has_left_filter =
-            cause == Cause::Watch && self.core.primary().is_some_and(|cache| cache.filter().is_some());
+    /// For a parent that has left the cache although it is not being deleted.
+    fn warn_of_stranded_finalizer(&self, state: &OperatorState, key: &Key, finalizers: &[&str]) {
+        let has_filter = self.core.primary().is_some_and(|cache| cache.filter().is_some());
         let own = state.rules.policy.finalizers().find(|own| finalizers.contains(&own.as_str()));
-        if has_left_filter && let Some(finalizer) = own {
+        if has_filter && let Some(finalizer) = own {
             tracing::warn!(
                 target: "informer_runtime::controller::source",
                 "controller {}: {} has left the informer's filter with the finalizer {finalizer}, and cannot be deleted \
@@ -161,21 +164,22 @@ impl SourceContext {
         event: &Notification<T>,
     ) {
         let metadata = event.object().metadata();
-        let mut keys = Vec::new();
-        waiting.lock().affected(event.key(), [metadata].into_iter(), no_indexes, &mut keys);
+        let mut waiters = Vec::new();
+        waiting.lock().affected(event.key(), [metadata].into_iter(), no_indexes, &mut waiters);
         if matches!(event, Notification::Deleted { .. })
             && let Some(state) = self.core.shared.operator.upgrade()
         {
             let namespace = if self.core.cluster_scoped { "" } else { event.key().namespace() };
             let owner = metadata.owners().find(|owner| owner.controller).map(|owner| Key::new(namespace, owner.name));
+            // An object that has only stopped passing the informer's filter has such an event.
             let may_exist =
                 matches!(event, Notification::Deleted { cause: Cause::Watch, final_state_known: false, .. });
-            for parent in owner.iter().chain(&keys) {
+            for parent in owner.iter().chain(&waiters) {
                 state.child_deleted(parent, resource, &event.key().to_key(), event.object(), may_exist);
             }
         }
-        if !keys.is_empty() {
-            self.enqueue(keys, Priority::Normal);
+        if !waiters.is_empty() {
+            self.enqueue(waiters, Priority::Normal);
         }
     }
 

@@ -57,7 +57,7 @@ pub(super) struct Settings {
     pub(super) is_for_kube: bool,
     pub(super) field_manager: Option<Arc<str>>,
     pub(super) writes_generation: bool,
-    pub(super) rules: Vec<(Resource, ReadinessRule)>,
+    pub(super) readiness_rules: Vec<(Resource, ReadinessRule)>,
     pub(super) supports_plan: bool,
     pub(super) skips_deletions: bool,
     pub(super) needs: Vec<Need>,
@@ -70,7 +70,7 @@ pub(super) struct Settings {
     pub(super) parent_health: Option<crate::reconcile::parent_health::ParentHealth>,
     /// All sources except the primary one.
     sources: Vec<PlannedSource>,
-    kinds: Vec<ChildKind>,
+    child_kinds: Vec<ChildKind>,
     reads: Vec<Arc<ReadSource>>,
 }
 
@@ -84,8 +84,7 @@ pub(super) struct Primary<'a> {
 
 /// A source that is not attached yet.
 pub(super) struct PlannedSource {
-    /// Its name as a trigger.
-    name: String,
+    trigger_name: String,
     cache: Arc<dyn AnyCache>,
     attach: Attach,
 }
@@ -103,7 +102,6 @@ pub(super) fn refuse_chosen_shard(cache: &dyn AnyCache) {
 }
 
 impl Settings {
-    /// The defaults for a controller of `resource`.
     pub(super) fn new(resource: &Resource) -> Self {
         Settings { name: resource.to_string().into(), writes_generation: true, ..Settings::default() }
     }
@@ -118,7 +116,6 @@ impl Settings {
         self.sources.push(PlannedSource::new(informer, attach));
     }
 
-    /// Adds a kind of children of the objects in `primary`.
     pub(super) fn add_children<U: Object + Serialize>(
         &mut self,
         informer: &InformerHandle<U>,
@@ -126,7 +123,7 @@ impl Settings {
     ) {
         let kind = child_kind(informer);
         let waiting = Arc::clone(&kind.waiting);
-        self.kinds.push(kind);
+        self.child_kinds.push(kind);
         self.add_source(informer, |informer, context| source::children(informer, context, waiting, primary));
     }
 
@@ -144,7 +141,6 @@ impl Settings {
         self.add_children(&informer, primary);
     }
 
-    /// Adds a source for tracked reads.
     pub(super) fn add_reads<U: Object>(&mut self, informer: &InformerHandle<U>, reads: Arc<ReadSource>) {
         self.reads.push(Arc::clone(&reads));
         self.add_source(informer, |informer, context| reads.attach(informer, context));
@@ -172,7 +168,6 @@ impl Settings {
         Related { factory, primary, namespaces: self.namespaces.as_ref() }
     }
 
-    /// True if the controller uses anything that an [`OperatorState`] keeps.
     pub(super) fn needs_operator_state(&self, factory: &FactoryCore) -> bool {
         self.field_manager.is_some() || self.policy.is_some() || !self.reads.is_empty() || factory.records_runs
     }
@@ -183,41 +178,41 @@ impl Settings {
         factory: &FactoryCore,
         primary: Primary<'_>,
     ) -> (Arc<ControllerCore>, Vec<Box<dyn HandlerLoop>>) {
-        let Primary { resource, source, selection, fleet } = primary;
-        let shard = source.cache.shard();
+        let Primary { resource, source: parents, selection, fleet } = primary;
+        let parent_cache = Arc::clone(&parents.cache);
+        let shard = parent_cache.shard();
         self.resolve_timeouts();
-        let has_children = !self.kinds.is_empty();
-        // A `Reconciler` without `workers` gets many, and `Concurrency` decides how many of them are busy.
-        let replaces_slow_workers = self.workers.is_none() && self.policy.is_some();
-        let default_workers = if replaces_slow_workers { MAX_WORKERS } else { ControllerConfig::WORKERS };
-        let workers = self.workers.unwrap_or(default_workers);
+        let workers = self.worker_count();
+        let concurrency = self.adapts_concurrency().then(Concurrency::default);
+        let has_children = !self.child_kinds.is_empty();
         let event_source = Arc::clone(self.event_source.as_ref().or(self.field_manager.as_ref()).unwrap_or(&self.name));
-        let operator = self.take_operator_state(factory, &source.cache, fleet, &event_source);
+
+        // This takes the policy, the field manager, the kinds and the reads out of `self`.
+        let operator = self.take_operator_state(factory, &parent_cache, fleet, &event_source);
         let shared = self.shared(factory, resource, operator.as_ref(), event_source);
 
-        // The primary source comes first. The sources of volume claims come last, and are not among `caches`.
         let mut sources = std::mem::take(&mut self.sources);
-        sources.insert(0, source);
-        let signal = Arc::new(Signal::new());
-        let caches = sources.iter().map(|source| Arc::clone(&source.cache)).collect();
+        sources.insert(0, parents);
+        let declared_caches = sources.iter().map(|source| Arc::clone(&source.cache)).collect();
         if let Some(operator) = &operator {
             sources.extend(operator.kinds.iter().filter_map(|kind| kind.claims.as_ref()).map(claims_source));
         }
 
+        let signal = Arc::new(Signal::new());
         let state = ControllerState::new(
             Controller::new(self.controller_config(workers)),
             Admission::new(self.own_writes_timeout.unwrap_or_default()),
-            SourceCaches::new(caches, self.reconcile_undecodable, &signal),
+            SourceCaches::new(declared_caches, self.reconcile_undecodable, &signal),
             Relists::new(Arc::clone(factory.rollbacks())),
             operator.clone(),
-            replaces_slow_workers.then(Concurrency::default),
+            concurrency,
         );
         // Each shard has its own metrics, because a sum of counters would fall when a shard leaves.
         let name = match shard {
             Some(shard) => format!("{}/{shard}", self.name).into(),
             None => Arc::clone(&self.name),
         };
-        let expectation = factory.halted.started(Arc::clone(&name), Arc::clone(sources[0].cache.status()));
+        let expectation = factory.halted.started(Arc::clone(&name), Arc::clone(parent_cache.status()));
         let core = Arc::new_cyclic(|this| ControllerCore {
             this: this.clone(),
             state: Mutex::new(state),
@@ -230,7 +225,7 @@ impl Settings {
             shard,
             declared: Declared { name: self.name, namespaces: self.namespaces, stated: self.needs },
             name,
-            source_names: sources.iter().map(|source| source.name.clone()).collect(),
+            source_names: sources.iter().map(|source| source.trigger_name.clone()).collect(),
             selection,
             adapter: OnceLock::new(),
             limiter: Quiet::new(self.limiter),
@@ -244,7 +239,7 @@ impl Settings {
             registry: Arc::downgrade(factory.registry()),
             lives: Arc::clone(factory.lives()),
             workers: workers.max(1),
-            server: Arc::clone(&sources[0].cache.shared().server),
+            server: Arc::clone(&parent_cache.shared().server),
             deadline: self.deadline,
             watchdog: Signal::new(),
             has_children,
@@ -255,7 +250,7 @@ impl Settings {
         });
 
         if let Some(operator) = &operator {
-            operator.attach(Arc::downgrade(&core) as _, &self.rules);
+            operator.attach(Arc::downgrade(&core) as _, &self.readiness_rules);
         }
         if workers == 0 {
             core.observe(&Observed::Ignored(&format!(
@@ -268,11 +263,20 @@ impl Settings {
         (core, loops)
     }
 
+    /// A `Reconciler` without `workers` gets many, and [`Concurrency`] decides how many of them are busy.
+    fn adapts_concurrency(&self) -> bool {
+        self.workers.is_none() && self.policy.is_some()
+    }
+
+    fn worker_count(&self) -> usize {
+        self.workers.unwrap_or(if self.adapts_concurrency() { MAX_WORKERS } else { ControllerConfig::WORKERS })
+    }
+
     /// Zero turns a timeout off, except that children always need `read_own_writes`.
     fn resolve_timeouts(&mut self) {
         self.deadline = self.deadline.filter(|deadline| !deadline.is_zero());
         self.own_writes_timeout = self.own_writes_timeout.filter(|timeout| !timeout.is_zero());
-        if !self.kinds.is_empty() {
+        if !self.child_kinds.is_empty() {
             self.own_writes_timeout.get_or_insert(OWN_WRITES_TIMEOUT);
         }
     }
@@ -320,19 +324,12 @@ impl Settings {
         }
         let mut rules = Rules::new(primary.scope().resource.clone(), self.policy.take(), self.writes_generation);
         rules.lease = factory.installation_lease().get().cloned();
-        for kind in self.kinds.iter_mut().filter(|kind| rules.watches_claims_of(&kind.resource)) {
-            kind.claims = claims_beside(factory, &kind.cache);
+        for kind in self.child_kinds.iter_mut().filter(|kind| rules.watches_claims_of(&kind.resource)) {
+            kind.claims = watch_claims(factory, &kind.cache);
         }
-
-        // Two controllers of one informer with one field manager would prune each other's children.
-        let primary = Arc::downgrade(primary);
-        let running = factory.controllers().into_iter().filter(|other| !other.is_stopping());
-        let mut others = running.filter_map(|other| other.shared.operator.upgrade());
-        let is_duplicate =
-            others.any(|other| other.primary.ptr_eq(&primary) && other.field_manager == self.field_manager);
         Some(Arc::new(OperatorState {
-            is_duplicate,
-            primary,
+            is_duplicate: self.is_duplicate(factory, primary),
+            primary: Arc::downgrade(primary),
             field_manager: self.field_manager.take(),
             abandoned_cleanups: AtomicU64::new(0),
             #[cfg(feature = "metrics")]
@@ -343,13 +340,20 @@ impl Settings {
             limitations: Mutex::default(),
             own_namespace: factory.config().namespace.clone(),
             event_source: Arc::clone(event_source),
-            kinds: std::mem::take(&mut self.kinds),
+            kinds: std::mem::take(&mut self.child_kinds),
             fleet,
             reads: std::mem::take(&mut self.reads),
             records_runs: factory.records_runs,
             records: Mutex::default(),
             former_parents: Mutex::default(),
         }))
+    }
+
+    /// True if a running controller has the same informer and field manager. They would prune each other's children.
+    fn is_duplicate(&self, factory: &FactoryCore, primary: &Arc<dyn AnyCache>) -> bool {
+        let running = factory.controllers().into_iter().filter(|other| !other.is_stopping());
+        let mut others = running.filter_map(|other| other.shared.operator.upgrade());
+        others.any(|other| other.primary.ptr_eq(&Arc::downgrade(primary)) && other.field_manager == self.field_manager)
     }
 }
 
@@ -360,7 +364,7 @@ impl PlannedSource {
     ) -> Self {
         let informer = informer.clone();
         PlannedSource {
-            name: informer.resource().to_string(),
+            trigger_name: informer.resource().to_string(),
             cache: informer.0.clone(),
             attach: Box::new(move |context| {
                 let (registration, handler) = attach(&informer, context);
@@ -374,19 +378,19 @@ impl PlannedSource {
 fn claims_source(claims: &Claims) -> PlannedSource {
     let reads = Arc::clone(&claims.reads);
     let source = PlannedSource::new(&claims.informer, |informer, context| reads.attach(informer, context));
-    // The name of its resource would say that the reconciler runs for the claims that it reads itself.
-    PlannedSource { name: "claims".into(), ..source }
+    // The resource's name is the trigger for the claims that the reconciler reads itself.
+    PlannedSource { trigger_name: "claims".into(), ..source }
 }
 
-/// Watches the PersistentVolumeClaims in the namespaces of `sets`, a cache of StatefulSets. `None` unless
-/// those come from the server of `factory`.
-fn claims_beside(factory: &FactoryCore, sets: &Arc<dyn AnyCache>) -> Option<Claims> {
-    if sets.kind_use().is_none() || !factory.registry().caches().iter().any(|own| Arc::ptr_eq(own, sets)) {
+/// Watches the PersistentVolumeClaims in the namespaces of the StatefulSets, if `factory` reads those from its server.
+fn watch_claims(factory: &FactoryCore, stateful_sets: &Arc<dyn AnyCache>) -> Option<Claims> {
+    let reads_from_server = stateful_sets.kind_use().is_some();
+    if !reads_from_server || !factory.registry().caches().iter().any(|own| Arc::ptr_eq(own, stateful_sets)) {
         return None;
     }
     let mut spec = InformerSpec::new();
     spec.is_auxiliary = true;
-    let informer = Related { factory, primary: Arc::clone(sets), namespaces: None }.try_informer(spec).ok()?;
+    let informer = Related { factory, primary: Arc::clone(stateful_sets), namespaces: None }.try_informer(spec).ok()?;
     Some(Claims { reads: ReadSource::new(&informer), informer })
 }
 

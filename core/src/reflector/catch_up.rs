@@ -9,15 +9,15 @@
 //!   each end with a bookmark, then move the cursor up to that version.
 //!
 //! ```text
-//! Idle ── small collection, within the budget ───────────► Listing ── committed ──► Idle
-//!   └── otherwise ────► Probing ──► Watching ── no progress ──┘
-//!                        ▲   │         └── at the probed version ──► Committing ──► Idle
-//!                      ProbeAgain
+//! Idle ─┬─ small, and within the budget ──► Listing ──► Idle
+//!       └─ otherwise ──► Probing ──► Watching ──► Committing ──► Idle
 //! ```
 //!
-//! A request whose failure leaves the cursor usable is repeated: without a limit if the server is overloaded or
-//! unreachable, and otherwise at most twice in the whole round, which then lists. A short watch leads to a list without
-//! a repeat if it gets a 410, a 403 or a "too large resource version", or if it ends without progress.
+//! | A probe or short watch | The round |
+//! |---|---|
+//! | Fails because the server is overloaded or unreachable | Repeats it |
+//! | Is a watch that gets a 410, a 403 or "too large resource version", or ends without progress | Lists |
+//! | Fails otherwise, and leaves the cursor usable | Repeats it, but lists after two such repeats |
 
 use super::cursor::Freshness;
 use super::failure::{Fault, reason};
@@ -32,7 +32,6 @@ use core::cmp::Ordering;
 /// kube-apiserver sends a bookmark two seconds before a watch times out, so a shorter watch gets none.
 const SHORT_WATCH_SECONDS: u64 = 3;
 
-/// When to cancel a short watch that the server has not ended.
 const SHORT_WATCH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How many rounds in a row may start at once and list: enough for the start of the process, a new leader's
@@ -45,7 +44,6 @@ const BUDGET_REFILL: Duration = Duration::from_secs(20);
 /// How often a round repeats a probe or short watch whose failure may be permanent, before it lists.
 const MAX_RETRIES: u32 = 2;
 
-/// The requested and confirmed rounds of catching up, and the budget for the lists that they need.
 #[derive(Default)]
 pub(super) struct CatchUp {
     requested: u64,
@@ -56,34 +54,50 @@ pub(super) struct CatchUp {
     step: Step,
     /// How many requests of this round have failed for another reason than an outage.
     retries: u32,
-    /// The estimated size of a list.
-    list_bytes: u64,
+    estimated_list_bytes: u64,
     /// How many other reflectors catch up at the same time and share the size limit of a list.
     siblings: u64,
-    /// When the whole budget is available again.
-    refilled_at: Time,
+    budget: Budget,
     /// The earliest start of the next round. It is delayed if the last round has left no budget.
     not_before: Time,
 }
 
-/// The progress of the current round.
+/// A bucket of [`BUDGET`] tokens. It stores only when it is full again, and each token that is taken delays that.
+#[derive(Default)]
+struct Budget {
+    full_at: Time,
+}
+
+impl Budget {
+    fn has_token(&self, now: Time) -> bool {
+        self.full_at.since(now) <= BUDGET_REFILL * (BUDGET - 1)
+    }
+
+    fn try_take(&mut self, now: Time) -> bool {
+        let has_token = self.has_token(now);
+        if has_token {
+            self.full_at = self.full_at.max(now) + BUDGET_REFILL;
+        }
+        has_token
+    }
+}
+
 #[derive(Default)]
 enum Step {
     #[default]
     Idle,
     /// The list with this number is in flight, or awaits its commit.
     Listing { attempt: u64 },
-    /// A probe was sent. If it ends and the step is still this, it was of no use.
+    /// A probe was sent. A usable version leads to `Watching`.
     Probing,
-    /// The probe has failed, and is to be repeated.
-    ProbeAgain,
+    /// The probe has failed.
+    ProbeToRepeat,
     /// Short watches move the cursor to `target`, the probed version.
     Watching {
         target: Version,
-        /// The cursor at the start of the last short watch. `None` before the first, and if the last is to be repeated.
-        from: Option<Version>,
-        /// When to cancel the last short watch.
-        until: Time,
+        /// The cursor that the last short watch had to move. `None` before the first, and if it is to be repeated.
+        must_pass: Option<Version>,
+        cancel_at: Time,
     },
     /// The cursor has reached the target, but the events before it may not be in the store yet.
     Committing,
@@ -105,45 +119,35 @@ impl CatchUp {
         matches!(self.step, Step::Idle) && self.is_pending() && now >= self.not_before
     }
 
-    /// True if the bucket of [`BUDGET`] tokens has one left.
-    fn has_budget(&self, now: Time) -> bool {
-        self.refilled_at.since(now) <= BUDGET_REFILL * (BUDGET - 1)
-    }
-
     /// Chooses the request to send while none is in flight. `None` means an ordinary watch.
     fn next_request(&mut self, now: Time, cursor: &Version, tuning: &Tuning) -> Option<RoundRequest> {
         let may_start = self.may_start(now);
         match &mut self.step {
             Step::Idle if may_start => Some(self.start_round(now, tuning)),
             Step::Idle | Step::Listing { .. } | Step::Committing => None,
-            Step::ProbeAgain => {
+            Step::ProbeToRepeat => {
                 self.in_progress = self.requested;
                 self.step = Step::Probing;
                 Some(RoundRequest::Probe)
             }
-            // The probe has returned no usable version, or has failed too often.
+            // The probe has ended without leaving this step: it has no usable version, or has failed too often.
             Step::Probing => Some(RoundRequest::List),
-            // The last short watch has not moved the cursor.
-            Step::Watching { from: Some(from), .. } if !from.is_before(cursor) => Some(RoundRequest::List),
-            Step::Watching { from, until, .. } => {
-                *from = Some(cursor.clone());
-                *until = now + SHORT_WATCH_TIMEOUT;
+            Step::Watching { must_pass: Some(start), .. } if !start.is_before(cursor) => Some(RoundRequest::List),
+            Step::Watching { must_pass, cancel_at, .. } => {
+                *must_pass = Some(cursor.clone());
+                *cancel_at = now + SHORT_WATCH_TIMEOUT;
                 Some(RoundRequest::ShortWatch)
             }
         }
     }
 
-    /// Starts a round, and returns its first request.
     fn start_round(&mut self, now: Time, tuning: &Tuning) -> RoundRequest {
-        let is_within_budget = self.has_budget(now);
-        if is_within_budget {
-            self.refilled_at = self.refilled_at.max(now) + BUDGET_REFILL;
-        }
-        self.not_before = if self.has_budget(now) { now } else { now + tuning.pace };
+        let is_within_budget = self.budget.try_take(now);
+        self.not_before = if self.budget.has_token(now) { now } else { now + tuning.pace };
         self.in_progress = self.requested;
         self.retries = 0;
 
-        let is_small = self.list_bytes <= tuning.catch_up_relist_bytes / (self.siblings + 1);
+        let is_small = self.estimated_list_bytes <= tuning.catch_up_relist_bytes / (self.siblings + 1);
         if is_within_budget && is_small {
             return RoundRequest::List;
         }
@@ -151,8 +155,7 @@ impl CatchUp {
         RoundRequest::Probe
     }
 
-    /// Makes the round repeat a failed probe or short watch: always in an outage, and otherwise [`MAX_RETRIES`] times.
-    /// It is called only if the reflector needs no list to recover from the failure.
+    /// Applies the module's table to a failure that leaves the cursor usable. Without a repeat, the round lists.
     pub(super) fn request_failed(&mut self, fault: &Fault) {
         let is_outage = matches!(fault.code, 429 | 502..=504)
             || [reason::REFUSED, reason::DEADLINE].contains(&fault.reason.as_str());
@@ -163,23 +166,21 @@ impl CatchUp {
             self.retries += 1;
         }
         match &mut self.step {
-            Step::Probing => self.step = Step::ProbeAgain,
-            Step::Watching { from, .. } => *from = None,
-            Step::Idle | Step::Listing { .. } | Step::ProbeAgain | Step::Committing => {}
+            Step::Probing => self.step = Step::ProbeToRepeat,
+            Step::Watching { must_pass, .. } => *must_pass = None,
+            Step::Idle | Step::Listing { .. } | Step::ProbeToRepeat | Step::Committing => {}
         }
     }
 
-    /// Records the size of a complete list.
     pub(super) fn listed(&mut self, bytes: u64) {
-        self.list_bytes = bytes;
+        self.estimated_list_bytes = bytes;
     }
 
-    /// Adjusts the estimated size of a list for one watch event.
     pub(super) fn count(&mut self, event: &RawItem<'_>) {
         if event.kind == ItemKind::Added {
-            self.list_bytes += event.json.len() as u64;
+            self.estimated_list_bytes += event.json.len() as u64;
         } else if event.kind == ItemKind::Deleted {
-            self.list_bytes = self.list_bytes.saturating_sub(event.json.len() as u64);
+            self.estimated_list_bytes = self.estimated_list_bytes.saturating_sub(event.json.len() as u64);
         }
     }
 
@@ -199,7 +200,7 @@ impl CatchUp {
 
     /// Records that the kind is not installed. There is nothing to watch, so a round that has not listed starts again.
     pub(super) fn require_list(&mut self) {
-        if matches!(self.step, Step::Probing | Step::ProbeAgain | Step::Watching { .. }) {
+        if matches!(self.step, Step::Probing | Step::ProbeToRepeat | Step::Watching { .. }) {
             self.step = Step::Idle;
         }
     }
@@ -207,7 +208,7 @@ impl CatchUp {
     /// Takes the server's `newest` version as the target, if it can be compared with the cursor.
     pub(super) fn probed(&mut self, now: Time, newest: &Version) {
         if matches!(self.step, Step::Probing) && newest.is_decimal() && !newest.is_unset() {
-            self.step = Step::Watching { target: newest.clone(), from: None, until: now };
+            self.step = Step::Watching { target: newest.clone(), must_pass: None, cancel_at: now };
         }
     }
 }
@@ -280,11 +281,11 @@ impl Reflector {
             Step::Idle if catch_up.is_pending() && is_interruptible => {
                 Some(Deadline { at: catch_up.not_before, why: why::BACKOFF })
             }
-            Step::Watching { until, .. } if is_reading => Some(Deadline { at: until, why: why::END_OF_WATCH }),
+            Step::Watching { cancel_at, .. } if is_reading => Some(Deadline { at: cancel_at, why: why::END_OF_WATCH }),
             Step::Idle
             | Step::Listing { .. }
             | Step::Probing
-            | Step::ProbeAgain
+            | Step::ProbeToRepeat
             | Step::Watching { .. }
             | Step::Committing => None,
         }

@@ -13,20 +13,19 @@
 //!
 //! | The last failure | The probe follows the opening |
 //! |---|---|
-//! | Any of the next five, if the new watch has waited 5 s or more for its headers | at once |
 //! | A 5xx or no response, and no watch has opened for 5 s or more | at once |
 //! | A 5xx or no response, in a shorter outage | after 15 s |
 //! | A watch request has timed out | after 15 s |
 //! | An open watch broke after 15 s of silence or more | at once |
 //! | An open watch broke sooner | after 15 s |
-//! | A [brief](Attempt::Brief) probe has failed | after 70 s |
 //!
+//! In each row it follows at once if the new watch has waited 5 s or more for its headers, which can hide an outage.
 //! "No response" is a connection that failed before the headers, and not a timeout. "At once" is after 1 s by default.
 //! The budget that informers share can postpone a probe. A break that repeats a proxy's idle timeout schedules none.
 //!
 //! A probe has a cost. Each new watch waits a minute for its first bookmark, and a busy kind keeps only 75 s of
-//! history, so the cursor may expire. A broken watch without an outage therefore gets one brief attempt. If that fails,
-//! the watch resumes at once and has time for a bookmark.
+//! history, so the cursor may expire. A broken watch without an outage therefore gets one [brief](Attempt::Brief)
+//! attempt. If that fails, the watch resumes at once, and has 70 s for a bookmark before the next probe.
 
 use super::opening::LATE_HEADERS;
 use super::probe_budget::SharedProbeBudget;
@@ -46,7 +45,6 @@ const SILENCE_AFTER_FAILURE: Duration = Duration::from_secs(15);
 /// How long a probe is postponed. A healthy watch gets a bookmark sooner, and then needs none.
 const POSTPONED_FOR: Duration = Duration::from_secs(70);
 
-/// When and how the next version probe is sent.
 #[derive(Default)]
 pub(super) struct RestoreCheck {
     /// The start of the quiet period. It is moved forward by any time in which the driver did not run, the body was
@@ -55,7 +53,7 @@ pub(super) struct RestoreCheck {
     /// When the first of the consecutive watches that failed to open was sent.
     unopened_since: Option<Time>,
     after_failure: AfterFailure,
-    /// A watch has got a 5xx or no response in this quiet period. Otherwise open watches have broken at most.
+    /// A watch has got a 5xx or no response in this quiet period.
     had_outage: bool,
     /// Set while the last full probe has not returned the server's version, and nothing else has shown it.
     retry: Option<ProbeRetry>,
@@ -73,15 +71,14 @@ enum AfterFailure {
     NoProbe,
     /// The server was down. The length of that outage decides when the probe is due.
     Outage,
-    /// The probe is due this long after the next watch opens.
+    /// A watch has timed out or broken. The probe is due this long after the next watch opens.
     Delay(Duration),
     /// A brief probe has failed. The next is due [`POSTPONED_FOR`] after the next watch opens, however late that is.
     Postponed,
     /// A watch has opened since, and the probe is due at this time, even if that watch ends first.
-    At(Time, Attempt),
+    DueAt(Time, Attempt),
 }
 
-/// How long a probe may take, and what follows its failure.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Attempt {
     /// The probe has the timeouts of a list, and is repeated with backoff.
@@ -98,7 +95,6 @@ struct ProbeRetry {
     step: Duration,
 }
 
-/// What the watches have shown.
 impl RestoreCheck {
     /// Restarts the period after which a silent watch is probed, and cancels any earlier probe.
     pub(super) fn restart_quiet_period(&mut self, now: Time) {
@@ -134,10 +130,9 @@ impl RestoreCheck {
         self.after_failure = AfterFailure::Delay(SILENCE_AFTER_FAILURE);
     }
 
-    /// Records that an open watch broke after `silence`.
     pub(super) fn watch_broke(&mut self, silence: Duration) {
-        // After a long silence, the cause may be a proxy's idle timeout, which only a second break confirms.
-        // A probe restarts the silence, so a late one would delay that break, and the cursor could expire meanwhile.
+        // A long silence suggests a proxy's idle timeout, and a second break would confirm it. A probe restarts the
+        // silence, so it has to come at once, or the cursor could expire before that second break.
         let delay = if silence >= SILENCE_AFTER_FAILURE { Duration::ZERO } else { SILENCE_AFTER_FAILURE };
         self.after_failure = AfterFailure::Delay(delay);
     }
@@ -145,33 +140,35 @@ impl RestoreCheck {
     /// Fixes the time of the probe after a failure, by the table of this module. `header_delay` is how long the watch
     /// that has now opened has waited for its response headers.
     pub(super) fn watch_opened(&mut self, now: Time, header_delay: Duration) {
+        let attempt = self.attempt_after_failure(header_delay);
+        let probe_in = |delay| AfterFailure::DueAt(now + delay, attempt);
         let was_long_outage = self.unopened_since.is_some_and(|since| now.since(since) >= LONG_OUTAGE);
-        // A proxy that retries can hold a request for the whole outage. Late headers alone are only a busy server.
+        // A proxy that retries can hold a request for the whole outage.
         let may_hide_outage = header_delay >= LONG_OUTAGE;
-        let is_break_without_outage = !self.had_outage && header_delay < LATE_HEADERS && self.retry.is_none();
-        let attempt = if is_break_without_outage { Attempt::Brief } else { Attempt::Full };
         self.after_failure = match self.after_failure {
-            AfterFailure::Outage | AfterFailure::Delay(_) if may_hide_outage => AfterFailure::At(now, attempt),
-            AfterFailure::Outage if was_long_outage => AfterFailure::At(now, attempt),
-            AfterFailure::Outage => AfterFailure::At(now + SILENCE_AFTER_FAILURE, attempt),
-            AfterFailure::Delay(delay) => AfterFailure::At(now + delay, attempt),
-            AfterFailure::Postponed => AfterFailure::At(now + POSTPONED_FOR, Attempt::Full),
-            unchanged @ (AfterFailure::NoProbe | AfterFailure::At(..)) => unchanged,
+            AfterFailure::Outage if was_long_outage || may_hide_outage => probe_in(Duration::ZERO),
+            AfterFailure::Outage => probe_in(SILENCE_AFTER_FAILURE),
+            AfterFailure::Delay(_) if may_hide_outage => probe_in(Duration::ZERO),
+            AfterFailure::Delay(delay) => probe_in(delay),
+            AfterFailure::Postponed => AfterFailure::DueAt(now + POSTPONED_FOR, Attempt::Full),
+            // Late headers without a failure are only a busy server.
+            AfterFailure::NoProbe | AfterFailure::DueAt(..) => self.after_failure,
         };
-
         if let Some(since) = self.unopened_since.take() {
             self.exclude_from_quiet_period(now, since);
         }
     }
-}
 
-/// When the probe is sent, and what follows its failure.
-impl RestoreCheck {
+    fn attempt_after_failure(&self, header_delay: Duration) -> Attempt {
+        let suggests_outage = self.had_outage || header_delay >= LATE_HEADERS || self.retry.is_some();
+        if suggests_outage { Attempt::Full } else { Attempt::Brief }
+    }
+
     /// Returns when to replace a silent watch that opened at `opened_at` with a probe.
     pub(super) fn probe_at(&self, tuning: &Tuning, opened_at: Time) -> Time {
         let mut due = self.quiet_since + tuning.version_probe;
         if tuning.probes_versions() {
-            if let AfterFailure::At(at, _) = self.after_failure {
+            if let AfterFailure::DueAt(at, _) = self.after_failure {
                 due = due.min(at);
             }
             if let Some(retry) = self.retry {
@@ -187,21 +184,18 @@ impl RestoreCheck {
         self.after_failure != AfterFailure::NoProbe || self.retry.is_some()
     }
 
-    /// Returns how to send a probe that is due. Postpones it and returns `None` if it follows a failed watch, and
-    /// other informers have used up the budget.
+    /// Returns how to send a probe that is due, or `None` if it is postponed because other informers have used up the
+    /// budget. The budget applies only to the probe after a failed watch.
     pub(super) fn try_start(&mut self, now: Time, cursor: &Version) -> Option<Attempt> {
-        // At the end of the quiet period and for a retry, the budget does not apply.
-        let Some(attempt) = self.due_after_failure(now) else { return Some(Attempt::Full) };
+        let AfterFailure::DueAt(at, attempt) = self.after_failure else { return Some(Attempt::Full) };
+        if now < at {
+            return Some(Attempt::Full);
+        }
         if self.budget.as_ref().is_none_or(|budget| budget.try_start(now, cursor)) {
             return Some(attempt);
         }
-        self.after_failure = AfterFailure::At(now + POSTPONED_FOR, Attempt::Full);
+        self.after_failure = AfterFailure::DueAt(now + POSTPONED_FOR, Attempt::Full);
         None
-    }
-
-    fn due_after_failure(&self, now: Time) -> Option<Attempt> {
-        let AfterFailure::At(at, attempt) = self.after_failure else { return None };
-        (at <= now).then_some(attempt)
     }
 
     pub(super) fn brief_probe_failed(&mut self) {

@@ -34,7 +34,7 @@ pub type Probe = fn(&Value) -> Result<(), Misfit>;
 
 /// Checks whether `document` fits `T`.
 pub fn probe<T: DeserializeOwned>(document: &Value) -> Result<(), Misfit> {
-    T::deserialize(Node(document)).map(drop)
+    T::deserialize(ValueProbe(document)).map(drop)
 }
 
 /// A value that does not fit its type, or is missing.
@@ -45,30 +45,29 @@ pub struct Misfit {
     pub(crate) pointer: String,
     /// Makes an empty list or map, if the type has expected one in place of a `null`.
     pub(crate) empty_collection: Option<fn() -> Value>,
-    /// Bit n is set if segment n of the pointer is a key of a map. All values of a map have one type, so the caller
-    /// can edit them all at once.
+    /// Bit n is set if segment n of the pointer is a key of a map, as bit 1 for `/labels/app`. All values of a map have
+    /// one type, so the caller can edit them all at once.
     pub(crate) map_keys: u64,
     /// The misfit depends on a key or on the tag of an enum, so it says nothing about the other entries of a map.
     is_about_one_entry: bool,
-    /// The value is a [`MARKER`].
     pub(crate) is_marker: bool,
     /// The name in the document, if it is not a variant of its enum.
     pub(super) unknown_variant: Option<String>,
     /// What was expected in place of `unknown_variant`.
     pub(super) variants: Names,
-    /// The field names of the struct that the misfit has just been returned from. Its container takes them.
+    /// Set by a struct to its field names. If its container holds it as `status`, they become `status_fields`.
     struct_fields: Option<Names>,
     /// The field names of the document's `status`, if that is a struct and contains the misfit.
     pub(super) status_fields: Option<Names>,
 }
 
 impl Misfit {
-    /// The pointer to edit. If `pointer` ends at an object, and a member of that has the unknown variant as its value,
-    /// it is the pointer to that member.
+    /// The pointer to edit. For the unknown tag in `{"type": "New"}`, `pointer` ends at the object, and this at `type`.
     pub(super) fn locate(&self, document: &Value) -> String {
-        let mut members = document.pointer(&self.pointer).and_then(Value::as_object).into_iter().flatten();
-        let member = self.unknown_variant.as_ref().and_then(|variant| members.find(|(_, value)| *value == variant));
-        self.pointer.clone() + &member.map(|(name, _)| segment(name)).unwrap_or_default()
+        let is_unknown_tag = |value: &Value| self.unknown_variant.as_ref().is_some_and(|variant| value == variant);
+        let object = document.pointer(&self.pointer).and_then(Value::as_object);
+        let tag = object.and_then(|members| members.iter().find(|(_, value)| is_unknown_tag(value)));
+        self.pointer.clone() + &tag.map(|(name, _)| segment(name)).unwrap_or_default()
     }
 
     /// True if the misfit is the value at the pointer `root`, or a part of that value.
@@ -85,12 +84,9 @@ impl Misfit {
         self
     }
 
-    /// Records that the type of this name has failed to read `value` as a map.
     fn expected_map(mut self, value: &Value, type_name: &str) -> Self {
-        // A struct with `flatten` or a hand-written visitor reads a map too, so only the type's name shows a real one.
-        let name = type_name.split_once('<').and_then(|(path, _)| path.rsplit("::").next());
-        let is_real_map = matches!(name, Some("BTreeMap" | "HashMap" | "IndexMap"));
-        if is_real_map && !self.pointer.is_empty() && !self.is_about_one_entry {
+        let is_in_an_entry = !self.pointer.is_empty();
+        if is_in_an_entry && is_map_type(type_name) && !self.is_about_one_entry {
             self.map_keys |= 1;
         }
         self.expected_collection(value, || json!({}))
@@ -100,6 +96,12 @@ impl Misfit {
     fn expected_collection(self, value: &Value, empty: fn() -> Value) -> Self {
         if value.is_null() { Misfit { empty_collection: Some(empty), ..self } } else { self }
     }
+}
+
+/// A struct with `flatten` or a hand-written visitor reads a map too, so only the type's name shows a real one.
+fn is_map_type(type_name: &str) -> bool {
+    let name = type_name.split_once('<').and_then(|(path, _)| path.rsplit("::").next());
+    matches!(name, Some("BTreeMap" | "HashMap" | "IndexMap"))
 }
 
 /// The name as a segment of a JSON pointer, with its leading slash.
@@ -133,10 +135,9 @@ impl fmt::Display for Misfit {
 
 impl core::error::Error for Misfit {}
 
-/// Deserializes one value of the document.
-struct Node<'de>(&'de Value);
+struct ValueProbe<'de>(&'de Value);
 
-impl<'de> Deserializer<'de> for Node<'de> {
+impl<'de> Deserializer<'de> for ValueProbe<'de> {
     type Error = Misfit;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
@@ -223,7 +224,7 @@ impl<'de> SeqAccess<'de> for Items<'de> {
 
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Misfit> {
         let Some((index, item)) = self.0.next() else { return Ok(None) };
-        seed.deserialize(Node(item)).map(Some).map_err(|misfit| misfit.prepend(&index.to_string()))
+        seed.deserialize(ValueProbe(item)).map(Some).map_err(|misfit| misfit.prepend(&index.to_string()))
     }
 }
 
@@ -236,22 +237,22 @@ impl<'de> MapAccess<'de> for Members<'de> {
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Misfit> {
         let Some((name, _)) = self.0.peek() else { return Ok(None) };
         let bad_key = |_| Misfit { is_about_one_entry: true, ..Misfit::default() }.prepend(name);
-        seed.deserialize(Name(name)).map(Some).map_err(bad_key)
+        seed.deserialize(NameProbe(name)).map(Some).map_err(bad_key)
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Misfit> {
         let (name, value) = self.0.next().ok_or_else(Misfit::default)?;
-        seed.deserialize(Node(value)).map_err(|mut misfit| {
-            // An ordinary seed has no size. One with state selects the type, as for the content of an adjacently
-            // tagged enum.
-            misfit.is_about_one_entry |= size_of::<S>() > 0;
+        seed.deserialize(ValueProbe(value)).map_err(|mut misfit| {
+            // An ordinary seed is a `PhantomData`. That for the content of an adjacently tagged enum holds the tag.
+            let depends_on_tag = size_of::<S>() > 0;
+            misfit.is_about_one_entry |= depends_on_tag;
             misfit.prepend(name)
         })
     }
 }
 
 /// Deserializes the name of a member. As the key of a map, it may stand for a number, a boolean or a variant.
-struct Name<'de>(&'de str);
+struct NameProbe<'de>(&'de str);
 
 macro_rules! parse_number {
     ($($method:ident)*) => {$(
@@ -261,7 +262,7 @@ macro_rules! parse_number {
     )*};
 }
 
-impl<'de> Deserializer<'de> for Name<'de> {
+impl<'de> Deserializer<'de> for NameProbe<'de> {
     type Error = Misfit;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {

@@ -46,23 +46,25 @@ impl Needs {
     pub fn weigh(&self, denied: &BTreeSet<&Permission>, limit: Severity) -> Vec<(&Permission, Reason)> {
         let (lacking, granted): (Vec<_>, Vec<_>) = self.permissions().partition(|(it, _)| denied.contains(it));
         let granted_somewhere = BTreeSet::from_iter(granted.iter().map(|(permission, _)| &permission.access));
+        let granted_by_role = granted.iter().filter(|(permission, reason)| self.comes_from_role(permission, reason));
+        let namespaces_with_role = BTreeSet::from_iter(granted_by_role.map(|(permission, _)| &permission.namespace));
 
-        // Asking whether a namespace exists would need a permission. But a namespace takes its Role with it, and a
-        // required permission comes from that Role unless a broader one is declared.
-        let proves_role = |(permission, reason): &&(&Permission, &Reason)| {
-            is_required(reason) && !permission.broader().any(|broader| self.declared.contains_key(&broader))
-        };
-        let namespaces_with_role = BTreeSet::from_iter(granted.iter().filter(proves_role).map(|(it, _)| &it.namespace));
-
-        let cap = |Permission { namespace, access }: &Permission| {
+        let mut weighed = Vec::new();
+        for (permission, reason) in lacking {
+            let Permission { namespace, access } = permission;
             let works_for_other_tenants = self.tenants.contains(namespace) && granted_somewhere.contains(access);
-            match (works_for_other_tenants, namespaces_with_role.contains(namespace)) {
-                (true, false) => Severity::Warning,
-                (true, true) => Severity::NotReady,
-                (false, _) => limit,
-            }
-        };
-        lacking.into_iter().map(|(it, reason)| (it, reason.with_severity(reason.severity.min(cap(it))))).collect()
+            let has_role = namespaces_with_role.contains(namespace);
+            let tenant_cap = if has_role { Severity::NotReady } else { Severity::Warning };
+            let cap = if works_for_other_tenants { tenant_cap } else { limit };
+            weighed.push((permission, reason.with_severity(reason.severity.min(cap))));
+        }
+        weighed
+    }
+
+    /// True if this permission, when granted, shows that its namespace has a Role, and so still exists. To ask the
+    /// server for the namespace would need another permission.
+    fn comes_from_role(&self, permission: &Permission, reason: &Reason) -> bool {
+        is_required(reason) && !permission.broader().any(|broader| self.declared.contains_key(&broader))
     }
 
     /// The verbs whose lack would explain the `refused` requests of a running replica, and make it not ready.
@@ -76,22 +78,24 @@ impl Needs {
                 places_by_verb.entry(&permission.access).or_default().push((permission, reason));
             }
         }
+        places_by_verb.into_iter().filter_map(|(access, places)| Suspect::of(access, places, usage)).collect()
+    }
+}
 
-        let mut suspects = Vec::new();
-        for (access, places) in places_by_verb {
-            let mut elsewhere = Vec::new();
-            if !places.iter().any(|(_, reason)| is_required(reason)) {
-                let Some(request) = usage.refused.iter().find(|it| may_need(&it.access, access)) else { continue };
-                // Such a verb may be granted by a Role in only some namespaces, and then the others can work.
-                let is_cluster_wide = places.iter().any(|(permission, _)| permission.namespace.is_empty());
-                if is_cluster_wide && !request.namespace.is_empty() {
-                    elsewhere = usage.likely_grants(access);
-                }
+impl<'a> Suspect<'a> {
+    /// `None` if the verb is not required in any of the `places` where it is declared, and no parent needs it.
+    fn of(access: &Access, places: Vec<(&'a Permission, &Reason)>, usage: &Usage) -> Option<Self> {
+        let mut elsewhere = Vec::new();
+        if !places.iter().any(|(_, reason)| is_required(reason)) {
+            let refused = usage.refused.iter().find(|request| may_need(&request.access, access))?;
+            // A Role may grant such a verb in only some namespaces, and the parents in those can work.
+            let is_cluster_wide = places.iter().any(|(permission, _)| permission.namespace.is_empty());
+            if is_cluster_wide && !refused.namespace.is_empty() {
+                elsewhere = usage.likely_grants(access);
             }
-            let declared = places.into_iter().map(|(it, why)| (it, why.with_severity(Severity::NotReady))).collect();
-            suspects.push(Suspect { declared, elsewhere });
         }
-        suspects
+        let declared = places.into_iter().map(|(place, why)| (place, why.with_severity(Severity::NotReady))).collect();
+        Some(Suspect { declared, elsewhere })
     }
 }
 
@@ -110,7 +114,7 @@ impl Usage {
     }
 }
 
-/// True if a replica is not ready without the permission that is declared for this reason.
+/// True if a replica is not ready without the permission.
 fn is_required(reason: &Reason) -> bool {
     reason.severity > Severity::Warning
 }

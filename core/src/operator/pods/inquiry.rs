@@ -6,9 +6,9 @@
 //!             └───── back off ◄─────┴────────────────────────────────────────────────────────────────┘
 //! ```
 //!
-//! The caller sends the requests. It calls [`delay`](Inquiry::delay) until that returns `None`, sends the list that
-//! [`events_of`](Inquiry::events_of) selects, and passes the items to [`listed`](Inquiry::listed). Then it calls
-//! [`limit_events`](Inquiry::limit_events), because lists of Events have a second, stricter rate limit.
+//! The caller sends the requests. [`delay`](Inquiry::delay) says when, [`events_of`](Inquiry::events_of) says what to
+//! list, and [`listed`](Inquiry::listed) reads the response. All lists share one rate limit, in which a workload may
+//! *reserve* a time. Lists of Events also take *turns*, so [`limit_events`](Inquiry::limit_events) follows `listed`.
 
 use super::cause::{Cause, Evidence};
 use super::event_turns::EventTicket;
@@ -46,21 +46,25 @@ pub(crate) struct Inquiry {
 
     /// Of the workload's uid and generation. A change starts a new inquiry.
     spec_hash: u64,
-    /// Of the workload's resource version.
-    version_hash: u64,
+    resource_version_hash: u64,
     /// `None` while the workload is ready.
     unready_since: Option<Time>,
 
     /// The earliest time of the next request.
     due: Time,
-    /// The rate limit has reserved the time `due` for this workload, so that time must not move.
-    is_queued: bool,
-    /// The last reconcile has set a timer for the next request.
-    is_scheduled: bool,
-    /// If set, the next request lists the Events about this cause, and not the Pods.
-    needs_events: Option<Box<Cause>>,
+    /// The rate limit has reserved `due` for this workload, so that time must not move.
+    is_due_reserved: bool,
+    has_timer: bool,
+    next_list: NextList,
     /// This workload's place in the line for a list of Events.
     events_ticket: Option<EventTicket>,
+}
+
+#[derive(Default)]
+enum NextList {
+    #[default]
+    Pods,
+    EventsAbout(Box<Cause>),
 }
 
 impl Inquiry {
@@ -70,65 +74,63 @@ impl Inquiry {
         FieldMask(&[("uid", FieldMask::ALL), ("generation", FieldMask::ALL), ("resourceVersion", FieldMask::ALL)]),
     )]);
 
-    /// Records that the workload with this `metadata` is not ready.
     pub(crate) fn unready(&mut self, now: Time, metadata: MetadataView<'_>) {
         let spec_hash = FixedState::default().hash_one((metadata.uid(), metadata.generation()));
-        let version_hash = FixedState::default().hash_one(metadata.resource_version());
+        let resource_version_hash = FixedState::default().hash_one(metadata.resource_version());
         if spec_hash != self.spec_hash {
             *self = Inquiry { spec_hash, due: now + FIRST_DELAY, ..Inquiry::default() };
-        } else if version_hash != self.version_hash && !self.is_queued {
+        } else if resource_version_hash != self.resource_version_hash && !self.is_due_reserved {
             self.due = self.due.min(now + DELAY_AFTER_CHANGE);
         }
-        self.version_hash = version_hash;
+        self.resource_version_hash = resource_version_hash;
         self.unready_since.get_or_insert(now);
     }
 
     /// True if this version of the workload was recorded as [unready](Self::unready).
     pub(crate) fn is_about(&self, version: Option<&str>) -> bool {
-        self.unready_since.is_some() && self.version_hash == FixedState::default().hash_one(version)
+        self.unready_since.is_some() && self.resource_version_hash == FixedState::default().hash_one(version)
     }
 
     /// True if a timer is set for the next request. When it fires, that request may be sent without a reconcile.
     pub(crate) fn is_scheduled(&self) -> bool {
-        self.is_scheduled
+        self.has_timer
     }
 
     /// Forgets the timer as a reconcile ends. If that still polls this workload, it calls [`delay`](Self::delay) again.
     pub(crate) fn unschedule(&mut self) {
-        self.is_scheduled = false;
+        self.has_timer = false;
     }
 
     pub(crate) fn has_news(&self) -> bool {
         self.has_news
     }
 
-    /// Returns true once after `message` has changed.
     pub(crate) fn take_news(&mut self) -> bool {
         mem::take(&mut self.has_news)
     }
 
-    /// Records that the workload is ready, and forgets the cause.
     pub(crate) fn ready(&mut self) {
         // A Pod in a crash loop is ready at times too. So after a known cause, a relapse is listed at once, unless
         // the rate limit has reserved a time.
         let had_cause = !self.message.is_empty();
-        let due = if had_cause && !self.is_queued { Time::ZERO } else { self.due };
-        *self = Inquiry { spec_hash: self.spec_hash, due, is_queued: self.is_queued, ..Inquiry::default() };
+        let due = if had_cause && !self.is_due_reserved { Time::ZERO } else { self.due };
+        *self = Inquiry { spec_hash: self.spec_hash, due, is_due_reserved: self.is_due_reserved, ..Inquiry::default() };
     }
 
     /// Returns the delay until the next request, for which the caller sets a timer. `None` means to send it now.
     pub(crate) fn delay(&mut self, now: Time, pace: &dyn SharedPace) -> Option<Duration> {
-        self.is_scheduled = true;
+        self.has_timer = true;
         if now < self.due {
             return Some(self.due.since(now));
         }
-        match pace.request(self.is_queued.then(|| now.since(self.due))) {
+        let since_reservation = self.is_due_reserved.then(|| now.since(self.due));
+        match pace.request(since_reservation) {
             Permit::Granted => {
-                self.is_queued = false;
+                self.is_due_reserved = false;
                 None
             }
             Permit::Queued(delay) => {
-                self.is_queued = true;
+                self.is_due_reserved = true;
                 self.due = now + delay;
                 Some(delay)
             }
@@ -138,19 +140,20 @@ impl Inquiry {
 
     /// The uid of the object whose Events are listed next. `None` means the Pods.
     pub(crate) fn events_of(&self) -> Option<&str> {
-        Some(&self.needs_events.as_ref()?.events.as_ref()?.uid)
+        let NextList::EventsAbout(cause) = &self.next_list else { return None };
+        Some(&cause.events.as_ref()?.uid)
     }
 
     /// Reads the response to the list of Pods or Events. `items` is `None` if the operator may not list them.
     pub(crate) fn listed(&mut self, clocks: Clocks, workload: Workload<'_>, items: Option<&[Value]>) {
         let earlier = self.message.clone();
-        match (self.needs_events.take(), items) {
-            (Some(cause), events) => self.read_events(*cause, events.unwrap_or_default()),
-            (None, Some(pods)) => self.read_pods(workload, pods, clocks.unix.as_secs()),
-            (None, None) => self.message.clear(),
+        match (mem::take(&mut self.next_list), items) {
+            (NextList::EventsAbout(cause), events) => self.read_events(*cause, events.unwrap_or_default()),
+            (NextList::Pods, Some(pods)) => self.read_pods(workload, pods, clocks.unix.as_secs()),
+            (NextList::Pods, None) => self.message.clear(),
         }
         self.has_news |= self.message != earlier;
-        if self.needs_events.is_none() {
+        if matches!(self.next_list, NextList::Pods) {
             self.back_off(clocks.now);
         }
     }
@@ -158,7 +161,7 @@ impl Inquiry {
     /// Skips the list of Events that the [listed](Self::listed) Pods call for, unless it is this workload's turn. The
     /// known cause stays, and the Pods are polled meanwhile.
     pub(crate) fn limit_events(&mut self, now: Time, pace: &dyn SharedPace) {
-        if self.needs_events.is_none() {
+        if matches!(self.next_list, NextList::Pods) {
             self.events_ticket = None;
         } else if let Some(delay) = pace.request_events(self.events_ticket.get_or_insert_default()) {
             self.back_off(now);
@@ -170,10 +173,9 @@ impl Inquiry {
     /// Schedules the next list of Pods. The delay grows with the time for which the workload has not been ready.
     pub(crate) fn back_off(&mut self, now: Time) {
         let elapsed = now.since(self.unready_since.unwrap_or(now)).max(FIRST_DELAY);
-        let has_cause = !self.message.is_empty();
-        self.due =
-            now + if has_cause { MAX_DELAY_WITH_CAUSE.min(elapsed) } else { MAX_DELAY_WITHOUT_CAUSE.min(elapsed / 2) };
-        self.needs_events = None;
+        let without_cause = MAX_DELAY_WITHOUT_CAUSE.min(elapsed / 2);
+        self.due = now + if self.message.is_empty() { without_cause } else { MAX_DELAY_WITH_CAUSE.min(elapsed) };
+        self.next_list = NextList::Pods;
     }
 
     /// True if the Pods of this version of the workload are being polled, and none was stuck.
@@ -186,17 +188,19 @@ impl Inquiry {
     fn read_pods(&mut self, workload: Workload<'_>, pods: &[Value], unix_seconds: u64) {
         self.has_stuck_pod = StuckPod::find(workload.object, pods).is_some();
 
-        // The strongest evidence is first. A cause that is only suspected is not reported before an Event confirms it.
-        let causes = causes(workload, pods, unix_seconds);
-        let reported = causes.iter().position(|cause| cause.is_reported(&cause.detail, &self.message));
-        if reported.is_none() {
-            let certain = causes.first().filter(|cause| cause.evidence == Evidence::Certain);
-            self.message = certain.map(Cause::message).unwrap_or_default();
-        }
-
-        let chosen = causes.into_iter().nth(reported.unwrap_or(0));
-        let may_have_events = |cause: &Cause| cause.events.is_some() && cause.evidence != Evidence::Past;
-        self.needs_events = chosen.filter(may_have_events).map(Box::new);
+        let mut causes = causes(workload, pods, unix_seconds);
+        let chosen = match causes.iter().position(|cause| cause.is_reported(&cause.detail, &self.message)) {
+            Some(reported) => Some(causes.swap_remove(reported)),
+            None => {
+                // The strongest evidence is first. A cause that is only suspected waits for an Event to confirm it.
+                let strongest = causes.into_iter().next();
+                let certain = strongest.as_ref().filter(|cause| cause.evidence == Evidence::Certain);
+                self.message = certain.map(Cause::message).unwrap_or_default();
+                strongest
+            }
+        };
+        let with_events = chosen.filter(|cause| cause.events.is_some() && cause.evidence != Evidence::Past);
+        self.next_list = with_events.map_or(NextList::Pods, |cause| NextList::EventsAbout(Box::new(cause)));
     }
 
     /// Reports `cause` with the words of its latest Event, unless the message already has those of one of its Events.

@@ -2,19 +2,19 @@
 //!
 //! A database stores its password in its volume. If the operator generates another password for an old volume, the
 //! database rejects it. So if the controller watches PersistentVolumeClaims, the request that creates a create-only
-//! Secret also stores the annotation [`Generated`], and [`NewSecret::judge`] compares that with a claim. The first row
-//! that applies decides:
+//! Secret also stores the annotation [`Generated`], and [`NewSecret::judge`] compares that with a claim.
+//!
+//! A *password* is a Secret without a controlling owner, which outlives its parent as the claim does. A Secret's
+//! *predecessors* are those that were in use when it was generated. The first row that applies decides:
 //!
 //! | The Secret | Finding |
 //! |---|---|
 //! | has no annotation, or is older than the claim | none |
 //! | is a password, and a predecessor is no longer required, as after a rename | `Replaces` |
 //! | is a password, and was generated again after a loss | `InheritsClaim` |
-//! | is a password, and the claim is older than the parent and has come without its old password | `InheritsClaim` |
+//! | is a password, the claim is older than the parent, and no predecessor can be the claim's password | `InheritsClaim` |
 //! | was generated again after a loss, or more than a minute after the claim | `Added` |
 //! | is any other | none |
-//!
-//! A Secret counts as a password if it has no controlling owner, and so outlives its parent as the claim does.
 
 use super::claim::Claim;
 use crate::escape::ShellWord;
@@ -54,9 +54,8 @@ const MAX_PREDECESSORS: usize = 16;
 pub(crate) struct Generated {
     pub(crate) at: u64,
     pub(crate) parent_created: u64,
-    /// The Secrets that it may replace: the other create-only Secrets that the parent's StatefulSets required then.
-    /// If that reconcile had changed a StatefulSet already, those that it had not wanted so far count too.
-    /// Its own name is among them if it was generated again after a loss.
+    /// The create-only Secrets that the parent's StatefulSets required then. They include its own name after a loss.
+    /// If a StatefulSet had been changed already, they also include those that the reconcile had not wanted yet.
     pub(crate) predecessors: Vec<String>,
 }
 
@@ -82,11 +81,11 @@ impl Generated {
         self.predecessors.iter().any(|name| secret.has_name(name))
     }
 
-    /// True if the Secret `other` was in use before this one, and is old enough to be the password of `claim`.
-    fn follows_old_password(&self, other: MetadataView<'_>, claim: &Claim) -> bool {
-        let is_old = |other: Generated| other.at <= claim.created || other.at < self.parent_created;
+    /// True if the Secret `other` is a predecessor, and old enough to be the password of `claim`.
+    fn may_be_old_password(&self, other: MetadataView<'_>, claim: &Claim) -> bool {
+        let predates_claim_or_parent = |other: Generated| other.at <= claim.created || other.at < self.parent_created;
         // A Secret without the annotation predates that format, or a user has accepted it.
-        self.has_predecessor(other) && Generated::read(other).is_none_or(is_old)
+        self.has_predecessor(other) && Generated::read(other).is_none_or(predates_claim_or_parent)
     }
 }
 
@@ -118,15 +117,16 @@ impl NewSecret {
         let is_password = secret.controller().is_none();
         let was_lost = generated.has_predecessor(secret);
         let is_claim_inherited = claim.created < generated.parent_created;
-        let has_old_password = neighbours.iter().any(|other| generated.follows_old_password(metadata(other), claim));
+        let has_old_password = neighbours.iter().any(|other| generated.may_be_old_password(metadata(other), claim));
         let replaced = generated.predecessors.into_iter().find(|name| !is_required(name));
+        let is_old_password_missing = was_lost || (is_claim_inherited && !has_old_password);
 
-        match replaced {
-            Some(old) if is_password => Some(NewSecret::Replaces(old)),
-            None if is_password && was_lost => Some(NewSecret::InheritsClaim),
-            None if is_password && is_claim_inherited && !has_old_password => Some(NewSecret::InheritsClaim),
-            Some(_) | None if was_lost || seconds_after_claim > SAME_CREATION_SECONDS => Some(NewSecret::Added),
-            Some(_) | None => None,
+        if is_password && replaced.is_some() {
+            replaced.map(NewSecret::Replaces)
+        } else if is_password && is_old_password_missing {
+            Some(NewSecret::InheritsClaim)
+        } else {
+            (was_lost || seconds_after_claim > SAME_CREATION_SECONDS).then_some(NewSecret::Added)
         }
     }
 

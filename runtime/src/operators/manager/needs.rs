@@ -70,7 +70,7 @@ impl ManagerShared {
 
     /// True while the server rejects the credentials.
     pub(super) fn is_rejected(&self) -> bool {
-        self.check.get().is_some_and(|check| check.is_rejected.load(Ordering::SeqCst))
+        self.check.get().is_some_and(|check| check.has_bad_credentials.load(Ordering::SeqCst))
     }
 
     /// The first error of the last check.

@@ -58,10 +58,8 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Changes the options of a manager.
 type AdjustOptions = Arc<dyn Fn(ManagerOptions) -> ManagerOptions + Send + Sync>;
 
-/// Changes the configuration that `main` has loaded.
 type AdjustConfig = Arc<dyn Fn(Config) -> Config + Send + Sync>;
 
 /// An operator without its controllers. The adapters' `Operator` documents the fields.

@@ -6,8 +6,7 @@
 //!
 //! A replica that cannot work stays out of the group, so that its shards go to the others:
 //!
-//! - It is *yielding* while it lacks a permission or a CRD, has no election for its member Lease yet, and no list has
-//!   shown that it is alone.
+//! - It is *yielding* if it lacks a permission or a CRD before it has tried to join, unless a list shows it is alone.
 //! - It is *withdrawn* if no shard has synced here and the sources of one keep failing, until those sync.
 
 use super::host::{ManagedFactory, ShardHost};
@@ -54,7 +53,6 @@ pub(crate) struct ShardStatus {
     pub(crate) error: Option<String>,
 }
 
-/// The shards of one controller in this replica, and the member Lease that announces the replica.
 pub(crate) struct ShardGroup {
     host: Box<dyn ShardHost>,
     poller: Arc<LeasePoller>,
@@ -65,8 +63,7 @@ pub(crate) struct ShardGroup {
     slots: BTreeMap<u16, Slot>,
     /// The election for the member Lease.
     member: Option<Arc<Elector>>,
-    /// The member Lease has been acquired.
-    has_joined: bool,
+    has_member_lease: bool,
     is_yielding: bool,
     /// The server has shown that this replica may list and update the Leases. Stays true through later outages.
     has_lease_permissions: bool,
@@ -79,7 +76,7 @@ pub(crate) struct ShardGroup {
 enum Ability {
     Unknown,
     /// It has joined the group and got no shard, so it cannot find out.
-    Untested,
+    Untestable,
     /// A shard has synced here. Stays so through later outages.
     Proven,
     /// It has left the group. The factory of the failed shard keeps trying to sync, and then this becomes `Unknown`.
@@ -113,7 +110,7 @@ impl ShardGroup {
             slots: BTreeMap::new(),
             member: None,
             is_yielding: false,
-            has_joined: false,
+            has_member_lease: false,
             has_lease_permissions: false,
             ability: Ability::Unknown,
             listed_at: Time::ZERO,
@@ -131,30 +128,11 @@ impl ShardGroup {
         if !mem::replace(&mut self.has_spawned_poller, true) {
             self.host.spawn_poller(Arc::clone(&self.poller));
         }
+        self.update_membership(factory, has_failed_check);
 
-        // Join, unless the replica has to stay out.
-        if self.withdrawal().is_some_and(Withdrawal::poll_end) {
-            self.ability = Ability::Unknown;
-            self.member.take_if(|member| member.has_ended());
-        }
-        self.is_yielding = has_failed_check && self.member.is_none() && !is_alone(&self.poller.assignment.lock());
-        let stays_out = self.is_withdrawn() || self.is_yielding;
-        if !stays_out {
-            self.join(factory);
-        }
-
-        // Read the last list of the Leases.
-        let assignment = self.poller.assignment.lock();
-        let is_new_list = mem::replace(&mut self.listed_at, assignment.listed_at()) != assignment.listed_at();
-        let mut assigned = self.shards.clone();
-        assigned.retain(|shard| assignment.is_assigned(*shard) && !stays_out);
-        let is_listed = self.member.as_ref().is_some_and(|member| assignment.holder(member.key().name()).is_some());
-        drop(assignment);
-        if matches!(self.ability, Ability::Unknown) && is_listed && assigned.is_empty() {
-            self.ability = Ability::Untested;
-        }
-        let may_list = self.listed_at > Time::ZERO;
-        self.has_lease_permissions |= may_list && self.member.as_ref().is_some_and(|member| member.can_take_part());
+        let earlier_list = self.listed_at;
+        let assigned = self.read_assignment();
+        let is_new_list = self.listed_at != earlier_list;
 
         // Hand over the shards that are no longer assigned, and forget those that have ended.
         let now = || factory.clock().now();
@@ -173,7 +151,7 @@ impl ShardGroup {
                 self.slots.insert(shard.index(), Slot::new(shard, elector, factory.rejoins));
                 continue;
             };
-            // These Leases have no watch, so the list reports an empty holder. The candidate then tries at once.
+            // These Leases have no watch, so the list stands in. An empty holder makes the candidate try at once.
             if is_new_list && self.poller.assignment.lock().is_released(slot.elector.key().name()) {
                 slot.elector.handle(Input::Watched(""));
             }
@@ -181,12 +159,43 @@ impl ShardGroup {
         }
     }
 
-    /// True once a shard has synced in this replica, or the group has no shard for it.
-    pub(crate) fn can_work(&self) -> bool {
-        matches!(self.ability, Ability::Untested | Ability::Proven)
+    fn update_membership(&mut self, factory: &FactoryCore, has_failed_check: bool) {
+        if self.withdrawal().is_some_and(Withdrawal::poll_end) {
+            self.ability = Ability::Unknown;
+            self.member.take_if(|member| member.has_ended());
+        }
+        self.is_yielding = has_failed_check && self.member.is_none() && !is_alone(&self.poller.assignment.lock());
+        if !self.stays_out() {
+            self.join(factory);
+        }
     }
 
-    /// True while the replica stays out of the group, because the controller's sources cannot sync.
+    fn stays_out(&self) -> bool {
+        self.is_withdrawn() || self.is_yielding
+    }
+
+    /// Returns this replica's shards in the last list of the Leases, and notes what that list shows about the replica.
+    fn read_assignment(&mut self) -> Vec<Shard> {
+        let assignment = self.poller.assignment.lock();
+        self.listed_at = assignment.listed_at();
+        let mut assigned = self.shards.clone();
+        assigned.retain(|shard| assignment.is_assigned(*shard) && !self.stays_out());
+        let is_member = self.member.as_ref().is_some_and(|member| assignment.holder(member.key().name()).is_some());
+        drop(assignment);
+
+        if matches!(self.ability, Ability::Unknown) && is_member && assigned.is_empty() {
+            self.ability = Ability::Untestable;
+        }
+        let has_listed = self.listed_at > Time::ZERO;
+        self.has_lease_permissions |= has_listed && self.member.as_ref().is_some_and(|member| member.can_take_part());
+        assigned
+    }
+
+    /// True once a shard has synced in this replica, or the group has no shard for it.
+    pub(crate) fn can_work(&self) -> bool {
+        matches!(self.ability, Ability::Untestable | Ability::Proven)
+    }
+
     pub(crate) fn is_withdrawn(&self) -> bool {
         self.withdrawal().is_some()
     }
@@ -194,7 +203,7 @@ impl ShardGroup {
     fn withdrawal(&self) -> Option<&Withdrawal> {
         match &self.ability {
             Ability::Withdrawn(withdrawal) => Some(withdrawal),
-            Ability::Unknown | Ability::Untested | Ability::Proven => None,
+            Ability::Unknown | Ability::Untestable | Ability::Proven => None,
         }
     }
 
@@ -240,8 +249,8 @@ impl ShardGroup {
     fn join(&mut self, factory: &FactoryCore) {
         match self.member.as_ref().map(|member| member.check()) {
             // The Lease is acquired. The replica gets its shards from the first list that has it.
-            Some(Ok(Some(_expiry))) if !self.has_joined => {
-                self.has_joined = true;
+            Some(Ok(Some(_expiry))) if !self.has_member_lease => {
+                self.has_member_lease = true;
                 self.poller.list_now();
             }
             Some(Ok(_)) => {}
@@ -254,7 +263,7 @@ impl ShardGroup {
                     candidate = candidate.checking_permission();
                 }
                 self.member = Some(self.campaign(candidate));
-                self.has_joined = false;
+                self.has_member_lease = false;
             }
         }
     }
@@ -283,7 +292,6 @@ impl ShardGroup {
         });
     }
 
-    /// Cancels all work and leaves the Leases to expire.
     pub(crate) fn abort(&mut self, now: Time) {
         self.stop_polling();
         if let Some(member) = &self.member {
@@ -321,7 +329,6 @@ impl ShardGroup {
         self.slots.values().flat_map(|slot| &slot.factory).chain(withdrawn)
     }
 
-    /// Supervises every shard, and returns the first failure.
     pub(crate) fn supervise(&mut self, now: Time, limits: SyncLimits, has_failed_check: bool) -> Option<ShardFailure> {
         self.test_ability(now, limits);
         // While the check of needs fails, the sync timeout of a withdrawn replica starts over. The cause is known and
@@ -335,7 +342,6 @@ impl ShardGroup {
         self.slots.values_mut().find_map(|slot| slot.supervise(now, limits))
     }
 
-    /// Describes the state of each shard, for the status page.
     pub(crate) fn statuses(&self) -> impl Iterator<Item = ShardStatus> {
         let group_error = self.poller.list_error.lock().clone().or_else(|| self.member.as_ref()?.last_error());
         self.shards.iter().map(move |shard| {
@@ -349,19 +355,10 @@ impl ShardGroup {
             let error = slot.and_then(|slot| slot.elector.last_error()).or_else(|| group_error.clone());
             let assignment = self.poller.assignment.lock();
             let holder = assignment.holder(&assignment.shard_lease(*shard)).map(String::from);
-            let elsewhere_at = (slot.is_none() && holder.is_some() && self.has_joined).then_some(self.listed_at);
+            let elsewhere_at = (slot.is_none() && holder.is_some() && self.has_member_lease).then_some(self.listed_at);
             let group = self.key().clone();
-            let index = shard.index();
-            ShardStatus {
-                group,
-                index,
-                holder,
-                state,
-                is_running,
-                can_take_part: self.has_lease_permissions,
-                elsewhere_at,
-                error,
-            }
+            let can_take_part = self.has_lease_permissions;
+            ShardStatus { group, index: shard.index(), holder, state, is_running, can_take_part, elsewhere_at, error }
         })
     }
 }

@@ -11,7 +11,8 @@
 //! That list must show that no replica holds a shard of other settings, such as another number of shards, because its
 //! objects could overlap with ours. A [`Barrier`] then holds the controllers until the caches have caught up.
 //!
-//! The shard can end from any step. The core's [`Term`] decides how, and `perform` carries out its actions.
+//! These steps count only while the core's [`Term`] is `Open`. It leaves that state for a handover, a lost Lease or an
+//! abort, and then decides how the shard ends. `perform` carries out its actions.
 
 use super::host::{ManagedFactory, ShardHost};
 use super::poller::LeasePoller;
@@ -19,6 +20,7 @@ use super::sources::{can_any_controller_run, unsynced_informers, unsynced_source
 use super::withdrawal::Withdrawal;
 use crate::controller::{Barrier, SyncLimits};
 use crate::error::Lagging;
+use crate::factory::FactoryCore;
 use crate::informer::Round;
 use crate::leader::Elector;
 use crate::sync::Arc;
@@ -28,7 +30,6 @@ use informer_core::leader::Input;
 use informer_core::selector::Shard;
 use informer_core::time::{Duration, Time};
 
-/// Why a replica cannot keep running a shard.
 pub(crate) enum ShardFailure {
     /// The shard's informer has died, or it or another source did not sync.
     Informer(Lagging),
@@ -37,7 +38,6 @@ pub(crate) enum ShardFailure {
     Stuck(Arc<Elector>),
 }
 
-/// One shard's election, and the factory that runs the shard while its Lease is held.
 pub(super) struct Slot {
     pub(super) shard: Shard,
     pub(super) elector: Arc<Elector>,
@@ -49,7 +49,6 @@ pub(super) struct Slot {
     is_fence_open: Arc<AtomicBool>,
 }
 
-/// How far a shard has come with starting. It counts only in `TermState::Open`, before the shard begins to end.
 enum ShardStartup {
     Campaigning,
     Acquired { at: Time },
@@ -68,7 +67,6 @@ impl Slot {
         }
     }
 
-    /// Takes the next step towards `Running`, if the Lease is held.
     pub(super) fn advance_startup(&mut self, now: impl Fn() -> Time, poller: &LeasePoller, host: &dyn ShardHost) {
         if self.term.state() != TermState::Open || !self.elector.is_leader() {
             return;
@@ -81,20 +79,25 @@ impl Slot {
                 poller.list_now();
             }
             ShardStartup::Acquired { at } if may_start(at) => {
-                let elector = Arc::clone(&self.elector);
-                let is_fence_open = Arc::clone(&self.is_fence_open);
-                let is_held = move || is_fence_open.load(Ordering::Acquire) && elector.is_leader();
-                // The caches must catch up to this moment. It precedes the start, so the shard's first list suffices.
-                let round = Round::now();
-                self.is_fence_open.store(true, Ordering::Release);
-                // After a lost Lease, the factory still exists, and `open_fence` wakes its workers.
-                let factory = self.factory.get_or_insert_with(|| host.start_shard(self.shard, Arc::new(is_held)));
-                let barrier = Barrier::new(factory.core(), round);
-                self.open_fence();
+                let barrier = self.start(host);
                 self.startup = ShardStartup::Running { since: now(), barrier };
             }
             ShardStartup::Acquired { .. } | ShardStartup::Running { .. } => {}
         }
+    }
+
+    /// Starts the shard's factory with an open fence, or wakes the one that has stayed after a lost Lease.
+    fn start(&mut self, host: &dyn ShardHost) -> Barrier {
+        let elector = Arc::clone(&self.elector);
+        let is_fence_open = Arc::clone(&self.is_fence_open);
+        let may_run = move || is_fence_open.load(Ordering::Acquire) && elector.is_leader();
+        // The caches must catch up to this moment. It precedes the start, so the shard's first list suffices.
+        let round = Round::now();
+        self.is_fence_open.store(true, Ordering::Release);
+        let factory = self.factory.get_or_insert_with(|| host.start_shard(self.shard, Arc::new(may_run)));
+        let barrier = Barrier::new(factory.core(), round);
+        self.open_fence_and_wake();
+        barrier
     }
 
     /// Lets the shard's controllers run once the caches have caught up. Returns a failure if an informer has died, or
@@ -104,13 +107,15 @@ impl Slot {
         if self.term.is_overdue(now) {
             return Some(ShardFailure::Stuck(Arc::clone(&self.elector)));
         }
-        let (TermState::Open, ShardStartup::Running { since, barrier }) = (self.term.state(), &mut self.startup) else {
-            return None;
-        };
-        let is_late = limits.is_late(now.since(*since));
+        let is_late = limits.is_late(now.since(self.running_since()?));
+        let ShardStartup::Running { barrier, .. } = &mut self.startup else { return None };
         let failed = unsynced_informers(factory).find(|informer| informer.dead || is_late);
         let behind = barrier.poll(factory, limits).err();
         failed.map(ShardFailure::Informer).or(behind.map(ShardFailure::CachesBehind))
+    }
+
+    fn core(&self) -> Option<&FactoryCore> {
+        self.factory.as_ref().map(|factory| factory.core())
     }
 
     /// When the shard started, if it has and is not ending.
@@ -124,10 +129,11 @@ impl Slot {
     /// True if the shard is running and its informers have synced. With `independent_controllers`, the sources of one
     /// controller are enough.
     pub(super) fn can_work(&self, limits: SyncLimits) -> bool {
-        let (Some(_), Some(factory)) = (self.running_since(), &self.factory) else { return false };
-        match limits.holds_controllers {
-            true => can_any_controller_run(factory.core()),
-            false => unsynced_informers(factory.core()).next().is_none(),
+        let Some(factory) = self.running_since().and(self.core()) else { return false };
+        if limits.holds_controllers {
+            can_any_controller_run(factory)
+        } else {
+            unsynced_informers(factory).next().is_none()
         }
     }
 
@@ -142,15 +148,14 @@ impl Slot {
         self.close_fence();
         // A controller may have started before the fence closed.
         if can_any_controller_run(factory) {
-            self.open_fence();
+            self.open_fence_and_wake();
             return None;
         }
         self.startup = ShardStartup::Campaigning;
         Some(Withdrawal { factory: self.factory.take()?, since })
     }
 
-    /// Opens the fence, and wakes the workers that wait for that.
-    fn open_fence(&self) {
+    fn open_fence_and_wake(&self) {
         self.is_fence_open.store(true, Ordering::Release);
         if let Some(factory) = &self.factory {
             factory.core().wake_controllers();
@@ -163,8 +168,7 @@ impl Slot {
 
     /// True if the shard has a factory whose barrier still holds the controllers, or that has an unsynced source.
     fn is_catching_up(&self) -> bool {
-        let factory = self.factory.as_ref().map(|factory| factory.core());
-        factory.is_some_and(|factory| !factory.is_fresh() || unsynced_source(factory).is_some())
+        self.core().is_some_and(|factory| !factory.is_fresh() || unsynced_source(factory).is_some())
     }
 
     /// True if the shard's controllers may reconcile.
@@ -195,7 +199,6 @@ impl Slot {
         self.term.leave(now, timeout);
     }
 
-    /// Cancels the reconciles and refuses their writes.
     pub(super) fn abort(&mut self, now: Time) {
         if let Some(action) = self.term.abort(now) {
             self.perform(action);
@@ -209,8 +212,8 @@ impl Slot {
         {
             self.perform(action);
         }
-        if let (TermState::Draining { .. }, Some(factory)) = (self.term.state(), &self.factory) {
-            for controller in factory.core().controllers() {
+        if let (TermState::Draining { .. }, Some(factory)) = (self.term.state(), self.core()) {
+            for controller in factory.controllers() {
                 controller.stop();
             }
         }
@@ -223,19 +226,18 @@ impl Slot {
         self.term.state() == TermState::Ended && self.elector.has_ended()
     }
 
-    /// How much of the shard still runs: `Idle` if only its informers do, and nothing has asked them to stop.
+    /// How much of the shard still runs. `Idle` means that only its informers do.
     fn activity(&self) -> Activity {
-        let Some(factory) = self.factory.as_ref().map(|factory| factory.core()) else { return Activity::Stopped };
+        let Some(factory) = self.core() else { return Activity::Stopped };
         if matches!(self.term.state(), TermState::Cancelling { .. }) {
-            // The controllers stay, and the closed fence keeps them from starting a reconcile.
-            if factory.running_reconcile().is_some() { Activity::Busy } else { Activity::Idle }
-        } else if factory.has_stopped() {
-            Activity::Stopped
-        } else if !factory.is_stopping() && factory.controllers().iter().all(|controller| controller.is_stopped()) {
-            Activity::Idle
-        } else {
-            Activity::Busy
+            // The controllers stay for the next term, and the closed fence keeps them from starting a reconcile.
+            return if factory.running_reconcile().is_some() { Activity::Busy } else { Activity::Idle };
         }
+        if factory.has_stopped() {
+            return Activity::Stopped;
+        }
+        let is_busy = factory.is_stopping() || factory.controllers().iter().any(|controller| !controller.is_stopped());
+        if is_busy { Activity::Busy } else { Activity::Idle }
     }
 
     fn perform(&mut self, action: TermAction) {

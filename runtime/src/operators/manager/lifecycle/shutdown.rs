@@ -13,7 +13,7 @@
 //!
 //! The stages share the shutdown timeout. Each gets at least [`ABORT_TIMEOUT`], so that one stuck task does not make
 //! the later ones fail too. A drain's `LeaderWork` gets that minimum only if a leader task is running.
-//! The core's `Term` decides when to abort, and whether the Lease is released.
+//! The core's `Term` ends `LeaderWork` and `Informers`, decides when to abort, and whether the Lease is released.
 
 use super::{ManagerCore, ManagerPhase, ManagerStep, POLL_INTERVAL};
 use crate::guard;
@@ -27,7 +27,6 @@ use informer_core::leader::Input;
 use std::mem;
 use std::time::Instant;
 
-/// A shutdown in progress.
 #[derive(Clone, Copy)]
 pub(super) struct Shutdown {
     stage: ShutdownStage,
@@ -89,47 +88,48 @@ impl ManagerCore {
         if let Some(error) = failure {
             self.fail(error);
         }
-        let wait = Some(ManagerStep::Wait(seen, Some(now + POLL_INTERVAL)));
+        let wait = ManagerStep::Wait(seen, Some(now + POLL_INTERVAL));
         if self.waits_for_tasks_or_elections(stage, now) {
-            return wait;
+            return Some(wait);
         }
 
-        // The term watches the leader's work and the informers. Its decisions override the order of the stages.
-        let activity = self.stop_leader_work(stage);
+        let activity = if self.stop_leader_work() { self.activity_after_work(stage) } else { Activity::Busy };
         let time = self.time();
         let action = self.term.poll(time, activity);
         let is_abort_overdue = self.term.is_overdue(time);
         if stage == ShutdownStage::Informers && (is_abort_overdue || action == Some(TermAction::Abort)) {
             self.handle.factory().report_stuck_handlers();
         }
-        let has_work_ended = match action {
-            Some(TermAction::Abort) => return self.abort_after_timeout(stage, now),
-            Some(TermAction::Release) => return self.give_up_lease(Input::Release, deadline),
-            Some(TermAction::Abandon) => return self.give_up_lease(Input::Abandon, deadline),
-            Some(TermAction::StopInformers) => true,
-            Some(TermAction::Cancel | TermAction::Rejoin) | None => false,
-        };
-
-        let until = deadline.max(now + ABORT_TIMEOUT);
-        match stage {
-            ShutdownStage::LeaderWork if has_work_ended => {
-                self.enter(ShutdownStage::AfterSyncTasks { until }, deadline)
+        match action {
+            Some(TermAction::Abort) => self.abort_after_timeout(stage, now),
+            Some(TermAction::Release) => self.give_up_lease(Input::Release, deadline),
+            Some(TermAction::Abandon) => self.give_up_lease(Input::Abandon, deadline),
+            // The leader's work has ended. The informers stop after the tasks that may still read them.
+            Some(TermAction::StopInformers) if stage == ShutdownStage::LeaderWork => {
+                self.enter(ShutdownStage::AfterSyncTasks { until: deadline.max(now + ABORT_TIMEOUT) }, deadline)
             }
-            ShutdownStage::LeaderWork if is_abort_overdue => {
+            Some(TermAction::StopInformers | TermAction::Cancel | TermAction::Rejoin) | None => {
+                let awaits_term = matches!(stage, ShutdownStage::LeaderWork | ShutdownStage::Informers);
+                if awaits_term && !is_abort_overdue { Some(wait) } else { self.leave_stage(shutdown, now) }
+            }
+        }
+    }
+
+    /// Goes on after a stage whose tasks or elections have ended, or whose abort has taken too long.
+    fn leave_stage(&mut self, Shutdown { stage, deadline }: Shutdown, now: Instant) -> Option<ManagerStep> {
+        match stage {
+            ShutdownStage::LeaderWork => {
                 self.handle.0.tasks.report_overdue(RunWhen::Leader);
                 // Cancelled work is still running, so the process should exit before the next leader starts.
                 self.enter(ShutdownStage::AfterSyncTasks { until: now + ABORT_TIMEOUT }, now)
             }
-            ShutdownStage::LeaderWork => wait,
             ShutdownStage::AfterSyncTasks { .. } => {
                 self.handle.0.factory.request_stop();
                 self.enter(ShutdownStage::Informers, deadline)
             }
-            ShutdownStage::Informers if is_abort_overdue => {
-                self.enter(ShutdownStage::BeforeSyncTasks { until }, deadline)
+            ShutdownStage::Informers | ShutdownStage::Elections => {
+                self.enter(ShutdownStage::BeforeSyncTasks { until: deadline.max(now + ABORT_TIMEOUT) }, deadline)
             }
-            ShutdownStage::Informers => wait,
-            ShutdownStage::Elections => self.enter(ShutdownStage::BeforeSyncTasks { until }, deadline),
             ShutdownStage::BeforeSyncTasks { .. } => {
                 self.phase = ManagerPhase::Stopped;
                 None
@@ -165,7 +165,7 @@ impl ManagerCore {
 
     /// The first failure, or else why the manager stopped.
     pub(super) fn take_result(&mut self) -> Result<StopReason, ManagerError> {
-        // This error is made again below, because tasks of later stages may have become overdue too.
+        // `overdue_tasks` renews this error below, with the tasks of later stages.
         if matches!(self.result, Err(ManagerError::TasksNotStopped { .. })) {
             self.result = Ok(StopReason::Requested);
         }
@@ -181,26 +181,24 @@ impl ManagerCore {
     }
 
     fn shutdown_deadline(&self, now: Instant) -> Instant {
-        if let ManagerPhase::Stopping(shutdown) = self.phase {
-            shutdown.deadline
-        } else {
-            deadline(now, self.shutdown_timeout)
-        }
+        let ManagerPhase::Stopping(shutdown) = self.phase else { return deadline(now, self.shutdown_timeout) };
+        shutdown.deadline
     }
 
-    /// Asks the controllers and the leader tasks to stop. Returns how much is still running, for the term.
-    fn stop_leader_work(&self, stage: ShutdownStage) -> Activity {
+    /// Asks the controllers and the leader tasks to stop. Returns true if they have.
+    fn stop_leader_work(&self) -> bool {
         let tasks = &self.handle.0.tasks;
         let controllers = self.handle.gather(|factory| factory.controllers());
         for controller in &controllers {
             controller.stop();
         }
         tasks.stop(RunWhen::Leader);
-        let has_work_ended = !tasks.is_running(RunWhen::Leader)
-            && (controllers.iter().all(|controller| controller.is_stopped()) || self.have_factories_stopped());
-        if !has_work_ended {
-            return Activity::Busy;
-        }
+        !tasks.is_running(RunWhen::Leader)
+            && (controllers.iter().all(|controller| controller.is_stopped()) || self.have_factories_stopped())
+    }
+
+    /// What the term is told once the leader's work has ended.
+    fn activity_after_work(&self, stage: ShutdownStage) -> Activity {
         match stage {
             ShutdownStage::LeaderWork | ShutdownStage::AfterSyncTasks { .. } => Activity::Idle,
             ShutdownStage::Informers if !self.have_factories_stopped() => Activity::Busy,

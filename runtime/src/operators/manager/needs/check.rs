@@ -30,13 +30,12 @@ const COMPLETION_TIMEOUT: Duration = Duration::from_secs(5);
 const REJECTED: &str = "the API server rejects the credentials with 401; if the ServiceAccount was deleted, apply it and run \
     `kubectl rollout restart`, because the kubelet takes up to an hour to renew a Pod's token";
 
-/// The checks of one running manager.
 #[derive(Default)]
 pub(crate) struct NeedsCheck {
     /// The published findings. `None` until an inspection is accepted.
     findings: Mutex<Option<Findings>>,
-    /// The server rejects the credentials: the last review has got a 401.
-    pub(super) is_rejected: AtomicBool,
+    /// The last review has got a 401.
+    pub(super) has_bad_credentials: AtomicBool,
     have_caches_synced: AtomicBool,
     is_stopped: AtomicBool,
     /// Notified when the caches have synced, and at the stop.
@@ -52,7 +51,7 @@ impl NeedsCheck {
         host.spawn("informer-needs", Box::pin(async move { check.run(&*io, &manager, severity_limit).await }));
     }
 
-    /// Records that the caches have synced. Returns true if there are findings, and none of them blocks the start.
+    /// Call it once the caches have synced. Returns true if there are findings, and none of them blocks the start.
     pub(crate) fn allows_start(&self) -> bool {
         if !self.have_caches_synced.swap(true, Ordering::SeqCst) {
             self.wake.notify();
@@ -83,8 +82,8 @@ impl NeedsCheck {
         let clock = manager.factory().clock();
         let mut delay = FIRST_DELAY;
         let mut synced_at = None;
-        let mut accepted: Option<Findings> = None;
-        let mut refused = Refused::default();
+        let mut last_inspection: Option<Findings> = None;
+        let mut refusals = Refusals::default();
         loop {
             let seen = self.wake.generation();
             if self.is_stopped.load(Ordering::SeqCst) {
@@ -95,26 +94,24 @@ impl NeedsCheck {
             }
 
             // Until the caches have synced, the sync timeout reports what is refused.
-            let has_reviewed = synced_at.is_some() && refused.review(host, manager).await;
+            let has_reviewed = synced_at.is_some() && refusals.review(host, manager).await;
 
-            let had_error = accepted.as_ref().is_some_and(|findings| findings.first_error().is_some());
-            let has_passed = !had_error && accepted.as_ref().is_some_and(|findings| findings.unchecked.is_empty());
-            if !has_passed {
+            if !last_inspection.as_ref().is_some_and(has_passed) {
                 let needs = manager.0.needs();
                 let inspected = inspect(host, &needs, severity_limit).await;
                 let is_overdue = synced_at.is_some_and(|at| clock.now().since(at) >= COMPLETION_TIMEOUT);
-                if is_acceptable(&inspected, is_overdue, had_error) {
+                if replaces(&inspected, last_inspection.as_ref(), is_overdue) {
                     manager.0.hooks.audit.checked(&needs, &inspected.findings.denied);
-                    accepted = Some(inspected.findings);
+                    last_inspection = Some(inspected.findings);
                 }
             } else if !has_reviewed {
                 // This turn has sent nothing. The short delay lets the next refused request be reviewed soon.
                 delay = FIRST_DELAY;
             }
 
-            if let Some(mut findings) = accepted.clone() {
-                self.is_rejected.store(refused.is_rejected, Ordering::SeqCst);
-                refused.add_to(&mut findings);
+            if let Some(mut findings) = last_inspection.clone() {
+                self.has_bad_credentials.store(refusals.has_bad_credentials, Ordering::SeqCst);
+                refusals.add_to(&mut findings);
                 self.publish(findings, manager);
             }
             host.wait(&self.wake, seen, Some(clock.instant_now() + delay)).await;
@@ -156,12 +153,16 @@ impl NeedsCheck {
     }
 }
 
-/// Decides whether an inspection replaces the last one. One that an outage has interrupted, or that only awaits a
-/// schema, must not let a replica start too early, so it waits for `is_overdue`. Any other counts at once.
-fn is_acceptable(inspected: &Inspected, is_overdue: bool, had_error: bool) -> bool {
+fn has_passed(inspection: &Findings) -> bool {
+    inspection.first_error().is_none() && inspection.unchecked.is_empty()
+}
+
+/// True if `inspected` takes the place of the `last` inspection. An incomplete one could let the replica start too
+/// early, so it counts only after [`COMPLETION_TIMEOUT`].
+fn replaces(inspected: &Inspected, last: Option<&Findings>, is_overdue: bool) -> bool {
     if inspected.was_interrupted {
         // An outage does not show that an earlier error was fixed.
-        return is_overdue && !had_error;
+        return is_overdue && last.and_then(Findings::first_error).is_none();
     }
     // The server publishes the schema of a new CRD a moment later. An error elsewhere need not wait for that.
     !inspected.awaits_schema || is_overdue || inspected.findings.first_error().is_some()
@@ -169,15 +170,15 @@ fn is_acceptable(inspected: &Inspected, is_overdue: bool, had_error: bool) -> bo
 
 /// The requests that the server has refused, and what its reviews say about them.
 #[derive(Default)]
-struct Refused {
+struct Refusals {
     /// The requests that no review has allowed since.
     requests: BTreeSet<Access>,
     /// The missing permissions, from the last review that got its responses.
     findings: Findings,
-    is_rejected: bool,
+    has_bad_credentials: bool,
 }
 
-impl Refused {
+impl Refusals {
     /// Asks the server which permissions are missing. Returns false if there was nothing to review.
     async fn review(&mut self, host: &dyn Host, manager: &ManagerHandle) -> bool {
         // Add the newly refused API calls, and the lists of the informers that are refused now.
@@ -198,7 +199,7 @@ impl Refused {
             controller.add_usage(&mut usage);
         }
         let result = explain(host, &manager.0.needs(), &self.requests, &usage).await;
-        self.is_rejected = result.as_ref().is_err_and(|error| error.has_status(401));
+        self.has_bad_credentials = result.as_ref().is_err_and(|error| error.has_status(401));
         if let Ok(findings) = result {
             self.requests = findings.denied.iter().map(|permission| permission.access.clone()).collect();
             self.findings = findings;
@@ -206,9 +207,9 @@ impl Refused {
         true
     }
 
-    /// Adds the problems to the `findings` of an inspection. An error of the inspection hides the denials.
+    /// Adds the review's problems to the `findings` of an inspection. An error in those hides the missing permissions.
     fn add_to(&self, findings: &mut Findings) {
-        if self.is_rejected {
+        if self.has_bad_credentials {
             findings.problems.push((Severity::NotReady, REJECTED.into()));
         } else if findings.first_error().is_none() {
             findings.problems.extend_from_slice(&self.findings.problems);

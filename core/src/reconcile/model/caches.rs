@@ -23,6 +23,9 @@ use std::sync::{Mutex, MutexGuard};
 /// The index value of the children without an owner.
 const ORPHAN: &str = "orphan";
 
+/// The label of the objects that [`Setup::has_filter`] leaves out.
+pub(super) const HIDDEN: &str = "hidden";
+
 /// The Unix time at [`Time::ZERO`]. Near the epoch, every small counter would be the current time.
 const EPOCH: Duration = Duration::from_secs(1_800_000_000);
 
@@ -61,6 +64,7 @@ pub(super) struct Cache {
     kind: Kind,
     resource: Resource,
     parents: Resource,
+    is_filtered: bool,
     contents: Mutex<Contents>,
     readiness: Mutex<ReadinessMemory>,
     host: Arc<Mutex<Host>>,
@@ -79,7 +83,7 @@ impl Informers {
     pub(super) fn new(setup: Setup, release: Release) -> Self {
         let policy = Policy {
             ready_type: Some("Ready".into()),
-            owns_condition: true,
+            owns_condition: setup.owns_condition,
             finalizer: setup.has_finalizer.then(|| FINALIZER.into()),
             skips_timer_reconciles: setup.skips_timer_reconciles,
             prunable: Vec::from_iter(setup.may_prune_databases.then(|| Kind::Database.resource())),
@@ -101,6 +105,7 @@ impl Informers {
             kind,
             resource: if kind == Kind::Parent { rules.parents.clone() } else { kind.resource() },
             parents: rules.parents.clone(),
+            is_filtered: setup.has_filter,
             contents: Mutex::default(),
             readiness: Mutex::default(),
             host: Arc::clone(&host),
@@ -153,7 +158,8 @@ impl Informers {
         for value in earlier.iter().flat_map(|(_, values)| values) {
             contents.index.get_mut(value).unwrap().remove(&id.key);
         }
-        if !json.is_null() {
+        let is_hidden = cache.is_filtered && json["metadata"]["labels"][HIDDEN].is_string();
+        if !json.is_null() && !is_hidden {
             let object = dynamic(&serde_json::to_vec(json).unwrap(), &cache.resource).unwrap();
             let values = self.index_values(id.kind, json, &object);
             for value in &values {
@@ -222,6 +228,9 @@ impl Caches for Informers {
         &self.caches[index]
     }
     fn kind_count(&self) -> usize {
+        if self.setup.is_scripted {
+            return Kind::Parent as usize;
+        }
         Kind::Database as usize + usize::from(self.setup.has_databases)
     }
     fn fleet(&self) -> Option<&dyn FleetCache> {
@@ -347,6 +356,9 @@ impl ChildCache for Cache {
     }
     fn field_selector(&self) -> Option<&str> {
         None
+    }
+    fn is_filtered(&self) -> bool {
+        self.is_filtered
     }
     fn is_absent(&self) -> bool {
         false

@@ -108,6 +108,7 @@ impl<'a> Session<'a> {
         let verdict = result.map(|end| self.run.reconcile.borrow_mut().returned(end)).err().unwrap_or(Verdict::Done);
         let verdict = self.drive(|machine| Ok(Conclude::start(machine, cached, verdict))).await;
         self.step(|machine| machine.keep_unsaved_report());
+        reconciler.make_late_calls(self).await;
         verdict.unwrap_or_else(|failure| Verdict::Retry(failure.to_string()))
     }
 

@@ -1,14 +1,16 @@
 //! [`Reconciler`]: the user's code, careful or careless.
 //!
 //! It applies its passwords, its token and a ConfigMap, reads the tenant's Secret, and applies a StatefulSet and a Service. Then
-//! it applies its Databases, and a NetworkPolicy and a shared label for each zone.
+//! it applies its Databases, and a NetworkPolicy and a shared label for each zone. With a script, it makes the calls
+//! of that instead.
 
 use super::app::{App, MANAGER, Release, Spec, Token, namespace, wanted_zones};
 use super::caches::unix_time;
 use super::cleanups::Obstacle;
 use super::driver::Session;
 use super::pods::Flaw;
-use super::server::Kind;
+use super::script::Call;
+use super::server::{Id, Kind};
 use super::world::Setup;
 use crate::controller::{End, Verdict};
 use crate::object::{Condition, Key};
@@ -63,6 +65,8 @@ pub(super) struct Reconciler {
     pub(super) mishap: Option<Mishap>,
     pub(super) cleanup_obstacle: Option<Obstacle>,
     pub(super) password: u64,
+    /// Those of the script, if there is one.
+    pub(super) calls: Option<Vec<Call>>,
 }
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -133,12 +137,37 @@ impl Reconciler {
             Ok(ready) => ready.clone(),
             Err(failure) => Readiness::failed(RECONCILE_FAILED, failure.to_string()).into(),
         }]);
-        let update = StatusUpdate::new(&json!({}), conditions.clone(), cx.parent.generation, MANAGER).unwrap();
+        let fields = if self.setup.is_scripted { json!({"edits": spec.edits}) } else { json!({}) };
+        let update = StatusUpdate::new(&fields, conditions.clone(), cx.parent.generation, MANAGER).unwrap();
         let written = cx.drive(|machine| SetStatus::start(machine, &cx.run.cached, update, conditions)).await;
         readiness.and(written).map_or_else(|failure| Verdict::Retry(failure.to_string()), |_| Verdict::Done)
     }
 
+    async fn make_calls(&self, cx: &Session<'_>, calls: &[Call]) -> Result<(), Failure> {
+        for call in calls {
+            match call {
+                Call::Apply(child) => self.apply(cx, child.clone()).await?,
+                Call::Skip(id) => skip(cx, id)?,
+                Call::Late(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Does the work of the tasks that the reconciler has not awaited.
+    pub(super) async fn make_late_calls(&self, cx: &Session<'_>) {
+        for call in self.calls.iter().flatten() {
+            if let Call::Late(child) = call {
+                cx.run.reconcile.borrow_mut().end();
+                _ = cx.apply(child.clone()).await;
+            }
+        }
+    }
+
     async fn apply_children(&self, cx: &Session<'_>, spec: Spec) -> Result<(), Failure> {
+        if let Some(calls) = &self.calls {
+            return self.make_calls(cx, calls).await;
+        }
         let app = self.app;
         for number in 0..spec.passwords {
             let secret = app.password(number).with(json!({"stringData": {"password": self.password.to_string()}}));
@@ -151,7 +180,7 @@ impl Reconciler {
 
         let input = read_secret(cx, &app.input().key)?;
         if self.is_frozen {
-            self.skip(cx, Kind::StatefulSet)?;
+            skip(cx, &app.child(Kind::StatefulSet))?;
         } else if self.release.flaw != Some(Flaw::ForgetsWorkload) {
             self.apply(cx, Child::new(app.stateful_set(self.release, spec, &input))).await?;
         }
@@ -159,7 +188,7 @@ impl Reconciler {
         let service = Child::new(app.service(spec));
         let service = if spec.address.is_some() { service.recreate() } else { service };
         if self.mishap == Some(Mishap::SkipsService) {
-            self.skip(cx, Kind::Service)?;
+            skip(cx, &app.child(Kind::Service))?;
         } else if self.mishap == Some(Mishap::DropsCall) {
             let mut call = pin!(cx.apply(service));
             let result = poll_fn(|context| Poll::Ready(call.as_mut().poll(context))).await;
@@ -208,11 +237,10 @@ impl Reconciler {
         witness.has_failed_shared_apply |= result.is_err() && is_shared;
         if matches!(self.setup.habit, Habit::IgnoresErrors | Habit::Joins) { Ok(()) } else { result }
     }
+}
 
-    fn skip(&self, cx: &Session<'_>, kind: Kind) -> Result<(), Failure> {
-        let key = self.app.child(kind).key;
-        cx.run.reconcile.borrow_mut().skip_child(Some(&*cx.run.informers), &kind.resource(), &key)
-    }
+fn skip(cx: &Session<'_>, id: &Id) -> Result<(), Failure> {
+    cx.run.reconcile.borrow_mut().skip_child(Some(&*cx.run.informers), &id.kind.resource(), &id.key)
 }
 
 fn read_secret(cx: &Session<'_>, key: &Key) -> Result<Value, Failure> {

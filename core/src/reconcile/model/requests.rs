@@ -3,15 +3,16 @@
 use super::app::{INVALID_ADDRESS, MANAGER, ZONES, cluster_ip, index};
 use super::driver::{Exchange, Run};
 use super::leader::version;
-use super::server::{Id, Kind, Reply, failure};
+use super::server::{Id, Kind, Reply, failure, rejection};
 use super::world::World;
 use crate::controller::echoes::ParentWrite;
 use crate::object::Key;
 use crate::operator::children::{ApplyRequest, PatchFormat, Purpose};
-use crate::operator::json::{items, merge};
+use crate::operator::json::items;
 use crate::operator::rollout::CREATION_NOTE;
 use crate::reconcile::{Cached, Request};
 use crate::time::Duration;
+use crate::wire::rfc3339;
 use alloc::rc::Rc;
 use serde_json::{Value, json};
 use std::format;
@@ -27,10 +28,15 @@ impl World {
     /// Gives one request its response.
     pub(super) fn exchange(&mut self, run: &Rc<Run>, Exchange { request, response }: Exchange) {
         let written = if matches!(request, Request::ReadParent) { run.parent_response.take() } else { None };
-        let reply = written.map_or_else(|| self.send(run, request), Ok);
+        let rejected = self.script.as_mut().and_then(|script| script.intercept(run, &request));
+        let reply = match &rejected {
+            Some(status) => Err(status["code"].as_u64().unwrap() as u16),
+            None => written.map_or_else(|| self.send(run, request), Ok),
+        };
         run.record(|| format!("RESPONSE {}", reply.as_ref().err().unwrap_or(&200)));
         run.traffic.borrow_mut().is_last_request_transient = matches!(reply, Err(409 | 500));
-        response.set(Some(reply.map(|object| serde_json::to_vec(&*object).unwrap()).map_err(failure)));
+        let to_failure = |code| rejected.as_ref().map_or_else(|| failure(code), rejection);
+        response.set(Some(reply.map(|object| serde_json::to_vec(&*object).unwrap()).map_err(to_failure)));
     }
 
     fn send(&mut self, run: &Rc<Run>, request: Request) -> Reply {
@@ -70,7 +76,9 @@ impl World {
         self.acknowledged = self.server.version;
         // The operator writes no claim. One that changes here is rescued, because its Pod has gone.
         for change in self.server.changes.clone().into_iter().filter(|change| change.id.kind != Kind::Claim) {
-            self.check_safety(run, &change);
+            if !self.setup.is_scripted {
+                self.check_safety(run, &change);
+            }
         }
         self.react();
         reply
@@ -119,7 +127,7 @@ impl World {
                 Ok(Rc::default())
             }
             Request::ReadSchemas(_) => Ok(Rc::default()),
-            Request::ProbeParent(_) => unreachable!("the operator has no use for it"),
+            Request::ProbeParent(patch) => self.server.probe(&parent, patch),
         }
     }
 
@@ -136,9 +144,11 @@ impl World {
             ApplyRequest::DryRunCreate(body) if !is_valid(&Value::Null, body) => Err(422),
             ApplyRequest::DryRunCreate(body) => Ok(Rc::new(body.clone())),
             ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Probe, body } => {
-                let mut object = Rc::unwrap_or_clone(self.server.read(id)?);
-                merge(&mut object, body);
-                Ok(Rc::new(object))
+                self.server.probe(id, body)
+            }
+            ApplyRequest::Patch { purpose: Purpose::Addition, .. } => self.server.read(id),
+            ApplyRequest::Patch { format: PatchFormat::Json, purpose: Purpose::Write, body } => {
+                self.server.replace_values(id, body)
             }
             ApplyRequest::Patch { format: PatchFormat::Apply, purpose: Purpose::Write, body } => {
                 self.server.apply(id, MANAGER, body)
@@ -151,7 +161,11 @@ impl World {
             }
             ApplyRequest::Delete(deletion) => {
                 let preconditions = json!({"metadata": {"uid": deletion.uid, "resourceVersion": deletion.version}});
-                self.server.patch(id, None, &preconditions)?;
+                let object = self.server.patch(id, None, &preconditions)?;
+                if object["metadata"]["finalizers"].is_array() {
+                    let deleted = json!({"metadata": {"deletionTimestamp": rfc3339(self.seconds())}});
+                    return self.server.patch(id, None, &deleted);
+                }
                 self.server.delete(id);
                 Ok(Rc::default())
             }

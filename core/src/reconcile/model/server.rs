@@ -2,7 +2,7 @@
 
 use crate::object::{Key, Resource};
 use crate::operator::children::Refusal;
-use crate::operator::json::{items, members, merge};
+use crate::operator::json::{items, members, merge, text};
 use crate::reconcile::{CLAIMS, DriverError, ErrorClass, Failure};
 use crate::wire::{Status, rfc3339};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -12,6 +12,9 @@ use core::fmt;
 use serde_json::{Value, json};
 use std::format;
 use std::prelude::rust_2024::*;
+
+/// An API version that the CRDs have dropped.
+pub(super) const DROPPED_VERSION: &str = "example.com/v0";
 
 /// The kinds of children come first, in the order of the controller's declarations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,11 +27,12 @@ pub(super) enum Kind {
     Namespace,
     Database,
     Claim,
+    ClusterRole,
     Parent,
 }
 
 impl Kind {
-    pub(super) const ALL: [Kind; 9] = [
+    pub(super) const ALL: [Kind; 10] = [
         Kind::ConfigMap,
         Kind::StatefulSet,
         Kind::Service,
@@ -37,6 +41,7 @@ impl Kind {
         Kind::Namespace,
         Kind::Database,
         Kind::Claim,
+        Kind::ClusterRole,
         Kind::Parent,
     ];
 
@@ -52,6 +57,7 @@ impl Kind {
             }
             Kind::Database => Resource::namespaced("example.org", "v1", "databases", "Database"),
             Kind::Claim => CLAIMS,
+            Kind::ClusterRole => Resource::cluster("rbac.authorization.k8s.io", "v1", "clusterroles", "ClusterRole"),
             Kind::Parent => Resource::namespaced("example.com", "v1", "apps", "App"),
         }
     }
@@ -157,6 +163,26 @@ impl Server {
             let entry = json!({"manager": manager, "operation": "Update", "apiVersion": old["apiVersion"]});
             record_fields(&old, &mut new, entry, field_set(patch));
         }
+        Ok(self.store(id, new))
+    }
+
+    /// Sends the dry run of a merge patch. An entry with a dropped API version erases all `managedFields`.
+    pub(super) fn probe(&self, id: &Id, patch: &Value) -> Reply {
+        let mut object = Rc::unwrap_or_clone(self.read(id)?);
+        merge(&mut object, patch);
+        if items(&object["metadata"]["managedFields"]).iter().any(|entry| entry["apiVersion"] == DROPPED_VERSION) {
+            object["metadata"]["managedFields"].take();
+        }
+        Ok(Rc::new(object))
+    }
+
+    /// Sends a JSON Patch whose operations are all `replace`. The one for the version is a precondition.
+    pub(super) fn replace_values(&mut self, id: &Id, operations: &Value) -> Reply {
+        let mut new = Rc::unwrap_or_clone(self.read(id)?);
+        for operation in items(operations) {
+            *new.pointer_mut(text(&operation["path"])).ok_or(422_u16)? = operation["value"].clone();
+        }
+        check_preconditions(self.get(id), &new)?;
         Ok(self.store(id, new))
     }
 
@@ -268,6 +294,19 @@ pub(super) fn failure(code: u16) -> Failure {
         _ => (Refusal::Failed, ErrorClass::OutcomeUnknown),
     };
     Failure::Driver(Box::new(Refused { status: Status::from_response(code, b""), refusal, class, advice: None }))
+}
+
+/// The failure for a response that has this `Status` as its body.
+pub(super) fn rejection(body: &Value) -> Failure {
+    let body = body.to_string();
+    let status = Status::from_response(500, body.as_bytes());
+    let refusal = Refusal::of(&status, "", body.as_bytes());
+    let class = match status.code {
+        409 => ErrorClass::Conflict,
+        500 => ErrorClass::OutcomeUnknown,
+        _ => ErrorClass::Rejected,
+    };
+    Failure::Driver(Box::new(Refused { status, refusal, class, advice: None }))
 }
 
 /// The `clusterIP` of a Service is all that this server validates.

@@ -11,6 +11,7 @@ use super::reconciler::{Habit, Mishap, Reconciler};
 use super::recorder::Recorder;
 use super::requests::LateRequest;
 use super::safety::Witness;
+use super::script::Script;
 use super::server::{Change, Kind, Server};
 use super::stuck_pods::OrderedPod;
 use crate::controller::Verdict;
@@ -62,6 +63,12 @@ pub(super) struct Setup {
     /// Each parent is created with the finalizer of an earlier release.
     pub(super) has_retired_finalizer: bool,
     pub(super) allows_known_faults: bool,
+    /// The reconciler follows a [`Script`], and the controller declares every kind.
+    pub(super) is_scripted: bool,
+    /// The caches leave out the objects with the label [`HIDDEN`](super::caches::HIDDEN).
+    pub(super) has_filter: bool,
+    /// The operator declares the parents' CRD. Otherwise their `Ready` may be another operator's.
+    pub(super) owns_condition: bool,
 }
 
 impl Default for Setup {
@@ -89,6 +96,9 @@ impl Default for Setup {
             cleanup_deadline: None,
             has_retired_finalizer: false,
             allows_known_faults: false,
+            is_scripted: false,
+            has_filter: false,
+            owns_condition: true,
         }
     }
 }
@@ -171,6 +181,8 @@ pub(super) struct World {
     pub(super) acknowledged: u64,
     pub(super) harm: Harm,
     pub(super) deletions: Deletions,
+    /// Only with [`Setup::is_scripted`].
+    pub(super) script: Option<Script>,
     log: Vec<String>,
     recorder: Rc<Recorder>,
 }
@@ -208,6 +220,7 @@ impl World {
             acknowledged: 0,
             harm: Harm::new(setup.parents),
             deletions: Deletions::default(),
+            script: setup.is_scripted.then(Script::default),
             log: vec![format!("seed {seed}, {setup:?}")],
             recorder: Rc::new(Recorder::from_env(seed)),
         };
@@ -248,10 +261,11 @@ impl World {
     /// Passes the server's changes to the oracles, the cluster's own controllers and the leader's watches.
     pub(super) fn react(&mut self) {
         while let Some(change) = self.server.changes.pop_front() {
-            if change.id.kind != Kind::Namespace {
+            let kind = change.id.kind;
+            if kind == Kind::Parent || (kind != Kind::Namespace && !self.setup.is_scripted) {
                 self.react_to(index(&change.id.key), &change);
             }
-            self.leader.events[change.id.kind as usize].push_back(change);
+            self.leader.events[kind as usize].push_back(change);
         }
     }
 
@@ -292,7 +306,10 @@ impl World {
             let most = 5_000 * self.setup.parents;
             assert!((0..most).any(|_| !self.step()), "the operator never becomes idle");
             if self.now >= end {
-                return self.assert_truth();
+                if !self.setup.is_scripted {
+                    self.assert_truth();
+                }
+                return;
             }
             let pods = self.pod_timers.first().map(|(seconds, _)| self.time_at(*seconds));
             let queue = self.leader.controller.next_deadline().map(|deadline| deadline.at);
@@ -395,6 +412,7 @@ impl World {
             mishap: mishaps.map(|(mishap, _)| mishap),
             cleanup_obstacle: self.tenants[index].cleanup_obstacle,
             password: self.rng.next(),
+            calls: self.script.as_ref().map(Script::calls),
         }
     }
 

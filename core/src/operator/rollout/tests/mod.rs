@@ -3,8 +3,10 @@
 mod admission;
 mod blame;
 mod creation;
+mod differential;
 mod ending;
 mod format;
+mod frozen;
 mod inheritance;
 mod restoration;
 mod settings;

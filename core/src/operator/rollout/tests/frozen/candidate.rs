@@ -1,0 +1,288 @@
+//! [`Candidate`]: a parent and its children, as a rollout sees them.
+
+use super::creation::{CREATION_NOTE, created_at};
+use super::notes::Notes;
+use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
+use super::{CANARY, ROLLOUT_ANNOTATION};
+use crate::object::Resource;
+use crate::operator::children::{content_hash, is_built_in_group, is_workload};
+use crate::operator::field_mask::FieldMask;
+use crate::operator::readiness::{IN_PROGRESS, NOT_APPLIED, POD_PROBLEM, RECONCILE_FAILED};
+use crate::operator::ready_notes::ReadyNotes;
+use crate::operator::view::{ConditionView, WorkloadView, condition, conditions, metadata};
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde_json::Value;
+
+const METADATA_FIELDS: FieldMask = FieldMask(&[
+    ("annotations", FieldMask(&[(ROLLOUT_ANNOTATION, FieldMask::ALL), (CREATION_NOTE, FieldMask::ALL)])),
+    ("labels", FieldMask(&[(ROLLOUT_ANNOTATION, FieldMask::ALL)])),
+    ("generation", FieldMask::ALL),
+    ("resourceVersion", FieldMask::ALL),
+    ("uid", FieldMask::ALL),
+]);
+
+/// What the rules read of a parent.
+pub const ROLLOUT_FIELDS: FieldMask =
+    FieldMask(&[("metadata", METADATA_FIELDS), ("status", FieldMask(&[("conditions", FieldMask::ALL)]))]);
+
+/// What the rules read of a child.
+pub(crate) const ROLLOUT_CHILD_FIELDS: FieldMask =
+    FieldMask(&[("metadata", CHILD_METADATA_FIELDS), ("spec", FieldMask(&[("replicas", FieldMask::ALL)]))]);
+
+const CHILD_METADATA_FIELDS: FieldMask =
+    FieldMask(&[("annotations", FieldMask(&[("informer-child", FieldMask::ALL)])), ("managedFields", FieldMask::ALL)]);
+
+/// A snapshot of one parent, from which its decision is made.
+#[derive(Clone, Debug, Default)]
+pub struct Candidate {
+    // `new` reads these from the parent.
+    /// Its rollout condition.
+    pub state: Option<RolloutState>,
+    pub(super) uid: String,
+    pub(super) version: String,
+    pub(super) generation: Option<i64>,
+    /// The revision in its [creation note](super::creation), as long as it has no state.
+    pub(super) created_at: Option<String>,
+    /// The status of its rollout condition is not `True`. With the reason `Complete`, another client has changed it.
+    pub(super) is_condition_untrue: bool,
+    annotation: String,
+    pub(super) is_canary: bool,
+    ready: Value,
+    is_noted_as_waiting: bool,
+
+    // `add_kind` sets these. The controller has a kind of children that may run Pods, and one that certainly does.
+    may_have_workloads: bool,
+    needs_workload: bool,
+
+    // The reconcile sets these.
+    /// Its children in the cache, and those that this reconcile has applied.
+    pub children: Vec<StoredChild>,
+    /// A child is between its deletion and its creation.
+    pub is_recreating: bool,
+    /// One of its PVCs is being deleted, so its Pods must stay as they are.
+    pub has_deleted_claim: bool,
+    /// This process has seen a reconcile of it fail, so a failure in its status may be one of this revision.
+    pub has_failed_here: bool,
+    /// How the administrator names it, as in `databases.example.com orders -n shop`.
+    pub kubectl_name: String,
+    /// This reconcile has found a child missing that cannot be created again.
+    pub(crate) has_lost_child: bool,
+    pub(crate) changed_inputs: Vec<ChangedInput>,
+    pub(crate) restarts: Restarts,
+}
+
+/// An object that has changed since a reconcile last acted on it.
+#[derive(Clone, Debug)]
+pub(crate) struct ChangedInput {
+    pub(crate) id: String,
+    /// This reconcile has come far enough to read it.
+    pub(crate) was_read: bool,
+    pub(crate) is_missing: bool,
+}
+
+/// What the Pods of a parent show. Of its workloads, the greatest value counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Restarts {
+    #[default]
+    NotRead,
+    /// They may not be listed, or are another operator's.
+    Hidden,
+    /// The Unix time at which a container last ended.
+    Last(Option<u64>),
+}
+
+/// One child of a [`Candidate`].
+#[derive(Clone, Debug)]
+pub struct StoredChild {
+    /// Its [`child_id`](super::child_id).
+    pub id: String,
+    pub is_ready: bool,
+    /// This reconcile has applied it.
+    pub is_applied: bool,
+    /// It has no owner, but [looks like](super::is_restored_child_of) a child of this parent.
+    pub is_orphan: bool,
+    /// How many of its fields the controller owns; 0 if it is applied, or if its cache does not show that.
+    pub(crate) owned_fields: u64,
+    /// The hash in its annotation; `None` for a Job, which comes and goes by itself.
+    pub(super) hash: Option<u64>,
+    pub(super) is_workload: bool,
+    pub(super) has_pods: bool,
+    /// It is of a kind into which reconcilers copy what they read.
+    pub(super) takes_inputs: bool,
+}
+
+impl StoredChild {
+    /// Describes an object that has the [`ROLLOUT_CHILD_FIELDS`], as one that is ready, owned and not applied.
+    pub fn new(id: String, resource: &Resource, object: &Value) -> Self {
+        StoredChild {
+            id,
+            is_ready: true,
+            is_applied: false,
+            is_orphan: false,
+            owned_fields: 0,
+            hash: (resource.kind != "Job").then(|| content_hash(object).unwrap_or_default()),
+            is_workload: keeps_running(resource),
+            has_pods: keeps_running(resource) && !WorkloadView(object).is_scaled_to_zero(),
+            takes_inputs: is_workload(resource) || ["Secret", "ConfigMap"].contains(&&*resource.kind),
+        }
+    }
+}
+
+impl Candidate {
+    /// Reads a parent that has the [`ROLLOUT_FIELDS`]. `ready_type` is the type of its condition `Ready`.
+    pub fn new(parent: &Value, condition_type: &str, ready_type: &str) -> Self {
+        let metadata = metadata(parent);
+        let state = RolloutState::read(parent, condition_type);
+        Candidate {
+            created_at: created_at(parent, condition_type).filter(|_| state.is_none()).map(String::from),
+            state,
+            is_condition_untrue: conditions(parent).find(condition_type).is_some_and(|it| !it.is_true()),
+            uid: metadata.uid().unwrap_or_default().into(),
+            version: metadata.resource_version().unwrap_or_default().into(),
+            generation: metadata.generation(),
+            annotation: metadata.annotation(ROLLOUT_ANNOTATION).unwrap_or_default().into(),
+            is_canary: metadata.label(ROLLOUT_ANNOTATION) == Some(CANARY),
+            is_noted_as_waiting: ReadyNotes::read(parent, ready_type).is_waiting,
+            ready: condition(parent, ready_type).0.clone(),
+            ..Candidate::default()
+        }
+    }
+
+    /// Adds a kind of children of its controller.
+    pub fn add_kind(&mut self, resource: &Resource) {
+        self.may_have_workloads |= keeps_running(resource);
+        self.needs_workload |= keeps_running(resource) && is_built_in_group(&resource.group);
+    }
+
+    /// True if it has no workload; or, if its controller has no such kind, no child but those that were just applied.
+    pub fn is_empty(&self) -> bool {
+        if self.may_have_workloads { !self.has_workload() } else { self.children.iter().all(|child| child.is_applied) }
+    }
+
+    /// True if its annotation holds it. A misspelt value must not let a parent through that was meant to wait.
+    pub fn is_held(&self) -> bool {
+        !self.annotation.is_empty() && !self.annotation.starts_with("release:")
+    }
+
+    pub(super) fn phase(&self) -> Option<RolloutPhase> {
+        self.state.as_ref().map(|state| state.phase)
+    }
+
+    /// Its stored notes, whichever revision has written them.
+    pub(super) fn notes(&self) -> Option<&Notes> {
+        self.state.as_ref().map(|state| &state.notes)
+    }
+
+    /// The Unix time at which it was admitted, completed or began to wait.
+    pub(super) fn state_since(&self) -> u64 {
+        self.state.as_ref().map_or(0, |state| state.since)
+    }
+
+    /// The revision to which it goes without a slot, because its children are or were those of that revision.
+    pub(super) fn completed(&self) -> Option<&str> {
+        self.state.as_ref().map(|state| state.completed.as_str()).or(self.created_at.as_deref())
+    }
+
+    pub(super) fn is_released_for(&self, revision: &str) -> bool {
+        self.annotation.strip_prefix("release:") == Some(revision)
+    }
+
+    /// True if its spec has changed since it was last admitted.
+    pub fn has_pending_edit(&self) -> bool {
+        let generations = self.state.as_ref().and_then(|state| state.generation).zip(self.generation);
+        generations.is_some_and(|(applied, current)| applied < current)
+    }
+
+    /// True if nothing runs that a change could break: it was just created, or restored without its workloads.
+    pub(super) fn is_new(&self) -> bool {
+        // `none -> v2` is no history if the controller has workloads: the lack of those then shows that nothing runs.
+        let has_history =
+            self.state.as_ref().is_some_and(|state| state.completed != UNKNOWN_REVISION || !self.may_have_workloads);
+        !has_history && !self.is_recreating && self.is_empty()
+    }
+
+    pub(super) fn lacks_workload(&self) -> bool {
+        self.needs_workload && !self.has_workload()
+    }
+
+    pub(super) fn running_workloads(&self) -> u64 {
+        self.children.iter().map(|child| u64::from(child.has_pods)).sum()
+    }
+
+    pub(super) fn has_pods(&self) -> bool {
+        self.running_workloads() > 0
+    }
+
+    pub(super) fn has_applied_pods(&self) -> bool {
+        self.children.iter().any(|child| child.is_applied && child.has_pods)
+    }
+
+    pub(super) fn has_applied_workloads(&self) -> bool {
+        self.has_workload() && self.children.iter().all(|child| child.is_applied || !child.is_workload)
+    }
+
+    pub(super) fn are_children_ready(&self) -> bool {
+        self.children.iter().all(|child| child.is_ready)
+    }
+
+    /// True if its children's readiness says something about a revision: they run Pods, or it is meant to have none.
+    pub(super) fn can_try_revision(&self) -> bool {
+        self.has_pods() || !(self.has_workload() || self.needs_workload)
+    }
+
+    /// The Unix time since which its stored condition `Ready` is true for the current generation.
+    pub(crate) fn ready_since(&self) -> Option<u64> {
+        self.not_unready_since().filter(|_| self.ready().is_true() && self.is_generation_observed())
+    }
+
+    pub(super) fn is_generation_observed(&self) -> bool {
+        self.ready().observed_generation() == self.generation
+    }
+
+    /// The Unix time since which `Ready` has not been false. `Ready` is `Unknown` in a pause, and may be absent.
+    pub(super) fn not_unready_since(&self) -> Option<u64> {
+        (!self.ready().is_false()).then(|| self.ready_time())
+    }
+
+    /// The Unix time since which `Ready` is false. For a `Progressing` parent, the time before its admission is left
+    /// out, because `Ready` may then have been false only for a withheld change.
+    pub(super) fn unready_since(&self) -> Option<u64> {
+        let admission = self.state.as_ref().filter(|state| state.phase == RolloutPhase::Progressing);
+        self.ready().is_false().then(|| self.ready_time().max(admission.map_or(0, |state| state.since)))
+    }
+
+    fn ready(&self) -> ConditionView<'_> {
+        ConditionView(&self.ready)
+    }
+
+    fn ready_time(&self) -> u64 {
+        self.ready().last_transition().seconds().unwrap_or(0)
+    }
+
+    /// True if its status is not ready for a reason other than a failure or its children, as after `End::waiting`.
+    pub(super) fn has_reconciler_waited(&self) -> bool {
+        // A status without `ReadyNotes` shows it only in the reason.
+        let has_other_reason = !self.was_failing() && ![IN_PROGRESS, POD_PROBLEM].contains(&self.ready().reason());
+        self.is_noted_as_waiting || (self.ready().is_false() && has_other_reason && self.are_children_ready())
+    }
+
+    /// True if an edit was admitted, and no reconcile of it has reported its result.
+    pub(super) fn was_interrupted(&self) -> bool {
+        let admitted = self.state.as_ref().and_then(|state| state.generation);
+        self.ready().observed_generation().is_some_and(|reported| Some(reported) < admitted)
+    }
+
+    /// True if its status shows a failed reconcile.
+    pub(super) fn was_failing(&self) -> bool {
+        [RECONCILE_FAILED, NOT_APPLIED].contains(&self.ready().reason())
+    }
+
+    fn has_workload(&self) -> bool {
+        self.children.iter().any(|child| child.is_workload)
+    }
+}
+
+pub(crate) fn keeps_running(resource: &Resource) -> bool {
+    is_workload(resource) && resource.kind != "Job"
+}

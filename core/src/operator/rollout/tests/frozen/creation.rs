@@ -1,0 +1,18 @@
+//! The creation note: an annotation with the revision that found a parent new. It is a stored format; see `INTERNALS.md`.
+//!
+//! A parent that has a workload but no state needs a slot. So a crash between a new parent's first child and its first status
+//! would make the other children wait for a rollout. The note prevents that, and costs no write because it goes with the finalizer.
+
+use crate::operator::view::metadata;
+use serde_json::Value;
+
+/// The annotation. It starts like the notes about children, so it does not count as an input of the reconciler.
+pub const CREATION_NOTE: &str = "informer-note-revision";
+
+/// The revision in the note. A copy or a restored parent has another uid, and another controller another condition.
+pub(super) fn created_at<'a>(parent: &'a Value, condition_type: &str) -> Option<&'a str> {
+    let metadata = metadata(parent);
+    let mut words = metadata.annotation(CREATION_NOTE)?.split(' ');
+    let is_valid = words.by_ref().take(3).eq(["1", metadata.uid().unwrap_or_default(), condition_type]);
+    words.next().filter(|_| is_valid)
+}

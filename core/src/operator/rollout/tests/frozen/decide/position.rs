@@ -1,0 +1,52 @@
+//! [`Position`]: where a parent stands towards the operator's revision, and so whether it has to ask for a slot.
+
+use crate::operator::rollout::tests::frozen::{Candidate, RolloutPhase, RolloutRules};
+
+/// A parent is in its *turn* from its admission until it completes or waits.
+#[derive(Clone, Copy)]
+pub(super) enum Position {
+    /// An administrator lets it change without a slot.
+    Released,
+    /// Its turn for this revision has begun. In the older form, a `Progressing` parent that is not held also keeps the
+    /// slot that it has got for another revision.
+    Upgrading(RolloutPhase),
+    /// Its turn for another revision has begun, and the last revision that it has completed is this one.
+    Reverting(RolloutPhase),
+    /// Its children are of this revision, and it has not failed in an earlier slot.
+    AtRevision,
+    Held,
+    /// Nothing runs that a change could break.
+    New,
+    Outdated,
+}
+
+impl Position {
+    pub(super) fn of(parent: &Candidate, rules: &RolloutRules) -> Self {
+        let revision = rules.revision();
+        let has_completed_revision = parent.completed() == Some(revision);
+        let failed_in_earlier_slot = parent.notes().is_some_and(|notes| notes.failed_in_earlier_slot);
+        let keeps_slots = !rules.is_automatic;
+        match parent.state.as_ref().filter(|state| state.phase.is_changing()) {
+            Some(_) if parent.is_released_for(revision) => Position::Released,
+            Some(turn) if turn.target == revision => Position::Upgrading(turn.phase),
+            Some(turn) if has_completed_revision => Position::Reverting(turn.phase),
+            Some(_) if parent.is_held() => Position::Held,
+            Some(turn) if turn.phase == RolloutPhase::Progressing && keeps_slots => Position::Upgrading(turn.phase),
+            None if has_completed_revision && !failed_in_earlier_slot => Position::AtRevision,
+            None if parent.is_held() => Position::Held,
+            None if parent.is_new() => Position::New,
+            None if parent.is_released_for(revision) => Position::Released,
+            Some(_) | None => Position::Outdated,
+        }
+    }
+
+    /// The phase in which the parent goes ahead, if it has a slot or needs none.
+    pub(super) fn phase_without_new_slot(self) -> Option<RolloutPhase> {
+        match self {
+            Position::Upgrading(phase) | Position::Reverting(phase) => Some(phase),
+            Position::Released => Some(RolloutPhase::Released),
+            Position::AtRevision | Position::New => Some(RolloutPhase::Complete),
+            Position::Held | Position::Outdated => None,
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! [`Rollout`]: limits how many parents change at once when the operator's revision changes.
+//!
+//! ```text
+//!                  ┌─ nothing differs ───────────────────────────────────────────► Complete
+//!                  ├─ hold annotation ─► Held                                        ▲  │
+//! Complete at  ────┼─ no free slot ────► Waiting ◄─ paused or skipping, and ready ─┐ │  │ fails while
+//! another revision ├─ slot ─► Progressing, or Repairing if it was not ready ───────┴─┤  │ others wait
+//!                  └─ release annotation ─► Released ─────── all children ready ─────┘  ▼ Progressing
+//! ```
+//!
+//! [`Census::decide`] is the whole decision, by the rules in `docs/upgrades.md`. The state is a condition on the parent,
+//! and is written before any child, unless the parent stays complete. Its notes say whose fault a failure would be, and
+//! [`Census`] counts those. [`Slots`] orders the waiting parents, and covers the time until the cache has a new state.
+//!
+//! A parent is *admitted* when its children may change. Its *turn* lasts while it is `Progressing`, `Repairing` or
+//! `Released`, and a *slot* is a turn's place within the limit. In the *older form* of a controller, which is not
+//! `is_automatic`, the reconciler asks by calling `may_roll_out`.
+
+#![allow(warnings, clippy::all)]
+
+mod candidate;
+mod census;
+mod creation;
+mod decide;
+mod event;
+mod notes;
+mod settings;
+mod slots;
+mod state;
+
+pub use candidate::ROLLOUT_FIELDS;
+pub(crate) use candidate::{Candidate, ChangedInput, ROLLOUT_CHILD_FIELDS, Restarts, StoredChild, keeps_running};
+pub use census::{Census, ParentCache};
+pub use creation::CREATION_NOTE;
+pub(crate) use decide::HELD;
+pub use event::RolloutEnding;
+pub(crate) use event::{ChildWrite, Decision, RolloutEvent};
+pub(crate) use notes::child_id;
+pub use settings::{Rollout, RolloutRules};
+pub use slots::Slots;
+pub use state::{RolloutPhase, RolloutState};
+
+/// With the annotation, an administrator holds or releases one parent. With the label, it marks a canary.
+pub const ROLLOUT_ANNOTATION: &str = "informer-rollout";
+
+/// The value of the label [`ROLLOUT_ANNOTATION`] on a canary.
+pub(crate) const CANARY: &str = "canary";
+
+pub(super) mod generated {
+    use super::*;
+
+    const UNREADABLE: Restarts = Restarts::Hidden;
+
+    fn new_rules(settings: Rollout, gates_every_write: bool) -> RolloutRules {
+        RolloutRules::new(settings, gates_every_write)
+    }
+
+    fn completion(readiness: Readiness, has_skipped: bool, is_untouched: bool) -> RolloutEnding {
+        RolloutEnding::Complete { readiness, has_skipped, is_untouched }
+    }
+
+    fn runs_nothing(parent: &Candidate) -> bool {
+        parent.is_empty()
+    }
+
+    include!("../generator.rs");
+}

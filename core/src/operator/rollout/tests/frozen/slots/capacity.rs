@@ -1,0 +1,114 @@
+//! [`Capacity`]: how many slots there are, and which of them are free for which [`Rank`]. It only counts.
+//!
+//! A [holder](Role::Holder) occupies a slot for the repair timeout. Not every parent in its turn is one: a `Released`
+//! one is not. A holder that occupies its slot for longer is *overdue*. That depends on what its failure is blamed on:
+//!
+//! | Blamed on | After the repair timeout, the holder |
+//! |---|---|
+//! | the revision | keeps its slot |
+//! | a disruption, or nothing yet | keeps it, unless the revision is proven or the next parent has nothing to lose |
+//! | an earlier fault, or a withdrawn revision | occupies no slot |
+
+use super::reservations::Reservations;
+use super::{Census, Key, Role, RolloutPhase};
+use alloc::collections::BTreeSet;
+
+/// The default limit is at most this part of the parents.
+const LARGEST_SHARE: usize = 10;
+
+/// The order in which waiting parents get a slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::operator::rollout::tests::frozen) enum Rank {
+    Canary,
+    /// It has failed at an earlier revision, of which this one may be the correction.
+    FailedEarlier,
+    Edited,
+    Ready,
+    /// It has become unready recently, or its reconciles have failed, so its result says little about the revision.
+    Unready,
+    /// It has nothing to lose.
+    Broken,
+    /// In the older form, its children are ready but its reconciles have failed. It may keep its slot for ever.
+    Failing,
+}
+
+pub(super) struct Capacity<'a> {
+    pub(super) census: Census<'a>,
+    pub(super) reservations: &'a Reservations,
+    pub(super) next_rank: Option<Rank>,
+}
+
+pub(super) enum Vacancy {
+    /// This many are free, and a canary waits.
+    ForCanaries(usize),
+    /// This many are free, and no canary waits or occupies a slot.
+    ForAll(usize),
+    /// Every occupied slot has an overdue holder whose failure says nothing, so a healthy parent may try the revision.
+    Spare,
+    None,
+}
+
+impl Capacity<'_> {
+    /// The number of slots. By default, each success adds one, and there is only one while a holder is in trouble.
+    pub(super) fn limit(&self) -> usize {
+        let census = self.census;
+        census.rules.fixed_limit().unwrap_or_else(|| {
+            let parents: usize = RolloutPhase::ALL.into_iter().map(|phase| census.cache.count(phase.name())).sum();
+            let is_troubled = self.recent(Role::Failed) > 0 || self.overdue() > 0;
+            if is_troubled { 1 } else { (1 + census.count(Role::Success)).min(parents / LARGEST_SHARE).max(1) }
+        })
+    }
+
+    pub(super) fn vacancy(&self) -> Vacancy {
+        let limit = self.limit();
+        if limit == 0 {
+            return Vacancy::None;
+        }
+        let overdue = self.overdue();
+        let occupied = self.recent(Role::Holder) + overdue;
+        let free = limit.saturating_sub(occupied);
+        // A canary in its turn stops the others: for the repair timeout, and after that while any holder is overdue.
+        let awaits_canary = || self.recent(Role::Canary) > 0 || (overdue > 0 && self.census.count(Role::Canary) > 0);
+        // If each slot has an overdue holder that its user may have broken, nothing shows whether the revision works.
+        let are_all_in_doubt = || !self.census.is_proven() && self.census.old(Role::Doubtful) == occupied;
+        if free > 0 && self.next_rank == Some(Rank::Canary) {
+            Vacancy::ForCanaries(free)
+        } else if free > 0 && !awaits_canary() {
+            Vacancy::ForAll(free)
+        } else if are_all_in_doubt() && self.recent(Role::Spare) == 0 {
+            Vacancy::Spare
+        } else {
+            Vacancy::None
+        }
+    }
+
+    /// The overdue holders, if they have stopped the rollout. Only the parents of a `Reconciler` name them.
+    pub(super) fn blockers(&self) -> BTreeSet<Key> {
+        let overdue = self.overdue();
+        let is_stopped = overdue > 0 && (overdue >= self.limit() || self.census.old(Role::Canary) > 0);
+        let is_spare_in_use = self.census.recent(Role::Spare) > 0;
+        if !is_stopped || is_spare_in_use || !self.census.rules.is_automatic {
+            return BTreeSet::new();
+        }
+        self.lasting_roles().iter().flat_map(|role| self.census.old_keys(*role)).collect()
+    }
+
+    /// The roles with which a holder keeps its slot after the repair timeout.
+    fn lasting_roles(&self) -> &'static [Role] {
+        let has_nothing_to_lose = matches!(self.next_rank, Some(Rank::Broken | Rank::Failing));
+        if has_nothing_to_lose || self.census.is_proven() {
+            &[Role::Blamed]
+        } else {
+            &[Role::Blamed, Role::Disrupted, Role::Doubtful]
+        }
+    }
+
+    fn overdue(&self) -> usize {
+        self.lasting_roles().iter().map(|role| self.census.old(*role)).sum()
+    }
+
+    /// How many parents have got this role within the repair timeout, or are getting it.
+    fn recent(&self, role: Role) -> usize {
+        self.census.recent(role) + self.reservations.count(role)
+    }
+}

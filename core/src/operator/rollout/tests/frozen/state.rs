@@ -1,0 +1,166 @@
+//! [`RolloutState`]: the condition on a parent. It is a stored format; see `docs/stored-formats.md`.
+//!
+//! Its reason is the phase. Its message is `v1 -> v2`, or `v2` when complete. A second condition has the [`Notes`].
+
+use super::notes::Notes;
+use crate::object::Condition;
+use crate::operator::json::items;
+use crate::operator::view::{ConditionView, conditions, metadata};
+use crate::wire::rfc3339;
+use alloc::format;
+use alloc::string::String;
+use serde_json::{Value, json};
+
+/// The completed revision of a parent that is older than its controller's first rollout.
+pub(super) const UNKNOWN_REVISION: &str = "none";
+
+const ARROW: &str = " -> ";
+
+/// The reason of the condition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RolloutPhase {
+    /// The parent's children are those of the completed revision.
+    Complete,
+    /// No slot is free.
+    Waiting,
+    /// An administrator holds it.
+    Held,
+    /// The parent was ready when it was admitted, or has relapsed.
+    Progressing,
+    /// The parent was not ready when it was admitted, or its failure has proved to be its own.
+    Repairing,
+    /// An administrator has admitted it, and it holds no slot.
+    Released,
+}
+
+impl RolloutPhase {
+    /// In the order in which they are shown.
+    pub const ALL: [RolloutPhase; 6] =
+        [Self::Complete, Self::Progressing, Self::Repairing, Self::Released, Self::Waiting, Self::Held];
+
+    /// The reason in the condition.
+    pub fn name(self) -> &'static str {
+        match self {
+            RolloutPhase::Complete => "Complete",
+            RolloutPhase::Waiting => "Waiting",
+            RolloutPhase::Held => "Held",
+            RolloutPhase::Progressing => "Progressing",
+            RolloutPhase::Repairing => "Repairing",
+            RolloutPhase::Released => "Released",
+        }
+    }
+
+    /// True if the parent's children may be of any revision.
+    pub fn is_changing(self) -> bool {
+        matches!(self, RolloutPhase::Progressing | RolloutPhase::Repairing | RolloutPhase::Released)
+    }
+
+    pub(super) fn is_waiting(self) -> bool {
+        matches!(self, RolloutPhase::Waiting | RolloutPhase::Held)
+    }
+
+    /// An admission changes the status, and so `lastTransitionTime` is its time.
+    fn status(self) -> &'static str {
+        match self {
+            RolloutPhase::Complete => "True",
+            RolloutPhase::Waiting | RolloutPhase::Held => "False",
+            RolloutPhase::Progressing | RolloutPhase::Repairing | RolloutPhase::Released => "Unknown",
+        }
+    }
+}
+
+/// The rollout state of one parent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RolloutState {
+    /// The condition's reason.
+    pub phase: RolloutPhase,
+    /// The last revision that it has completed.
+    pub completed: String,
+    /// The revision of the operator that wrote this.
+    pub target: String,
+    /// The generation that was last admitted.
+    pub generation: Option<i64>,
+    /// The Unix time of the last change of the condition's status.
+    pub since: u64,
+    /// From a second condition.
+    pub notes: Notes,
+}
+
+impl RolloutState {
+    pub(super) fn read(parent: &Value, condition_type: &str) -> Option<Self> {
+        let condition = conditions(parent).find(condition_type)?;
+        // A reason from a later release may mean that the children have changed.
+        let phase = RolloutPhase::ALL
+            .into_iter()
+            .find(|phase| condition.reason() == phase.name())
+            .unwrap_or(RolloutPhase::Progressing);
+        let message = condition.message();
+        let (completed, target) = message.split_once(ARROW).unwrap_or((message, message));
+        let notes = conditions(parent).find(&notes_type(condition_type));
+        // A release that does not know the notes leaves them in place when it changes the phase.
+        let stored = notes.filter(|notes| notes.reason() == phase.name()).unwrap_or(ConditionView::ABSENT);
+        let mut notes = Notes::parse(stored.message(), target);
+        // Earlier releases also leave them in place when they apply an edit of a complete parent.
+        if stored.observed_generation() != condition.observed_generation() {
+            notes.trial.touch();
+        }
+        Some(RolloutState {
+            notes,
+            phase,
+            completed: completed.into(),
+            target: target.into(),
+            generation: condition.observed_generation(),
+            since: condition.last_transition().seconds().unwrap_or(0),
+        })
+    }
+
+    /// The condition's message.
+    pub fn message(&self) -> String {
+        let RolloutState { phase, completed, target, .. } = self;
+        if *phase == RolloutPhase::Complete { completed.clone() } else { format!("{completed}{ARROW}{target}") }
+    }
+
+    /// The condition of a complete parent, for a write that sets its generation and time.
+    pub fn condition(&self, condition_type: &str) -> Condition {
+        Condition::new(condition_type, self.phase == RolloutPhase::Complete, self.phase.name(), self.message())
+    }
+
+    /// The merge patch of the status that gives `parent` this state at the Unix time `now`, if its version is the same.
+    pub fn patch(&self, parent: &Value, condition_type: &str, now: u64) -> Value {
+        let mut conditions = items(conditions(parent).0).to_vec();
+        let index = conditions.iter().position(|one| ConditionView(one).has_type(condition_type));
+        // The repair timeout runs from `lastTransitionTime`. That stays while the status does, as from `Progressing` to
+        // `Repairing`, except that an admission to another revision restarts it.
+        let is_same_target = RolloutState::read(parent, condition_type).is_some_and(|it| it.target == self.target);
+        let keeps_time = is_same_target || !self.phase.is_changing();
+        let earlier = index.map(|index| ConditionView(&conditions[index]));
+        let earlier = earlier.filter(|earlier| keeps_time && earlier.status() == self.phase.status());
+        let time = earlier.and_then(|earlier| earlier.last_transition().text());
+        let condition = json!({
+            "type": condition_type, "status": self.phase.status(), "reason": self.phase.name(), "message": self.message(),
+            "observedGeneration": self.generation, "lastTransitionTime": time.map_or_else(|| rfc3339(now), String::from),
+        });
+        let notes = self.notes.clone().message(&self.target).map(|message| {
+            let mut notes = condition.clone();
+            notes["type"] = notes_type(condition_type).into();
+            notes["message"] = message.into();
+            notes
+        });
+        match index {
+            Some(index) => conditions[index] = condition,
+            None => conditions.push(condition),
+        }
+        conditions.retain(|one| !ConditionView(one).has_type(&notes_type(condition_type)));
+        conditions.extend(notes);
+        json!({"metadata": {"resourceVersion": metadata(parent).resource_version()}, "status": {"conditions": conditions}})
+    }
+
+    /// True if `stored` has all of this state, and a time. A CRD or a cached type may drop parts of a condition.
+    pub fn is_kept_in(&self, stored: Option<&RolloutState>) -> bool {
+        stored.is_some_and(|stored| stored.since > 0 && *stored == RolloutState { since: stored.since, ..self.clone() })
+    }
+}
+
+fn notes_type(condition_type: &str) -> String {
+    format!("{condition_type}Notes")
+}

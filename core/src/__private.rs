@@ -145,7 +145,7 @@ pub mod reconcile {
 /// Rollouts.
 pub mod rollout {
     pub use crate::operator::rollout::{
-        CREATION_NOTE, Census, ParentCache, ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, RolloutEnding, RolloutPhase,
+        CREATION_NOTE, Census, Gating, ParentCache, ROLLOUT_ANNOTATION, ROLLOUT_FIELDS, RolloutEnding, RolloutPhase,
         RolloutRules, RolloutState, Slots, is_restored_child_of, restored_index_query, restored_index_values,
     };
 }

@@ -40,7 +40,7 @@ impl ReadRestarts {
                         lists.push(PodList { parent: parent.clone(), workload: key, labels });
                     } else if *parent == machine.parent.key && kind.resource().kind != "CronJob" {
                         // Its Pods cannot be found, so their restarts are unknown.
-                        own = Restarts::Hidden;
+                        own = Restarts::Unreadable;
                     }
                 }
             }
@@ -55,7 +55,7 @@ impl Procedure for ReadRestarts {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Restarts> {
         let request = |list: &PodList| Request::pods_of(&list.workload, list.labels.clone(), true);
         while let Some((list, pods)) = ready!(self.lists.next(machine, request, Machine::items_if_permitted))? {
-            let Some(pods) = pods else { return Poll::Ready(Ok(Restarts::Hidden)) };
+            let Some(pods) = pods else { return Poll::Ready(Ok(Restarts::Unreadable)) };
             let parent = &list.parent;
             // A node's clock may be ahead.
             let time = last_restart(&pods).min(Some(machine.clocks.unix.as_secs()));

@@ -136,7 +136,7 @@ impl AskRollout {
         let ending = RolloutEnding::Complete {
             readiness: Volumes::of(machine).replaced_password(machine).map_or_else(|| machine.readiness(), Ok)?,
             has_skipped: machine.run.children.only_skipped().next().is_some(),
-            is_untouched: machine.run.turn.is_slot_unused() && !machine.run.children.has_leftover(),
+            is_slot_unused: machine.run.turn.is_slot_unused() && !machine.run.children.has_leftover(),
         };
         AskRollout::end(machine, ending)
     }

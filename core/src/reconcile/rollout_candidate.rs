@@ -53,7 +53,7 @@ pub(super) fn add_details(machine: &Machine<'_>, candidate: &mut Candidate) -> R
     let applied = machine.run.children.applied_ids(caches);
     add_cached_children(machine, candidate, &applied, Ownership::Owned)?;
     // A restored parent may have no status and own no workload, but it is not new.
-    if candidate.is_empty() {
+    if candidate.runs_nothing() {
         add_cached_children(machine, candidate, &applied, Ownership::Orphaned)?;
     }
     Ok(())

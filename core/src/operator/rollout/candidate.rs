@@ -1,7 +1,7 @@
 //! [`Candidate`]: a parent and its children, as a rollout sees them.
 
 use super::creation::{CREATION_NOTE, created_at};
-use super::notes::Notes;
+use super::notes::{NotedChild, Notes};
 use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
 use super::{CANARY, ROLLOUT_ANNOTATION};
 use crate::object::Resource;
@@ -9,7 +9,7 @@ use crate::operator::children::{content_hash, is_built_in_group, is_workload};
 use crate::operator::field_mask::FieldMask;
 use crate::operator::readiness::{IN_PROGRESS, NOT_APPLIED, POD_PROBLEM, RECONCILE_FAILED};
 use crate::operator::ready_notes::ReadyNotes;
-use crate::operator::view::{ConditionView, WorkloadView, condition, conditions, metadata};
+use crate::operator::view::{ConditionView, WorkloadView, condition, metadata};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::Value;
@@ -44,16 +44,16 @@ pub struct Candidate {
     pub(super) generation: Option<i64>,
     /// The revision in its [creation note](super::creation), as long as it has no state.
     pub(super) created_at: Option<String>,
-    /// The status of its rollout condition is not `True`. With the reason `Complete`, another client has changed it.
-    pub(super) is_condition_untrue: bool,
+    /// Its rollout condition has the reason `Complete`, but another client has changed the status from `True`.
+    pub(super) is_condition_overwritten: bool,
     annotation: String,
     pub(super) is_canary: bool,
     ready: Value,
-    is_noted_as_waiting: bool,
+    ready_notes_say_waiting: bool,
 
-    // `add_kind` sets these. The controller has a kind of children that may run Pods, and one that certainly does.
-    may_have_workloads: bool,
-    needs_workload: bool,
+    // `add_kind` sets these from the controller's kinds of children. A custom kind may not run Pods after all.
+    has_workload_kind: bool,
+    has_built_in_workload_kind: bool,
 
     // The reconcile sets these.
     /// Its children in the cache, and those that this reconcile has applied.
@@ -87,7 +87,7 @@ pub(crate) enum Restarts {
     #[default]
     NotRead,
     /// They may not be listed, or are another operator's.
-    Hidden,
+    Unreadable,
     /// The Unix time at which a container last ended.
     Last(Option<u64>),
 }
@@ -134,16 +134,17 @@ impl Candidate {
     pub fn new(parent: &Value, condition_type: &str, ready_type: &str) -> Self {
         let metadata = metadata(parent);
         let state = RolloutState::read(parent, condition_type);
+        let is_complete = state.as_ref().is_some_and(|state| state.phase == RolloutPhase::Complete);
         Candidate {
             created_at: created_at(parent, condition_type).filter(|_| state.is_none()).map(String::from),
             state,
-            is_condition_untrue: conditions(parent).find(condition_type).is_some_and(|it| !it.is_true()),
+            is_condition_overwritten: is_complete && !condition(parent, condition_type).is_true(),
             uid: metadata.uid().unwrap_or_default().into(),
             version: metadata.resource_version().unwrap_or_default().into(),
             generation: metadata.generation(),
             annotation: metadata.annotation(ROLLOUT_ANNOTATION).unwrap_or_default().into(),
             is_canary: metadata.label(ROLLOUT_ANNOTATION) == Some(CANARY),
-            is_noted_as_waiting: ReadyNotes::read(parent, ready_type).is_waiting,
+            ready_notes_say_waiting: ReadyNotes::read(parent, ready_type).is_waiting,
             ready: condition(parent, ready_type).0.clone(),
             ..Candidate::default()
         }
@@ -151,13 +152,13 @@ impl Candidate {
 
     /// Adds a kind of children of its controller.
     pub fn add_kind(&mut self, resource: &Resource) {
-        self.may_have_workloads |= keeps_running(resource);
-        self.needs_workload |= keeps_running(resource) && is_built_in_group(&resource.group);
+        self.has_workload_kind |= keeps_running(resource);
+        self.has_built_in_workload_kind |= keeps_running(resource) && is_built_in_group(&resource.group);
     }
 
     /// True if it has no workload; or, if its controller has no such kind, no child but those that were just applied.
-    pub fn is_empty(&self) -> bool {
-        if self.may_have_workloads { !self.has_workload() } else { self.children.iter().all(|child| child.is_applied) }
+    pub fn runs_nothing(&self) -> bool {
+        if self.has_workload_kind { !self.has_workload() } else { self.children.iter().all(|child| child.is_applied) }
     }
 
     /// True if its annotation holds it. A misspelt value must not let a parent through that was meant to wait.
@@ -169,9 +170,12 @@ impl Candidate {
         self.state.as_ref().map(|state| state.phase)
     }
 
-    /// Its stored notes, whichever revision has written them.
-    pub(super) fn notes(&self) -> Option<&Notes> {
-        self.state.as_ref().map(|state| &state.notes)
+    pub(super) fn is_in_turn(&self) -> bool {
+        self.phase().is_some_and(RolloutPhase::is_changing)
+    }
+
+    pub(super) fn waiting_phase(&self) -> RolloutPhase {
+        if self.is_held() { RolloutPhase::Held } else { RolloutPhase::Waiting }
     }
 
     /// The Unix time at which it was admitted, completed or began to wait.
@@ -190,20 +194,24 @@ impl Candidate {
 
     /// True if its spec has changed since it was last admitted.
     pub fn has_pending_edit(&self) -> bool {
-        let generations = self.state.as_ref().and_then(|state| state.generation).zip(self.generation);
-        generations.is_some_and(|(applied, current)| applied < current)
+        self.admitted_generation() < self.generation
+    }
+
+    /// The generation in its state, or else its own. A stored one beyond its own comes from a backup, and is ignored.
+    pub(super) fn admitted_generation(&self) -> Option<i64> {
+        self.state.as_ref().and_then(|state| state.generation).min(self.generation).or(self.generation)
     }
 
     /// True if nothing runs that a change could break: it was just created, or restored without its workloads.
     pub(super) fn is_new(&self) -> bool {
-        // `none -> v2` is no history if the controller has workloads: the lack of those then shows that nothing runs.
-        let has_history =
-            self.state.as_ref().is_some_and(|state| state.completed != UNKNOWN_REVISION || !self.may_have_workloads);
-        !has_history && !self.is_recreating && self.is_empty()
+        // `none -> v2` does not say whether it has run before. If its controller has workloads, those show it.
+        let has_completed = self.state.as_ref().is_some_and(|state| state.completed != UNKNOWN_REVISION);
+        let has_history = has_completed || (self.state.is_some() && !self.has_workload_kind);
+        !has_history && !self.is_recreating && self.runs_nothing()
     }
 
     pub(super) fn lacks_workload(&self) -> bool {
-        self.needs_workload && !self.has_workload()
+        self.has_built_in_workload_kind && !self.has_workload()
     }
 
     pub(super) fn running_workloads(&self) -> u64 {
@@ -228,21 +236,16 @@ impl Candidate {
 
     /// True if its children's readiness says something about a revision: they run Pods, or it is meant to have none.
     pub(super) fn can_try_revision(&self) -> bool {
-        self.has_pods() || !(self.has_workload() || self.needs_workload)
+        self.has_pods() || !(self.has_workload() || self.has_built_in_workload_kind)
     }
 
     /// The Unix time since which its stored condition `Ready` is true for the current generation.
     pub(crate) fn ready_since(&self) -> Option<u64> {
-        self.not_unready_since().filter(|_| self.ready().is_true() && self.is_generation_observed())
+        (self.ready().is_true() && self.is_generation_observed()).then(|| self.ready_time())
     }
 
     pub(super) fn is_generation_observed(&self) -> bool {
         self.ready().observed_generation() == self.generation
-    }
-
-    /// The Unix time since which `Ready` has not been false. `Ready` is `Unknown` in a pause, and may be absent.
-    pub(super) fn not_unready_since(&self) -> Option<u64> {
-        (!self.ready().is_false()).then(|| self.ready_time())
     }
 
     /// The Unix time since which `Ready` is false. For a `Progressing` parent, the time before its admission is left
@@ -252,30 +255,45 @@ impl Candidate {
         self.ready().is_false().then(|| self.ready_time().max(admission.map_or(0, |state| state.since)))
     }
 
-    fn ready(&self) -> ConditionView<'_> {
+    pub(super) fn ready(&self) -> ConditionView<'_> {
         ConditionView(&self.ready)
     }
 
-    fn ready_time(&self) -> u64 {
+    pub(super) fn ready_time(&self) -> u64 {
         self.ready().last_transition().seconds().unwrap_or(0)
     }
 
-    /// True if its status is not ready for a reason other than a failure or its children, as after `End::waiting`.
-    pub(super) fn has_reconciler_waited(&self) -> bool {
-        // A status without `ReadyNotes` shows it only in the reason.
-        let has_other_reason = !self.was_failing() && ![IN_PROGRESS, POD_PROBLEM].contains(&self.ready().reason());
-        self.is_noted_as_waiting || (self.ready().is_false() && has_other_reason && self.are_children_ready())
-    }
-
-    /// True if an edit was admitted, and no reconcile of it has reported its result.
-    pub(super) fn was_interrupted(&self) -> bool {
+    /// True if its last reconcile may have applied only a part of its spec, which its children do not show.
+    pub(super) fn is_last_reconcile_unfinished(&self) -> bool {
+        let ready = self.ready();
+        // Without `ReadyNotes`, an `End::waiting` shows only as a false `Ready` that the children do not explain.
+        let children_explain_it = [IN_PROGRESS, POD_PROBLEM].contains(&ready.reason()) || !self.are_children_ready();
+        let has_waited = self.ready_notes_say_waiting || (ready.is_false() && !children_explain_it);
+        // An edit was admitted, and no reconcile of it has reported its result.
         let admitted = self.state.as_ref().and_then(|state| state.generation);
-        self.ready().observed_generation().is_some_and(|reported| Some(reported) < admitted)
+        let was_interrupted = ready.observed_generation().is_some_and(|reported| Some(reported) < admitted);
+        self.was_failing() || has_waited || was_interrupted
     }
 
     /// True if its status shows a failed reconcile.
     pub(super) fn was_failing(&self) -> bool {
         [RECONCILE_FAILED, NOT_APPLIED].contains(&self.ready().reason())
+    }
+
+    /// The children that existed when `notes` were taken, and that it has lost.
+    pub(super) fn missing_children<'a>(&self, notes: &'a Notes) -> impl Iterator<Item = &'a str> {
+        let existed = notes.children.iter().filter(|(_, noted)| matches!(noted, NotedChild::Existed(_)));
+        existed.map(|(id, _)| id.as_str()).filter(|id| self.children.iter().all(|child| child.id != *id))
+    }
+
+    /// A child of which the controller owns fewer fields than noted. A client that edits a field takes it over.
+    pub(super) fn edited_child(&self, notes: &Notes) -> Option<&str> {
+        let has_fewer = |child: &&StoredChild| notes.fields.get(&child.id).is_some_and(|it| child.owned_fields < *it);
+        self.children.iter().filter(|child| !child.is_applied).find(has_fewer).map(|child| child.id.as_str())
+    }
+
+    pub(super) fn has_stopped_workload(&self, notes: &Notes) -> bool {
+        notes.workloads.is_some_and(|noted| self.running_workloads() < noted)
     }
 
     fn has_workload(&self) -> bool {

@@ -1,9 +1,9 @@
 //! [`Census`]: what the stored states of all parents say about a revision. It comes from an index of the cache.
 
 use super::candidate::Candidate;
-use super::notes::{Blame, Trial};
-use super::settings::RolloutRules;
+use super::settings::{Gating, RolloutRules};
 use super::state::{RolloutPhase, RolloutState};
+use super::trial::Blame;
 use crate::object::{Key, Version};
 use crate::time::Duration;
 use alloc::collections::BTreeSet;
@@ -66,11 +66,7 @@ impl RolloutRules {
 
     pub(super) fn roles(&self, state: &RolloutState, is_canary: bool) -> Vec<Role> {
         let trial = &state.notes.trial;
-        // The revisions that it has left, or was about to leave. To an operator at v1, each of these shows a rollback:
-        // `v2` with the note `before:v1`, `v1 -> v2`, and the `v1 -> v1` of a parent that is going back.
-        let has_moved = state.target != state.completed || trial.blame == Blame::Withdrawn;
-        let left_revisions = [state.notes.before.as_deref(), has_moved.then_some(&*state.completed)];
-        let is_returning = self.is_automatic && left_revisions.contains(&Some(self.revision()));
+        let is_returning = self.gates_every_write() && self.has_left_revision(state);
         let Some(blame) = self.blame(state) else { return Vec::from_iter(is_returning.then_some(Role::Returning)) };
         let is_holder = self.is_holder(state);
         let is_progressing = state.phase == RolloutPhase::Progressing;
@@ -80,8 +76,8 @@ impl RolloutRules {
             (Role::Holder, is_holder),
             (Role::Blamed, is_holder && blame == Blame::Revision),
             (Role::Disrupted, is_holder && blame == Blame::Disruption),
-            (Role::Doubtful, is_holder && blame == Blame::Unknown),
-            (Role::GoingBack, is_holder && blame == Blame::Withdrawn),
+            (Role::Doubtful, is_holder && blame == Blame::InDoubt),
+            (Role::GoingBack, is_holder && blame == Blame::WithdrawnRevision),
             (Role::Failed, is_progressing && trial.has_failed),
             (Role::Canary, is_progressing && is_canary),
             (Role::Spare, trial.is_spare),
@@ -93,24 +89,31 @@ impl RolloutRules {
         roles.into_iter().filter_map(|(role, applies)| applies.then_some(role)).collect()
     }
 
-    /// True if a parent in this state has the role [`Role::Holder`].
-    pub(super) fn is_holder(&self, state: &RolloutState) -> bool {
-        let Some(blame) = self.blame(state) else { return false };
-        // Only an admission sets these two flags, and a parent that goes back in the middle of its turn gets none.
-        // If that turn was `Repairing`, its fault is not the withdrawn revision's, and it may never recover.
-        let Trial { counts_as_success, was_running, .. } = state.notes.trial;
-        let has_earlier_fault = blame == Blame::Withdrawn && !counts_as_success && !was_running;
-        state.phase == RolloutPhase::Progressing || (state.phase == RolloutPhase::Repairing && !has_earlier_fault)
+    /// To an operator at v1, this is true of `v2` with the note `before:v1`, of `v1 -> v2`, and of a `v1 -> v1` that
+    /// is on its way back.
+    fn has_left_revision(&self, state: &RolloutState) -> bool {
+        let has_moved = state.target != state.completed || state.notes.trial.blame == Blame::WithdrawnRevision;
+        state.notes.before.as_deref() == Some(self.revision()) || (state.completed == self.revision() && has_moved)
     }
 
-    /// What a failure in this state is blamed on; `None` if the state says nothing about this revision. The older form
-    /// stores no blame, and its slots outlast their revision.
-    fn blame(&self, state: &RolloutState) -> Option<Blame> {
-        if !self.is_automatic {
-            return Some(if state.phase == RolloutPhase::Progressing { Blame::Revision } else { Blame::Disruption });
+    pub(super) fn is_holder(&self, state: &RolloutState) -> bool {
+        match (state.phase, self.blame(state)) {
+            // It was unready before the withdrawn revision reached it, so the rollback may never cure it.
+            (RolloutPhase::Repairing, Some(Blame::WithdrawnRevision)) => !state.notes.trial.is_reverting(),
+            (phase, blame) => matches!(phase, RolloutPhase::Progressing | RolloutPhase::Repairing) && blame.is_some(),
         }
-        let trial = &state.notes.trial;
-        (state.target == self.revision()).then_some(if trial.is_spare { Blame::Revision } else { trial.blame })
+    }
+
+    /// What a failure in this state is blamed on; `None` if the state says nothing about this revision.
+    fn blame(&self, state: &RolloutState) -> Option<Blame> {
+        match self.gating {
+            Gating::EveryWrite if state.target != self.revision() => None,
+            Gating::EveryWrite if state.notes.trial.is_spare => Some(Blame::Revision),
+            Gating::EveryWrite => Some(state.notes.trial.blame),
+            // It stores no blame, and its slots outlast their revision.
+            Gating::MayRollOut if state.phase == RolloutPhase::Progressing => Some(Blame::Revision),
+            Gating::MayRollOut => Some(Blame::Disruption),
+        }
     }
 }
 
@@ -125,9 +128,9 @@ pub struct Census<'a> {
 }
 
 impl Census<'_> {
-    /// True once a witness has run the revision for the repair timeout. In the older form, any success serves.
+    /// True once a witness has run the revision for the repair timeout. With `may_roll_out`, any success serves.
     pub(super) fn is_proven(self) -> bool {
-        if self.rules.is_automatic { self.old(Role::Witness) > 0 } else { self.count(Role::Success) > 0 }
+        if self.rules.gates_every_write() { self.old(Role::Witness) > 0 } else { self.count(Role::Success) > 0 }
     }
 
     pub(super) fn count(self, role: Role) -> usize {
@@ -143,7 +146,7 @@ impl Census<'_> {
     }
 
     pub(super) fn old(self, role: Role) -> usize {
-        // A recent parent that comes or goes meanwhile must not pass for an old one.
+        // The cache may change between the reads. The lower total keeps a recent parent from passing for an old one.
         let before = self.count(role);
         let recent = self.recent(role);
         before.min(self.count(role)).saturating_sub(recent)

@@ -48,7 +48,7 @@ pub enum RolloutEnding {
         /// It has skipped a child.
         has_skipped: bool,
         /// It has taken a slot through `may_roll_out`, and then changed nothing.
-        is_untouched: bool,
+        is_slot_unused: bool,
     },
     /// It waits for something.
     Waiting,
@@ -61,6 +61,10 @@ pub enum RolloutEnding {
 impl RolloutEnding {
     pub(super) fn is_ready(&self) -> bool {
         matches!(self, RolloutEnding::Complete { readiness, .. } if readiness.is_ready())
+    }
+
+    pub(super) fn has_applied_all(&self) -> bool {
+        matches!(self, RolloutEnding::Complete { has_skipped: false, .. })
     }
 
     pub(super) fn is_failed(&self) -> bool {

@@ -13,8 +13,7 @@
 //! [`Census`] counts those. [`Slots`] orders the waiting parents, and covers the time until the cache has a new state.
 //!
 //! A parent is *admitted* when its children may change. Its *turn* lasts while it is `Progressing`, `Repairing` or
-//! `Released`, and a *slot* is a turn's place within the limit. In the *older form* of a controller, which is not
-//! `is_automatic`, the reconciler asks by calling `may_roll_out`.
+//! `Released`, and a *slot* is a turn's place within the limit.
 
 mod candidate;
 mod census;
@@ -29,6 +28,7 @@ mod state;
 mod stuck_pod;
 #[cfg(test)]
 mod tests;
+mod trial;
 
 pub use candidate::ROLLOUT_FIELDS;
 pub(crate) use candidate::{Candidate, ChangedInput, ROLLOUT_CHILD_FIELDS, Restarts, StoredChild, keeps_running};
@@ -39,7 +39,7 @@ pub use event::RolloutEnding;
 pub(crate) use event::{ChildWrite, Decision, RolloutEvent};
 pub(crate) use notes::child_id;
 pub use restored::{is_restored_child_of, restored_index_query, restored_index_values};
-pub use settings::{Rollout, RolloutRules};
+pub use settings::{Gating, Rollout, RolloutRules};
 pub use slots::Slots;
 pub use state::{RolloutPhase, RolloutState};
 pub(crate) use stuck_pod::{StuckPod, blocking_pods, stuck_pod_selector};

@@ -3,27 +3,23 @@
 //! They are a condition of their own, because earlier releases read the whole message of `RolledOut` as revisions.
 //! Its message has the format, the revision, and a word for each fact: `1 v2 failing unready:1700000000 Service/db=*`.
 
+use super::trial::{Blame, Trial};
 use crate::object::{Key, Resource};
-use alloc::collections::BTreeMap;
-use alloc::format;
-use alloc::string::String;
-use alloc::vec::Vec;
+use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
+use core::num::NonZeroU64;
 
 /// Keeps the message far below the 32 KiB that a standard condition may have.
 const MAX_CHILDREN: usize = 64;
 
-/// The hash of a blocked child whose inputs had changed already, so that the revision's own part is not known.
-pub(super) const UNKNOWN_HASH: u64 = 0;
-
 const FORMAT: &str = "1";
-const BLOCKED_CHILD: &str = "blocked:";
+const FIRST_REFUSED: &str = "blocked:";
 const BEFORE: &str = "before:";
 const FIELDS: &str = "fields:";
 const BLAMES: [(&str, Blame); 4] = [
     ("healthy", Blame::Revision),
     ("disrupted", Blame::Disruption),
-    ("broken", Blame::Earlier),
-    ("back", Blame::Withdrawn),
+    ("broken", Blame::Parent),
+    ("back", Blame::WithdrawnRevision),
 ];
 
 /// Names a child in the notes of a parent with this key. The id lacks the group, so two children can share it.
@@ -34,11 +30,11 @@ pub(crate) fn child_id(parent: &Key, resource: &Resource, child: &Key) -> String
 
 /// What is known about a child of a waiting parent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Noted {
+pub(super) enum NotedChild {
     /// It existed with this hash when the parent began to wait.
-    Stored(u64),
+    Existed(u64),
     /// The running revision has found it up to date, so any later difference has another cause.
-    Unchanged,
+    UpToDate,
 }
 
 /// The facts about a parent that its children no longer show.
@@ -57,64 +53,22 @@ pub struct Notes {
     /// The revision that it had completed before its children last changed.
     pub(super) before: Option<String>,
     pub(super) trial: Trial,
-    /// The first child that had to wait, with the hash that the reconciler wanted for it, or [`UNKNOWN_HASH`].
-    pub(super) blocked: Option<(String, u64)>,
-    pub(super) children: BTreeMap<String, Noted>,
+    pub(super) first_refused: Option<RefusedWrite>,
+    pub(super) children: BTreeMap<String, NotedChild>,
     /// How many fields of each of those children the controller has owned.
     pub(super) fields: BTreeMap<String, u64>,
 }
 
-/// A parent's attempt at a revision, and what it says about that revision. Older notes have only two of these facts.
-/// For example, a healthy parent starts with `Blame::Revision` and `counts_as_success`, and an edit clears both.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Trial {
-    pub(super) blame: Blame,
-    /// Its success counts, because it was not [touched](Self::touch) since its admission.
-    pub(super) counts_as_success: bool,
-    /// It had Pods when it was admitted.
-    pub(super) was_running: bool,
-    /// It had crashed shortly before its admission.
-    pub(super) had_crashed: bool,
-    /// It has got the one slot beyond the limit.
-    pub(super) is_spare: bool,
-    /// Its Pods are checked for restarts before further parents are admitted.
-    pub(super) is_sentinel: bool,
-    /// It had completed the revision, and then failed.
-    pub(super) has_relapsed: bool,
-    /// It has failed, and is not merely starting, so the default limit is one slot.
-    pub(super) has_failed: bool,
-    /// The Unix time of the last restart that was seen after its relapse.
-    pub(super) crashed_at: Option<u64>,
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct RefusedWrite {
+    pub(super) id: String,
+    /// What the reconciler wanted. `None`, which is stored as 0, if that may have included a changed input already.
+    pub(super) hash: Option<NonZeroU64>,
 }
 
-/// The cause to assume if a parent is not ready after its admission.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Blame {
-    /// It was healthy and untouched.
-    Revision,
-    /// It had been unready for less than the repair timeout, as in a node drain.
-    Disruption,
-    /// It is *in doubt*: it was touched, or was failing.
-    #[default]
-    Unknown,
-    /// It had been unready for the repair timeout, or it was in doubt and the revision is proven.
-    Earlier,
-    /// It goes back from a revision at which it was not ready. It needs no free slot, but may occupy one for a while.
-    Withdrawn,
-}
-
-impl Trial {
-    /// Something other than the revision, such as an edit or a pause, may break or fix the parent.
-    pub(super) fn touch(&mut self) {
-        self.counts_as_success = false;
-        self.doubt();
-    }
-
-    /// A failure no longer counts against the revision, or as a disruption.
-    pub(super) fn doubt(&mut self) {
-        if matches!(self.blame, Blame::Revision | Blame::Disruption) {
-            self.blame = Blame::Unknown;
-        }
+impl RefusedWrite {
+    pub(super) fn has_hash(&self, hash: u64) -> bool {
+        self.hash == NonZeroU64::new(hash)
     }
 }
 
@@ -140,10 +94,10 @@ impl Notes {
         for (prefix, number) in notes.numbers() {
             *number = value(prefix).and_then(|digits| digits.parse().ok());
         }
-        notes.trial.blame = BLAMES.iter().find(|(name, _)| has(name)).map_or(Blame::Unknown, |(_, blame)| *blame);
+        notes.trial.blame = BLAMES.iter().find(|(name, _)| has(name)).map_or(Blame::InDoubt, |(_, blame)| *blame);
         notes.before = value(BEFORE).map(String::from);
-        if let Some((id, Noted::Stored(hash))) = value(BLOCKED_CHILD).and_then(parse_child) {
-            notes.blocked = Some((id.into(), hash));
+        if let Some((id, NotedChild::Existed(hash))) = value(FIRST_REFUSED).and_then(parse_child) {
+            notes.first_refused = Some(RefusedWrite { id: id.into(), hash: NonZeroU64::new(hash) });
         }
         let counts = words.clone().filter_map(|word| word.strip_prefix(FIELDS)?.rsplit_once(':'));
         notes.fields = counts.filter_map(|(id, count)| Some((id.into(), count.parse().ok()?))).collect();
@@ -156,15 +110,20 @@ impl Notes {
     /// `None` if there is nothing to store.
     pub(super) fn message(mut self, target: &str) -> Option<String> {
         let mut words = Vec::<String>::new();
-        words.extend(self.flags().into_iter().filter_map(|(name, flag)| flag.then(|| name.into())));
-        words
-            .extend(self.numbers().into_iter().filter_map(|(prefix, number)| number.map(|it| format!("{prefix}{it}"))));
-        words.extend(BLAMES.iter().filter(|(_, blame)| *blame == self.trial.blame).map(|(name, _)| (*name).into()));
-        words.extend(self.before.iter().map(|revision| format!("{BEFORE}{revision}")));
-        words.extend(self.blocked.iter().map(|(id, hash)| format!("{BLOCKED_CHILD}{id}={hash:016x}")));
+        for (name, flag) in self.flags() {
+            words.extend(flag.then(|| name.into()));
+        }
+        for (prefix, number) in self.numbers() {
+            words.extend(number.map(|number| format!("{prefix}{number}")));
+        }
+        words.extend(BLAMES.iter().find(|(_, blame)| *blame == self.trial.blame).map(|(name, _)| (*name).into()));
+        words.extend(self.before.map(|revision| format!("{BEFORE}{revision}")));
+        if let Some(RefusedWrite { id, hash }) = self.first_refused {
+            words.push(format!("{FIRST_REFUSED}{id}={:016x}", hash.map_or(0, NonZeroU64::get)));
+        }
         words.extend(self.children.iter().map(|(id, noted)| match noted {
-            Noted::Stored(hash) => format!("{id}={hash:016x}"),
-            Noted::Unchanged => format!("{id}=*"),
+            NotedChild::Existed(hash) => format!("{id}={hash:016x}"),
+            NotedChild::UpToDate => format!("{id}=*"),
         }));
         words.extend(self.fields.iter().map(|(id, count)| format!("{FIELDS}{id}:{count}")));
         (!words.is_empty()).then(|| format!("{FORMAT} {target} {}", words.join(" ")))
@@ -176,10 +135,10 @@ impl Notes {
             ("failing", &mut self.was_failing),
             ("skipped", &mut self.has_skipped),
             ("inherited", &mut self.failed_in_earlier_slot),
-            ("running", &mut self.trial.was_running),
-            ("relapsed", &mut self.trial.has_relapsed),
+            ("running", &mut self.trial.had_pods),
+            ("relapsed", &mut self.trial.failed_after_success),
             ("untouched", &mut self.trial.counts_as_success),
-            ("unsteady", &mut self.trial.had_crashed),
+            ("unsteady", &mut self.trial.crashed_before_turn),
             ("spare", &mut self.trial.is_spare),
             ("sentinel", &mut self.trial.is_sentinel),
             ("failed", &mut self.trial.has_failed),
@@ -197,7 +156,7 @@ impl Notes {
     }
 
     /// Adds a child, or replaces what is noted about it.
-    pub(super) fn add(&mut self, id: &str, noted: Noted) {
+    pub(super) fn add(&mut self, id: &str, noted: NotedChild) {
         if can_store(id) && (self.children.len() < MAX_CHILDREN || self.children.contains_key(id)) {
             self.children.insert(id.into(), noted);
         }
@@ -205,10 +164,13 @@ impl Notes {
 }
 
 /// Reads `KIND/NAME=HASH` or `KIND/NAME=*`. A word of a later release must not pass for either.
-fn parse_child(word: &str) -> Option<(&str, Noted)> {
+fn parse_child(word: &str) -> Option<(&str, NotedChild)> {
     let (id, value) = word.rsplit_once('=')?;
     let (kind, _) = id.split_once('/')?;
-    let noted = if value == "*" { Noted::Unchanged } else { Noted::Stored(u64::from_str_radix(value, 16).ok()?) };
+    let noted = match value {
+        "*" => NotedChild::UpToDate,
+        hash => NotedChild::Existed(u64::from_str_radix(hash, 16).ok()?),
+    };
     kind.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-').then_some((id, noted))
 }
 

@@ -161,19 +161,31 @@ impl Rollout {
     }
 }
 
+/// When a controller asks its rollout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Gating {
+    /// The library asks before each write of a `Reconciler`, and sees how each reconcile ends. All rules apply.
+    EveryWrite,
+    /// The reconciler calls `may_roll_out`, in the older form of a controller. An edit does not wait, a slot outlasts
+    /// its revision, and the rules that judge a failure or a rollback do not apply.
+    MayRollOut,
+}
+
 /// The rules of a [`Rollout`] in one controller.
 #[derive(Clone, Debug)]
 pub struct RolloutRules {
     settings: Rollout,
-    /// The library ends the controller's reconciles, so it sees each change and each failure. Otherwise the reconciler calls
-    /// `may_roll_out`, and an edit does not wait.
-    pub(super) is_automatic: bool,
+    pub(super) gating: Gating,
 }
 
 impl RolloutRules {
     /// The rules for these settings.
-    pub fn new(settings: Rollout, is_automatic: bool) -> Self {
-        RolloutRules { settings, is_automatic }
+    pub fn new(settings: Rollout, gating: Gating) -> Self {
+        RolloutRules { settings, gating }
+    }
+
+    pub(super) fn gates_every_write(&self) -> bool {
+        self.gating == Gating::EveryWrite
     }
 
     /// Validates the revision. Fails if it could not be stored.
@@ -193,7 +205,7 @@ impl RolloutRules {
 
     /// The number of slots; `None` if that depends on the successes so far.
     pub(super) fn fixed_limit(&self) -> Option<usize> {
-        self.settings.max_parents.or((!self.is_automatic).then_some(1))
+        self.settings.max_parents.or((self.gating == Gating::MayRollOut).then_some(1))
     }
 
     /// The value of `Rollout::repair_timeout`.

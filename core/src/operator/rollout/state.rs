@@ -50,7 +50,7 @@ impl RolloutPhase {
         }
     }
 
-    /// True if the parent's children may be of any revision.
+    /// True during the parent's turn, in which its children may be of any revision.
     pub fn is_changing(self) -> bool {
         matches!(self, RolloutPhase::Progressing | RolloutPhase::Repairing | RolloutPhase::Released)
     }
@@ -59,7 +59,6 @@ impl RolloutPhase {
         matches!(self, RolloutPhase::Waiting | RolloutPhase::Held)
     }
 
-    /// An admission changes the status, and so `lastTransitionTime` is its time.
     fn status(self) -> &'static str {
         match self {
             RolloutPhase::Complete => "True",
@@ -94,14 +93,13 @@ impl RolloutState {
             .into_iter()
             .find(|phase| condition.reason() == phase.name())
             .unwrap_or(RolloutPhase::Progressing);
-        let message = condition.message();
-        let (completed, target) = message.split_once(ARROW).unwrap_or((message, message));
-        let notes = conditions(parent).find(&notes_type(condition_type));
-        // A release that does not know the notes leaves them in place when it changes the phase.
-        let stored = notes.filter(|notes| notes.reason() == phase.name()).unwrap_or(ConditionView::ABSENT);
-        let mut notes = Notes::parse(stored.message(), target);
-        // Earlier releases also leave them in place when they apply an edit of a complete parent.
-        if stored.observed_generation() != condition.observed_generation() {
+        let (completed, target) = revisions(condition);
+
+        // An earlier release of the library may have changed the phase or applied an edit, and left the notes in place.
+        let notes_condition = conditions(parent).find(&notes_type(condition_type));
+        let notes_condition = notes_condition.filter(|it| it.reason() == phase.name()).unwrap_or(ConditionView::ABSENT);
+        let mut notes = Notes::parse(notes_condition.message(), target);
+        if notes_condition.observed_generation() != condition.observed_generation() {
             notes.trial.touch();
         }
         Some(RolloutState {
@@ -127,38 +125,42 @@ impl RolloutState {
 
     /// The merge patch of the status that gives `parent` this state at the Unix time `now`, if its version is the same.
     pub fn patch(&self, parent: &Value, condition_type: &str, now: u64) -> Value {
+        let stored = conditions(parent).find(condition_type);
+        let time = stored.and_then(|stored| self.kept_time(stored)).map_or_else(|| rfc3339(now), String::from);
+        let condition = |type_: &str, message: String| {
+            json!({
+                "type": type_, "status": self.phase.status(), "reason": self.phase.name(), "message": message,
+                "observedGeneration": self.generation, "lastTransitionTime": time,
+            })
+        };
+
         let mut conditions = items(conditions(parent).0).to_vec();
-        let index = conditions.iter().position(|one| ConditionView(one).has_type(condition_type));
-        // The repair timeout runs from `lastTransitionTime`. That stays while the status does, as from `Progressing` to
-        // `Repairing`, except that an admission to another revision restarts it.
-        let is_same_target = RolloutState::read(parent, condition_type).is_some_and(|it| it.target == self.target);
-        let keeps_time = is_same_target || !self.phase.is_changing();
-        let earlier = index.map(|index| ConditionView(&conditions[index]));
-        let earlier = earlier.filter(|earlier| keeps_time && earlier.status() == self.phase.status());
-        let time = earlier.and_then(|earlier| earlier.last_transition().text());
-        let condition = json!({
-            "type": condition_type, "status": self.phase.status(), "reason": self.phase.name(), "message": self.message(),
-            "observedGeneration": self.generation, "lastTransitionTime": time.map_or_else(|| rfc3339(now), String::from),
-        });
-        let notes = self.notes.clone().message(&self.target).map(|message| {
-            let mut notes = condition.clone();
-            notes["type"] = notes_type(condition_type).into();
-            notes["message"] = message.into();
-            notes
-        });
-        match index {
-            Some(index) => conditions[index] = condition,
-            None => conditions.push(condition),
+        match conditions.iter_mut().find(|one| ConditionView(one).has_type(condition_type)) {
+            Some(stored) => *stored = condition(condition_type, self.message()),
+            None => conditions.push(condition(condition_type, self.message())),
         }
-        conditions.retain(|one| !ConditionView(one).has_type(&notes_type(condition_type)));
-        conditions.extend(notes);
+        let notes_type = notes_type(condition_type);
+        conditions.retain(|one| !ConditionView(one).has_type(&notes_type));
+        conditions.extend(self.notes.clone().message(&self.target).map(|message| condition(&notes_type, message)));
         json!({"metadata": {"resourceVersion": metadata(parent).resource_version()}, "status": {"conditions": conditions}})
+    }
+
+    /// The repair timeout runs from `lastTransitionTime`, so a turn for another revision gets a new one.
+    fn kept_time<'a>(&self, stored: ConditionView<'a>) -> Option<&'a str> {
+        let (_, stored_target) = revisions(stored);
+        let is_new_turn = self.phase.is_changing() && stored_target != self.target;
+        stored.last_transition().text().filter(|_| stored.status() == self.phase.status() && !is_new_turn)
     }
 
     /// True if `stored` has all of this state, and a time. A CRD or a cached type may drop parts of a condition.
     pub fn is_kept_in(&self, stored: Option<&RolloutState>) -> bool {
         stored.is_some_and(|stored| stored.since > 0 && *stored == RolloutState { since: stored.since, ..self.clone() })
     }
+}
+
+/// The completed revision and the target.
+fn revisions(condition: ConditionView<'_>) -> (&str, &str) {
+    condition.message().split_once(ARROW).unwrap_or((condition.message(), condition.message()))
 }
 
 fn notes_type(condition_type: &str) -> String {

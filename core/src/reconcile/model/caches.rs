@@ -7,8 +7,8 @@ use crate::object::{DynamicObject, Key, Meta, Obj, Object, Resource, Version};
 use crate::operator::Readiness;
 use crate::operator::children::{ImmutableField, Parent, is_child_of, is_prunable_child_of, shared_managers};
 use crate::operator::readiness::{Clocks, Judge, ReadinessMemory};
-use crate::operator::rollout::is_restored_child_of;
 use crate::operator::rollout::{Census, ParentCache, ROLLOUT_FIELDS, Rollout, RolloutRules, RolloutState, Slots};
+use crate::operator::rollout::{Gating, is_restored_child_of};
 use crate::reconcile::{Cached, Caches, ChildCache, ChildState, Claim, ClaimCache, Failure, FleetCache, KeyAndObject};
 use crate::reconcile::{
     EventTicket, EventTurns, Pace, Permit, Policy, Rules, SharedPace, Unwanted, dynamic, input_version,
@@ -100,6 +100,7 @@ impl Informers {
             rollout = rollout.replace_stuck_pods();
         }
         let rules = Rules::new(parents(setup.is_cluster_scoped), setup.is_automatic.then_some(policy), true);
+        let gating = if setup.is_automatic { Gating::EveryWrite } else { Gating::MayRollOut };
         let host = Arc::default();
         let cache = |kind: Kind| Cache {
             kind,
@@ -114,7 +115,7 @@ impl Informers {
             setup,
             caches: Kind::ALL.map(cache),
             rules,
-            rollout: RolloutRules::new(rollout, setup.is_automatic),
+            rollout: RolloutRules::new(rollout, gating),
             slots: Mutex::default(),
             pace: Mutex::default(),
             event_turns: Mutex::default(),

@@ -18,7 +18,7 @@ use crate::sync::Arc;
 use crate::workqueue::RateLimiter;
 use informer_core::__private::decode::{Misfits, probe};
 use informer_core::__private::reconcile::Policy;
-use informer_core::__private::rollout::RolloutRules;
+use informer_core::__private::rollout::{Gating, RolloutRules};
 use informer_core::controller::{Mapper, Predicate, Readiness, Rollout, itself};
 use informer_core::listener::Notification;
 use informer_core::operator::Need;
@@ -331,7 +331,8 @@ impl<T: Object> ControllerBuilder<T> {
         if let Some(rollout) = rollout
             && settings.needs_operator_state(factory)
         {
-            let rules = RolloutRules::new(rollout.settings, settings.policy.is_some());
+            let gating = if settings.policy.is_some() { Gating::EveryWrite } else { Gating::MayRollOut };
+            let rules = RolloutRules::new(rollout.settings, gating);
             fleet = Some((rollout.new_fleet)(&informer, rules, only));
         }
 

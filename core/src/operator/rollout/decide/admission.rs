@@ -1,103 +1,99 @@
 //! Decides whether a write, a deletion or a call of `may_roll_out` may go ahead. The first row that applies decides:
 //!
-//! | The call or its parent | [`Ruling`] | Result |
+//! | The parent | [`Ruling`] | Its slot |
 //! |---|---|---|
-//! | asks `may_roll_out`, skips a child after its turn, and is neither held nor edited | `Harmless` | It goes ahead. |
-//! | has its slot already, or needs none; see [`Position`] | `GoesOn` | It is admitted. |
-//! | corrects drift, which is not the revision's doing | `Harmless` | This call goes ahead. |
-//! | has a PVC that is being deleted | `HasDeletedPvc` | It is refused, and gives up any slot. |
-//! | is held by an administrator | `Held` | It waits, outside the queue. |
-//! | meets a rollback and seems healthy, but may be between two crashes | `NeedsRestarts` | Its Pods are read first. |
-//! | has failed at the revision that is being withdrawn | `PassesLimit` | It is admitted, even if no slot is free. |
-//! | has been unready for the repair timeout, and is edited or failed in an earlier slot | `PassesLimit` | Likewise |
-//! | is any other | `Queues` | It gets a slot if one is free for its [rank](Baseline), and waits otherwise. |
+//! | calls `may_roll_out`, skips a child after its turn, and is neither held nor edited | `AllowCall` | needs none |
+//! | is new, at this revision, released by an administrator, or in a turn that goes on | `GoOn` | needs no new one |
+//! | corrects drift, which is not the revision's doing | `AllowCall` | needs none |
+//! | has a PVC that is being deleted | `StopForDeletedPvc` | is given up |
+//! | is held by an administrator | `Hold` | none, and no place in the queue |
+//! | meets a rollback and seems healthy, but may be between two crashes | `ReadPods` | is decided afterwards |
+//! | has failed at the revision that is rolled back | `PassLimit` | at once, even if none is free |
+//! | has been unready for the repair timeout, and is edited or failed in an earlier slot | `PassLimit` | likewise |
+//! | is any other | `Queue` | when one is free, it is next, and the Pods of the first successes have not restarted |
 //!
-//! Before the parent of a `Reconciler` takes a free slot, its Pods and those of the sentinels are read for restarts.
-//!
-//! In the older form, where the reconciler calls `may_roll_out` itself, only a parent with an edited spec passes the
-//! limit. With a deleted PVC, the second row applies only to a parent that is new or at this revision.
+//! The order of the queue is: canaries, failed in an earlier slot, edited, ready, unready, unready for the timeout.
+//! With [`Gating::MayRollOut`], a parent passes the limit only with an edited spec.
 
-use super::baseline::Baseline;
-use super::{Blame, Case, ChildWrite, Decision, Noted, Notes, Position, Restarts, Role, RolloutEvent, RolloutPhase};
-use super::{SENTINELS, Slot, Trial};
+use super::baseline::{Baseline, Health};
+use super::{Blame, Case, ChildWrite, Decision, Gating, NotedChild, Notes, Position, Restarts, Role};
+use super::{RolloutEvent, RolloutPhase, SENTINELS, Slot, Trial};
 use crate::operator::children::Alteration;
 
 enum Ruling {
-    Harmless,
-    GoesOn(RolloutPhase),
-    HasDeletedPvc,
-    Held(Notes),
-    NeedsRestarts,
-    PassesLimit(Baseline),
-    Queues(Baseline, Notes),
+    AllowCall,
+    GoOn(RolloutPhase),
+    StopForDeletedPvc,
+    Hold(Notes),
+    ReadPods,
+    PassLimit(Baseline),
+    Queue(Baseline, Notes),
 }
 
 impl Case<'_> {
     pub(super) fn call(&mut self, event: &RolloutEvent) -> Decision {
         match self.classify_call(event) {
-            Ruling::Harmless => Decision { is_allowed: true, ..Decision::default() },
-            Ruling::GoesOn(phase) => self.go_on(phase),
-            Ruling::HasDeletedPvc => self.stop_for_deleted_pvc(),
-            Ruling::Held(notes) => {
+            Ruling::AllowCall => Decision { is_allowed: true, ..Decision::default() },
+            Ruling::GoOn(phase) => self.go_on(phase),
+            Ruling::StopForDeletedPvc => self.stop_for_deleted_pvc(),
+            Ruling::Hold(notes) => {
                 self.slots.forget(self.key);
                 self.wait(notes, event)
             }
-            Ruling::NeedsRestarts => self.read_pods_for_admission(),
-            Ruling::PassesLimit(baseline) => self.admit(baseline.phase, baseline.trial),
-            Ruling::Queues(baseline, notes) => self.queue(baseline, notes, event),
+            Ruling::ReadPods => self.read_pods_for_admission(),
+            Ruling::PassLimit(baseline) => self.admit(baseline.phase, baseline.trial),
+            Ruling::Queue(baseline, notes) => self.queue(baseline, notes, event),
         }
     }
 
     fn classify_call(&self, event: &RolloutEvent) -> Ruling {
         let parent = self.parent;
         // A skipped child is decided about when it is applied.
-        let only_skips = self.own_notes().is_some_and(|notes| notes.has_skipped) && !parent.has_pending_edit();
-        if matches!(event, RolloutEvent::MayRollOut) && only_skips && !parent.is_held() {
-            return Ruling::Harmless;
+        let has_skipped = self.state_for_this_revision().is_some_and(|state| state.notes.has_skipped);
+        let only_skips = has_skipped && !parent.has_pending_edit() && !parent.is_held();
+        match self.position.phase_without_new_slot() {
+            _ if only_skips && matches!(event, RolloutEvent::MayRollOut) => Ruling::AllowCall,
+            // No turn goes on with a deleted PVC, because it would be given up again at the end of each reconcile.
+            Some(phase) if !(phase.is_changing() && parent.has_deleted_claim) => Ruling::GoOn(phase),
+            _ if event.write().is_some_and(|write| self.corrects_drift(write)) => Ruling::AllowCall,
+            _ if parent.has_deleted_claim => Ruling::StopForDeletedPvc,
+            _ if parent.is_held() => Ruling::Hold(self.waiting_notes(event.write())),
+            _ => self.classify_request_for_slot(event),
         }
-        // A released parent with a deleted PVC would otherwise be admitted and give up again in each reconcile.
-        let may_enter = |phase: &RolloutPhase| !parent.has_deleted_claim || !phase.is_changing();
-        if let Some(phase) = self.position.phase_without_new_slot().filter(may_enter) {
-            return Ruling::GoesOn(phase);
-        }
-        if event.write().is_some_and(|write| self.corrects_drift(write)) {
-            return Ruling::Harmless;
-        }
-        if parent.has_deleted_claim {
-            return Ruling::HasDeletedPvc;
-        }
+    }
+
+    fn classify_request_for_slot(&self, event: &RolloutEvent) -> Ruling {
         let notes = self.waiting_notes(event.write());
-        if parent.is_held() {
-            return Ruling::Held(notes);
-        }
-        let has_new_edit = parent.has_pending_edit() && !self.has_failed_edit(&notes);
-        let is_edited = has_new_edit || self.withheld_input(&notes, event).is_some();
+        let is_edited = self.has_untried_edit(&notes) || self.withheld_input(&notes, event).is_some();
         let baseline = self.baseline(&notes, is_edited);
-        // This check of its Pods is made only until this revision has written a state for the parent.
-        let may_have_crashed = self.is_rollback() && self.own_state().is_none() && !baseline.goes_back;
-        if may_have_crashed && parent.restarts == Restarts::NotRead {
-            return Ruling::NeedsRestarts;
+
+        let meets_rollback = self.is_rollback() && self.state_for_this_revision().is_none();
+        if meets_rollback && !baseline.failed_at_withdrawn_revision && self.parent.restarts == Restarts::NotRead {
+            return Ruling::ReadPods;
         }
-        let may_be_cured = baseline.is_broken && (is_edited || notes.failed_in_earlier_slot);
-        let passes_limit =
-            if self.rules.is_automatic { baseline.goes_back || may_be_cured } else { parent.has_pending_edit() };
-        if passes_limit { Ruling::PassesLimit(baseline) } else { Ruling::Queues(baseline, notes) }
+        let may_be_cured = baseline.health == Health::LongUnready && (is_edited || notes.failed_in_earlier_slot);
+        let passes_limit = match self.rules.gating {
+            Gating::EveryWrite => baseline.failed_at_withdrawn_revision || may_be_cured,
+            Gating::MayRollOut => self.parent.has_pending_edit(),
+        };
+        if passes_limit { Ruling::PassLimit(baseline) } else { Ruling::Queue(baseline, notes) }
     }
 
     /// True if the write is known not to be the revision's doing, such as one that creates a deleted child as it was.
     fn corrects_drift(&self, write: &ChildWrite) -> bool {
-        match (write.alteration, self.own_notes().and_then(|notes| notes.children.get(&write.id))) {
+        let noted = self.state_for_this_revision().and_then(|state| state.notes.children.get(&write.id));
+        match (write.alteration, noted) {
             (Alteration::Repair, _) => true,
-            (Alteration::Create, Some(Noted::Stored(hash))) => *hash == write.hash,
-            (Alteration::Create | Alteration::Change, Some(Noted::Unchanged)) => !self.parent.has_pending_edit(),
-            (Alteration::Change, Some(Noted::Stored(_))) | (Alteration::Create | Alteration::Change, None) => false,
+            (Alteration::Create, Some(NotedChild::Existed(hash))) => *hash == write.hash,
+            (Alteration::Create | Alteration::Change, Some(NotedChild::UpToDate)) => !self.parent.has_pending_edit(),
+            (Alteration::Change, Some(NotedChild::Existed(_))) | (_, None) => false,
         }
     }
 
     fn queue(&mut self, Baseline { rank, phase, trial, .. }: Baseline, notes: Notes, event: &RolloutEvent) -> Decision {
-        let is_witness = trial.blame == Blame::Revision && self.parent.can_try_revision();
-        let needs_restarts = self.rules.is_automatic && self.parent.restarts == Restarts::NotRead;
-        match self.slots.request(self.census, self.key, rank, is_witness) {
+        let may_take_spare = trial.blame == Blame::Revision && self.parent.can_try_revision();
+        let needs_restarts = self.rules.gates_every_write() && self.parent.restarts == Restarts::NotRead;
+        match self.slots.request(self.census, self.key, rank, may_take_spare) {
             None => self.wait(notes, event),
             Some(_) if needs_restarts => self.read_pods_for_admission(),
             Some(slot) => self.admit(phase, Trial { is_spare: slot == Slot::Spare, ..trial }),
@@ -114,19 +110,19 @@ impl Case<'_> {
         let mut trial = self.continued_trial(phase);
         if self.parent.has_pending_edit() || !self.parent.changed_inputs.is_empty() {
             trial.touch();
-            // The edit with which it was admitted has left it its Pods, and a further one may take them away.
-            let has_slot = phase == RolloutPhase::Progressing && trial.blame != Blame::Withdrawn;
-            trial.was_running |= self.rules.is_automatic && has_slot && self.parent.has_pods();
+            // Stopping its Pods by an edit in the middle of its turn must not pass for a success.
+            let is_upgrading = phase == RolloutPhase::Progressing && trial.blame != Blame::WithdrawnRevision;
+            trial.had_pods |= self.rules.gates_every_write() && is_upgrading && self.parent.has_pods();
         }
         self.admit(phase, trial)
     }
 
     /// The trial of a parent that goes on in `phase` without a new slot.
     pub(super) fn continued_trial(&self, phase: RolloutPhase) -> Trial {
-        if self.rules.is_automatic && matches!(self.position, Position::Reverting(_)) {
-            return Trial { blame: Blame::Withdrawn, ..Trial::default() };
+        if self.rules.gates_every_write() && matches!(self.position, Position::Reverting(_)) {
+            return Trial::reverting();
         }
-        self.own_state().filter(|state| state.phase == phase).map(|state| state.notes.trial).unwrap_or_default()
+        if self.parent.phase() == Some(phase) { self.trial_of_this_revision() } else { Trial::default() }
     }
 
     fn admit(&self, phase: RolloutPhase, trial: Trial) -> Decision {

@@ -1,11 +1,12 @@
-//! [`Baseline`]: how a parent is before its turn. That decides its place in the queue, and how a failure is judged.
+//! [`Baseline`]: how a parent is before its turn. That decides its [`Rank`], which is its place in the queue for a
+//! slot, and the [`Blame`], which is the cause to assume if it is not ready after its children have changed.
 
-use super::{Blame, Case, Notes, Rank, Restarts, RolloutPhase, Trial};
+use super::{Blame, Case, Gating, Notes, Rank, Restarts, RolloutPhase, Trial};
 
 pub(super) struct Baseline {
-    /// It has failed at the revision that is being withdrawn.
-    pub(super) goes_back: bool,
-    pub(super) is_broken: bool,
+    pub(super) health: Health,
+    /// The operator is rolled back, and the parent is unready or has crashed at the revision that it leaves.
+    pub(super) failed_at_withdrawn_revision: bool,
     pub(super) rank: Rank,
     /// The phase and the trial with which its turn would begin.
     pub(super) phase: RolloutPhase,
@@ -13,63 +14,73 @@ pub(super) struct Baseline {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Health {
+pub(super) enum Health {
     Ready,
-    Unready,
-    /// Its children have been unready for the repair timeout, or since an unknown time, as the older form notes none.
-    Broken,
+    BrieflyUnready,
+    /// For the repair timeout, or since an unknown time.
+    LongUnready,
 }
 
 impl Case<'_> {
-    /// `notes` are those with which it would wait. It `is_edited` if its turn would also apply a changed spec or input.
+    /// `notes` describe the parent so far. It `is_edited` if its turn would also apply a changed spec or input.
     pub(super) fn baseline(&self, notes: &Notes, is_edited: bool) -> Baseline {
-        let parent = self.parent;
-        let is_recent = |time: Option<u64>| time.is_some_and(|time| self.timeout_left(time).is_some());
+        let is_recent = |time: Option<u64>| time.is_some_and(|time| self.is_within_timeout(time));
         let health = match self.was_ready_before_revision(notes) {
             true => Health::Ready,
-            false if is_recent(notes.unready_since) => Health::Unready,
-            false => Health::Broken,
+            false if is_recent(notes.unready_since) => Health::BrieflyUnready,
+            false => Health::LongUnready,
         };
-        let has_crashed = matches!(parent.restarts, Restarts::Last(time) if is_recent(time));
-        let may_have_crashed = has_crashed || (parent.restarts == Restarts::Hidden && is_recent(parent.ready_since()));
-        let failed_earlier = notes.failed_in_earlier_slot;
-        let goes_back = (failed_earlier || notes.unready_since.is_some() || has_crashed) && self.is_rollback();
+        let has_crashed = matches!(self.parent.restarts, Restarts::Last(time) if is_recent(time));
+        let has_failed = notes.failed_in_earlier_slot || notes.unready_since.is_some() || has_crashed;
+        let failed_at_withdrawn_revision = has_failed && self.is_rollback();
 
-        let blame = match health {
-            _ if !self.rules.is_automatic => Blame::Unknown,
-            _ if goes_back => Blame::Withdrawn,
-            // It was healthy until an earlier revision reached it, so this one has to cure it.
-            // `waiting_notes` clears the trial unless the parent has failed in an earlier slot.
-            _ if notes.trial.blame == Blame::Revision && !is_edited => Blame::Revision,
-            Health::Broken => Blame::Earlier,
-            Health::Ready | Health::Unready if is_edited || failed_earlier || notes.was_failing => Blame::Unknown,
-            Health::Unready => Blame::Disruption,
-            Health::Ready => Blame::Revision,
+        let blame = match self.rules.gating {
+            Gating::MayRollOut => Blame::InDoubt,
+            Gating::EveryWrite if failed_at_withdrawn_revision => Blame::WithdrawnRevision,
+            Gating::EveryWrite => blame(health, notes, is_edited),
         };
+        // `Repairing` is for a parent's own fault, and not for one that an earlier revision may have caused.
+        let needs_repair = health != Health::Ready && (blame == Blame::Parent || !notes.failed_in_earlier_slot);
+        let phase = if needs_repair { RolloutPhase::Repairing } else { RolloutPhase::Progressing };
+
+        // Without its Pods, the only sign of a crash is that it has become ready a short time ago.
+        let seems_crashed = self.parent.restarts == Restarts::Unreadable && is_recent(self.parent.ready_since());
+        let crashed_before_turn =
+            if notes.failed_in_earlier_slot { notes.trial.crashed_before_turn } else { has_crashed || seems_crashed };
         let trial = Trial {
             blame,
             counts_as_success: true,
             // An edit may be meant to stop its Pods.
-            was_running: self.rules.is_automatic && parent.has_pods() && !is_edited,
-            had_crashed: if failed_earlier { notes.trial.had_crashed } else { may_have_crashed },
-            has_relapsed: notes.trial.has_relapsed,
+            had_pods: self.rules.gates_every_write() && self.parent.has_pods() && !is_edited,
+            crashed_before_turn,
+            failed_after_success: notes.trial.failed_after_success,
             ..Trial::default()
         };
-        let was_healthy = health == Health::Ready || (failed_earlier && blame != Blame::Earlier);
-        let phase = if was_healthy { RolloutPhase::Progressing } else { RolloutPhase::Repairing };
-        let rank = if failed_earlier { Rank::FailedEarlier } else { self.rank(health, notes, is_edited) };
-        Baseline { goes_back, is_broken: health == Health::Broken, rank, phase, trial }
+        Baseline { health, failed_at_withdrawn_revision, rank: self.rank(health, notes, is_edited), phase, trial }
     }
 
     fn rank(&self, health: Health, notes: &Notes, is_edited: bool) -> Rank {
         let lacks_input = self.parent.changed_inputs.iter().any(|input| input.is_missing);
         match health {
+            _ if notes.failed_in_earlier_slot => Rank::FailedEarlier,
             Health::Ready if self.parent.is_canary && !notes.was_failing => Rank::Canary,
-            Health::Ready if is_edited && self.rules.is_automatic && !lacks_input => Rank::Edited,
+            Health::Ready if is_edited && self.rules.gates_every_write() && !lacks_input => Rank::Edited,
             Health::Ready if !notes.was_failing => Rank::Ready,
-            Health::Ready if !self.rules.is_automatic => Rank::Failing,
-            Health::Ready | Health::Unready => Rank::Unready,
-            Health::Broken => Rank::Broken,
+            Health::Ready if self.rules.gating == Gating::MayRollOut => Rank::Failing,
+            Health::Ready | Health::BrieflyUnready => Rank::Unready,
+            Health::LongUnready => Rank::Broken,
         }
+    }
+}
+
+fn blame(health: Health, notes: &Notes, is_edited: bool) -> Blame {
+    let broken_by_earlier_revision = notes.failed_in_earlier_slot && notes.trial.blame == Blame::Revision;
+    match health {
+        // This revision has to cure it.
+        _ if broken_by_earlier_revision && !is_edited => Blame::Revision,
+        Health::LongUnready => Blame::Parent,
+        _ if is_edited || notes.failed_in_earlier_slot || notes.was_failing => Blame::InDoubt,
+        Health::BrieflyUnready => Blame::Disruption,
+        Health::Ready => Blame::Revision,
     }
 }

@@ -6,16 +6,19 @@ mod baseline;
 mod ending;
 mod next_state;
 mod position;
+mod relapse;
 mod turn_end;
 mod waiting;
+mod waiting_notes;
 
 pub(crate) use waiting::HELD;
 
 use super::census::{Census, Role};
-use super::notes::{Blame, Noted, Notes, Trial, UNKNOWN_HASH, can_store};
+use super::notes::{NotedChild, Notes, RefusedWrite, can_store};
 use super::slots::{Rank, Slot, Slots};
 use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
-use super::{Candidate, ChildWrite, Decision, Restarts, RolloutEnding, RolloutEvent, RolloutRules, StoredChild};
+use super::trial::{Blame, Trial};
+use super::{Candidate, ChildWrite, Decision, Gating, Restarts, RolloutEnding, RolloutEvent, RolloutRules};
 use crate::object::Key;
 use crate::time::Duration;
 use position::Position;
@@ -28,6 +31,8 @@ struct Case<'a> {
     rules: &'a RolloutRules,
     key: &'a Key,
     parent: &'a Candidate,
+    /// The notes in the parent's status, whichever revision has written them.
+    stored_notes: &'a Notes,
     position: Position,
     slots: &'a mut Slots,
     census: Census<'a>,
@@ -37,15 +42,16 @@ impl Census<'_> {
     /// Decides about the parent `key`. Deciding again about the same event changes nothing.
     pub(crate) fn decide(self, key: &Key, parent: &Candidate, event: &RolloutEvent, slots: &mut Slots) -> Decision {
         slots.catch_up(self);
+        let no_notes = Notes::default();
+        let stored_notes = parent.state.as_ref().map_or(&no_notes, |state| &state.notes);
         let position = Position::of(parent, self.rules);
-        let mut case = Case { rules: self.rules, key, parent, position, slots, census: self };
+        let mut case = Case { rules: self.rules, key, parent, stored_notes, position, slots, census: self };
         let decision = match event {
             RolloutEvent::End(_) if parent.has_deleted_claim => case.stop_for_deleted_pvc(),
             RolloutEvent::End(ending) => case.end(ending),
             RolloutEvent::MayRollOut | RolloutEvent::Write(_) | RolloutEvent::Prune => case.call(event),
         };
-        let may_write_later =
-            self.rules.is_automatic && decision.write.as_ref().is_some_and(|state| case.stays_complete(state));
+        let may_write_later = decision.write.as_ref().is_some_and(|state| case.may_write_later(state));
         Decision { may_write_later, ..decision }
     }
 }
@@ -54,24 +60,23 @@ impl Case<'_> {
     /// True if the operator has gone back to this revision. A parent that has no earlier revision may have been created
     /// since, so it follows the other parents, unless the version numbers show an upgrade.
     fn is_rollback(&self) -> bool {
-        match self.parent.notes().and_then(|notes| notes.before.as_deref()) {
+        match &self.stored_notes.before {
             Some(before) => before == self.rules.revision(),
             None if self.parent.completed().is_some_and(|completed| self.rules.is_newer_than(completed)) => false,
             None => self.census.count(Role::Returning) > 0,
         }
     }
 
-    /// The stored state, if this revision has written it.
-    fn own_state(&self) -> Option<&RolloutState> {
+    fn state_for_this_revision(&self) -> Option<&RolloutState> {
         self.parent.state.as_ref().filter(|state| state.target == self.rules.revision())
     }
 
-    fn own_notes(&self) -> Option<&Notes> {
-        self.own_state().map(|state| &state.notes)
+    fn trial_of_this_revision(&self) -> Trial {
+        self.state_for_this_revision().map(|state| state.notes.trial).unwrap_or_default()
     }
 
-    fn own_trial(&self) -> Trial {
-        self.own_notes().map(|notes| notes.trial).unwrap_or_default()
+    fn is_within_timeout(&self, unix_time: u64) -> bool {
+        self.timeout_left(unix_time).is_some()
     }
 
     /// What is left of a repair timeout that began at this Unix time.

@@ -1,12 +1,12 @@
 //! Makes the state that a parent gets in a phase, and says whether that needs a write and a slot.
 //!
-//! Suppose that a parent was still `Progressing` from v1 to v2 when the operator became v3:
+//! Suppose that a parent was still `Progressing` from v1 (`previous`) to v2 (`latest`) when the operator became v3:
 //!
-//! | Its next phase | The condition's message | The note `before` |
+//! | Its next phase | `completed -> target` | The note `before` |
 //! |---|---|---|
-//! | `Waiting`, `Held` | `v2 -> v3`, because its children are of v2 | v1, so that a rollback is recognized |
+//! | `Complete` | `v3` | v1, so that a rollback is recognized |
+//! | `Waiting`, `Held` | `v2 -> v3`, because its children are of v2 | v1 |
 //! | `Progressing`, `Repairing`, `Released` | `v1 -> v3`, because v2 has never worked for it | None |
-//! | `Complete` | `v3` | v1 |
 
 use super::{Blame, Case, Decision, Notes, RolloutPhase, RolloutState, Trial, UNKNOWN_REVISION};
 
@@ -17,71 +17,68 @@ impl Case<'_> {
 
     /// Like [`enter`](Self::enter), but an edit stays pending, because the reconcile may not have applied it.
     pub(super) fn enter_without_edit(&self, phase: RolloutPhase, trial: Trial) -> Decision {
-        self.store(RolloutState { generation: self.admitted_generation(), ..self.state_in(phase, trial.into()) })
+        self.store(RolloutState { generation: self.parent.admitted_generation(), ..self.state_in(phase, trial.into()) })
     }
 
     pub(super) fn store(&self, state: RolloutState) -> Decision {
         let stored = self.parent.state.as_ref();
-        let was_overwritten = state.phase == RolloutPhase::Complete && self.parent.is_condition_untrue;
-        let is_stored = stored == Some(&state) && !was_overwritten;
-        // In the older form, a parent that is `Repairing` for another revision is a holder, but needs a new slot.
-        let goes_on = self.position.phase_without_new_slot().is_some();
-        let had_slot =
-            stored.is_some_and(|it| self.rules.is_holder(it) && (it.phase == RolloutPhase::Progressing || goes_on));
-        let takes_slot = self.rules.is_holder(&state) && !had_slot;
+        let is_stored = stored == Some(&state) && !self.parent.is_condition_overwritten;
+        // A holder that is `Repairing` for another revision needs a new slot.
+        let keeps_slot = self.parent.phase() == Some(RolloutPhase::Progressing) || !self.position.needs_slot();
+        let has_slot = keeps_slot && stored.is_some_and(|stored| self.rules.is_holder(stored));
+        let takes_slot = self.rules.is_holder(&state) && !has_slot;
         Decision { takes_slot, write: (!is_stored).then_some(state), ..Decision::default() }
     }
 
     pub(super) fn state_in(&self, phase: RolloutPhase, mut notes: Notes) -> RolloutState {
         let revision = self.rules.revision();
-        // The revision that its children are of, and the one that it had completed before that.
-        let (latest, previous) = match &self.parent.state {
-            Some(state) if state.phase.is_changing() => (&*state.target, Some(&*state.completed)),
-            Some(state) => (&*state.completed, state.notes.before.as_deref()),
-            None => (self.parent.completed().filter(|_| !self.parent.is_new()).unwrap_or(UNKNOWN_REVISION), None),
-        };
-        // A turn starts from the last revision that has worked, so that a rollback to that one needs no new slot.
-        let has_latest_worked = !self.parent.phase().is_some_and(RolloutPhase::is_changing)
-            && latest != UNKNOWN_REVISION
-            && !notes.trial.has_relapsed
-            && notes.trial.blame != Blame::Withdrawn
-            && !self.parent.notes().is_some_and(|stored| stored.failed_in_earlier_slot);
-        let completed = match previous {
-            _ if phase == RolloutPhase::Complete => revision,
-            Some(previous) if phase.is_changing() && !has_latest_worked => previous,
-            Some(_) | None => latest,
+        let (previous, latest) = self.last_two_revisions();
+        let completed = match phase {
+            RolloutPhase::Complete => revision,
+            RolloutPhase::Waiting | RolloutPhase::Held => latest,
+            // A turn starts from the last revision that has worked, so that a rollback to that one needs no new slot.
+            RolloutPhase::Progressing | RolloutPhase::Repairing | RolloutPhase::Released => {
+                if self.has_worked(latest, notes.trial) { latest } else { previous.unwrap_or(latest) }
+            }
         };
         notes.before = match previous {
-            _ if phase.is_changing() || !self.rules.is_automatic => None,
+            _ if phase.is_changing() || !self.rules.gates_every_write() => None,
             Some(previous) if previous != completed && previous != UNKNOWN_REVISION => Some(previous.into()),
-            // It remembers that it follows the others back, because they show that only until they have arrived.
-            Some(_) | None => (phase.is_waiting() && self.is_rollback()).then(|| revision.into()),
+            // Only the other parents show this rollback, and only until they have arrived, so it is remembered.
+            _ if phase.is_waiting() && self.is_rollback() => Some(revision.into()),
+            _ => None,
         };
-        let is_edit_withheld = phase.is_waiting() && !self.has_failed_edit(&notes);
-        let generation = if is_edit_withheld { self.admitted_generation() } else { self.parent.generation };
+        let is_edit_withheld = phase.is_waiting() && self.has_untried_edit(&notes);
+        let generation = if is_edit_withheld { self.parent.admitted_generation() } else { self.parent.generation };
         let since = self.parent.state_since();
         RolloutState { phase, completed: completed.into(), target: revision.into(), generation, since, notes }
     }
 
-    /// The stored generation. One beyond the parent's comes from a backup, and is replaced.
-    fn admitted_generation(&self) -> Option<i64> {
-        let stored = self.parent.state.as_ref().and_then(|state| state.generation);
-        stored.filter(|known| Some(*known) <= self.parent.generation).or(self.parent.generation)
+    /// The revision that it had completed before its children last changed, and the one that they are of.
+    fn last_two_revisions(&self) -> (Option<&str>, &str) {
+        match &self.parent.state {
+            Some(state) if state.phase.is_changing() => (Some(&state.completed), &state.target),
+            Some(state) => (state.notes.before.as_deref(), &state.completed),
+            None if self.parent.is_new() => (None, UNKNOWN_REVISION),
+            None => (None, self.parent.completed().unwrap_or(UNKNOWN_REVISION)),
+        }
+    }
+
+    fn has_worked(&self, latest: &str, trial: Trial) -> bool {
+        let has_completed = latest != UNKNOWN_REVISION && !self.parent.is_in_turn();
+        let has_failed = trial.failed_after_success || self.stored_notes.failed_in_earlier_slot;
+        has_completed && !has_failed && trial.blame != Blame::WithdrawnRevision
     }
 
     /// True if `state` only repeats the creation note, or gives a complete parent its new generation.
-    pub(super) fn stays_complete(&self, state: &RolloutState) -> bool {
-        let is_implied = match &self.parent.state {
-            None => self.parent.completed() == Some(self.rules.revision()),
-            // A CRD that drops the generation is reported by a write of the state alone. Only such a write lowers a
-            // generation that comes from a backup.
-            Some(stored) => {
-                stored.generation.is_some()
-                    && stored.generation <= self.parent.generation
-                    && !self.parent.is_condition_untrue
-                    && *stored == RolloutState { generation: stored.generation, ..state.clone() }
-            }
-        };
-        state.phase == RolloutPhase::Complete && is_implied
+    pub(super) fn may_write_later(&self, state: &RolloutState) -> bool {
+        let parent = self.parent;
+        if state.phase != RolloutPhase::Complete || !self.rules.gates_every_write() || parent.is_condition_overwritten {
+            return false;
+        }
+        let Some(stored) = &parent.state else { return parent.completed() == Some(self.rules.revision()) };
+        // Only a write of the state alone reports a CRD that drops the generation, or lowers one from a backup.
+        let has_valid_generation = stored.generation.is_some() && stored.generation <= parent.generation;
+        has_valid_generation && *stored == RolloutState { generation: stored.generation, ..state.clone() }
     }
 }

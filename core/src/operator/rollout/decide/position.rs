@@ -1,14 +1,14 @@
 //! [`Position`]: where a parent stands towards the operator's revision, and so whether it has to ask for a slot.
 
-use crate::operator::rollout::{Candidate, RolloutPhase, RolloutRules};
+use crate::operator::rollout::{Candidate, Gating, RolloutPhase, RolloutRules};
 
 /// A parent is in its *turn* from its admission until it completes or waits.
 #[derive(Clone, Copy)]
 pub(super) enum Position {
     /// An administrator lets it change without a slot.
     Released,
-    /// Its turn for this revision has begun. In the older form, a `Progressing` parent that is not held also keeps the
-    /// slot that it has got for another revision.
+    /// Its turn for this revision has begun. With `may_roll_out`, a `Progressing` parent that is not held also keeps
+    /// the slot that it has got for another revision.
     Upgrading(RolloutPhase),
     /// Its turn for another revision has begun, and the last revision that it has completed is this one.
     Reverting(RolloutPhase),
@@ -24,8 +24,8 @@ impl Position {
     pub(super) fn of(parent: &Candidate, rules: &RolloutRules) -> Self {
         let revision = rules.revision();
         let has_completed_revision = parent.completed() == Some(revision);
-        let failed_in_earlier_slot = parent.notes().is_some_and(|notes| notes.failed_in_earlier_slot);
-        let keeps_slots = !rules.is_automatic;
+        let failed_in_earlier_slot = parent.state.as_ref().is_some_and(|state| state.notes.failed_in_earlier_slot);
+        let keeps_slots = rules.gating == Gating::MayRollOut;
         match parent.state.as_ref().filter(|state| state.phase.is_changing()) {
             Some(_) if parent.is_released_for(revision) => Position::Released,
             Some(turn) if turn.target == revision => Position::Upgrading(turn.phase),
@@ -38,6 +38,10 @@ impl Position {
             None if parent.is_released_for(revision) => Position::Released,
             Some(_) | None => Position::Outdated,
         }
+    }
+
+    pub(super) fn needs_slot(self) -> bool {
+        self.phase_without_new_slot().is_none()
     }
 
     /// The phase in which the parent goes ahead, if it has a slot or needs none.

@@ -1,13 +1,13 @@
 //! [`Capacity`]: how many slots there are, and which of them are free for which [`Rank`]. It only counts.
 //!
-//! A [holder](Role::Holder) occupies a slot for the repair timeout. Not every parent in its turn is one: a `Released`
-//! one is not. A holder that occupies its slot for longer is *overdue*. That depends on what its failure is blamed on:
+//! A parent with a slot is a *holder*. One that keeps its slot beyond the repair timeout is *overdue*. The revision
+//! *is proven* once a healthy parent has run it for that timeout.
 //!
-//! | Blamed on | After the repair timeout, the holder |
-//! |---|---|
-//! | the revision | keeps its slot |
-//! | a disruption, or nothing yet | keeps it, unless the revision is proven or the next parent has nothing to lose |
-//! | an earlier fault, or a withdrawn revision | occupies no slot |
+//! | The holder's [`Role`] | Its failure is blamed on | After the repair timeout, its slot is |
+//! |---|---|---|
+//! | `Blamed` | the revision | kept |
+//! | `Disrupted`, `Doubtful` | a disruption, or nothing yet | kept, unless the revision is proven or the next parent is broken |
+//! | any other | the parent, or a withdrawn revision | free |
 
 use super::reservations::Reservations;
 use super::{Census, Key, Role, RolloutPhase};
@@ -28,7 +28,7 @@ pub(in crate::operator::rollout) enum Rank {
     Unready,
     /// It has nothing to lose.
     Broken,
-    /// In the older form, its children are ready but its reconciles have failed. It may keep its slot for ever.
+    /// With `may_roll_out`, its children are ready but its reconciles have failed. It may keep its slot for ever.
     Failing,
 }
 
@@ -39,11 +39,9 @@ pub(super) struct Capacity<'a> {
 }
 
 pub(super) enum Vacancy {
-    /// This many are free, and a canary waits.
     ForCanaries(usize),
-    /// This many are free, and no canary waits or occupies a slot.
     ForAll(usize),
-    /// Every occupied slot has an overdue holder whose failure says nothing, so a healthy parent may try the revision.
+    /// A healthy parent may try the revision beyond the limit.
     Spare,
     None,
 }
@@ -54,7 +52,7 @@ impl Capacity<'_> {
         let census = self.census;
         census.rules.fixed_limit().unwrap_or_else(|| {
             let parents: usize = RolloutPhase::ALL.into_iter().map(|phase| census.cache.count(phase.name())).sum();
-            let is_troubled = self.recent(Role::Failed) > 0 || self.overdue() > 0;
+            let is_troubled = self.recent_or_reserved(Role::Failed) > 0 || self.overdue() > 0;
             if is_troubled { 1 } else { (1 + census.count(Role::Success)).min(parents / LARGEST_SHARE).max(1) }
         })
     }
@@ -65,29 +63,35 @@ impl Capacity<'_> {
             return Vacancy::None;
         }
         let overdue = self.overdue();
-        let occupied = self.recent(Role::Holder) + overdue;
+        let occupied = self.recent_or_reserved(Role::Holder) + overdue;
         let free = limit.saturating_sub(occupied);
-        // A canary in its turn stops the others: for the repair timeout, and after that while any holder is overdue.
-        let awaits_canary = || self.recent(Role::Canary) > 0 || (overdue > 0 && self.census.count(Role::Canary) > 0);
-        // If each slot has an overdue holder that its user may have broken, nothing shows whether the revision works.
-        let are_all_in_doubt = || !self.census.is_proven() && self.census.old(Role::Doubtful) == occupied;
         if free > 0 && self.next_rank == Some(Rank::Canary) {
             Vacancy::ForCanaries(free)
-        } else if free > 0 && !awaits_canary() {
+        } else if free > 0 && !self.awaits_canary(overdue) {
             Vacancy::ForAll(free)
-        } else if are_all_in_doubt() && self.recent(Role::Spare) == 0 {
+        } else if self.are_all_in_doubt(occupied) && self.recent_or_reserved(Role::Spare) == 0 {
             Vacancy::Spare
         } else {
             Vacancy::None
         }
     }
 
-    /// The overdue holders, if they have stopped the rollout. Only the parents of a `Reconciler` name them.
+    /// A canary in its turn stops the others: for the repair timeout, and after that while any holder is overdue.
+    fn awaits_canary(&self, overdue: usize) -> bool {
+        self.recent_or_reserved(Role::Canary) > 0 || (overdue > 0 && self.census.count(Role::Canary) > 0)
+    }
+
+    /// If each slot has an overdue holder that its user may have broken, nothing shows whether the revision works.
+    fn are_all_in_doubt(&self, occupied: usize) -> bool {
+        !self.census.is_proven() && self.census.old(Role::Doubtful) == occupied
+    }
+
+    /// The overdue holders, if they have stopped the rollout.
     pub(super) fn blockers(&self) -> BTreeSet<Key> {
         let overdue = self.overdue();
         let is_stopped = overdue > 0 && (overdue >= self.limit() || self.census.old(Role::Canary) > 0);
         let is_spare_in_use = self.census.recent(Role::Spare) > 0;
-        if !is_stopped || is_spare_in_use || !self.census.rules.is_automatic {
+        if !is_stopped || is_spare_in_use || !self.census.rules.gates_every_write() {
             return BTreeSet::new();
         }
         self.lasting_roles().iter().flat_map(|role| self.census.old_keys(*role)).collect()
@@ -107,8 +111,7 @@ impl Capacity<'_> {
         self.lasting_roles().iter().map(|role| self.census.old(*role)).sum()
     }
 
-    /// How many parents have got this role within the repair timeout, or are getting it.
-    fn recent(&self, role: Role) -> usize {
+    fn recent_or_reserved(&self, role: Role) -> usize {
         self.census.recent(role) + self.reservations.count(role)
     }
 }

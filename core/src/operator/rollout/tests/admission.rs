@@ -13,9 +13,9 @@ fn may_roll_out_decides_by_state_and_annotation() {
         (state(Progressing, "v2"), [Progressing, Progressing, Progressing, Released, Progressing]),
         (state(Repairing, "v1"), [Repairing, Repairing, Repairing, Released, Repairing]),
     ] {
-        for is_automatic in [false, true] {
+        for gating in [MayRollOut, EveryWrite] {
             let phases = annotations.map(|annotation| {
-                let mut case = Fixture::new("v2", is_automatic).without_free_slot();
+                let mut case = Fixture::new("v2", gating).without_free_slot();
                 case.store(&stored);
                 case.annotate(annotation);
                 case.phase_after(RolloutEvent::MayRollOut)
@@ -31,11 +31,11 @@ fn child_is_not_noted_as_unchanged_while_its_namesake_is_unapplied() {
     let namesake = StoredChild { hash: Some(7), ..child(&SERVICE, 1) };
     let create = write(&SERVICE, 2, Alteration::Create);
     for (services, refused, expected) in [
-        (vec![applied.clone()], change(), Noted::Unchanged),
-        (vec![applied.clone(), applied.clone()], change(), Noted::Unchanged),
-        (vec![applied.clone(), namesake.clone()], change(), Noted::Stored(STORED)),
-        (vec![namesake, applied.clone()], change(), Noted::Stored(STORED)),
-        (vec![applied], create, Noted::Stored(STORED)),
+        (vec![applied.clone()], change(), NotedChild::UpToDate),
+        (vec![applied.clone(), applied.clone()], change(), NotedChild::UpToDate),
+        (vec![applied.clone(), namesake.clone()], change(), NotedChild::Existed(STORED)),
+        (vec![namesake, applied.clone()], change(), NotedChild::Existed(STORED)),
+        (vec![applied], create, NotedChild::Existed(STORED)),
     ] {
         let mut case = automatic();
         case.annotate("hold");
@@ -47,14 +47,14 @@ fn child_is_not_noted_as_unchanged_while_its_namesake_is_unapplied() {
 
 #[test]
 fn earlier_holder_passes_the_limit_only_after_the_repair_timeout_or_in_the_older_form() {
-    for (is_automatic, phase, unready_for, expected) in [
-        (true, Progressing, 600, "v1 -> v3"),
-        (true, Progressing, 599, "v2 -> v3"),
-        (false, Progressing, 0, "v1 -> v3"),
-        (true, Repairing, 600, "v2 -> v3"),
-        (true, Released, 600, "v2 -> v3"),
+    for (gating, phase, unready_for, expected) in [
+        (EveryWrite, Progressing, 600, "v1 -> v3"),
+        (EveryWrite, Progressing, 599, "v2 -> v3"),
+        (MayRollOut, Progressing, 0, "v1 -> v3"),
+        (EveryWrite, Repairing, 600, "v2 -> v3"),
+        (EveryWrite, Released, 600, "v2 -> v3"),
     ] {
-        let mut case = Fixture::new("v3", is_automatic).without_free_slot();
+        let mut case = Fixture::new("v3", gating).without_free_slot();
         // Its edit has waited for long.
         case.set_ready("False", "AwaitingRollout");
         case.now += 1_000;
@@ -82,8 +82,8 @@ fn edited_parent_waits_and_gives_the_command_that_releases_it() {
 
 #[test]
 fn edit_does_not_wait_if_the_parent_is_broken_or_calls_may_roll_out() {
-    for (is_automatic, is_ready, expected) in [(true, false, Repairing), (false, true, Progressing)] {
-        let mut case = Fixture::new("v2", is_automatic).without_free_slot();
+    for (gating, is_ready, expected) in [(EveryWrite, false, Repairing), (MayRollOut, true, Progressing)] {
+        let mut case = Fixture::new("v2", gating).without_free_slot();
         case.edit();
         case.break_down(600);
         case.children[0].is_ready = is_ready;
@@ -93,10 +93,10 @@ fn edit_does_not_wait_if_the_parent_is_broken_or_calls_may_roll_out() {
 
 #[test]
 fn edit_that_was_applied_does_not_admit_the_parent_to_the_next_revision() {
-    let mut case = Fixture::new("v1", false).without_free_slot();
+    let mut case = Fixture::new("v1", MayRollOut).without_free_slot();
     case.edit();
     case.decide(RolloutEvent::MayRollOut);
-    case.rules = RolloutRules::new(Rollout::new("v2"), false);
+    case.rules = RolloutRules::new(Rollout::new("v2"), MayRollOut);
     assert_eq!(case.phase_after(RolloutEvent::MayRollOut), Waiting);
 }
 

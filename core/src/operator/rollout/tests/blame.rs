@@ -14,19 +14,19 @@ fn holder_is_in_doubt_after_a_skip_a_pause_a_changed_input_or_a_loss() {
         case.trial_after(event).blame
     };
     let readiness = Readiness::in_progress("Unavailable", "");
-    let skip = RolloutEvent::End(RolloutEnding::Complete { readiness, has_skipped: true, is_untouched: false });
+    let skip = RolloutEvent::End(RolloutEnding::Complete { readiness, has_skipped: true, is_slot_unused: false });
     assert_eq!(blame(|_| {}, FAILED), Blame::Revision);
-    assert_eq!(blame(|_| {}, skip), Blame::Unknown);
-    assert_eq!(blame(|_| {}, PAUSED), Blame::Unknown);
-    assert_eq!(blame(|case| case.change_input(true), FAILED), Blame::Unknown);
-    assert_eq!(blame(|case| case.has_lost_child = true, FAILED), Blame::Unknown);
+    assert_eq!(blame(|_| {}, skip), Blame::InDoubt);
+    assert_eq!(blame(|_| {}, PAUSED), Blame::InDoubt);
+    assert_eq!(blame(|case| case.change_input(true), FAILED), Blame::InDoubt);
+    assert_eq!(blame(|case| case.has_lost_child = true, FAILED), Blame::InDoubt);
 }
 
 #[test]
 fn parent_whose_reconciles_have_failed_before_its_turn_is_in_doubt() {
     let mut case = automatic();
     case.set_ready("False", "ReconcileFailed");
-    assert_eq!(case.trial_after(change()).blame, Blame::Unknown);
+    assert_eq!(case.trial_after(change()).blame, Blame::InDoubt);
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn edited_spare_parent_loses_its_slot_once_another_has_proven_the_revision() {
 #[test]
 fn waiting_parents_are_woken_once_to_name_a_canary_that_blocks_free_slots() {
     let mut case = automatic();
-    case.rules = RolloutRules::new(Rollout::new("v2").max_parents(3), true);
+    case.rules = RolloutRules::new(Rollout::new("v2").max_parents(3), EveryWrite);
     case.cache.roles = vec!["Doubtful", "Canary"];
     case.edit();
     assert!(!case.decide(change()).is_allowed);

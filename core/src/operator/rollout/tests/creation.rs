@@ -56,7 +56,7 @@ fn only_the_generation_of_a_complete_parent_may_be_written_later() {
     case.edit();
     assert!(!case.decide_only(&change()).may_write_later, "it holds a slot");
 
-    let mut case = Fixture::new("v1", true);
+    let mut case = Fixture::new("v1", EveryWrite);
     case.edit();
     assert!(case.decide(change()).may_write_later);
 

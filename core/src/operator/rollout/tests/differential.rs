@@ -3,18 +3,18 @@
 mod generated {
     use crate::operator::rollout::*;
 
-    const UNREADABLE: Restarts = Restarts::Hidden;
+    const UNREADABLE: Restarts = Restarts::Unreadable;
 
     fn new_rules(settings: Rollout, gates_every_write: bool) -> RolloutRules {
-        RolloutRules::new(settings, gates_every_write)
+        RolloutRules::new(settings, if gates_every_write { Gating::EveryWrite } else { Gating::MayRollOut })
     }
 
-    fn completion(readiness: Readiness, has_skipped: bool, is_untouched: bool) -> RolloutEnding {
-        RolloutEnding::Complete { readiness, has_skipped, is_untouched }
+    fn completion(readiness: Readiness, has_skipped: bool, is_slot_unused: bool) -> RolloutEnding {
+        RolloutEnding::Complete { readiness, has_skipped, is_slot_unused }
     }
 
     fn runs_nothing(parent: &Candidate) -> bool {
-        parent.is_empty()
+        parent.runs_nothing()
     }
 
     include!("generator.rs");

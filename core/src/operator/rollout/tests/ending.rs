@@ -71,7 +71,7 @@ fn parent_without_pods_or_with_an_edit_is_no_success() {
 
 #[test]
 fn repair_for_an_earlier_revision_ends_if_nothing_differs() {
-    let mut case = Fixture::new("v3", true);
+    let mut case = Fixture::new("v3", EveryWrite);
     case.store(&state(Repairing, "v1"));
     assert_eq!(case.phase_after(complete(false)), Complete);
 }
@@ -95,7 +95,7 @@ fn relapse_needs_a_failure_without_an_edit_while_others_wait() {
         Fixture::edit,
         |case| case.cache.waiting = 0,
         |case| case.annotate("release:v2"),
-        |case| case.rules = RolloutRules::new(Rollout::new("v2"), false),
+        |case| case.rules = RolloutRules::new(Rollout::new("v2"), MayRollOut),
     ];
     for exempt in exemptions {
         let mut case = completed();
@@ -145,7 +145,7 @@ fn held_parent_does_not_complete_even_if_nothing_differs() {
 
 #[test]
 fn held_parent_in_the_older_form_keeps_the_slot_of_an_earlier_revision_until_it_is_ready() {
-    let mut case = Fixture::new("v3", false);
+    let mut case = Fixture::new("v3", MayRollOut);
     case.store(&state(Progressing, "v1"));
     case.annotate("hold");
     assert_eq!(case.decide(complete(false)).write, None);

@@ -38,9 +38,10 @@ fn notes_format_is_stable() {
     let notes = Notes {
         was_failing: true,
         has_skipped: true,
-        trial: Trial { was_running: true, has_relapsed: true, ..Trial::default() },
-        blocked: Some(("StatefulSet/db".into(), 255)),
-        children: [("ConfigMap/db".into(), Noted::Unchanged), ("Role/a=b:c".into(), Noted::Stored(10))].into(),
+        trial: Trial { had_pods: true, failed_after_success: true, ..Trial::default() },
+        first_refused: Some(RefusedWrite { id: "StatefulSet/db".into(), hash: core::num::NonZeroU64::new(255) }),
+        children: [("ConfigMap/db".into(), NotedChild::UpToDate), ("Role/a=b:c".into(), NotedChild::Existed(10))]
+            .into(),
         ..Notes::default()
     };
     let noted = RolloutState { notes, ..state(RolloutPhase::Waiting, "v1") };
@@ -58,7 +59,7 @@ fn notes_format_is_stable() {
 
 #[test]
 fn notes_that_2aa2b9c_does_not_know_are_stable() {
-    let blames = [Blame::Revision, Blame::Disruption, Blame::Earlier, Blame::Withdrawn];
+    let blames = [Blame::Revision, Blame::Disruption, Blame::Parent, Blame::WithdrawnRevision];
     for (blame, word) in blames.into_iter().zip(["healthy", "disrupted", "broken", "back"]) {
         let message = format!(
             "1 v2 inherited untouched unsteady spare sentinel failed unready:5 workloads:2 crashed:7 {word} before:a/b=1 \
@@ -67,7 +68,7 @@ fn notes_that_2aa2b9c_does_not_know_are_stable() {
         let trial = Trial {
             blame,
             counts_as_success: true,
-            had_crashed: true,
+            crashed_before_turn: true,
             is_spare: true,
             is_sentinel: true,
             has_failed: true,
@@ -122,10 +123,10 @@ fn notes_that_release_9c0085d_has_left_behind_are_ignored() {
 #[test]
 fn notes_fit_in_a_condition() {
     let mut notes = Notes::default();
-    notes.add("Role/with space", Noted::Unchanged);
+    notes.add("Role/with space", NotedChild::UpToDate);
     assert_eq!(notes, Notes::default());
     for index in 0..100 {
-        notes.add(&format!("{}/{}/{index:0>253}", "K".repeat(63), "n".repeat(63)), Noted::Stored(0));
+        notes.add(&format!("{}/{}/{index:0>253}", "K".repeat(63), "n".repeat(63)), NotedChild::Existed(0));
     }
     assert_eq!(notes.children.len(), 64);
     assert!(notes.message(&"v".repeat(128)).unwrap().len() < 32 * 1_024);
@@ -147,8 +148,8 @@ fn conditions_of_release_9c0085d_keep_their_meaning() {
     let lines = include_str!("../9c0085d.jsonl").lines();
     assert_eq!(lines.clone().count(), expected.len());
     for (line, (phase, completed, since, is_allowed)) in lines.zip(expected) {
-        for is_automatic in [false, true] {
-            let mut case = Fixture::new("v2-bad", is_automatic).without_free_slot();
+        for gating in [MayRollOut, EveryWrite] {
+            let mut case = Fixture::new("v2-bad", gating).without_free_slot();
             case.parent = serde_json::from_str(line).unwrap();
             let stored = RolloutState { target: "v2-bad".into(), since, ..state(phase, completed) };
             assert_eq!(case.state(), stored);

@@ -33,7 +33,7 @@ fn crashes_of_the_last_release_are_no_excuse_for_the_next() {
     let mut case = victim().at("v3");
     case.last_restart = Some(case.now);
     let trial = case.trial_after(change());
-    assert!(trial.blame == Blame::Revision && !trial.had_crashed);
+    assert!(trial.blame == Blame::Revision && !trial.crashed_before_turn);
     assert_eq!(case.state().phase, RolloutPhase::Progressing);
 }
 
@@ -41,9 +41,9 @@ fn crashes_of_the_last_release_are_no_excuse_for_the_next() {
 fn edited_victim_stays_in_doubt() {
     let mut case = victim().at("v3");
     case.edit();
-    assert_eq!(case.trial_after(change()).blame, Blame::Unknown);
+    assert_eq!(case.trial_after(change()).blame, Blame::InDoubt);
     case.parent["status"]["conditions"][1]["observedGeneration"] = 2.into();
-    assert_eq!(case.at("v4").trial_after(change()).blame, Blame::Unknown);
+    assert_eq!(case.at("v4").trial_after(change()).blame, Blame::InDoubt);
 }
 
 #[test]

@@ -14,7 +14,9 @@ mod slots;
 mod stuck_pod;
 mod withheld;
 
-use super::notes::{Blame, Noted, Notes, Trial};
+use super::Gating::{EveryWrite, MayRollOut};
+use super::notes::{NotedChild, Notes, RefusedWrite};
+use super::trial::{Blame, Trial};
 use super::*;
 use crate::object::{Key, Resource, Version};
 use crate::operator::children::Alteration;
@@ -34,7 +36,7 @@ const SERVICE: Resource = Resource::namespaced("", "v1", "services", "Service");
 const STORED: u64 = 1;
 
 fn rules(revision: &str) -> RolloutRules {
-    RolloutRules::new(Rollout::new(revision), true)
+    RolloutRules::new(Rollout::new(revision), EveryWrite)
 }
 
 fn state(phase: RolloutPhase, completed: &str) -> RolloutState {
@@ -58,11 +60,15 @@ fn change() -> RolloutEvent {
 
 fn complete(is_ready: bool) -> RolloutEvent {
     let readiness = if is_ready { Readiness::ready() } else { Readiness::in_progress("Unavailable", "") };
-    RolloutEvent::End(RolloutEnding::Complete { readiness, has_skipped: false, is_untouched: false })
+    RolloutEvent::End(RolloutEnding::Complete { readiness, has_skipped: false, is_slot_unused: false })
 }
 
 fn skipped() -> RolloutEvent {
-    RolloutEvent::End(RolloutEnding::Complete { readiness: Readiness::ready(), has_skipped: true, is_untouched: false })
+    RolloutEvent::End(RolloutEnding::Complete {
+        readiness: Readiness::ready(),
+        has_skipped: true,
+        is_slot_unused: false,
+    })
 }
 
 /// The other parents, as numbers.
@@ -117,7 +123,7 @@ struct Fixture {
 }
 
 fn automatic() -> Fixture {
-    Fixture::new("v2", true)
+    Fixture::new("v2", EveryWrite)
 }
 
 /// It holds a slot for `v2`, and has applied its children.
@@ -143,9 +149,9 @@ fn relapsed() -> Fixture {
 }
 
 impl Fixture {
-    fn new(revision: &str, is_automatic: bool) -> Self {
+    fn new(revision: &str, gating: Gating) -> Self {
         let mut case = Fixture {
-            rules: RolloutRules::new(Rollout::new(revision), is_automatic),
+            rules: RolloutRules::new(Rollout::new(revision), gating),
             now: 1_000,
             key: Key::new("ns", "db"),
             parent: json!({"metadata": {"generation": 1, "resourceVersion": "1"}}),

@@ -25,9 +25,9 @@ fn slots_go_to_canaries_relapsed_edited_ready_failing_and_broken_parents_in_turn
         },
         |case| case.parent["metadata"]["labels"][ROLLOUT_ANNOTATION] = "canary".into(),
     ];
-    let mut fleet = Fixture::new("v3", true);
+    let mut fleet = Fixture::new("v3", EveryWrite);
     for (index, prepare) in kinds.into_iter().enumerate() {
-        let mut case = Fixture::new("v3", true).without_free_slot();
+        let mut case = Fixture::new("v3", EveryWrite).without_free_slot();
         case.key = Key::new("ns", &format!("{index}"));
         case.slots = fleet.slots;
         prepare(&mut case);

@@ -1,0 +1,88 @@
+//! A parent *relapses* if it fails after its turn. It takes a slot again, even if none is free, which keeps the
+//! revision from the parents that still wait. The revision *is proven* once a healthy parent has run it for long.
+
+use super::{Case, Decision, Duration, Notes, Restarts, RolloutEnding, RolloutPhase, Trial};
+
+/// How long a parent that has relapsed must be ready again if no container has restarted, as after an eviction.
+const RECOVERY_TIME: Duration = Duration::from_secs(30);
+
+impl Case<'_> {
+    pub(super) fn end_after_success(&self, ending: &RolloutEnding) -> Decision {
+        let mut trial = self.trial_of_this_revision();
+        let is_touched = self.is_touched(ending);
+        if is_touched {
+            trial.touch();
+        }
+        let is_stored_as_ready = self.parent.ready_since().is_some() && self.parent.changed_inputs.is_empty();
+        let was_ready = trial.counts_as_success || is_stored_as_ready;
+        let has_failed = self.rules.gates_every_write() && was_ready && !is_touched && !ending.is_ready();
+        let others_wait = || self.census.cache.count(RolloutPhase::Waiting.name()) > 0;
+        if (has_failed && others_wait()) || self.slots.awaits_relapse(self.key, self.parent) {
+            self.relapse(trial, ending)
+        } else if matches!(ending, RolloutEnding::Complete { .. }) {
+            self.enter(RolloutPhase::Complete, trial.into())
+        } else {
+            self.enter_without_edit(RolloutPhase::Complete, trial)
+        }
+    }
+
+    /// It has given up its slot, but its Pods run the revision.
+    pub(super) fn end_paused_after_turn(&self, notes: Notes) -> Decision {
+        let trial = self.trial_of_this_revision();
+        let has_failed = !self.parent.are_children_ready() && !self.census.is_proven();
+        if has_failed || self.slots.awaits_relapse(self.key, self.parent) {
+            self.relapse(trial, &RolloutEnding::Paused)
+        } else {
+            self.enter(RolloutPhase::Waiting, Notes { trial, ..notes })
+        }
+    }
+
+    fn relapse(&self, mut trial: Trial, ending: &RolloutEnding) -> Decision {
+        if self.parent.restarts == Restarts::NotRead {
+            return self.read_own_pods();
+        }
+        let fails_with_ready_children = self.parent.are_children_ready() && !ending.is_ready();
+        let is_rollout_long_past = !self.is_within_timeout(self.parent.state_since()) && !self.slots.is_wanted();
+        if trial.crashed_before_turn || fails_with_ready_children || is_rollout_long_past {
+            trial.doubt();
+        }
+        trial.failed_after_success = true;
+        trial.crashed_at = self.last_crash(self.census.now.as_secs()).filter(|time| self.is_within_timeout(*time));
+        trial.has_failed = trial.crashed_at.is_some() || ending.is_failed() || !self.census.is_proven();
+        trial.had_pods = self.parent.has_pods();
+        Decision { recheck: Some(self.recovery_time()), ..self.enter_without_edit(RolloutPhase::Progressing, trial) }
+    }
+
+    /// For a relapsed parent whose children are ready again. `None` once it has been ready for the recovery time, and
+    /// has not crashed for the repair timeout.
+    pub(super) fn await_recovery(&self, phase: RolloutPhase, trial: Trial) -> Option<Decision> {
+        let parent = self.parent;
+        let ready_time = if parent.ready().is_false() { self.census.now.as_secs() } else { parent.ready_time() };
+        // `Ready` is older than the relapse if its write has failed, or the restart was short.
+        let ready_since = ready_time.max(parent.state_since());
+        let crashed_at = trial.crashed_at.max(self.last_crash(ready_since));
+        let left_after_crash = crashed_at.and_then(|time| self.timeout_left(time));
+        match left_after_crash.max(self.time_left(ready_since, self.recovery_time())) {
+            Some(left) => Some(self.keep_slot(phase, Trial { crashed_at, ..trial }, Some(left))),
+            None if parent.restarts == Restarts::NotRead => Some(self.read_own_pods()),
+            None => None,
+        }
+    }
+
+    fn read_own_pods(&self) -> Decision {
+        Decision { read_pods_of: [self.key.clone()].into(), ..Decision::default() }
+    }
+
+    /// A Unix time. If the Pods cannot be read, each failure counts as a crash until the revision is proven.
+    fn last_crash(&self, unready_until: u64) -> Option<u64> {
+        match self.parent.restarts {
+            Restarts::Last(time) => time,
+            Restarts::Unreadable => (!self.census.is_proven()).then_some(unready_until),
+            Restarts::NotRead => None,
+        }
+    }
+
+    fn recovery_time(&self) -> Duration {
+        RECOVERY_TIME.min(self.rules.repair_timeout())
+    }
+}

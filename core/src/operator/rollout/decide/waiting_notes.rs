@@ -1,0 +1,105 @@
+//! Makes the [`Notes`] of a parent that waits for a slot. They record how it was when the wait began, so that later
+//! damage shows. Its children are noted anew for each revision, and the facts about its past are carried over.
+
+use super::{Case, ChildWrite, NotedChild, Notes, RefusedWrite, RolloutPhase, Trial, can_store};
+use crate::operator::rollout::{Gating, StoredChild};
+use alloc::{collections::BTreeMap, string::String};
+use core::num::NonZeroU64;
+
+/// The most children whose fields are counted, which bounds the size of the notes.
+const MAX_COUNTED: usize = 16;
+
+impl Case<'_> {
+    /// `refused` is the write that has to wait, if there is one.
+    pub(super) fn waiting_notes(&self, refused: Option<&ChildWrite>) -> Notes {
+        let parent = self.parent;
+        let stored = self.stored_notes;
+        let was_waiting = parent.phase().is_some_and(RolloutPhase::is_waiting);
+        let is_same_wait = was_waiting && self.state_for_this_revision().is_some();
+        let mut notes = if is_same_wait { stored.clone() } else { Notes::default() };
+
+        // The children are noted when the wait begins, and once more when its first write is refused.
+        let is_first_note = notes == Notes::default();
+        if let Some(write) = refused.filter(|write| notes.first_refused.is_none() && can_store(&write.id)) {
+            // A parent that was ready in this wait has skipped the child so far, so no input of it was withheld.
+            let was_skipped = !is_first_note && parent.ready_since().is_some();
+            let hash = NonZeroU64::new(write.hash).filter(|_| was_skipped || parent.changed_inputs.is_empty());
+            notes.first_refused = Some(RefusedWrite { id: write.id.clone(), hash });
+            self.note_children(&mut notes, refused);
+        } else if is_first_note {
+            self.note_children(&mut notes, refused);
+        }
+
+        notes.was_failing = match self.rules.gating {
+            _ if was_waiting => stored.was_failing,
+            Gating::EveryWrite => parent.is_last_reconcile_unfinished(),
+            // The reconciler may report a failure of this revision before it calls `may_roll_out`.
+            Gating::MayRollOut => parent.was_failing() && !parent.has_failed_here,
+        };
+        if self.rules.gates_every_write() {
+            notes.workloads = stored.workloads.max(Some(parent.running_workloads()));
+            notes.fields = self.count_fields(&notes);
+            self.note_health(&mut notes, was_waiting);
+        }
+        notes
+    }
+
+    fn note_health(&self, notes: &mut Notes, was_waiting: bool) {
+        let stored = self.stored_notes;
+        let is_ready = self.was_ready_before_revision(notes);
+        // While it waits, `Ready` is also false for what is withheld, so only the notes have the time.
+        let since = if was_waiting { stored.unready_since } else { self.parent.unready_since() };
+        notes.unready_since = (!is_ready).then_some(since.unwrap_or(self.census.now.as_secs()));
+
+        let Trial { blame, crashed_before_turn, failed_after_success, .. } = stored.trial;
+        let earlier_trial = Trial { blame, crashed_before_turn, failed_after_success, ..Trial::default() };
+        let had_slot = self.parent.phase() == Some(RolloutPhase::Progressing) || stored.failed_in_earlier_slot;
+        notes.failed_in_earlier_slot = had_slot && (failed_after_success || !is_ready || notes.was_failing);
+        notes.trial = if notes.failed_in_earlier_slot { earlier_trial } else { Trial::default() };
+    }
+
+    /// Whether the children are ready, apart from what this revision has done. A failed reconcile does not matter here.
+    pub(super) fn was_ready_before_revision(&self, notes: &Notes) -> bool {
+        // An applied certificate that is being renewed does not make the parent a broken one.
+        let matters = |child: &&StoredChild| !child.is_applied || (child.is_workload && self.rules.gates_every_write());
+        self.parent.children.iter().filter(matters).all(|child| child.is_ready)
+            && !self.parent.lacks_workload()
+            && !self.parent.has_stopped_workload(notes)
+            && self.parent.missing_children(notes).next().is_none()
+    }
+
+    /// Missing children stay noted. They come first, and then the workloads, because the notes have limited room.
+    fn note_children(&self, notes: &mut Notes, refused: Option<&ChildWrite>) {
+        for id in self.parent.missing_children(self.stored_notes) {
+            notes.add(id, self.stored_notes.children[id]);
+        }
+        let children = &self.parent.children;
+        let workloads = children.iter().filter(|child| child.is_workload);
+        let others = children.iter().filter(|child| !child.is_workload);
+        for child in workloads.chain(others).filter(|child| !child.is_orphan) {
+            let Some(hash) = child.hash else { continue };
+            // A child that was applied without a slot is up to date, but a namesake in another API group shares its id.
+            // Then the applied one's hash is kept, because the reconciler gets far enough to create that one again.
+            let is_refused = refused.is_some_and(|write| write.id == child.id);
+            if !is_refused && children.iter().all(|other| other.id != child.id || other.is_applied) {
+                notes.add(&child.id, NotedChild::UpToDate);
+            } else if child.is_applied || !notes.children.contains_key(&child.id) {
+                notes.add(&child.id, NotedChild::Existed(hash));
+            }
+        }
+    }
+
+    /// The most fields that the controller has owned of each child that waits.
+    fn count_fields(&self, notes: &Notes) -> BTreeMap<String, u64> {
+        let mut counts = BTreeMap::new();
+        for child in &self.parent.children {
+            let stored = self.stored_notes.fields.get(&child.id).copied();
+            // A reconciler that ignores its refusal may apply the child after all, which leaves only the stored count.
+            let has_count = child.owned_fields > 0 || (child.is_applied && stored.is_some());
+            if has_count && matches!(notes.children.get(&child.id), Some(NotedChild::Existed(_))) {
+                counts.insert(child.id.clone(), child.owned_fields.max(stored.unwrap_or(0)));
+            }
+        }
+        counts.into_iter().take(MAX_COUNTED).collect()
+    }
+}

@@ -1,4 +1,4 @@
-//! [`Candidate`]: a parent and its children, as a rollout sees them.
+//! [`Candidate`]: a snapshot of a parent and its children, from which the rollout's decision is made.
 
 use super::creation::{CREATION_NOTE, created_at};
 use super::notes::{NotedChild, Notes};
@@ -26,18 +26,15 @@ const METADATA_FIELDS: FieldMask = FieldMask(&[
 pub const ROLLOUT_FIELDS: FieldMask =
     FieldMask(&[("metadata", METADATA_FIELDS), ("status", FieldMask(&[("conditions", FieldMask::ALL)]))]);
 
-/// What the rules read of a child.
 pub(crate) const ROLLOUT_CHILD_FIELDS: FieldMask =
     FieldMask(&[("metadata", CHILD_METADATA_FIELDS), ("spec", FieldMask(&[("replicas", FieldMask::ALL)]))]);
 
 const CHILD_METADATA_FIELDS: FieldMask =
     FieldMask(&[("annotations", FieldMask(&[("informer-child", FieldMask::ALL)])), ("managedFields", FieldMask::ALL)]);
 
-/// A snapshot of one parent, from which its decision is made.
 #[derive(Clone, Debug, Default)]
 pub struct Candidate {
     // `new` reads these from the parent.
-    /// Its rollout condition.
     pub state: Option<RolloutState>,
     pub(super) uid: String,
     pub(super) version: String,
@@ -92,8 +89,7 @@ pub(crate) enum Restarts {
     Last(Option<u64>),
 }
 
-/// One child of a [`Candidate`].
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct StoredChild {
     /// Its [`child_id`](super::child_id).
     pub id: String,
@@ -118,13 +114,11 @@ impl StoredChild {
         StoredChild {
             id,
             is_ready: true,
-            is_applied: false,
-            is_orphan: false,
-            owned_fields: 0,
             hash: (resource.kind != "Job").then(|| content_hash(object).unwrap_or_default()),
             is_workload: keeps_running(resource),
             has_pods: keeps_running(resource) && !WorkloadView(object).is_scaled_to_zero(),
             takes_inputs: is_workload(resource) || ["Secret", "ConfigMap"].contains(&&*resource.kind),
+            ..StoredChild::default()
         }
     }
 }
@@ -150,7 +144,6 @@ impl Candidate {
         }
     }
 
-    /// Adds a kind of children of its controller.
     pub fn add_kind(&mut self, resource: &Resource) {
         self.has_workload_kind |= keeps_running(resource);
         self.has_built_in_workload_kind |= keeps_running(resource) && is_built_in_group(&resource.group);
@@ -192,7 +185,6 @@ impl Candidate {
         self.annotation.strip_prefix("release:") == Some(revision)
     }
 
-    /// True if its spec has changed since it was last admitted.
     pub fn has_pending_edit(&self) -> bool {
         self.admitted_generation() < self.generation
     }
@@ -205,9 +197,8 @@ impl Candidate {
     /// True if nothing runs that a change could break: it was just created, or restored without its workloads.
     pub(super) fn is_new(&self) -> bool {
         // `none -> v2` does not say whether it has run before. If its controller has workloads, those show it.
-        let has_completed = self.state.as_ref().is_some_and(|state| state.completed != UNKNOWN_REVISION);
-        let has_history = has_completed || (self.state.is_some() && !self.has_workload_kind);
-        !has_history && !self.is_recreating && self.runs_nothing()
+        let shows_history = |state: &RolloutState| state.completed != UNKNOWN_REVISION || !self.has_workload_kind;
+        !self.state.as_ref().is_some_and(shows_history) && !self.is_recreating && self.runs_nothing()
     }
 
     pub(super) fn lacks_workload(&self) -> bool {
@@ -226,10 +217,6 @@ impl Candidate {
         self.children.iter().any(|child| child.is_applied && child.has_pods)
     }
 
-    pub(super) fn has_applied_workloads(&self) -> bool {
-        self.has_workload() && self.children.iter().all(|child| child.is_applied || !child.is_workload)
-    }
-
     pub(super) fn are_children_ready(&self) -> bool {
         self.children.iter().all(|child| child.is_ready)
     }
@@ -246,13 +233,6 @@ impl Candidate {
 
     pub(super) fn is_generation_observed(&self) -> bool {
         self.ready().observed_generation() == self.generation
-    }
-
-    /// The Unix time since which `Ready` is false. For a `Progressing` parent, the time before its admission is left
-    /// out, because `Ready` may then have been false only for a withheld change.
-    pub(super) fn unready_since(&self) -> Option<u64> {
-        let admission = self.state.as_ref().filter(|state| state.phase == RolloutPhase::Progressing);
-        self.ready().is_false().then(|| self.ready_time().max(admission.map_or(0, |state| state.since)))
     }
 
     pub(super) fn ready(&self) -> ConditionView<'_> {
@@ -275,7 +255,6 @@ impl Candidate {
         self.was_failing() || has_waited || was_interrupted
     }
 
-    /// True if its status shows a failed reconcile.
     pub(super) fn was_failing(&self) -> bool {
         [RECONCILE_FAILED, NOT_APPLIED].contains(&self.ready().reason())
     }
@@ -296,7 +275,7 @@ impl Candidate {
         notes.workloads.is_some_and(|noted| self.running_workloads() < noted)
     }
 
-    fn has_workload(&self) -> bool {
+    pub(super) fn has_workload(&self) -> bool {
         self.children.iter().any(|child| child.is_workload)
     }
 }

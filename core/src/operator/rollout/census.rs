@@ -3,7 +3,7 @@
 use super::candidate::Candidate;
 use super::settings::{Gating, RolloutRules};
 use super::state::{RolloutPhase, RolloutState};
-use super::trial::Blame;
+use super::trial::{Blame, Trial};
 use crate::object::{Key, Version};
 use crate::time::Duration;
 use alloc::collections::BTreeSet;
@@ -97,11 +97,12 @@ impl RolloutRules {
     }
 
     pub(super) fn is_holder(&self, state: &RolloutState) -> bool {
-        match (state.phase, self.blame(state)) {
-            // It was unready before the withdrawn revision reached it, so the rollback may never cure it.
-            (RolloutPhase::Repairing, Some(Blame::WithdrawnRevision)) => !state.notes.trial.is_reverting(),
-            (phase, blame) => matches!(phase, RolloutPhase::Progressing | RolloutPhase::Repairing) && blame.is_some(),
-        }
+        let Some(blame) = self.blame(state) else { return false };
+        let Trial { counts_as_success, had_pods, .. } = state.notes.trial;
+        // Only an admission sets those two flags, and a parent that is rolled back in its turn goes on without one.
+        let is_reverting = blame == Blame::WithdrawnRevision && !counts_as_success && !had_pods;
+        // If that turn was `Repairing`, the fault is older than the withdrawn revision, and may never be cured.
+        state.phase == RolloutPhase::Progressing || (state.phase == RolloutPhase::Repairing && !is_reverting)
     }
 
     /// What a failure in this state is blamed on; `None` if the state says nothing about this revision.

@@ -1,4 +1,4 @@
-//! [`RolloutEvent`] and [`Decision`]: the input and the result of a rollout's decision.
+//! [`RolloutEvent`] and [`Decision`]: the input and the result of [`Census::decide`](super::Census::decide).
 
 use super::state::RolloutState;
 use crate::object::Key;
@@ -8,33 +8,22 @@ use crate::time::Duration;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Something that happens in a reconcile.
+/// A call that a reconcile is about to make, or its end.
 #[derive(Clone, Debug)]
 pub(crate) enum RolloutEvent {
-    /// The reconciler calls `may_roll_out`.
     MayRollOut,
-    /// A child is about to be written.
     Write(ChildWrite),
-    /// A child is about to be pruned.
     Prune,
     /// The reconcile has ended, and was refused nothing.
     End(RolloutEnding),
 }
 
-impl RolloutEvent {
-    pub(super) fn write(&self) -> Option<&ChildWrite> {
-        if let RolloutEvent::Write(write) = self { Some(write) } else { None }
-    }
-}
-
-/// A write of a child.
 #[derive(Clone, Debug)]
 pub(crate) struct ChildWrite {
     /// Its [`child_id`](super::child_id).
     pub id: String,
     /// The hash of what the reconciler wants.
     pub hash: u64,
-    /// What the write does.
     pub alteration: Alteration,
 }
 
@@ -73,7 +62,6 @@ impl RolloutEnding {
     }
 }
 
-/// The result of [`Census::decide`](super::Census::decide).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Decision {
     /// Unless this is empty, nothing is decided yet. Read the restarts of these parents, and decide again.

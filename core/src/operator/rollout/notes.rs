@@ -5,7 +5,10 @@
 
 use super::trial::{Blame, Trial};
 use crate::object::{Key, Resource};
-use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
 use core::num::NonZeroU64;
 
 /// Keeps the message far below the 32 KiB that a standard condition may have.
@@ -64,12 +67,6 @@ pub(super) struct RefusedWrite {
     pub(super) id: String,
     /// What the reconciler wanted. `None`, which is stored as 0, if that may have included a changed input already.
     pub(super) hash: Option<NonZeroU64>,
-}
-
-impl RefusedWrite {
-    pub(super) fn has_hash(&self, hash: u64) -> bool {
-        self.hash == NonZeroU64::new(hash)
-    }
 }
 
 impl From<Trial> for Notes {
@@ -150,12 +147,10 @@ impl Notes {
         [("unready:", unready_since), ("workloads:", workloads), ("crashed:", &mut trial.crashed_at)]
     }
 
-    /// True if a child of this kind is noted.
-    pub fn has_kind(&self, resource: &Resource) -> bool {
+    pub(crate) fn has_kind(&self, resource: &Resource) -> bool {
         self.children.keys().any(|id| id.split('/').next() == Some(&*resource.kind))
     }
 
-    /// Adds a child, or replaces what is noted about it.
     pub(super) fn add(&mut self, id: &str, noted: NotedChild) {
         if can_store(id) && (self.children.len() < MAX_CHILDREN || self.children.contains_key(id)) {
             self.children.insert(id.into(), noted);

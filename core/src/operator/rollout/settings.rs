@@ -167,7 +167,7 @@ pub enum Gating {
     /// The library asks before each write of a `Reconciler`, and sees how each reconcile ends. All rules apply.
     EveryWrite,
     /// The reconciler calls `may_roll_out`, in the older form of a controller. An edit does not wait, a slot outlasts
-    /// its revision, and the rules that judge a failure or a rollback do not apply.
+    /// its revision, and no blame, relapse or rollback is recorded.
     MayRollOut,
 }
 
@@ -246,7 +246,6 @@ impl RolloutRules {
         parent.state.as_ref().is_some_and(|state| self.has_completed(state))
     }
 
-    /// Like [`is_current`](Self::is_current), for a parent in this `state`.
     pub(crate) fn has_completed(&self, state: &RolloutState) -> bool {
         state.phase == RolloutPhase::Complete && state.completed == self.revision()
     }
@@ -261,7 +260,7 @@ impl RolloutRules {
         }
     }
 
-    /// How often to look for a free slot without an event. None marks the end of a repair's timeout.
+    /// How often to look for a free slot. No event marks the end of a repair timeout.
     pub fn recheck_interval(&self) -> Duration {
         (self.repair_timeout() / 10).clamp(Duration::from_millis(100), Duration::from_secs(60))
     }
@@ -269,11 +268,6 @@ impl RolloutRules {
     /// True if both revisions start with a version, and this one's is lower than that of `other`.
     pub fn is_older_than(&self, other: &str) -> bool {
         crate::operator::releases::is_older(self.revision(), other)
-    }
-
-    /// True if both revisions start with a version, and this one's is higher than that of `other`.
-    pub(super) fn is_newer_than(&self, other: &str) -> bool {
-        crate::operator::releases::is_older(other, self.revision())
     }
 
     /// The command that releases the parent which has this name for kubectl.

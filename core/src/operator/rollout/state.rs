@@ -88,12 +88,10 @@ pub struct RolloutState {
 impl RolloutState {
     pub(super) fn read(parent: &Value, condition_type: &str) -> Option<Self> {
         let condition = conditions(parent).find(condition_type)?;
+        let known_phase = RolloutPhase::ALL.into_iter().find(|phase| condition.reason() == phase.name());
         // A reason from a later release may mean that the children have changed.
-        let phase = RolloutPhase::ALL
-            .into_iter()
-            .find(|phase| condition.reason() == phase.name())
-            .unwrap_or(RolloutPhase::Progressing);
-        let (completed, target) = revisions(condition);
+        let phase = known_phase.unwrap_or(RolloutPhase::Progressing);
+        let (completed, target) = completed_and_target(condition);
 
         // An earlier release of the library may have changed the phase or applied an edit, and left the notes in place.
         let notes_condition = conditions(parent).find(&notes_type(condition_type));
@@ -147,7 +145,7 @@ impl RolloutState {
 
     /// The repair timeout runs from `lastTransitionTime`, so a turn for another revision gets a new one.
     fn kept_time<'a>(&self, stored: ConditionView<'a>) -> Option<&'a str> {
-        let (_, stored_target) = revisions(stored);
+        let (_, stored_target) = completed_and_target(stored);
         let is_new_turn = self.phase.is_changing() && stored_target != self.target;
         stored.last_transition().text().filter(|_| stored.status() == self.phase.status() && !is_new_turn)
     }
@@ -158,8 +156,7 @@ impl RolloutState {
     }
 }
 
-/// The completed revision and the target.
-fn revisions(condition: ConditionView<'_>) -> (&str, &str) {
+fn completed_and_target(condition: ConditionView<'_>) -> (&str, &str) {
     condition.message().split_once(ARROW).unwrap_or((condition.message(), condition.message()))
 }
 

@@ -1,7 +1,6 @@
-//! [`Trial`]: a parent's attempt at a revision, and what its result says about that revision.
+//! [`Trial`]: a parent's attempt at a revision. It is stored in the parent's notes.
 
-/// It is stored in the parent's notes. For example, a healthy parent begins its turn with `Blame::Revision` and
-/// `counts_as_success`. If its user then edits it, neither a failure nor a success says anything about the revision.
+/// A healthy parent begins with `Blame::Revision` and `counts_as_success`. An edit by its user clears both.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Trial {
     pub(super) blame: Blame,
@@ -39,16 +38,6 @@ pub(super) enum Blame {
 }
 
 impl Trial {
-    /// For a parent that is rolled back in the middle of its turn, without a new admission.
-    pub(super) fn reverting() -> Self {
-        Trial { blame: Blame::WithdrawnRevision, ..Trial::default() }
-    }
-
-    /// Recognizes [`reverting`](Self::reverting), which has no stored word, by the flags that an admission would set.
-    pub(super) fn is_reverting(self) -> bool {
-        self.blame == Blame::WithdrawnRevision && !self.counts_as_success && !self.had_pods
-    }
-
     /// Something other than the revision, such as an edit or a pause, may break or fix the parent.
     pub(super) fn touch(&mut self) {
         self.counts_as_success = false;

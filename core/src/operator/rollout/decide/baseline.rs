@@ -24,7 +24,7 @@ pub(super) enum Health {
 impl Case<'_> {
     /// `notes` describe the parent so far. It `is_edited` if its turn would also apply a changed spec or input.
     pub(super) fn baseline(&self, notes: &Notes, is_edited: bool) -> Baseline {
-        let is_recent = |time: Option<u64>| time.is_some_and(|time| self.is_within_timeout(time));
+        let is_recent = |time: Option<u64>| time.is_some_and(|time| self.timeout_left(time).is_some());
         let health = match self.was_ready_before_revision(notes) {
             true => Health::Ready,
             false if is_recent(notes.unready_since) => Health::BrieflyUnready,
@@ -76,7 +76,6 @@ impl Case<'_> {
 fn blame(health: Health, notes: &Notes, is_edited: bool) -> Blame {
     let broken_by_earlier_revision = notes.failed_in_earlier_slot && notes.trial.blame == Blame::Revision;
     match health {
-        // This revision has to cure it.
         _ if broken_by_earlier_revision && !is_edited => Blame::Revision,
         Health::LongUnready => Blame::Parent,
         _ if is_edited || notes.failed_in_earlier_slot || notes.was_failing => Blame::InDoubt,

@@ -1,30 +1,18 @@
-//! Decides what the end of a reconcile means for its parent. The first row that applies decides:
-//!
-//! | The parent | Result |
-//! |---|---|
-//! | has completed this revision | It stays complete, unless it fails; see `relapse`. |
-//! | is in a turn that goes on | `turn_end` decides. With a deleted PVC, it gives up the turn. |
-//! | is new, or has children of this revision | It completes. |
-//! | is held | It is `Held`. |
-//! | has paused in its turn, and is still paused | It waits, unless it fails; see `relapse`. |
-//! | has failed in an earlier slot, with workloads that stay the same | A turn begins, and `turn_end` decides. |
-//! | has had every child applied, so that nothing needed a slot | It completes. |
-//! | is any other | It waits. |
+//! Decides what the end of a reconcile means for its parent. `relapse` has the rules for a parent whose turn is past,
+//! and `turn_end` those for one that is in its turn. Any other completes if nothing has needed a slot, and else waits.
 
-use super::{Case, Decision, Gating, Notes, Position, RolloutEnding, RolloutPhase};
+use super::{Case, Decision, Notes, Position, RolloutEnding, RolloutPhase};
 
 impl Case<'_> {
     pub(super) fn end(&self, ending: &RolloutEnding) -> Decision {
         let go_on = |phase| self.end_in_turn(phase, self.continued_trial(phase), ending);
-        let is_progressing = self.parent.phase() == Some(RolloutPhase::Progressing);
+        // With `may_roll_out`, a slot outlasts its revision, even under a hold.
+        let keeps_slot = !self.rules.gates_every_write() && self.parent.phase() == Some(RolloutPhase::Progressing);
         match self.position {
             _ if self.rules.is_current(self.parent) => self.end_after_success(ending),
             Position::Upgrading(phase) | Position::Reverting(phase) => go_on(phase),
             Position::Released if self.parent.is_in_turn() => go_on(RolloutPhase::Released),
-            // With `may_roll_out`, a slot outlasts its revision, even under a hold.
-            Position::Held if is_progressing && self.rules.gating == Gating::MayRollOut => {
-                go_on(RolloutPhase::Progressing)
-            }
+            Position::Held if keeps_slot => go_on(RolloutPhase::Progressing),
             Position::AtRevision | Position::New => self.enter(RolloutPhase::Complete, Notes::default()),
             Position::Held | Position::Released | Position::Outdated => self.end_unchanged(ending),
         }
@@ -37,11 +25,14 @@ impl Case<'_> {
             notes.trial.touch();
         }
         let is_paused = matches!(ending, RolloutEnding::Paused) && !self.parent.has_deleted_claim;
+        let has_applied_workloads =
+            self.parent.has_workload() && self.parent.children.iter().all(|it| it.is_applied || !it.is_workload);
         if self.parent.is_held() {
             self.enter(RolloutPhase::Held, notes)
         } else if is_paused && self.trial_of_this_revision().is_sentinel {
             self.end_paused_after_turn(notes)
-        } else if notes.failed_in_earlier_slot && (ending.has_applied_all() || self.parent.has_applied_workloads()) {
+        } else if notes.failed_in_earlier_slot && (ending.has_applied_all() || has_applied_workloads) {
+            // Its workloads need no change, but it has to show that it works before it completes.
             let baseline = self.baseline(&notes, self.parent.has_pending_edit());
             self.end_in_turn(baseline.phase, baseline.trial, ending)
         } else if ending.has_applied_all() {

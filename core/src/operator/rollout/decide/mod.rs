@@ -1,5 +1,5 @@
 //! [`Census::decide`]: what one event of a reconcile means for its parent.
-//! `admission` has the table of who gets a slot, and `ending` that for the end of a reconcile. Start with those.
+//! Start with `admission`, which has the table of who gets a slot. `ending` is for the end of a reconcile.
 
 mod admission;
 mod baseline;
@@ -15,11 +15,13 @@ pub(crate) use waiting::HELD;
 
 use super::census::{Census, Role};
 use super::notes::{NotedChild, Notes, RefusedWrite, can_store};
+use super::settings::{Gating, RolloutRules};
 use super::slots::{Rank, Slot, Slots};
 use super::state::{RolloutPhase, RolloutState, UNKNOWN_REVISION};
 use super::trial::{Blame, Trial};
-use super::{Candidate, ChildWrite, Decision, Gating, Restarts, RolloutEnding, RolloutEvent, RolloutRules};
+use super::{Candidate, ChildWrite, Decision, Restarts, RolloutEnding, RolloutEvent, StoredChild};
 use crate::object::Key;
+use crate::operator::releases;
 use crate::time::Duration;
 use position::Position;
 
@@ -62,7 +64,7 @@ impl Case<'_> {
     fn is_rollback(&self) -> bool {
         match &self.stored_notes.before {
             Some(before) => before == self.rules.revision(),
-            None if self.parent.completed().is_some_and(|completed| self.rules.is_newer_than(completed)) => false,
+            None if self.parent.completed().is_some_and(|it| releases::is_older(it, self.rules.revision())) => false,
             None => self.census.count(Role::Returning) > 0,
         }
     }
@@ -73,10 +75,6 @@ impl Case<'_> {
 
     fn trial_of_this_revision(&self) -> Trial {
         self.state_for_this_revision().map(|state| state.notes.trial).unwrap_or_default()
-    }
-
-    fn is_within_timeout(&self, unix_time: u64) -> bool {
-        self.timeout_left(unix_time).is_some()
     }
 
     /// What is left of a repair timeout that began at this Unix time.

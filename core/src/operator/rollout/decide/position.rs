@@ -2,7 +2,6 @@
 
 use crate::operator::rollout::{Candidate, Gating, RolloutPhase, RolloutRules};
 
-/// A parent is in its *turn* from its admission until it completes or waits.
 #[derive(Clone, Copy)]
 pub(super) enum Position {
     /// An administrator lets it change without a slot.

@@ -1,5 +1,5 @@
-//! A parent *relapses* if it fails after its turn. It takes a slot again, even if none is free, which keeps the
-//! revision from the parents that still wait. The revision *is proven* once a healthy parent has run it for long.
+//! A parent *relapses* if it fails after its turn. It takes a slot again, even if none is free, so that the waiting
+//! parents do not get the revision. That *is proven* once a healthy parent has run it for the repair timeout.
 
 use super::{Case, Decision, Duration, Notes, Restarts, RolloutEnding, RolloutPhase, Trial};
 
@@ -42,12 +42,12 @@ impl Case<'_> {
             return self.read_own_pods();
         }
         let fails_with_ready_children = self.parent.are_children_ready() && !ending.is_ready();
-        let is_rollout_long_past = !self.is_within_timeout(self.parent.state_since()) && !self.slots.is_wanted();
+        let is_rollout_long_past = self.timeout_left(self.parent.state_since()).is_none() && !self.slots.is_wanted();
         if trial.crashed_before_turn || fails_with_ready_children || is_rollout_long_past {
             trial.doubt();
         }
         trial.failed_after_success = true;
-        trial.crashed_at = self.last_crash(self.census.now.as_secs()).filter(|time| self.is_within_timeout(*time));
+        trial.crashed_at = self.last_crash(self.census.now.as_secs()).filter(|time| self.timeout_left(*time).is_some());
         trial.has_failed = trial.crashed_at.is_some() || ending.is_failed() || !self.census.is_proven();
         trial.had_pods = self.parent.has_pods();
         Decision { recheck: Some(self.recovery_time()), ..self.enter_without_edit(RolloutPhase::Progressing, trial) }

@@ -1,12 +1,5 @@
-//! Decides whether a parent's turn is over when a reconcile ends. The first row that applies decides:
-//!
-//! | The parent | Its slot |
-//! |---|---|
-//! | is not ready | is kept, unless the fault turns out to be its own |
-//! | had Pods and has none | is kept likewise, and `Ready` says so |
-//! | had failed after its success, and has not recovered for long enough | is kept for that time |
-//! | is paused, or skips a child | is given up, and the parent waits |
-//! | is any other | is freed, and the parent completes |
+//! Decides whether a parent's turn is over when a reconcile ends. It is once the children are ready, the Pods run, and
+//! any relapse is past. The parent then completes, or gives up its slot if it is paused or skips a child.
 
 use super::{Blame, Case, Decision, Duration, Gating, Notes, Role, RolloutEnding, RolloutPhase, Trial};
 use super::{RolloutState, SENTINELS, UNKNOWN_REVISION};
@@ -60,17 +53,15 @@ impl Case<'_> {
         if self.rules.gating == Gating::MayRollOut && phase != RolloutPhase::Released {
             return Decision::default();
         }
-        if phase != RolloutPhase::Progressing || trial.blame != Blame::InDoubt {
-            return Decision { recheck, ..self.enter_without_edit(phase, trial) };
-        }
-        // A doubt ends when the parent has had the repair timeout, and the revision works for others.
+        let is_in_doubt = phase == RolloutPhase::Progressing && trial.blame == Blame::InDoubt;
         let left = self.timeout_left(self.parent.state_since());
-        if left.is_none() && !self.position.needs_slot() && self.census.is_proven() {
+        // A doubt ends when the parent has had its slot for the repair timeout, and the revision works for others.
+        if is_in_doubt && left.is_none() && !self.position.needs_slot() && self.census.is_proven() {
             // The fault is its own, so it loses its slot. It must not raise the alert, or go first in the next release.
             let trial = Trial { blame: Blame::Parent, is_spare: false, ..trial };
             return Decision { recheck, ..self.enter_without_edit(RolloutPhase::Repairing, trial) };
         }
-        let recheck = recheck.or(left).or(Some(self.rules.repair_timeout()));
+        let recheck = if is_in_doubt { recheck.or(left).or(Some(self.rules.repair_timeout())) } else { recheck };
         Decision { recheck, ..self.enter_without_edit(phase, trial) }
     }
 
@@ -84,8 +75,7 @@ impl Case<'_> {
         let is_paused = !has_skipped && !self.parent.has_deleted_claim && !self.parent.is_held();
         let had_slot = self.state_for_this_revision().is_some() && !self.parent.is_released_for(self.rules.revision());
         if self.rules.gates_every_write() && is_paused && had_slot {
-            notes.trial.is_sentinel = true;
-            notes.trial.is_spare = self.stored_notes.trial.is_spare;
+            notes.trial = Trial { is_sentinel: true, is_spare: self.stored_notes.trial.is_spare, ..Trial::default() };
         }
         let state = self.state_in(self.parent.waiting_phase(), notes);
         self.store(RolloutState { completed: UNKNOWN_REVISION.into(), ..state })

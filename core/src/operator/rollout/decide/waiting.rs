@@ -3,7 +3,9 @@
 
 use super::{Case, ChildWrite, Decision, Notes, RolloutEvent, RolloutPhase};
 use crate::operator::readiness::Readiness;
-use alloc::{format, string::String};
+use alloc::format;
+use alloc::string::String;
+use core::num::NonZeroU64;
 
 /// The reasons of `Ready` for an edit that is held, and for a change and a fault that wait for the parent's turn.
 pub(crate) const HELD: &str = "Held";
@@ -66,7 +68,7 @@ impl Case<'_> {
 
     /// If the reconciler wants other contents than when it was first refused, an input of that child has changed.
     fn input_of(&self, refused: &ChildWrite, notes: &Notes) -> Option<String> {
-        let first = notes.first_refused.as_ref().filter(|first| !first.has_hash(refused.hash))?;
+        let first = notes.first_refused.as_ref().filter(|first| first.hash != NonZeroU64::new(refused.hash))?;
         Some(match self.parent.changed_inputs.first() {
             // It had changed before that first refusal.
             Some(input) if first.hash.is_none() => format!("the input {}", input.id),

@@ -1,9 +1,9 @@
 //! Makes the [`Notes`] of a parent that waits for a slot. They record how it was when the wait began, so that later
 //! damage shows. Its children are noted anew for each revision, and the facts about its past are carried over.
 
-use super::{Case, ChildWrite, NotedChild, Notes, RefusedWrite, RolloutPhase, Trial, can_store};
-use crate::operator::rollout::{Gating, StoredChild};
-use alloc::{collections::BTreeMap, string::String};
+use super::{Case, ChildWrite, Gating, NotedChild, Notes, RefusedWrite, RolloutPhase, StoredChild, Trial, can_store};
+use alloc::collections::BTreeMap;
+use alloc::string::String;
 use core::num::NonZeroU64;
 
 /// The most children whose fields are counted, which bounds the size of the notes.
@@ -47,13 +47,16 @@ impl Case<'_> {
     fn note_health(&self, notes: &mut Notes, was_waiting: bool) {
         let stored = self.stored_notes;
         let is_ready = self.was_ready_before_revision(notes);
-        // While it waits, `Ready` is also false for what is withheld, so only the notes have the time.
-        let since = if was_waiting { stored.unready_since } else { self.parent.unready_since() };
+        let was_progressing = self.parent.phase() == Some(RolloutPhase::Progressing);
+        // `Ready` is also false while a change is withheld, so its time says nothing in a wait or before an admission.
+        let admitted_at = if was_progressing { self.parent.state_since() } else { 0 };
+        let reported = self.parent.ready().is_false().then(|| self.parent.ready_time().max(admitted_at));
+        let since = if was_waiting { stored.unready_since } else { reported };
         notes.unready_since = (!is_ready).then_some(since.unwrap_or(self.census.now.as_secs()));
 
         let Trial { blame, crashed_before_turn, failed_after_success, .. } = stored.trial;
         let earlier_trial = Trial { blame, crashed_before_turn, failed_after_success, ..Trial::default() };
-        let had_slot = self.parent.phase() == Some(RolloutPhase::Progressing) || stored.failed_in_earlier_slot;
+        let had_slot = was_progressing || stored.failed_in_earlier_slot;
         notes.failed_in_earlier_slot = had_slot && (failed_after_success || !is_ready || notes.was_failing);
         notes.trial = if notes.failed_in_earlier_slot { earlier_trial } else { Trial::default() };
     }

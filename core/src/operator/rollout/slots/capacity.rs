@@ -1,4 +1,4 @@
-//! [`Capacity`]: how many slots there are, and which of them are free for which [`Rank`]. It only counts.
+//! [`Capacity`]: how many slots there are, and which waiting parents can take the free ones.
 //!
 //! A parent with a slot is a *holder*. One that keeps its slot beyond the repair timeout is *overdue*. The revision
 //! *is proven* once a healthy parent has run it for that timeout.
@@ -12,6 +12,7 @@
 use super::reservations::Reservations;
 use super::{Census, Key, Role, RolloutPhase};
 use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 
 /// The default limit is at most this part of the parents.
 const LARGEST_SHARE: usize = 10;
@@ -26,24 +27,31 @@ pub(in crate::operator::rollout) enum Rank {
     Ready,
     /// It has become unready recently, or its reconciles have failed, so its result says little about the revision.
     Unready,
-    /// It has nothing to lose.
+    /// It has been unready for the repair timeout, so it has nothing to lose.
     Broken,
     /// With `may_roll_out`, its children are ready but its reconciles have failed. It may keep its slot for ever.
     Failing,
+}
+
+/// A place in the queue, which is sorted by these fields.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Waiter {
+    pub(super) rank: Rank,
+    pub(super) key: Key,
+    pub(super) may_take_spare: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::operator::rollout) enum Slot {
+    Regular,
+    /// The one slot beyond the limit, in which a healthy parent shows whether the revision works.
+    Spare,
 }
 
 pub(super) struct Capacity<'a> {
     pub(super) census: Census<'a>,
     pub(super) reservations: &'a Reservations,
     pub(super) next_rank: Option<Rank>,
-}
-
-pub(super) enum Vacancy {
-    ForCanaries(usize),
-    ForAll(usize),
-    /// A healthy parent may try the revision beyond the limit.
-    Spare,
-    None,
 }
 
 impl Capacity<'_> {
@@ -57,22 +65,23 @@ impl Capacity<'_> {
         })
     }
 
-    pub(super) fn vacancy(&self) -> Vacancy {
+    pub(super) fn offers<'q>(&self, mut queue: impl Iterator<Item = &'q Waiter>) -> Vec<(&'q Key, Slot)> {
         let limit = self.limit();
         if limit == 0 {
-            return Vacancy::None;
+            return Vec::new();
         }
         let overdue = self.overdue();
         let occupied = self.recent_or_reserved(Role::Holder) + overdue;
         let free = limit.saturating_sub(occupied);
+        let regular = |waiter: &'q Waiter| (&waiter.key, Slot::Regular);
         if free > 0 && self.next_rank == Some(Rank::Canary) {
-            Vacancy::ForCanaries(free)
+            queue.take(free).take_while(|waiter| waiter.rank == Rank::Canary).map(regular).collect()
         } else if free > 0 && !self.awaits_canary(overdue) {
-            Vacancy::ForAll(free)
+            queue.take(free).map(regular).collect()
         } else if self.are_all_in_doubt(occupied) && self.recent_or_reserved(Role::Spare) == 0 {
-            Vacancy::Spare
+            Vec::from_iter(queue.find(|waiter| waiter.may_take_spare).map(|waiter| (&waiter.key, Slot::Spare)))
         } else {
-            Vacancy::None
+            Vec::new()
         }
     }
 

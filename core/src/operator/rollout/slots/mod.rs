@@ -3,7 +3,7 @@
 mod capacity;
 mod reservations;
 
-pub(super) use capacity::Rank;
+pub(super) use capacity::{Rank, Slot};
 
 use super::census::{Census, ParentCache, Role};
 use super::{Candidate, RolloutPhase, RolloutRules, RolloutState};
@@ -11,7 +11,7 @@ use crate::object::Key;
 use crate::time::Duration;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use capacity::{Capacity, Vacancy};
+use capacity::{Capacity, Waiter};
 use reservations::Reservations;
 
 /// How long the others wait for an unseen or invited parent, whose reconcile may hang. Time in the work queue is extra.
@@ -20,24 +20,17 @@ const RECONCILE_WAIT: Duration = Duration::from_secs(30);
 /// How many waiting parents name the holders of a rollback. Those change often, and each change costs this many writes.
 const MAX_REPORTERS: usize = 5;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Slot {
-    Regular,
-    /// The one slot beyond the limit, in which a healthy parent shows whether the revision works.
-    Spare,
-}
-
 /// The slots of one controller, in one term of its leader. A new leader's first reconciles fill the queue again.
 #[derive(Default)]
 pub struct Slots {
     reservations: Reservations,
-    /// The value is true for a witness: a healthy, unedited parent, which may take the spare slot.
-    queue: BTreeMap<(Rank, Key), bool>,
-    ranks: BTreeMap<Key, Rank>,
+    queue: BTreeSet<Waiter>,
+    waiters: BTreeMap<Key, Waiter>,
     /// The parents that a new leader has not reconciled yet. No slot is given out while there are any, because one of
     /// them may rank first, or may have failed.
     unseen: BTreeSet<Key>,
-    last_seen: Duration,
+    /// When an unseen parent was last reconciled, or found in the work queue.
+    last_progress: Duration,
     /// An unseen parent that was in the work queue at the last check.
     queued_unseen: Option<Key>,
     /// The waiting parents that were woken to take a slot.
@@ -48,7 +41,6 @@ pub struct Slots {
     /// The holders that the waiting parents were last woken to name in `Ready`.
     announced_blockers: BTreeSet<Key>,
     announced_delay: RollbackDelay,
-    /// How many entries of the queue were looked at.
     #[cfg(test)]
     pub(super) visits: core::cell::Cell<usize>,
 }
@@ -71,7 +63,7 @@ impl Slots {
     /// Starts a term in which `parents` are going to be reconciled. A write of the last term may still be applied.
     pub fn begin_term(&mut self, now: Duration, parents: Vec<Key>) {
         let reservations = core::mem::take(&mut self.reservations);
-        *self = Slots { reservations, unseen: parents.into_iter().collect(), last_seen: now, ..Slots::default() };
+        *self = Slots { reservations, unseen: parents.into_iter().collect(), last_progress: now, ..Slots::default() };
     }
 
     /// A reconcile has ended. Unless it was refused a slot, its parent loses its place.
@@ -87,8 +79,8 @@ impl Slots {
     pub fn forget(&mut self, key: &Key) {
         self.unseen.remove(key);
         self.invited.remove(key);
-        if let Some(rank) = self.ranks.remove(key) {
-            self.queue.remove(&(rank, key.clone()));
+        if let Some(waiter) = self.waiters.remove(key) {
+            self.queue.remove(&waiter);
         }
     }
 
@@ -113,7 +105,7 @@ impl Slots {
     pub fn wait_for_queued(&mut self, now: Duration, is_queued: impl Fn(&Key) -> bool) {
         let earlier = self.queued_unseen.take();
         if earlier.is_some() {
-            self.last_seen = now;
+            self.last_progress = now;
         }
         // The search goes on from the last result, so that it does not visit all held parents in each call.
         let later = earlier.into_iter().flat_map(|key| self.unseen.range(key..));
@@ -151,7 +143,7 @@ impl Slots {
         let blockers = self.blockers(census);
         if blockers != self.announced_blockers {
             self.announced_blockers = blockers;
-            keys.extend(self.ranks.keys().cloned());
+            keys.extend(self.waiters.keys().cloned());
         }
         let delay = self.rollback_delay(census);
         if delay != self.announced_delay {
@@ -166,32 +158,32 @@ impl Slots {
         self.capacity(census).limit()
     }
 
-    /// The holders that have stopped the rollout, by keeping their slots beyond the repair timeout.
     pub(crate) fn blockers(&self, census: Census<'_>) -> BTreeSet<Key> {
         self.capacity(census).blockers()
     }
 
     pub(crate) fn rollback_delay(&self, census: Census<'_>) -> RollbackDelay {
-        // The parents that go back hold all slots if they are at least as many as the limit, and that is not 0.
         let holders = census.recent(Role::GoingBack);
-        if holders == 0 || !self.unseen.is_empty() || !(1..=holders).contains(&self.limit(census)) {
+        let hold_all = |limit: usize| limit > 0 && holders >= limit;
+        if holders == 0 || !self.unseen.is_empty() || !hold_all(self.limit(census)) {
             return RollbackDelay::default();
         }
-        let reporters = self.queue.keys().take(MAX_REPORTERS).map(|(_, key)| key.clone()).collect();
+        let reporters = self.queue.iter().take(MAX_REPORTERS).map(|waiter| waiter.key.clone()).collect();
         RollbackDelay { holders: census.recent_keys(Role::GoingBack), reporters }
     }
 
     /// Whether `key` is the next parent to get a slot; `None` if it wants none.
     pub(crate) fn is_first(&self, key: &Key) -> Option<bool> {
-        self.ranks.get(key).and(self.queue.keys().next()).map(|(_, first)| first == key)
+        self.waiters.get(key).map(|waiter| self.queue.first() == Some(waiter))
     }
 
     /// Queues `key`, and returns the slot that it could take now.
-    pub(super) fn request(&mut self, census: Census<'_>, key: &Key, rank: Rank, is_witness: bool) -> Option<Slot> {
-        if let Some(earlier) = self.ranks.insert(key.clone(), rank) {
-            self.queue.remove(&(earlier, key.clone()));
+    pub(super) fn request(&mut self, census: Census<'_>, key: &Key, rank: Rank, may_take_spare: bool) -> Option<Slot> {
+        let waiter = Waiter { rank, key: key.clone(), may_take_spare };
+        if let Some(earlier) = self.waiters.insert(key.clone(), waiter.clone()) {
+            self.queue.remove(&earlier);
         }
-        self.queue.insert((rank, key.clone()), is_witness);
+        self.queue.insert(waiter);
         self.see(census.now, key);
         match self.reservations.get(key) {
             Some(reserved) if reserved.roles.contains(&Role::Spare) => Some(Slot::Spare),
@@ -213,7 +205,7 @@ impl Slots {
 
     /// Drops what the cache shows by now. Call it before counting, so that a slot does not fall between the two.
     pub(super) fn catch_up(&mut self, census: Census<'_>) {
-        if self.queued_unseen.is_none() && census.now.saturating_sub(self.last_seen) >= RECONCILE_WAIT {
+        if self.queued_unseen.is_none() && census.now.saturating_sub(self.last_progress) >= RECONCILE_WAIT {
             self.unseen.clear();
         }
         self.reservations.drop_settled(census.cache);
@@ -222,29 +214,21 @@ impl Slots {
 
     fn see(&mut self, now: Duration, key: &Key) {
         if self.unseen.remove(key) {
-            self.last_seen = now;
+            self.last_progress = now;
         }
     }
 
-    /// The waiting parents that can take a slot now.
-    fn offers<'a>(&'a self, census: Census<'_>) -> Vec<(&'a Key, Slot)> {
+    fn offers(&self, census: Census<'_>) -> Vec<(&Key, Slot)> {
         if !self.unseen.is_empty() || !self.crashed.is_empty() {
             return Vec::new();
         }
-        let queue = self.queue.keys();
+        let queue = self.queue.iter();
         #[cfg(test)]
         let queue = queue.inspect(|_| self.visits.set(self.visits.get() + 1));
-        let regular = |(_, key): &'a (Rank, Key)| (key, Slot::Regular);
-        let witness = || self.queue.iter().find(|(_, is_witness)| **is_witness).map(|((_, key), _)| key);
-        match self.capacity(census).vacancy() {
-            Vacancy::ForCanaries(free) => queue.take(free).take_while(|it| it.0 == Rank::Canary).map(regular).collect(),
-            Vacancy::ForAll(free) => queue.take(free).map(regular).collect(),
-            Vacancy::Spare => Vec::from_iter(witness().map(|key| (key, Slot::Spare))),
-            Vacancy::None => Vec::new(),
-        }
+        self.capacity(census).offers(queue)
     }
 
     fn capacity<'a>(&'a self, census: Census<'a>) -> Capacity<'a> {
-        Capacity { census, reservations: &self.reservations, next_rank: self.queue.keys().next().map(|it| it.0) }
+        Capacity { census, reservations: &self.reservations, next_rank: self.queue.first().map(|waiter| waiter.rank) }
     }
 }

@@ -3,10 +3,8 @@
 mod admission;
 mod blame;
 mod creation;
-mod differential;
 mod ending;
 mod format;
-mod frozen;
 mod inheritance;
 mod restoration;
 mod settings;

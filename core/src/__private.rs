@@ -10,8 +10,10 @@ pub mod children {
     };
 }
 
-/// The metrics of a work queue.
+/// The workers and metrics of a work queue.
 pub mod queue {
+    pub use crate::queue::ending::{AttemptEnd, end_attempt};
+
     use crate::queue::{Ticket, WorkQueue};
     use crate::time::Time;
 

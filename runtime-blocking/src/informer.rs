@@ -71,8 +71,12 @@ impl<T: Send + Sync + 'static> Informer<T> {
         function: impl FnMut(&Notification<T>) + Send + 'static,
     ) -> Registration {
         let (registration, handler) = self.handle.handler(options, function);
-        run_handler(&self.factory, registration.name(), handler);
+        self.start_handler(&registration, handler);
         registration
+    }
+
+    fn start_handler(&self, registration: &Registration, handler: Box<dyn HandlerLoop>) {
+        run_handler(&self.factory, registration.name(), handler);
     }
 
     fn items_of(&self, source: ItemSource<T>) -> Items<T> {

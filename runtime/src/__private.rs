@@ -34,6 +34,7 @@ pub use crate::transport::plain_writes::join_slices;
 pub use crate::transport::socket_option::unless_reset;
 pub use crate::transport::tcp_options::configure_tcp_with_pings;
 pub use crate::transport::tls::provider::default_crypto_provider;
+pub use crate::workqueue::enqueue::enqueuing_handler;
 pub use informer_core::__private::decode::Misfits;
 pub use informer_core::__private::reconcile::Policy;
 pub use serde_json::Value as Json;

@@ -61,6 +61,7 @@
 
 mod delays;
 mod demotion;
+pub(crate) mod ending;
 mod entry;
 mod invariants;
 mod limiter;

@@ -40,6 +40,14 @@ macro_rules! handle_async {
     };
 }
 
+macro_rules! spawn_worker {
+    ($queue:expr, $function:expr) => {{
+        let queue = $queue.clone();
+        let function = $function;
+        background!(queue.work(|key| function(Clone::clone(key))))
+    }};
+}
+
 macro_rules! wait_for_version {
     ($catch_up:expr) => {
         $catch_up.wait($crate::support::LONG)

@@ -68,6 +68,25 @@ fn metrics_cover_factories_controllers_and_queues_while_they_run() {
 }
 
 #[test]
+fn metrics_count_the_attempts_and_retries_of_a_worker() {
+    let mut registry = Registry::default();
+    let queue = WorkQueue::new();
+    MetricsCollector::register(&mut registry).add_queue("own", &queue);
+    queue.add("a");
+    queue.work(|key| {
+        if queue.num_requeues(key) < 2 {
+            return Err("busy");
+        }
+        queue.shut_down();
+        Ok(())
+    });
+    let text = scrape(&registry);
+    for line in [r#"workqueue_retries_total{name="own"} 2"#, r#"workqueue_work_duration_seconds_count{name="own"} 3"#] {
+        assert!(text.lines().any(|it| it == line), "{line} in {text}");
+    }
+}
+
+#[test]
 fn metrics_show_a_handler_that_panics_or_pauses_its_informer() {
     let served = serve();
     let mut registry = Registry::default();

@@ -43,6 +43,13 @@ macro_rules! handle_async {
     };
 }
 
+macro_rules! spawn_worker {
+    ($queue:expr, $function:expr) => {{
+        let worker = $queue.work_async($function);
+        background!(worker.await)
+    }};
+}
+
 macro_rules! wait_for_version {
     ($catch_up:expr) => {
         $catch_up.found().await

@@ -31,6 +31,7 @@ mod support;
 mod tokio_runtime;
 mod types;
 mod waits;
+mod workers;
 
 use tokio::time::sleep;
 

@@ -10,6 +10,7 @@
 //! | `background!(body)` | runs an async body on a new thread | runs the body on a new thread |
 //! | `wait!(call)` | awaits, inside one of those bodies | the call |
 //! | `handle_async!(informer, handler)` | adds an async handler | adds a plain handler |
+//! | `spawn_worker!(queue, function)` | runs `work_async` on a new thread | runs `work` on a new thread |
 //!
 //! Tests of behaviour that only one adapter has are in that adapter's crate.
 
@@ -38,6 +39,7 @@ pub(crate) mod support;
 mod tls;
 mod types;
 mod watches;
+mod work_queue;
 
 // The modules import these with `use super::*`.
 use crate::harness::*;

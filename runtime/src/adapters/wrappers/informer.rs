@@ -1,7 +1,7 @@
 //! The adapters' `Informer`.
 
 /// Adds the methods that all adapters share to `Informer`, which has the fields `handle` and `factory`. The adapter
-/// defines the methods `items_of`, `wait_for_version` and `wait_for_condition`.
+/// defines the methods `start_handler`, `items_of`, `wait_for_version` and `wait_for_condition`.
 ///
 /// | Argument | Meaning |
 /// |---|---|
@@ -64,15 +64,46 @@ macro_rules! informer_methods {
             use super::{Informer, $events, $items};
             use crate::{Error, HandlerOptions, InformerHandle, ItemOptions, Key, Lister, Notification, Obj, Registration, Saved, Seen, Version};
             use std::time::Duration;
-            use $crate::__private::{AfterSave, ConditionWait, SaveWait, SyncWait};
+            use $crate::__private::{AfterSave, ConditionWait, SaveWait, SyncWait, enqueuing_handler};
             use $crate::events::acked::ItemSource;
             use $crate::informer::ForAdapters;
             use std::fmt;
             use std::ops::Deref;
             use $crate::events::filtered;
             use $crate::sync::Arc;
+            use $crate::workqueue::WorkQueue;
 
             impl<T: Send + Sync + 'static> Informer<T> {
+                /// Adds a handler that enqueues the key of every cached object, and then of each that is added, updated or deleted.
+                ///
+                /// Unlike a handler of your own, it also enqueues the key of an object that [does not decode](crate::Lookup::Undecodable),
+                /// at first and whenever that object changes or is deleted. So a worker should call [`lookup`](crate::Lister::lookup).
+                ///
+                /// Call it before or after the start. The first keys are all enqueued once the handler [has synced](Registration::has_synced).
+                /// It misses no change: if it ever falls behind, the informer [pauses](crate::Overflow::Pause), as for a controller.
+                ///
+                /// ```no_run
+                #[doc = $crate::doc_use!("DynamicObject, Informer, queues::WorkQueue")]
+                ///
+                /// # fn example(pods: Informer<DynamicObject>) {
+                /// let queue = WorkQueue::new();
+                /// let handler = pods.enqueue_to(&queue);
+                /// if handler.has_synced() {
+                ///     println!("{} keys wait for a worker", queue.len());
+                /// }
+                /// # }
+                /// ```
+                ///
+                /// # Panics
+                ///
+                /// With `informer-blocking`, if a thread cannot be spawned.
+                #[doc(alias = "EnqueueRequestForObject")]
+                pub fn enqueue_to(&self, queue: &WorkQueue<Key>) -> Registration {
+                    let (registration, handler) = enqueuing_handler(&self.handle, queue);
+                    self.start_handler(&registration, handler);
+                    registration
+                }
+
                 /// Like [`handle_with`](Self::handle_with), but only for objects that match `keep`.
                 ///
                 /// An object that starts to match is delivered as added, and one that stops matching as deleted. A panic in
@@ -345,6 +376,7 @@ macro_rules! async_informer {
         use $crate::events::acked::ItemSource;
         use $crate::events::filtered_async;
         use $crate::executor::AsyncFactory;
+        use $crate::handler::HandlerLoop;
         use $crate::informer::ForAdapters;
         use $crate::informer::wait::CatchUp;
         use $crate::sync::Arc;
@@ -403,8 +435,7 @@ macro_rules! async_informer {
                 F: FnMut(&Notification<T>) + Send + 'static,
             {
                 let (registration, handler) = self.handle.handler(options, function);
-                let added = registration.clone();
-                self.factory.spawn_handler(move || added.is_closed(), handler);
+                self.start_handler(&registration, handler);
                 registration
             }
 
@@ -456,6 +487,11 @@ macro_rules! async_informer {
                 Fut: Future<Output = ()> + Send + 'static,
             {
                 self.factory.spawn_async_handler(&self.handle, options, filtered_async(keep, function))
+            }
+
+            fn start_handler(&self, registration: &Registration, handler: Box<dyn HandlerLoop>) {
+                let added = registration.clone();
+                self.factory.spawn_handler(move || added.is_closed(), handler);
             }
 
             fn items_of(&self, source: ItemSource<T>) -> ItemStream<T> {

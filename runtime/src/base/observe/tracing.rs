@@ -102,6 +102,31 @@ pub(crate) fn slow_server(controller: &str, queued: usize, waiting: usize) {
     });
 }
 
+/// An attempt of a work queue's worker that has ended in an error or a panic.
+pub(crate) struct FailedAttempt<'a> {
+    pub(crate) key: &'a dyn std::fmt::Debug,
+    /// Counts from 1 since the key's last success.
+    pub(crate) number: u32,
+    /// `failed` or `panicked`.
+    pub(crate) verb: &'static str,
+    /// The text of the error or panic.
+    pub(crate) cause: &'a str,
+    pub(crate) is_retried: bool,
+}
+
+/// Warns about a failed attempt, with the fields of a failed reconcile. The key and the cause can hold any text.
+pub(crate) fn attempt_failed(attempt: &FailedAttempt<'_>) {
+    let FailedAttempt { key, number, verb, cause, is_retried } = *attempt;
+    // The key's `Debug` is user code, and its panic must not hide the failure.
+    let key = guard::catch(|| Escaped(format_args!("{key:?}")).to_string());
+    let key = key.as_deref().unwrap_or("a key whose Debug panics");
+    let error = Escaped(cause).to_string();
+    let next = if is_retried { "the key will be retried" } else { "the queue is shut down, so the key is not retried" };
+    catching_panic(|| {
+        tracing::warn!(target: TARGET, key, attempt = number, error, "{key}: attempt {number} {verb}: {error}; {next}");
+    });
+}
+
 /// Logs a warning that no observer receives.
 pub(crate) fn log_warning(message: std::fmt::Arguments<'_>) {
     catching_panic(|| tracing::warn!(target: TARGET, "{}", Escaped(&message)));

@@ -42,6 +42,23 @@ pub enum Step {
     Closed,
 }
 
+/// The loop of a handler that calls no user code.
+pub(crate) struct NonBlocking(pub(crate) Box<dyn HandlerLoop>);
+
+impl HandlerLoop for NonBlocking {
+    fn step(&mut self) -> Step {
+        self.0.step()
+    }
+
+    fn signal(&self) -> &Signal {
+        self.0.signal()
+    }
+
+    fn may_block(&self) -> bool {
+        false
+    }
+}
+
 /// The loop of a handler that is a function.
 ///
 /// The field order matters: the callbacks are dropped before `deliveries`, whose drop marks the handler as finished.

@@ -2,7 +2,10 @@
 //!
 //! The core's [`queue::WorkQueue`] decides which key is next. This module adds the lock, the clock and the waiting.
 //! Unlike in client-go, no background loop moves delayed keys: a waiting worker wakes when the next one is due.
+//! `idle` chooses the worker to wake, `worker` has the worker loops, and `enqueue` the handler that fills a queue.
 
+pub(crate) mod enqueue;
+mod idle;
 mod rate_limiter;
 #[cfg(all(test, shuttle))]
 mod schedules;
@@ -11,12 +14,14 @@ pub(crate) mod stats;
 mod task;
 #[cfg(all(test, not(shuttle)))]
 mod tests;
+mod worker;
 
 pub use informer_core::queue::Priority;
 pub use rate_limiter::RateLimiter;
 
 use crate::clock::{Clock, random_seed};
-use crate::sync::{Arc, Mutex, Signal, deadline};
+use crate::sync::{Arc, Mutex, MutexGuard, Signal, deadline};
+use idle::{IdleWorkers, NOT_WOKEN, Pending, Waiter};
 use informer_core::__private::queue::queued_at;
 use informer_core::queue::{self, QueueConfig, Ticket};
 use informer_core::time::Time;
@@ -31,7 +36,9 @@ use std::time::{Duration, Instant};
 /// A key waits in the queue at most once, and only one worker has it at a time. A key that is added while a worker has it is
 /// handed out again after [`done`](WorkItem::done). Delays follow the system clock.
 ///
-/// [`get`](Self::get) and [`drain`](Self::drain) block the thread. Async code calls `get_async` and `drain_async`.
+/// [`work`](Self::work) runs a worker that retries after errors and panics. For a loop of your own, as below, call
+/// [`get`](Self::get). Both block the thread, as does [`drain`](Self::drain). Async code calls `work_async`, `get_async`
+/// and `drain_async`.
 ///
 /// ```
 /// # use informer_runtime::exports as informer_tokio;
@@ -58,8 +65,8 @@ pub struct WorkQueue<K>(Arc<Shared<K>>);
 /// The state that the clones of a queue share.
 struct Shared<K> {
     state: Mutex<State<K>>,
-    /// Wakes the callers that wait in `get` or `drain`.
-    changed: Arc<Signal>,
+    /// Wakes the callers that wait in `drain`.
+    drained: Signal,
     clock: Clock,
     limiter: RateLimiter<K>,
 }
@@ -67,11 +74,10 @@ struct Shared<K> {
 /// The core's queue and its waiters, behind the lock.
 struct State<K> {
     queue: queue::WorkQueue<K>,
-    /// A caller may be waiting on `changed`. If none is, a change skips the notification.
-    parked: bool,
+    idle: IdleWorkers,
     /// Set once the queue has metrics.
     meter: Option<Box<Meter>>,
-    /// Wakes async workers for delayed keys. Set by the first such wait.
+    /// Wakes an async worker for delayed keys. Set by the first such wait.
     #[cfg(feature = "async")]
     timer: Option<task::Timer>,
 }
@@ -79,11 +85,8 @@ struct State<K> {
 /// What a worker finds in the queue.
 enum Polled<K: Clone + Eq + Hash> {
     Ready(WorkItem<K>),
-    /// No key is ready. Wait until `changed` passes the generation `seen`, or until the next delayed key is `due`.
-    Pending {
-        seen: u64,
-        due: Option<Instant>,
-    },
+    /// No key is ready, and the worker is one of the [`IdleWorkers`].
+    Idle(Waiter),
     /// The queue is shut down, and has no more keys to hand out.
     Exhausted,
 }
@@ -100,12 +103,12 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     pub fn with_rate_limiter(limiter: RateLimiter<K>) -> Self {
         let state = Mutex::new(State {
             queue: queue::WorkQueue::new(QueueConfig::new(random_seed()).limiter(limiter.bucket_only())),
-            parked: false,
+            idle: IdleWorkers::default(),
             meter: None,
             #[cfg(feature = "async")]
             timer: None,
         });
-        WorkQueue(Arc::new(Shared { state, changed: Arc::default(), clock: Clock::start(), limiter }))
+        WorkQueue(Arc::new(Shared { state, drained: Signal::new(), clock: Clock::start(), limiter }))
     }
 
     /// Queues a key, unless it is already waiting. All adds are ignored after [`shut_down`](Self::shut_down).
@@ -151,12 +154,14 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
     ///
     /// See the example on [`WorkQueue`].
     pub fn get(&self) -> Option<WorkItem<K>> {
+        let mut last_wait = None;
         loop {
-            match self.poll_get() {
+            match self.poll_get(last_wait) {
                 Polled::Ready(item) => return Some(item),
                 Polled::Exhausted => return None,
-                Polled::Pending { seen, due } => {
-                    self.0.changed.wait_past(seen, due);
+                Polled::Idle(waiter) => {
+                    waiter.signal.wait_past(NOT_WOKEN, self.deadline_of(&waiter));
+                    last_wait = Some(waiter);
                 }
             }
         }
@@ -164,10 +169,10 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
 
     /// Takes a key if one is ready now.
     pub fn try_get(&self) -> Option<WorkItem<K>> {
-        match self.poll_get() {
-            Polled::Ready(item) => Some(item),
-            Polled::Pending { .. } | Polled::Exhausted => None,
-        }
+        let mut state = self.0.state.lock();
+        let item = self.take_key(&mut state);
+        self.wake_waiters(state);
+        item
     }
 
     /// The number of ready keys, not counting those that are delayed or being processed.
@@ -206,7 +211,7 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         let deadline = deadline(Instant::now(), timeout);
         self.shut_down();
         while let Some(seen) = self.poll_drained() {
-            if !self.0.changed.wait_past(seen, Some(deadline)) {
+            if !self.0.drained.wait_past(seen, Some(deadline)) {
                 return false;
             }
         }
@@ -230,39 +235,46 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         Arc::<Shared<K>>::downgrade(&self.0)
     }
 
-    /// Takes the next ready key without waiting.
-    fn poll_get(&self) -> Polled<K> {
-        let mut guard = self.0.state.lock();
-        let state = &mut *guard;
-        let now = self.now_if_needed(state);
-        match state.queue.get(now) {
-            Some((key, ticket)) => {
-                let mut started = None;
-                if let Some(meter) = &mut state.meter {
-                    meter.started(now, queued_at(&state.queue, &ticket));
-                    started = Some(now);
-                }
-                Polled::Ready(WorkItem { key, ticket: Some(ticket), started, queue: self.clone() })
+    /// Ends the worker's last wait, if any. Then takes the next ready key, or else begins another wait.
+    fn poll_get(&self, last_wait: Option<Waiter>) -> Polled<K> {
+        let mut state = self.0.state.lock();
+        if let Some(waiter) = &last_wait {
+            state.idle.remove(waiter);
+        }
+        match self.take_key(&mut state) {
+            Some(item) => {
+                self.wake_waiters(state);
+                Polled::Ready(item)
             }
             None if state.queue.is_exhausted() => Polled::Exhausted,
             None => {
-                let seen = self.park(state);
-                let due = state.queue.next_deadline().and_then(|due| self.0.clock.instant(due));
-                Polled::Pending { seen, due }
+                let next_due = state.next_due();
+                Polled::Idle(state.idle.add(next_due))
             }
         }
     }
 
-    /// The signal generation to wait past, or `None` if the queue is drained.
-    fn poll_drained(&self) -> Option<u64> {
-        let mut state = self.0.state.lock();
-        if state.queue.is_drained() { None } else { Some(self.park(&mut state)) }
+    /// Takes the next ready key. The item must not be dropped under the lock.
+    fn take_key(&self, state: &mut State<K>) -> Option<WorkItem<K>> {
+        let now = self.now_if_needed(state);
+        let (key, ticket) = state.queue.get(now)?;
+        let mut started = None;
+        if let Some(meter) = &mut state.meter {
+            meter.started(now, queued_at(&state.queue, &ticket));
+            started = Some(now);
+        }
+        Some(WorkItem { key, ticket: Some(ticket), started, queue: self.clone() })
     }
 
-    /// Announces a wait, and returns the generation to wait past. That is read under the lock, so no wakeup is missed.
-    fn park(&self, state: &mut State<K>) -> u64 {
-        state.parked = true;
-        self.0.changed.generation()
+    /// When a wait ends without a wakeup.
+    fn deadline_of(&self, waiter: &Waiter) -> Option<Instant> {
+        self.0.clock.at(waiter.due?)
+    }
+
+    /// The generation to wait past, or `None` if the queue is drained. It is read under the lock, so no wakeup is missed.
+    fn poll_drained(&self) -> Option<u64> {
+        let state = self.0.state.lock();
+        if state.queue.is_drained() { None } else { Some(self.0.drained.generation()) }
     }
 
     /// The time, if a delayed key or the metrics need it. Otherwise it is zero, which the core ignores like any past
@@ -272,21 +284,31 @@ impl<K: Clone + Eq + Hash> WorkQueue<K> {
         if is_needed { self.0.clock.now() } else { Time::ZERO }
     }
 
-    /// Changes the queue, and wakes the waiters if the change concerns them.
+    /// Changes the queue, and wakes the waiters that the change concerns.
     ///
     /// `change` gets the time from [`now_if_needed`](Self::now_if_needed), so to start a delay it must read the clock.
     fn update<R>(&self, change: impl FnOnce(&mut queue::WorkQueue<K>, Time) -> R) -> R {
         let mut state = self.0.state.lock();
         let now = self.now_if_needed(&state);
-        let due_before = state.next_due();
         let result = change(&mut state.queue, now);
-
-        if state.parked && state.concerns_waiters(due_before) {
-            state.parked = false;
-            drop(state);
-            self.0.changed.notify();
-        }
+        self.wake_waiters(state);
         result
+    }
+
+    /// Releases the lock after a change, and wakes the callers that have something to do.
+    fn wake_waiters(&self, mut state: MutexGuard<'_, State<K>>) {
+        let is_drained = state.queue.is_drained();
+        if state.idle.is_empty() && !is_drained {
+            return;
+        }
+        let pending = state.pending();
+        let wakeup = state.idle.wake_for(pending);
+        drop(state);
+
+        wakeup.notify();
+        if is_drained {
+            self.0.drained.notify();
+        }
     }
 }
 
@@ -296,9 +318,14 @@ impl<K> State<K> {
         self.queue.next_deadline().map(|due| due.at)
     }
 
-    /// True if a waiter has a key to take, may have to return, or must set its timer to another time than `due_before`.
-    fn concerns_waiters(&self, due_before: Option<Time>) -> bool {
-        !self.queue.is_empty() || self.queue.is_shutting_down() || self.next_due() != due_before
+    fn pending(&self) -> Pending {
+        if self.queue.is_shutting_down() {
+            Pending::Shutdown
+        } else if !self.queue.is_empty() {
+            Pending::ReadyKey
+        } else {
+            self.next_due().map_or(Pending::Nothing, |due| Pending::DelayedKey { due })
+        }
     }
 }
 
@@ -306,7 +333,7 @@ impl<K: Send> Measured for Shared<K> {
     fn stats(&self) -> Option<QueueStats> {
         let mut state = self.state.lock();
         let now = self.clock.now();
-        // A waiting worker has its own timer for the keys that this makes ready.
+        // If workers are idle, one of them has a timer for the keys that this makes ready.
         state.queue.advance(now);
         Some(state.meter.as_ref()?.stats(now, state.queue.len(), state.queue.adds()))
     }
@@ -326,7 +353,8 @@ impl<K> fmt::Debug for WorkQueue<K> {
 
 /// A key that a worker is processing. It dereferences to the key.
 ///
-/// Dropping it is the same as [`done`](Self::done), so a panic or an early return cannot block the key.
+/// Dropping it is the same as [`done`](Self::done), so a panic or an early return cannot block the key. Neither
+/// retries the key; [`WorkQueue::work`] does.
 #[derive(Debug)]
 pub struct WorkItem<K: Clone + Eq + Hash> {
     key: K,

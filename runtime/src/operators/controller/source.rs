@@ -16,20 +16,16 @@ use super::inferred_owner::InferredOwner;
 use super::running::Selection;
 use super::source_context::{SourceContext, SourceRole};
 use crate::guard::{self, Quiet};
-use crate::handler::{HandlerLoop, HandlerOptions, Registration, Step};
+use crate::handler::{HandlerLoop, HandlerOptions, NonBlocking, Registration};
 use crate::informer::{AnyCache, ForAdapters, InformerHandle};
 use crate::observe::panics::PanicSite;
-use crate::sync::{Arc, Mutex, Signal};
+use crate::sync::{Arc, Mutex};
 use informer_core::__private::controller::Dependencies;
 use informer_core::controller::{Keys, Mapper, Predicate, Vote, controller_of, itself, owners_of};
-use informer_core::listener::{Cause, DEFAULT_LIMIT, Notification, Overflow};
+use informer_core::listener::{Cause, Notification};
 use informer_core::queue::Priority;
 use informer_core::store::QuarantineChange;
 use informer_core::{LossyObjectMeta, Object};
-
-/// Notifications that may wait for a source of a manually populated informer. Backpressure is an error for a feeder, so this
-/// limit only guards against running out of memory.
-const FED_LIMIT: usize = 1 << 20;
 
 /// All must pass.
 pub(super) type Predicates<T> = Vec<Quiet<Box<dyn Predicate<T>>>>;
@@ -184,9 +180,8 @@ fn selects<T: Object>(predicates: &Predicates<T>, metadata: &LossyObjectMeta) ->
 
 /// A source applies backpressure. Coalescing would hide intermediate states from predicates and mappers, and lose their keys.
 pub(super) fn options<T: Object>(informer: &InformerHandle<T>, context: &SourceContext) -> HandlerOptions {
-    let limit = if informer.0.status.is_manual { FED_LIMIT } else { DEFAULT_LIMIT };
     let mut options = HandlerOptions::named(&format!("controller source {}", informer.resource()))
-        .with_overflow(Overflow::Pause { limit });
+        .with_overflow(informer.backpressure());
     options.is_source = true;
     let SourceContext { core, trigger, added, .. } = context.clone();
     if let Some(id) = added {
@@ -238,21 +233,4 @@ fn attach<T: Object>(
         }
     });
     (registration, if may_block { handler } else { Box::new(NonBlocking(handler)) })
-}
-
-/// A source with only built-in predicates and mappers.
-struct NonBlocking(Box<dyn HandlerLoop>);
-
-impl HandlerLoop for NonBlocking {
-    fn step(&mut self) -> Step {
-        self.0.step()
-    }
-
-    fn signal(&self) -> &Signal {
-        self.0.signal()
-    }
-
-    fn may_block(&self) -> bool {
-        false
-    }
 }

@@ -1,11 +1,14 @@
+#[cfg(feature = "async")]
+mod futures;
+
 use super::*;
 use std::thread;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 const MS: Duration = Duration::from_millis(1);
 
-fn wait_until_parked<K>(queue: &WorkQueue<K>) {
-    while !queue.0.state.lock().parked {
+fn wait_until_idle<K>(queue: &WorkQueue<K>, workers: usize) {
+    while queue.0.state.lock().idle.len() != workers {
         thread::sleep(MS);
     }
 }
@@ -35,9 +38,28 @@ fn earlier_delay_wakes_a_blocked_thread() {
     queue.add_after("late", HOUR);
     thread::scope(|scope| {
         let worker = scope.spawn(|| *queue.get().unwrap());
-        wait_until_parked(&queue);
+        wait_until_idle(&queue, 1);
         queue.add_after("soon", MS);
         assert_eq!(worker.join().unwrap(), "soon");
+    });
+}
+
+#[test]
+fn delayed_keys_reach_every_blocked_thread_while_the_others_keep_theirs() {
+    let queue = WorkQueue::new();
+    thread::scope(|scope| {
+        let workers = [(); 4].map(|()| scope.spawn(|| queue.get().unwrap()));
+        wait_until_idle(&queue, 4);
+        queue.update(|core, _| {
+            let now = queue.0.clock.now();
+            for (key, delay) in [(0, 5 * MS), (1, 5 * MS), (2, 5 * MS), (3, 20 * MS)] {
+                core.add_after(now, key, delay);
+            }
+        });
+        let items = workers.map(|worker| worker.join().unwrap());
+        let mut keys = items.map(|item| *item);
+        keys.sort_unstable();
+        assert_eq!(keys, [0, 1, 2, 3]);
     });
 }
 
@@ -54,7 +76,6 @@ fn drain_waits_for_ready_and_running_keys_but_not_delayed_ones() {
     running.done();
     thread::scope(|scope| {
         let drained = scope.spawn(|| queue.drain(HOUR));
-        wait_until_parked(&queue);
         assert_eq!(*queue.get().unwrap(), "a");
         assert!(drained.join().unwrap());
     });
@@ -85,7 +106,7 @@ fn async_get_wakes_for_each_delayed_key_without_a_runtime() {
     queue.add_after(0, HOUR);
     thread::scope(|scope| {
         let worker = scope.spawn(|| [(); 2].map(|()| *block_on(queue.get_async()).unwrap()));
-        wait_until_parked(&queue);
+        wait_until_idle(&queue, 1);
         queue.add_after(1, MS);
         queue.add_after(2, 20 * MS);
         assert_eq!(worker.join().unwrap(), [1, 2]);

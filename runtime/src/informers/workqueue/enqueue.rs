@@ -1,0 +1,39 @@
+//! The handler of `Informer::enqueue_to`.
+//!
+//! | An object that | Is enqueued by |
+//! |---|---|
+//! | Decodes | Its notification |
+//! | Is quarantined when the handler is attached | `on_synced`, which runs before the handler counts as synced |
+//! | Enters the quarantine later, changes there, or leaves it | `on_quarantine`, on the driver |
+
+use super::WorkQueue;
+use crate::handler::{HandlerLoop, HandlerOptions, NonBlocking, Registration};
+use crate::informer::{ForAdapters, InformerHandle};
+use crate::sync::Arc;
+use informer_core::Key;
+use informer_core::listener::Notification;
+
+/// Adds a handler that enqueues the key of each changed object. The caller runs the loop.
+pub fn enqueuing_handler<T: Send + Sync + 'static>(
+    informer: &InformerHandle<T>,
+    queue: &WorkQueue<Key>,
+) -> (Registration, Box<dyn HandlerLoop>) {
+    // Coalescing cancels an add against a delete, although a worker may have read the object between the two.
+    let mut options = HandlerOptions::default().with_overflow(informer.backpressure());
+
+    let store = Arc::clone(&informer.0.store);
+    let initial = queue.clone();
+    options.on_synced = Some(Arc::new(move || {
+        for object in store.undecodable() {
+            initial.add(object.key().clone());
+        }
+    }));
+
+    let quarantined = queue.clone();
+    options.on_quarantine = Some(Arc::new(move |change| quarantined.add(change.key().clone())));
+
+    let changed = queue.clone();
+    let enqueue = move |event: &Notification<T>| changed.add(event.key().to_key());
+    let (registration, handler) = informer.handler(options, enqueue);
+    (registration, Box::new(NonBlocking(handler)))
+}

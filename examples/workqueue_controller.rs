@@ -1,7 +1,7 @@
-//! client-go's classic controller on threads: a handler enqueues keys, and workers read the cache and an index.
+//! client-go's classic controller on threads: an informer enqueues keys, and workers read the cache and an index.
 //!
 //! ```text
-//! cargo run --example workqueue_controller                        # three ConfigMaps on a simulated API server
+//! cargo run --example workqueue_controller                        # two ConfigMaps on a simulated API server
 //! cargo run --example workqueue_controller -- --kubeconfig FILE   # reads a real cluster's ConfigMaps until Ctrl-C
 //! ```
 //!
@@ -10,92 +10,77 @@
 use informer_blocking::{Index, prelude::*, queues::WorkQueue};
 use informer_examples::target::Target;
 use k8s_openapi::api::core::v1::ConfigMap;
-use serde_json::json;
-use std::sync::mpsc::{Sender, channel};
+use std::thread;
 
-const MAX_RETRIES: u32 = 5;
+const WORKERS: usize = 2;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The ConfigMaps of the simulated server.
+const DEMO: &str = "
+{apiVersion: v1, kind: ConfigMap, metadata: {namespace: demo, name: good, labels: {app: shop}}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {namespace: demo, name: flaky, labels: {app: shop, failures: '2'}}}
+";
+
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    tracing_subscriber::fmt().with_writer(std::io::stderr).init(); // shows the failures of informers
+    tracing_subscriber::fmt().with_writer(std::io::stderr).init(); // shows the failures of informers and workers
     let target = Target::from_arguments()?;
     let factory = Factory::new(Client::connect(target.config)?);
 
     let maps = factory.informer_with(InformerSpec::<ConfigMap>::new().without_managed_fields());
     let by_app = maps.index("app", |map| map.metadata().label("app").map(String::from));
     let queue = WorkQueue::new();
-    let changed = queue.clone();
-    maps.handle(move |event| changed.add(event.key().to_key()));
+    maps.enqueue_to(&queue);
     factory.start();
     factory.synced(TIMEOUT)?; // before the workers start, so that they read a complete cache
 
-    let (sender, results) = channel();
-    let worker = Worker { queue: queue.clone(), maps: maps.lister(), by_app, results: sender };
-    for worker in [worker.clone(), worker] {
-        std::thread::spawn(move || worker.run());
+    for _ in 0..WORKERS {
+        let worker = Worker { queue: queue.clone(), maps: maps.lister(), by_app: by_app.clone() };
+        thread::spawn(move || worker.queue.work(|key| worker.sync(key)));
     }
 
-    let Some(simulator) = target.simulator else {
-        for result in results {
-            println!("{result}");
+    match &target.simulator {
+        Some(simulator) => {
+            simulator.apply(DEMO)?;
+            thread::sleep(Duration::from_secs(1));
         }
-        return Err("all workers have panicked".into());
-    };
-    for (name, failures, expected) in
-        [("good", "0", "synced after 0"), ("flaky", "2", "synced after 2"), ("broken", "99", "dropped after 5")]
-    {
-        let metadata = json!({"namespace": "demo", "name": name, "labels": {"app": "shop", "failures": failures}});
-        simulator.apply(&json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}).to_string())?;
-        let result = results.recv_timeout(TIMEOUT)?;
-        println!("{result}");
-        assert_eq!(result, format!("demo/{name} {expected} retries"));
+        None => loop {
+            thread::park();
+        },
     }
-
-    assert!(queue.drain(TIMEOUT), "the workers did not finish");
+    if !queue.drain(TIMEOUT) {
+        return Err("the workers have not finished".into());
+    }
     Ok(factory.stop(TIMEOUT)?)
 }
 
-#[derive(Clone)]
 struct Worker {
     queue: WorkQueue<Key>,
     maps: Lister<ConfigMap>,
     by_app: Index<ConfigMap>,
-    results: Sender<String>,
 }
 
 impl Worker {
-    fn run(self) {
-        // No other worker gets this key until `key` is dropped.
-        while let Some(key) = self.queue.get() {
-            let retries = self.queue.num_requeues(&key);
-            match self.sync(&key, retries).inspect_err(|error| eprintln!("{}: {error}", *key)) {
-                Err(_) if retries < MAX_RETRIES => self.queue.add_rate_limited(key.clone()),
-                // A dropped key waits for its object's next change. If the work must happen, retry without a limit.
-                result => {
-                    self.queue.forget(&key);
-                    let outcome = if result.is_ok() { "synced" } else { "dropped" };
-                    _ = self.results.send(format!("{} {outcome} after {retries} retries", *key));
-                }
-            }
-        }
-    }
-
-    /// Your logic, which must be safe to repeat. For the demonstration, it fails as often as the label `failures` says.
-    fn sync(&self, key: &Key, retries: u32) -> Result<(), String> {
+    /// Your logic, which must be safe to repeat. After an error or a panic, the queue logs it and retries the key.
+    fn sync(&self, key: &Key) -> Result<(), Box<dyn std::error::Error>> {
         let map = match self.maps.lookup(key) {
             Lookup::Present(map) => map,
             Lookup::Gone => return Ok(()), // cleanup that must happen needs a finalizer
-            Lookup::Undecodable(map) => return Err(map.to_string()), // it still exists
+            Lookup::Undecodable(_) => return Ok(()), // it still exists, and its next change enqueues it again
         };
-        let failures = map.metadata().label("failures").and_then(|count| count.parse().ok());
-        if retries < failures.unwrap_or(0) {
+
+        // For the demonstration, it fails as often as the label `failures` says.
+        let retries = self.queue.num_requeues(key);
+        if retries < map.metadata().label("failures").unwrap_or("0").parse()? {
             return Err("the backend is unavailable".into());
         }
-        // This key does not run when the app's other ConfigMaps change. To keep a total current, enqueue the apps of
-        // `event.old()` and `event.object()` instead of the key.
+
+        // This key does not run when the app's other ConfigMaps change. To keep a total current, add a handler that
+        // enqueues the apps of `event.old()` and `event.object()`.
         if let Some(app) = map.metadata().label("app") {
             println!("ConfigMaps of the app {app}: {}", self.by_app.count(app));
         }
+        println!("{key} synced after {retries} retries");
         Ok(())
     }
 }

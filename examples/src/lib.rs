@@ -15,6 +15,8 @@ pub mod world;
 
 #[cfg(doctest)]
 mod manual;
+#[cfg(test)]
+mod workqueue_tests;
 
 /// Without an observer, failures, recovery and shutdown reach `tracing`. This test has its own process for the subscriber.
 ///

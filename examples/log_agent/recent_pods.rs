@@ -3,6 +3,9 @@
 //! An informer's cache has one Pod for each name, and forgets a deleted Pod at once. So a handler copies the Pods into
 //! an `Indexer` by uid, where a recreated Pod is a separate entry. A work queue times the removal of the deleted ones.
 //!
+//! A static Pod, such as etcd, has two uids. Its node knows it by one that the kubelet has made, which is in the paths of
+//! its logs. The API server has a mirror Pod with another uid, and with the node's in an annotation. Both find the Pod.
+//!
 //! Its limits:
 //!
 //! - A record can arrive before its Pod does. It then finds no Pod, or the previous holder of its IP.
@@ -17,8 +20,12 @@ use serde::Deserialize;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
+/// On a mirror Pod, the uid by which the node knows its static Pod.
+const MIRROR_ANNOTATION: &str = "kubernetes.io/config.mirror";
+
 pub(crate) struct RecentPods {
     entries: Indexer<Entry>,
+    by_static_uid: Index<Entry>,
     by_ip: Index<Entry>,
     /// The uids of deleted Pods, each delayed until its entry expires.
     expiries: WorkQueue<String>,
@@ -31,8 +38,10 @@ impl RecentPods {
     /// Keeps each Pod for `retention` after the handler has received its deletion.
     pub(crate) fn new(retention: Duration) -> Result<Arc<Self>, Error> {
         let entries = Indexer::new(|entry: &Entry| entry.pod.uid().to_string());
+        let by_static_uid = entries.add_index("static-uid", |entry| entry.pod.static_uid())?;
         let by_ip = entries.add_index("ip", |entry| entry.ips.clone())?;
-        Ok(Arc::new(RecentPods { entries, by_ip, expiries: WorkQueue::new(), retention, writing: Mutex::new(()) }))
+        let expiries = WorkQueue::new();
+        Ok(Arc::new(RecentPods { entries, by_static_uid, by_ip, expiries, retention, writing: Mutex::new(()) }))
     }
 
     /// Adds the handler that fills this cache.
@@ -43,8 +52,15 @@ impl RecentPods {
         informer.handle_with(options, move |event| pods.record(event))
     }
 
+    /// The kubelet replaces a deleted mirror Pod, so a static Pod can have several. One that is not deleted wins, and
+    /// then the one that was deleted last.
     pub(crate) fn by_uid(&self, uid: &str) -> Option<Obj<PodInfo>> {
-        self.entries.get(uid).map(|entry| entry.pod.clone())
+        if let Some(entry) = self.entries.get(uid) {
+            return Some(entry.pod.clone());
+        }
+        let mirrors = self.by_static_uid.get(uid);
+        let mirror = mirrors.iter().max_by_key(|entry| (entry.expires_at.is_none(), entry.expires_at))?;
+        Some(mirror.pod.clone())
     }
 
     /// If several Pods have had the IP, a living one wins, and then the one that started last.
@@ -126,6 +142,11 @@ pub(crate) struct PodInfo {
 projection!(PodInfo of Pod);
 
 impl PodInfo {
+    /// `None` unless this is a mirror Pod.
+    fn static_uid(&self) -> Option<String> {
+        self.metadata.annotation(MIRROR_ANNOTATION).map(String::from)
+    }
+
     /// A Pod on the host's network has the IPs of its node, which do not identify it.
     fn own_ips(&self) -> Vec<String> {
         if self.spec.host_network {

@@ -93,6 +93,27 @@ fn recreated_pod_outlives_the_expiry_of_its_predecessor() {
 }
 
 #[test]
+fn static_pod_is_found_by_the_uid_that_its_node_knows() {
+    const STATIC_UID: &str = "3cf1b2a94be6d2a8c7e0f5d4a1b98e76";
+    let mut etcd = pod("etcd-node-1", IP, 1);
+    etcd["metadata"]["annotations"] = json!({"kubernetes.io/config.mirror": STATIC_UID});
+    etcd["spec"]["nodeName"] = json!("node-1");
+    let found = |pods: &RecentPods, uid: &str| pods.by_uid(uid).map(|pod| pod.uid().to_string());
+
+    for (retention, is_recreated) in [(HOUR, true), (HOUR, false), (Duration::ZERO, false)] {
+        let agent = Agent::start(retention);
+        let deleted = agent.apply(&etcd);
+        agent.delete("etcd-node-1");
+        let recreated = is_recreated.then(|| agent.apply(&etcd));
+
+        let pods = agent.finish();
+        let kept = (retention == HOUR).then_some(deleted.clone());
+        assert_eq!(found(&pods, &deleted), kept);
+        assert_eq!(found(&pods, STATIC_UID), recreated.or(kept));
+    }
+}
+
+#[test]
 fn short_lived_pod_is_found_behind_a_backlog() {
     let agent = Agent::start(HOUR);
     let blocked_handler = agent.pods.writing.lock().unwrap();

@@ -2,9 +2,10 @@
 //!
 //! ```text
 //!                  ┌─ HTTP/1.1: an idle connection ─┐
-//! send ──► acquire ┼─ HTTP/2: a free stream slot ───┼─► head ─► chunks ─► end: pooled or closed
-//!             ▲    └─ dial: TCP or Unix, then TLS ──┘    │
-//!             └────── no response, and safe to resend ◄──┘
+//! send ──► acquire ┼─ HTTP/2: a free stream slot ───┼─► version check ─► head ─► chunks ─► end: pooled or closed
+//!             ▲    └─ dial: TCP or Unix, then TLS ──┘         │            │
+//!             ├────── the check has spent the connection ◄────┘            │
+//!             └────── no response, and safe to resend ◄────────────────────┘
 //! ```
 //!
 //! | | HTTP/1.1 ([`Http1Connection`]) | HTTP/2 ([`http2`]) |
@@ -15,6 +16,9 @@
 //!
 //! Watches get separate connections because some proxies reset a connection that carries long streams, which would also
 //! fail every list on it. Streams on one connection cannot starve each other; see [`http2`].
+//!
+//! The version check concerns only streaming lists that accept gzip if the server itself sends it. A client's first such list
+//! requests `/version`, and the others wait for that response.
 //!
 //! [`Attempts`] decides which connections a request may use, and whether it is sent again. Each tokio runtime has its
 //! own connections; see [`pools`].
@@ -214,7 +218,9 @@ impl Connections for Connector {
         loop {
             let (mut checkout, mut opened) = self.acquire(outgoing, within, &attempts).await?;
             connected().await;
+            // The first streaming list requests `/version` on its own connection, to learn whether it may accept gzip.
             if let Some(request) = await_turn(self, outgoing).await {
+                // That uses up an HTTP/2 stream slot, and can break an HTTP/1.1 connection. The list then acquires another.
                 let Some(reused) = checkout.request_version(request, outgoing).await else { continue };
                 checkout = reused;
                 opened = false;

@@ -1,7 +1,6 @@
-//! [`ApplyChild`]: one call of `apply_child`. It runs an [`Apply`], and lets the rollout decide about each of its
-//! writes.
+//! [`ApplyChild`]: one call of `apply_child`.
 //!
-//! [`Apply`] chooses the steps. Each one passes up to two checks before it is taken:
+//! [`Apply`] chooses each *step*: a request, the result, or an error. A step first passes up to two checks:
 //!
 //! ```text
 //!  ┌─► a step ─► ReadingClaims ─► AskingRollout ─┬─ a request ─► Sending or ReadingCache ─┐
@@ -13,34 +12,32 @@
 //! The PersistentVolumeClaims are read before the rollout is asked, so that a write which they withhold takes no slot.
 
 use super::apply_errors::RequestErrors;
-use super::caches::{Cached, Caches, ChildCache, ChildContent, ChildRef, ChildState};
-use super::child_call::{NAME_POLL_INTERVAL, cannot_apply, check_installed, check_stable_contents, open_call, watch};
+use super::caches::{Cached, Caches, ChildCache, ChildContent, ChildRef, ChildState, FleetCache};
+use super::child_call::{NAME_POLL_INTERVAL, register_child, watch};
 use super::claims::GuardClaims;
 use super::failure::Failure;
-use super::io::{ChildEffect, Limitation, Notice, Response};
+use super::io::{ChildEffect, Limitation, Notice};
 use super::machine::{Machine, Outcome, Procedure};
+use super::passwords::annotate_generated_secret;
 use super::rollout::AskRollout;
 use super::rollout_reports::warn_of_unstaged_change;
 use super::stuck_pod::ReplaceStuckPod;
-use super::volumes::annotate_generated_secret;
 use crate::controller::ending::WAITING_INTERVAL;
 use crate::operator::children::{Alteration, Applied, Apply, ApplyEvent, ApplyFailure, ApplyMode, ApplyRequest};
-use crate::operator::children::{ApplyResponse, ApplyStep, CacheEntry, Child, ChildObject, Desired, Parent};
+use crate::operator::children::{ApplyResponse, ApplyStep, CacheEntry, Child, ChildObject, Parent};
 use crate::operator::children::{PatchFormat, Purpose, Refusal, Setting};
 use crate::operator::plan::ObjectName;
 use crate::operator::rollout::{ChildWrite, RolloutEvent, child_id};
 use crate::operator::view::metadata;
-use crate::selector::{FieldSelector, LabelSelector};
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::mem;
 use core::task::{Poll, ready};
 use serde_json::Value;
 
-/// One call of `apply_child`.
+/// One call of `apply_child`. Its result is the child as it is after the call.
 pub struct ApplyChild<'a> {
     id: ChildRef,
     kind: &'a dyn ChildCache,
@@ -53,14 +50,21 @@ pub struct ApplyChild<'a> {
     errors: RequestErrors,
 }
 
-/// A state that holds back a step gives it up when it ends, so the step is in an `Option`.
+/// The two checks hold their step in an `Option`, from which they take it when they end.
 enum State {
+    /// [`Apply`] has yet to choose its first step.
+    Starting,
     /// The PersistentVolumeClaims of a StatefulSet are read before this step.
     ReadingClaims(Box<GuardClaims>, Option<Box<ApplyStep>>),
-    AskingRollout(Box<Gate>),
+    AskingRollout(Box<PendingWrite>),
     /// [`Apply`] needs the whole cached object, which takes no request.
     ReadingCache,
-    Sending(Sent),
+    /// Awaits any other request. If it [is an apply](is_apply), its error is kept although other requests follow.
+    Sending {
+        is_apply: bool,
+    },
+    /// [`Apply`] needs the immutable fields in the schema of the kind.
+    ReadingImmutableFields,
     /// The child is applied. If it is a StatefulSet, a Pod that blocks its update may be deleted.
     ReplacingPod(Arc<ChildState>, Box<Option<ReplaceStuckPod>>),
     /// The schema of the kind is read if it is due, so that the child can be judged.
@@ -68,20 +72,12 @@ enum State {
 }
 
 /// A write that awaits the rollout's decision, with what is reported if it goes ahead.
-struct Gate {
+struct PendingWrite {
     rollout: Option<AskRollout>,
     step: Option<ApplyStep>,
     events: Vec<ApplyEvent>,
+    /// Set if the write creates a child that has an owner.
     creation: Option<Notice>,
-}
-
-/// The kinds of requests whose responses are treated differently.
-#[derive(Clone, Copy)]
-enum Sent {
-    /// An apply, or the dry run that stands in for it.
-    Apply,
-    Schema,
-    Other,
 }
 
 impl<'a> ApplyChild<'a> {
@@ -95,11 +91,9 @@ impl<'a> ApplyChild<'a> {
         child: Child,
         is_parent_alive: bool,
     ) -> Result<Self, Failure> {
-        let (id, desired) =
-            identify(machine, child).map_err(|why| Failure::Refused(format!("invalid child: {why}")))?;
+        let (id, desired) = register_child(machine, child)?;
         let kind = caches.kind(id.kind);
-        register(machine, &id, &desired)?;
-        let mode = if !is_parent_alive || machine.lifecycle().is_leaving() {
+        let mode = if !is_parent_alive || machine.is_parent_leaving() {
             ApplyMode::ReadOnly
         } else if machine.run.is_plan() {
             ApplyMode::Plan
@@ -111,45 +105,57 @@ impl<'a> ApplyChild<'a> {
         }
 
         let resource = kind.resource();
+        // Only a `Reconciler` remembers which children with data the parent has had.
         let created =
             machine.rules.form.is_reconciler().then(|| machine.memory.created.past(parent, resource, &id.key));
         let parent_resource = &caches.rules().parents;
         let setting = Setting { parent, parent_resource, resource, mode, lists: kind.lists(), created };
 
-        // Tell `Apply` what is known of the child without a request: from the cache, or else from the parent's memory.
         let record = machine.memory.child(&id);
         record.is_disposable = desired.has_disposable_claims();
         let deleted = record.deleted.take();
-        let is_left_out = mem::take(&mut record.is_left_out);
         let cached = kind.get(&id.key);
-        let entry = match (cached.as_deref().map(Cached::identity), &deleted) {
-            _ if kind.is_undecodable(&id.key) => CacheEntry::Undecodable,
+        let apply = Box::new(Apply::new(setting, desired, record.memory.clone()));
+        Ok(ApplyChild { id, kind, apply, state: State::Starting, cached, deleted, errors: RequestErrors::default() })
+    }
+
+    /// Tells [`Apply`] what is known of the child without a request: from the cache, or else from the parent's memory.
+    fn first_step(&mut self, machine: &mut Machine<'_>) -> Result<ApplyStep, Failure> {
+        let is_left_out = mem::take(&mut machine.memory.child(&self.id).is_left_out);
+        let entry = match (self.cached.as_deref().map(Cached::identity), &self.deleted) {
+            _ if self.kind.is_undecodable(&self.id.key) => CacheEntry::Undecodable,
             (Some((uid, version)), _) => CacheEntry::Present { uid, version },
             (None, Some(deleted)) => CacheEntry::Deleted(deleted.to_json()?),
-            // The cache's filter hides the object. As with one that does not decode, only the server can tell its
-            // state.
+            // The cache's filter hides the object. As with one that does not decode, only the server knows its state.
             (None, None) if is_left_out => CacheEntry::Undecodable,
             (None, None) => CacheEntry::Missing,
         };
-
-        let mut apply = Box::new(Apply::new(setting, desired, record.memory.clone()));
-        let step = apply.start(machine.clocks.now, entry);
-        let errors = RequestErrors::default();
-        // `ReadingCache` is only a placeholder, because `check_claims` needs the call to choose the first state.
-        let mut call = ApplyChild { id, kind, apply, state: State::ReadingCache, cached, deleted, errors };
-        call.state = call.check_claims(machine, step)?;
-        Ok(call)
+        Ok(self.apply.start(machine.clocks.now, entry))
     }
 
     /// Gives [`Apply`] a response, and begins the checks of its next step.
     fn resume(&mut self, machine: &mut Machine<'_>, response: ApplyResponse) -> Result<State, Failure> {
         let step = self.apply.resume(machine.clocks.now, response);
+        self.begin_step(machine, step)
+    }
+
+    /// Completes the body of a `step` that generates a Secret, and begins the checks.
+    fn begin_step(&mut self, machine: &mut Machine<'_>, mut step: ApplyStep) -> Result<State, Failure> {
+        if let ApplyStep::Send(ApplyRequest::Patch { purpose: Purpose::Write | Purpose::Repair, body, .. }) = &mut step
+        {
+            if let Some(parent_created) = self.apply.generates_secret_for() {
+                annotate_generated_secret(machine, parent_created, self.apply.is_renewal, body);
+            }
+        }
         self.check_claims(machine, step)
     }
 
     /// The first check: a step that may remove Pods waits for a read of their PersistentVolumeClaims.
-    fn check_claims(&mut self, machine: &mut Machine<'_>, mut step: ApplyStep) -> Result<State, Failure> {
-        let claims = self.protect_data(machine, &mut step);
+    fn check_claims(&mut self, machine: &mut Machine<'_>, step: ApplyStep) -> Result<State, Failure> {
+        if !may_remove_pods(&step) {
+            return self.check_rollout(machine, step);
+        }
+        let claims = GuardClaims::before_write(machine, &self.id, self.apply.stored(), self.apply.desired().initial());
         if claims.is_empty() {
             return self.check_rollout(machine, step);
         }
@@ -159,42 +165,31 @@ impl<'a> ApplyChild<'a> {
     /// The second check: under a rollout, a step that writes the child's contents waits for a decision.
     fn check_rollout(&mut self, machine: &mut Machine<'_>, step: ApplyStep) -> Result<State, Failure> {
         let events = self.apply.take_events();
-        let write =
-            events.iter().find_map(|event| if let ApplyEvent::Writing(write) = event { Some(*write) } else { None });
-        let (Some(alteration), Some(fleet)) = (write, machine.caches.fleet()) else {
+        let (Some(alteration), Some(fleet)) = (announced_write(&events), machine.caches.fleet()) else {
             return self.take_step(machine, step, events);
         };
 
-        let resource = self.kind.resource();
-        let creation = (alteration == Alteration::Create && self.apply.desired().has_owner()).then(|| {
-            let earlier = fleet.state(&machine.parent.key).filter(|state| state.completed != fleet.rules().revision());
-            let is_upgrade = earlier.is_some_and(|state| !state.notes.has_kind(resource));
-            Notice::CreatesChild { kind: self.id.kind, is_upgrade }
-        });
-        let id = child_id(&machine.parent.key, resource, &self.id.key);
+        // The notice depends on the parent's state before the decision.
+        let creates_child = alteration == Alteration::Create && self.apply.desired().has_owner();
+        let creation = creates_child.then(|| self.creation_notice(machine, fleet));
+        let id = child_id(&machine.parent.key, self.kind.resource(), &self.id.key);
         let event = RolloutEvent::Write(ChildWrite { id, hash: self.apply.hash(), alteration });
         let rollout = AskRollout::require_slot(machine, event).map_err(|failure| self.withhold(machine, failure))?;
-        Ok(State::AskingRollout(Box::new(Gate { rollout, step: Some(step), events, creation })))
+        Ok(State::AskingRollout(Box::new(PendingWrite { rollout, step: Some(step), events, creation })))
     }
 
-    /// Dates a Secret that `step` generates, and returns the guard of a step that may remove Pods.
-    fn protect_data(&self, machine: &Machine<'_>, step: &mut ApplyStep) -> GuardClaims {
-        match step {
-            ApplyStep::Send(ApplyRequest::Patch { purpose: Purpose::Write | Purpose::Repair, body, .. }) => {
-                if let Some(parent_created) = self.apply.generates_secret_for() {
-                    annotate_generated_secret(machine, parent_created, self.apply.is_renewal, body);
-                }
-            }
-            ApplyStep::Send(ApplyRequest::Delete(_)) => {}
-            ApplyStep::Send(_) | ApplyStep::Done(_) | ApplyStep::Fail(_) => return GuardClaims::default(),
-        }
-        GuardClaims::before_write(machine, &self.id, self.apply.stored(), self.apply.desired().initial())
+    /// Tells the driver whether an upgrade gives the parent its first child of this kind.
+    fn creation_notice(&self, machine: &Machine<'_>, fleet: &dyn FleetCache) -> Notice {
+        let outdated = fleet.state(&machine.parent.key).filter(|state| state.completed != fleet.rules().revision());
+        let is_upgrade = outdated.is_some_and(|state| !state.notes.has_kind(self.kind.resource()));
+        Notice::CreatesChild { kind: self.id.kind, is_upgrade }
     }
 
     /// Ends the call because a check has failed. Nothing was written, so the last state of a deleted child goes back to
     /// the parent's memory.
     fn withhold(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Failure {
         let record = machine.memory.child(&self.id);
+        // The state from a deletion during this call is newer, so it stays.
         record.deleted = record.deleted.take().or(self.deleted.take());
         failure
     }
@@ -208,49 +203,31 @@ impl<'a> ApplyChild<'a> {
     ) -> Result<State, Failure> {
         machine.memory.child(&self.id).memory.clone_from(self.apply.memory());
         for event in events {
-            self.report(machine, event);
+            self.report_event(machine, event);
         }
-        let request = match step {
-            ApplyStep::Send(request) => request,
-            ApplyStep::Done(applied) => return self.finish(machine, applied),
+        match step {
+            ApplyStep::Send(ApplyRequest::ReadCache) => Ok(State::ReadingCache),
+            ApplyStep::Send(request @ ApplyRequest::GetSchema { .. }) => {
+                Ok(machine.send_for_child(&self.id, request, State::ReadingImmutableFields))
+            }
+            ApplyStep::Send(request) => {
+                if matches!(request, ApplyRequest::GetChild) {
+                    // The object may turn out not to be ours.
+                    watch(machine, &self.id);
+                }
+                let is_apply = is_apply(&request);
+                Ok(machine.send_for_child(&self.id, request, State::Sending { is_apply }))
+            }
+            ApplyStep::Done(applied) => self.finish(machine, applied),
             ApplyStep::Fail(failure) => {
-                let failure = self.fail(machine, failure);
-                return self.skip_namespace(machine, failure);
+                let failure = self.explain_failure(machine, failure);
+                self.skip_terminating_namespace(machine, failure)
             }
-        };
-        let sent = match request {
-            ApplyRequest::ReadCache => return Ok(State::ReadingCache),
-            ApplyRequest::GetChild => {
-                // The object may turn out not to be ours.
-                watch(machine, &self.id);
-                Sent::Other
-            }
-            ApplyRequest::Patch { format: PatchFormat::Apply, .. }
-            | ApplyRequest::Patch { purpose: Purpose::Rehearsal, .. } => Sent::Apply,
-            ApplyRequest::GetSchema { .. } => Sent::Schema,
-            ApplyRequest::GetParent
-            | ApplyRequest::GetFormerParent(_)
-            | ApplyRequest::FindFormerParent(_)
-            | ApplyRequest::Patch { .. }
-            | ApplyRequest::DryRunCreate(_)
-            | ApplyRequest::PatchParent(_)
-            | ApplyRequest::Delete(_)
-            | ApplyRequest::DryRunDelete(_) => Sent::Other,
-        };
-        Ok(machine.send_for_child(&self.id, request, State::Sending(sent)))
-    }
-
-    /// Converts a response for [`Apply`], and keeps its error for the result of the call.
-    fn receive(&mut self, sent: Sent, response: Response) -> ApplyResponse {
-        match sent {
-            Sent::Apply => ApplyResponse::Server(self.errors.after_apply(response)),
-            Sent::Other => ApplyResponse::Server(self.errors.after_other(response)),
-            // The driver has put the schema into the kind's cache.
-            Sent::Schema => ApplyResponse::Schema(response.ok().and_then(|_| self.kind.immutable_fields())),
         }
     }
 
-    fn report(&self, machine: &mut Machine<'_>, event: ApplyEvent) {
+    /// Passes an event of [`Apply`] on to the driver, the turn or the parent's memory.
+    fn report_event(&self, machine: &mut Machine<'_>, event: ApplyEvent) {
         let key = &self.id.key;
         let kind = &self.kind.resource().kind;
         let name = || ObjectName::new(self.kind.resource(), key.clone());
@@ -287,14 +264,20 @@ impl<'a> ApplyChild<'a> {
     fn finish(&mut self, machine: &mut Machine<'_>, applied: Applied) -> Result<State, Failure> {
         machine.memory.child(&self.id).spared = None;
         if self.hides_owner(&applied) {
-            let message = format!(
-                "{}: the cached type or its transform drops ownerReferences, so these children are not pruned, and \
-                 their changes run no reconcile",
-                self.kind.resource()
-            );
-            machine.notify(Notice::Limited(Limitation::HiddenOwners(self.id.kind), message));
+            self.report_hidden_owners(machine);
         }
 
+        let child = Arc::new(self.child_state(machine, applied));
+        if child.was_changed && !child.is_planned {
+            self.kind.changed(&child);
+        }
+        machine.run.children.add_applied(Arc::clone(&child));
+        let replacement = ReplaceStuckPod::start(machine, &child)?;
+        Ok(State::ReplacingPod(child, replacement.into()))
+    }
+
+    /// The result of the call, from that of [`Apply`].
+    fn child_state(&mut self, machine: &Machine<'_>, applied: Applied) -> ChildState {
         let Applied { object, was_changed, is_contested } = applied;
         let content = match object {
             ChildObject::Cached => self.cached.take().map_or(ChildContent::Parsed(Value::Null), ChildContent::Cached),
@@ -305,22 +288,16 @@ impl<'a> ApplyChild<'a> {
         let child = machine.caches.child_state(self.id.clone(), content);
         let child = ChildState { was_changed, is_contested, is_planned, ..child };
         let readiness = if machine.rules.form.is_reconciler() { self.kind.final_readiness(&child) } else { None };
-        let child = Arc::new(ChildState { readiness, ..child });
-
-        if was_changed && !is_planned {
-            self.kind.changed(&child);
-        }
-        machine.run.children.add_applied(Arc::clone(&child));
-        let replacement = ReplaceStuckPod::start(machine, &child)?;
-        Ok(State::ReplacingPod(child, replacement.into()))
+        ChildState { readiness, ..child }
     }
 
     /// Returns `failure`, unless it only says that the namespace of a cluster-scoped parent's child is being deleted.
     /// Then the call returns the desired object, so that the reconciler goes on to its other namespaces.
-    fn skip_namespace(&self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
+    fn skip_terminating_namespace(&self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
         let desired = self.apply.desired();
         let is_cluster_scoped = machine.parent.key.namespace().is_empty();
-        // Such a child may have a generated value, which the reconciler would take for stored. Its marker has no hash.
+        // A create-only child, whose marker has no hash, may have a generated value. The reconciler would take that
+        // for stored.
         let is_create_only = || desired.hash() == 0;
         let may_skip = machine.rules.form.is_reconciler() && is_cluster_scoped && !is_create_only();
         if !may_skip || failure.refusal() != Refusal::NamespaceTerminating {
@@ -336,18 +313,28 @@ impl<'a> ApplyChild<'a> {
     fn hides_owner(&self, applied: &Applied) -> bool {
         let Some(cached) = &self.cached else { return false };
         let has_owner = match &applied.object {
+            // `Apply` has found the cached version up to date, which includes its owner.
             ChildObject::Cached => true,
             ChildObject::Parsed(object) => {
-                let is_cached = metadata(object).resource_version() == Some(cached.identity().1.as_str());
-                is_cached && metadata(object).owners().next().is_some() && !applied.is_contested
+                let is_same_version = metadata(object).resource_version() == Some(cached.identity().1.as_str());
+                is_same_version && metadata(object).owners().next().is_some() && !applied.is_contested
             }
             ChildObject::Response(_) => false,
         };
         has_owner && self.apply.desired().has_owner() && !cached.has_controller()
     }
 
+    fn report_hidden_owners(&self, machine: &mut Machine<'_>) {
+        let message = format!(
+            "{}: the cached type or its transform drops ownerReferences, so these children are not pruned, and \
+             their changes run no reconcile",
+            self.kind.resource()
+        );
+        machine.notify(Notice::Limited(Limitation::HiddenOwners(self.id.kind), message));
+    }
+
     /// Makes the error of the call, and arranges a later run if no event would show that the name has become free.
-    fn fail(&mut self, machine: &mut Machine<'_>, failure: ApplyFailure) -> Failure {
+    fn explain_failure(&mut self, machine: &mut Machine<'_>, failure: ApplyFailure) -> Failure {
         let is_name_in_use = matches!(failure, ApplyFailure::NameTaken(_) | ApplyFailure::Terminating);
         // The object may be outside the informer's selector, and a relist does not show that a filtered one has gone.
         if is_name_in_use && self.kind.get(&self.id.key).is_none() {
@@ -364,6 +351,10 @@ impl Procedure for ApplyChild<'_> {
     fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Self::Output> {
         loop {
             self.state = match &mut self.state {
+                State::Starting => {
+                    let step = self.first_step(machine)?;
+                    self.begin_step(machine, step)?
+                }
                 State::ReadingClaims(claims, step) => {
                     if let Err(failure) = ready!(claims.advance(machine)) {
                         return Poll::Ready(Err(self.withhold(machine, failure)));
@@ -371,24 +362,29 @@ impl Procedure for ApplyChild<'_> {
                     let step = step.take().expect("a state ends once");
                     self.check_rollout(machine, *step)?
                 }
-                State::AskingRollout(gate) => {
-                    if let Err(failure) = ready!(gate.rollout.advance(machine)) {
+                State::AskingRollout(write) => {
+                    if let Err(failure) = ready!(write.rollout.advance(machine)) {
                         return Poll::Ready(Err(self.withhold(machine, failure)));
                     }
-                    if let Some(notice) = gate.creation.take() {
+                    if let Some(notice) = write.creation.take() {
                         machine.notify(notice);
                     }
-                    let step = gate.step.take().expect("a state ends once");
-                    let events = mem::take(&mut gate.events);
+                    let step = write.step.take().expect("a state ends once");
+                    let events = mem::take(&mut write.events);
                     self.take_step(machine, step, events)?
                 }
                 State::ReadingCache => {
                     let object = self.cached.as_ref().map_or(Ok(Value::Null), |cached| cached.to_json())?;
                     self.resume(machine, ApplyResponse::Cached(object))?
                 }
-                &mut State::Sending(sent) => {
-                    let response = self.receive(sent, ready!(machine.response()));
-                    self.resume(machine, response)?
+                &mut State::Sending { is_apply } => {
+                    let response = self.errors.record(is_apply, ready!(machine.response()));
+                    self.resume(machine, ApplyResponse::Server(response))?
+                }
+                State::ReadingImmutableFields => {
+                    // The driver has put the schema into the kind's cache.
+                    let fields = ready!(machine.response()).ok().and_then(|_| self.kind.immutable_fields());
+                    self.resume(machine, ApplyResponse::Schema(fields))?
                 }
                 State::ReplacingPod(child, replacement) => {
                     ready!(replacement.advance(machine))?;
@@ -404,49 +400,19 @@ impl Procedure for ApplyChild<'_> {
     }
 }
 
-/// Completes `child`, and finds the cache that is going to have it.
-fn identify(machine: &Machine<'_>, child: Child) -> Result<(ChildRef, Desired), String> {
-    let caches = machine.caches;
-    let (mut desired, resource) = Desired::new(child, machine.parent, caches.kinds().map(|(_, kind)| kind.resource()))?;
-    let key = desired.key.clone();
-    let found = caches.kinds().find(|(_, cache)| cache.resource() == resource && would_cache(*cache, &desired));
-    let Some((kind, cache)) = found else {
-        return Err(format!("the namespace or selector of its informer excludes {} {key}", resource.kind));
-    };
-    if desired.runs_once() && cache.is_metadata_only() {
-        return Err("run_once needs the Job's status, but its informer caches only metadata".into());
-    }
-    desired.selector = label_selector(cache);
-    desired.lease.clone_from(&machine.rules.lease);
-    Ok((ChildRef { kind, key }, desired))
+/// True for a write or a deletion of the child. Either can remove the Pods of a StatefulSet.
+fn may_remove_pods(step: &ApplyStep) -> bool {
+    let ApplyStep::Send(request) = step else { return false };
+    matches!(request, ApplyRequest::Patch { purpose: Purpose::Write | Purpose::Repair, .. } | ApplyRequest::Delete(_))
 }
 
-/// Adds the child to those that the reconcile wants, and fails if it must not be written.
-fn register(machine: &mut Machine<'_>, id: &ChildRef, desired: &Desired) -> Result<(), Failure> {
-    open_call(machine, id)?;
-    let is_first = !machine.run.children.is_stated(id);
-    machine.run.children.state(id, desired).map_err(|why| Failure::Refused(cannot_apply(machine, id, why)))?;
-    if is_first && machine.rules.form.is_reconciler() {
-        let inputs = machine.run.reads.hash() ^ machine.parent.edition();
-        check_stable_contents(machine, id, desired.fingerprint, inputs)?;
-    }
-    check_installed(machine, id)
+/// What the step that came with these `events` does to the child's contents, if it writes them.
+fn announced_write(events: &[ApplyEvent]) -> Option<Alteration> {
+    events.iter().find_map(|event| if let ApplyEvent::Writing(alteration) = event { Some(*alteration) } else { None })
 }
 
-/// True if `kind` would have the child. One outside its informer's scope would never be repaired or pruned.
-fn would_cache(kind: &dyn ChildCache, desired: &Desired) -> bool {
-    let body = desired.initial();
-    let labels = label_selector(kind);
-    let fields = kind.field_selector().and_then(|selector| selector.parse::<FieldSelector>().ok());
-    kind.covers(desired.key.namespace())
-        && labels.is_none_or(|selector| selector.matches_labels(|name| metadata(body).label(name)))
-        && fields.iter().flat_map(FieldSelector::requirements).all(|requirement| {
-            // The server may default a field that the body lacks.
-            let value = requirement.field().split('.').fold(body, |value, name| &value[name]).as_str();
-            value.is_none_or(|value| (value == requirement.value()) == requirement.is_equality())
-        })
-}
-
-fn label_selector(kind: &dyn ChildCache) -> Option<LabelSelector> {
-    kind.label_selector()?.parse().ok()
+/// True for a server-side apply, and for the dry run that stands in for it.
+fn is_apply(request: &ApplyRequest) -> bool {
+    let ApplyRequest::Patch { format, purpose, .. } = request else { return false };
+    matches!(format, PatchFormat::Apply) || matches!(purpose, Purpose::Rehearsal)
 }

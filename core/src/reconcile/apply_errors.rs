@@ -23,16 +23,11 @@ pub(super) struct RequestErrors {
 }
 
 impl RequestErrors {
-    /// Keeps the error in the response to an apply, and returns what the rules need of the response.
-    pub(super) fn after_apply(&mut self, response: Result<Vec<u8>, Failure>) -> Result<Vec<u8>, Refusal> {
+    /// Keeps the error in `response`, and returns what the rules need of it.
+    pub(super) fn record(&mut self, is_apply: bool, response: Result<Vec<u8>, Failure>) -> Result<Vec<u8>, Refusal> {
         self.last = None;
-        response.map_err(|failure| self.apply.insert(failure).refusal())
-    }
-
-    /// Keeps the error in the response to any other request, and returns what the rules need of the response.
-    pub(super) fn after_other(&mut self, response: Result<Vec<u8>, Failure>) -> Result<Vec<u8>, Refusal> {
-        self.last = None;
-        response.map_err(|failure| self.last.insert(failure).refusal())
+        let kept = if is_apply { &mut self.apply } else { &mut self.last };
+        response.map_err(|failure| kept.insert(failure).refusal())
     }
 
     /// The message of the latest error, or an empty string.

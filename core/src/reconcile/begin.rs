@@ -11,11 +11,11 @@
 use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
 use super::io::{Notice, Request, dynamic};
-use super::lifecycle::Task;
 use super::machine::{Machine, Outcome, Procedure};
 use super::report::WriteReport;
 use super::rollout::creation_note;
-use super::status_memory::UnsavedReport;
+use super::task::Task;
+use super::unsaved::{SaveEarlierReport, Saved};
 use crate::controller::End;
 use crate::object::{DynamicObject, Meta, Obj, Object};
 use crate::operator::Readiness;
@@ -55,8 +55,7 @@ pub enum Function {
 }
 
 enum State<'a> {
-    /// The status fields that an earlier run could not write are written.
-    SavingReport(Box<WriteReport<'a>>, Box<UnsavedReport>),
+    SavingReport(SaveEarlierReport<'a>),
     /// The parent is read, because the cache may lack some of its status.
     Rereading,
     ReadingSchemas,
@@ -88,7 +87,10 @@ impl<'a> Begin<'a> {
             machine.notify(Notice::UrgentRetry);
         }
         let mut begin = Begin { cached, newer: None, state: State::Done };
-        begin.state = begin.save_earlier_report(machine)?;
+        begin.state = match SaveEarlierReport::start(machine, cached)? {
+            Some(save) => State::SavingReport(save),
+            None => begin.read_past_old_schema(machine)?,
+        };
         Ok(begin)
     }
 
@@ -99,25 +101,8 @@ impl<'a> Begin<'a> {
         begin
     }
 
-    /// Writes the status fields that an earlier run could not. Without them, the reconciler would repeat what they
-    /// record, such as creating a resource outside the cluster.
-    fn save_earlier_report(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
-        if let Some(mut unsaved) = machine.memory.status.take_unsaved(machine.parent) {
-            unsaved.report.rebase(&self.cached.to_json()?["status"]);
-            if unsaved.report.has_unsaved_fields() {
-                *machine.run.reported() = unsaved.report.clone();
-                let is_newly_deleted = machine.parent.is_terminating && !unsaved.was_terminating;
-                unsaved.predates_edit |= is_newly_deleted || unsaved.generation != machine.parent.generation;
-                machine.run.set_report_predates_edit(unsaved.predates_edit);
-                return Ok(State::SavingReport(WriteReport::new(self.cached, unsaved.report.clone(), None), unsaved));
-            }
-        }
-        self.read_past_old_schema(machine)
-    }
-
     /// Reads the parent if the cache lacks a field that was once dropped. A watch that began before the CRD was updated
-    /// goes on pruning by the old schema for some seconds, and the cache keeps that copy until the parent changes
-    /// again.
+    /// goes on pruning by the old schema for some seconds, and the cache keeps that copy until the next change.
     fn read_past_old_schema(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
         if machine.memory.status.lacks_dropped(self.cached)? {
             return Ok(machine.send(Request::ReadParent, State::Rereading));
@@ -127,24 +112,29 @@ impl<'a> Begin<'a> {
 
     /// Goes on towards the reconciler, or for a leaving parent finds out whether a cleanup is due.
     fn choose_task(&mut self, machine: &mut Machine<'_>) -> State<'a> {
-        if !machine.lifecycle().is_leaving() {
+        if !machine.is_parent_leaving() {
             machine.memory.cancel_cleanup();
             // After a restart, a child without a status would otherwise not be ready until it is applied.
             return machine.read_schemas(|_, kind| !kind.is_absent(), State::ReadingSchemas);
         }
 
         machine.memory.created.observe(machine.parent);
-        let cached = self.cached.finalizers();
-        // A transform may have dropped the list. The cache may also still show a finalizer that was removed.
-        let may_be_hidden = cached.is_empty() && machine.parent.is_terminating;
-        let has_cleanup = machine.rules.policy.finalizers().any(|own| may_be_hidden || cached.contains(&own.as_str()));
-        if (has_cleanup || owes_cleanup(machine)) && !machine.run.is_plan() {
+        if self.may_need_cleanup(machine) && !machine.run.is_plan() {
             if let Some(wait) = machine.run.queue_wait {
                 machine.memory.cleanup_time().left_queue(wait);
             }
             return machine.send(Request::ReadParent, State::FindingFinalizers);
         }
-        self.report_finalizers(machine, &cached)
+        self.report_finalizers(machine, &self.cached.finalizers())
+    }
+
+    /// False if the cache and the memory show that a leaving parent has no cleanup. Otherwise only the server can tell.
+    fn may_need_cleanup(&self, machine: &Machine<'_>) -> bool {
+        let cached = self.cached.finalizers();
+        // Something holds a terminating parent, so an empty list may be the work of a transform.
+        let may_be_hidden = cached.is_empty() && machine.parent.is_terminating;
+        let may_have = |own: &String| may_be_hidden || cached.contains(&own.as_str());
+        machine.rules.policy.finalizers().any(may_have) || owes_cleanup(machine)
     }
 
     /// Makes this the run of a cleanup, if the parent on the server has one of the controller's finalizers, or if it
@@ -158,7 +148,7 @@ impl<'a> Begin<'a> {
             return self.report_finalizers(machine, &present);
         }
         machine.memory.cleanup_time().mark_active(machine.clocks.now);
-        machine.run.set_task(Task::Cleanup(live.clone()));
+        machine.run.begin_cleanup(live.clone());
         self.newer = Some(live);
         State::Done
     }
@@ -169,7 +159,7 @@ impl<'a> Begin<'a> {
         if !machine.parent.is_terminating {
             return State::Done;
         }
-        machine.run.set_task(Task::Nothing);
+        machine.run.leave_to_garbage_collector();
         if others.is_empty() {
             return State::Done;
         }
@@ -191,8 +181,7 @@ impl<'a> Begin<'a> {
         Ok(machine.send(Request::AddFinalizer { parent, name: name.into(), note }, state))
     }
 
-    /// Removes the finalizers of earlier releases. It follows the addition, so that a renamed finalizer is never
-    /// missing.
+    /// Removes the finalizers of earlier releases. It follows the addition, so a renamed finalizer is never missing.
     fn retire_finalizers(&mut self, machine: &mut Machine<'_>) -> Result<State<'a>, Failure> {
         let mut names: Vec<String> = machine.rules.policy.retired_finalizers.clone();
         names.retain(|name| self.cached.finalizers().contains(&name.as_str()));
@@ -222,9 +211,9 @@ impl<'a> Begin<'a> {
         };
         // The function sees the fields that the server keeps dropping or refusing, so that it does not repeat what they
         // record.
-        if let Some(newer) = self.newer.as_mut().filter(|_| machine.run.reported().has_unsaved_fields()) {
+        if let Some(newer) = self.newer.as_mut().filter(|_| machine.run.reported.has_unsaved_fields()) {
             let mut parent = newer.to_json()?;
-            machine.run.reported().restore_unsaved(&mut parent["status"]);
+            machine.run.reported.restore_unsaved(&mut parent["status"]);
             *newer = to_object(machine, &parent)?;
         }
         Ok(Some(Begun { function, newer: self.newer.take() }))
@@ -238,20 +227,9 @@ impl Procedure for Begin<'_> {
         let parent = machine.parent;
         loop {
             self.state = match &mut self.state {
-                State::SavingReport(write, unsaved) => match ready!(write.advance(machine)) {
-                    Ok(_) => {
-                        machine.run.set_report_predates_edit(false);
-                        machine.send(Request::ReadParent, State::Rereading)
-                    }
-                    Err(failure) => match after_failed_save(machine, unsaved, &failure) {
-                        AfterFailedSave::Fail => return Poll::Ready(Err(failure)),
-                        AfterFailedSave::KeepInMemory => machine.send(Request::ReadParent, State::Rereading),
-                        AfterFailedSave::Discard => {
-                            *machine.run.reported() = StatusReport::default();
-                            machine.run.set_report_predates_edit(false);
-                            self.read_past_old_schema(machine)?
-                        }
-                    },
+                State::SavingReport(save) => match ready!(save.advance(machine))? {
+                    Saved::OnServer | Saved::InMemory => machine.send(Request::ReadParent, State::Rereading),
+                    Saved::Nowhere => self.read_past_old_schema(machine)?,
                 },
                 State::Rereading => {
                     let stored = ready!(machine.stored_parent())?;
@@ -298,43 +276,11 @@ impl Procedure for Begin<'_> {
     }
 }
 
-/// What becomes of the status fields of an earlier run, if they still cannot be written.
-enum AfterFailedSave {
-    /// The run fails before the user's function, which could otherwise do more work that nothing records.
-    Fail,
-    /// The user's function is called, and sees the fields in its parent.
-    KeepInMemory,
-    /// The reconciler is called without the fields.
-    Discard,
-}
-
-fn after_failed_save(machine: &Machine<'_>, unsaved: &UnsavedReport, failure: &Failure) -> AfterFailedSave {
-    let parent = machine.parent;
-    let has_cleanup = parent.is_terminating && machine.rules.policy.finalizers().next().is_some();
-    if has_cleanup && unsaved.predates_edit {
-        // The deletion must not wait for the reconciler's fields. If only the cleanup's own fields are unsaved, they
-        // are written first, because it may rely on them, as on the name of a last backup.
-        return AfterFailedSave::KeepInMemory;
-    }
-    if !failure.is(ErrorClass::Rejected) {
-        return AfterFailedSave::Fail;
-    }
-
-    if unsaved.was_refused {
-        // The values are invalid. After an edit, the reconciler may report others.
-        let is_edited = unsaved.generation != parent.generation && !parent.is_terminating;
-        return if is_edited { AfterFailedSave::Discard } else { AfterFailedSave::KeepInMemory };
-    }
-    // If the CRD requires a field, `Ready` alone is rejected too, and only the reconciler can replace invalid values.
-    // No edit cures a missing permission.
-    if unsaved.predates_edit && !failure.is_forbidden() { AfterFailedSave::KeepInMemory } else { AfterFailedSave::Fail }
-}
-
 /// True for a canary that has yet to complete the controller's revision.
 fn is_outdated_canary(machine: &Machine<'_>, cached: &dyn Cached) -> bool {
     let Some(fleet) = machine.caches.fleet() else { return false };
     cached.label(ROLLOUT_ANNOTATION) == Some(CANARY)
-        && !machine.lifecycle().is_leaving()
+        && !machine.is_parent_leaving()
         && !fleet.state(&machine.parent.key).is_some_and(|state| fleet.rules().has_completed(&state))
 }
 
@@ -345,7 +291,7 @@ fn is_still_leaving(parent: &Parent, live: &Value) -> bool {
 
 /// True for a deselected parent whose cleanup is due even if an edit has removed the finalizer.
 fn owes_cleanup(machine: &Machine<'_>) -> bool {
-    machine.lifecycle().is_deselected() && machine.memory.owes_cleanup(machine.parent)
+    machine.run.is_deselected() && machine.memory.owes_cleanup(machine.parent)
 }
 
 /// Writes again the notes of created children that an edit has removed, since the reconciler may end before it applies

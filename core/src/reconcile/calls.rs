@@ -13,7 +13,6 @@ use super::failure::ErrorClass;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// The progress of the calls that one reconciler makes.
 #[derive(Default)]
 pub(super) struct Calls {
     /// How many calls were announced, and have not finished.
@@ -23,17 +22,6 @@ pub(super) struct Calls {
     /// The rollout has made a call fail, because the parent has to wait.
     has_deferred: bool,
     first_failure: Option<FailedCall>,
-}
-
-/// Whether the calls so far have done what the reconciler asked for.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Completeness {
-    /// Each announced call has finished.
-    Complete,
-    /// The rollout has deferred a call, and none has failed.
-    Deferred,
-    /// A call has failed, was dropped, or is still in progress.
-    Incomplete,
 }
 
 /// The error of a call, which the reconciler may wrap or ignore.
@@ -91,14 +79,13 @@ impl Calls {
         self.unfinished_children.clear();
     }
 
-    pub(super) fn completeness(&self) -> Completeness {
-        if self.unfinished == 0 {
-            Completeness::Complete
-        } else if self.has_deferred && self.first_failure.is_none() {
-            Completeness::Deferred
-        } else {
-            Completeness::Incomplete
-        }
+    pub(super) fn are_all_finished(&self) -> bool {
+        self.unfinished == 0
+    }
+
+    /// True if the rollout has deferred a call, and none has failed.
+    pub(super) fn are_only_deferred(&self) -> bool {
+        self.has_deferred && self.first_failure.is_none()
     }
 
     /// The children that unfinished calls have named.

@@ -1,8 +1,11 @@
 //! The checks with which each call of `apply_child` begins, for a child and for shared fields.
 
-use super::caches::ChildRef;
+use super::caches::{ChildCache, ChildRef};
 use super::failure::Failure;
 use super::machine::Machine;
+use crate::operator::children::{Child, Desired};
+use crate::operator::view::metadata;
+use crate::selector::{FieldSelector, LabelSelector};
 use crate::time::Duration;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -10,9 +13,58 @@ use alloc::string::{String, ToString};
 /// How often to check whether a name has become free, if no event would show it.
 pub(super) const NAME_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
+/// Adds `child` to those that the reconcile wants, and fails if it must not be written.
+pub(super) fn register_child(machine: &mut Machine<'_>, child: Child) -> Result<(ChildRef, Desired), Failure> {
+    let (id, desired) = identify(machine, child).map_err(|why| Failure::Refused(format!("invalid child: {why}")))?;
+    open_call(machine, &id)?;
+    let is_first = !machine.run.children.is_stated(&id);
+    machine.run.children.state(&id, &desired).map_err(|why| Failure::Refused(cannot_apply(machine, &id, why)))?;
+    if is_first && machine.rules.form.is_reconciler() {
+        let inputs = machine.run.reads.hash() ^ machine.parent.edition();
+        check_stable_contents(machine, &id, desired.fingerprint, inputs)?;
+    }
+    check_installed(machine, &id)?;
+    Ok((id, desired))
+}
+
+/// Completes `child`, and finds the cache that is going to have it.
+fn identify(machine: &Machine<'_>, child: Child) -> Result<(ChildRef, Desired), String> {
+    let caches = machine.caches;
+    let (mut desired, resource) = Desired::new(child, machine.parent, caches.kinds().map(|(_, kind)| kind.resource()))?;
+    let key = desired.key.clone();
+    let found = caches.kinds().find(|(_, cache)| cache.resource() == resource && would_cache(*cache, &desired));
+    let Some((kind, cache)) = found else {
+        return Err(format!("the namespace or selector of its informer excludes {} {key}", resource.kind));
+    };
+    if desired.runs_once() && cache.is_metadata_only() {
+        return Err("run_once needs the Job's status, but its informer caches only metadata".into());
+    }
+    desired.selector = label_selector(cache);
+    desired.lease.clone_from(&machine.rules.lease);
+    Ok((ChildRef { kind, key }, desired))
+}
+
+/// True if `kind` would have the child. One outside its informer's scope would never be repaired or pruned.
+fn would_cache(kind: &dyn ChildCache, desired: &Desired) -> bool {
+    let body = desired.initial();
+    let labels = label_selector(kind);
+    let fields = kind.field_selector().and_then(|selector| selector.parse::<FieldSelector>().ok());
+    kind.covers(desired.key.namespace())
+        && labels.is_none_or(|selector| selector.matches_labels(|name| metadata(body).label(name)))
+        && fields.iter().flat_map(FieldSelector::requirements).all(|requirement| {
+            // The server may default a field that the body lacks.
+            let value = requirement.field().split('.').fold(body, |value, name| &value[name]).as_str();
+            value.is_none_or(|value| (value == requirement.value()) == requirement.is_equality())
+        })
+}
+
+fn label_selector(kind: &dyn ChildCache) -> Option<LabelSelector> {
+    kind.label_selector()?.parse().ok()
+}
+
 /// Records which child the call is about. It fails if a `Reconciler` has returned or ended before the call.
 pub(super) fn open_call(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
-    let is_late = machine.run.has_returned() || machine.run.has_ended();
+    let is_late = machine.run.returned_end().is_some() || machine.run.has_ended();
     if is_late && machine.rules.form.is_reconciler() {
         remember_late_call(machine, id);
         return Err(late_call(machine, id));
@@ -24,7 +76,7 @@ pub(super) fn open_call(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), 
 /// A reconciler that has returned before this call was not complete, so its parent runs again, and fails. After an
 /// error or a timeout, a task that it would have awaited may rightly be left.
 fn remember_late_call(machine: &mut Machine<'_>, id: &ChildRef) {
-    if !machine.run.has_returned() || machine.parent.is_terminating {
+    if machine.run.returned_end().is_none() || machine.parent.is_terminating {
         return;
     }
     let is_first = machine.memory.add_late_call(machine.parent, id);
@@ -59,8 +111,7 @@ pub(super) fn check_stable_contents(
     Err(Failure::TryAgain(cannot_apply(machine, id, why)))
 }
 
-/// Fails if the kind of the child or of the parent is optional and absent. That finishes the call, so pruning can go
-/// on.
+/// Fails if the kind of the child or of the parent is optional and absent. That finishes the call, so pruning goes on.
 pub(super) fn check_installed(machine: &mut Machine<'_>, id: &ChildRef) -> Result<(), Failure> {
     let kind = machine.caches.kind(id.kind);
     let absent = if kind.is_absent() {

@@ -27,14 +27,10 @@ pub(super) struct GuardClaims {
 }
 
 impl GuardClaims {
-    /// Guards the Pods of `child`, if that is a StatefulSet whose data is protected.
-    pub(super) fn new(machine: &Machine<'_>, id: &ChildRef, child: &Value) -> Self {
-        GuardClaims::reading(protected_claims(machine, id, child))
-    }
-
-    /// The same for several children.
-    pub(super) fn of_all<'a>(machine: &Machine<'_>, children: impl Iterator<Item = (&'a ChildRef, &'a Value)>) -> Self {
-        GuardClaims::reading(children.flat_map(|(id, child)| protected_claims(machine, id, child)).collect())
+    /// Guards the Pods of those `children` that are StatefulSets whose data is protected.
+    pub(super) fn of<'a>(machine: &Machine<'_>, children: impl IntoIterator<Item = (&'a ChildRef, &'a Value)>) -> Self {
+        let claims = children.into_iter().flat_map(|(id, child)| protected_claims(machine, id, child));
+        GuardClaims::reading(claims.collect())
     }
 
     /// Guards the write of `desired` over `stored`, which is null for a creation.

@@ -1,24 +1,12 @@
 //! [`Conclude`]: ends a reconcile after the user's function has returned.
 //!
-//! The first step depends on the [`Task`] and the [`Conclusion`]. The first row that applies decides:
-//!
-//! | Task | Conclusion | First step |
-//! |---|---|---|
-//! | `Nothing` | any | none, and no status is written |
-//! | `Cleanup` | any | `EndingCleanup` |
-//! | `TearDown` | `Complete` | `Pruning`, in which no child is wanted |
-//! | `Reconcile` | `Complete`, or `Failed` by a [partial failure](is_partial_failure) | `Pruning` |
-//! | `Reconcile` | `AwaitingRollout`, unless a deleted claim is the cause | `Recreating` |
-//! | `Reconcile` | any other but `Retrying` | `TellingRollout` |
-//! | any other | | none |
-//!
 //! ```text
-//! first step ─► ReadingVolumeRecord, if the cache hides it ─► Diagnosing ─► Publishing ─► verdict
+//! EndingCleanup, Pruning,      ─► Judging ─► ReadingVolumeRecord, ─► Diagnosing ─► Publishing ─► verdict
+//! Recreating or TellingRollout               if the cache hides it
 //! ```
 //!
-//! If the first step fails, the conclusion is made again with that failure, unless it is `Failed` already. The status
-//! comes last, because its `Ready` shows the rollout that a parent was ready. A finished cleanup of a deleted parent
-//! writes no status.
+//! [`first_state`] chooses among the four. The status comes last, because its `Ready` shows the rollout that a parent
+//! was ready. A deleted parent gets no status once its cleanup has finished.
 
 use super::caches::Cached;
 use super::child_call::late_call;
@@ -28,12 +16,12 @@ use super::data_report::needs_stored_record;
 use super::diagnose::Diagnose;
 use super::failure::Failure;
 use super::io::{Notice, Request};
-use super::lifecycle::Task;
 use super::machine::{Machine, Outcome, Procedure};
 use super::prune::{NOT_REACHED_ADVICE, Prune, is_partial_failure};
 use super::publish::Publish;
 use super::recreate::RecreateChildren;
 use super::rollout::AskRollout;
+use super::task::Task;
 use crate::controller::Verdict;
 use crate::controller::ending::Conclusion;
 use crate::operator::Readiness;
@@ -45,17 +33,18 @@ use core::task::{Poll, ready};
 pub struct Conclude<'a> {
     cached: &'a dyn Cached,
     conclusion: Conclusion,
-    /// The readiness of the children after the first step, if `Ready` depends on it.
+    /// The readiness of the children, if `Ready` depends on it. `Judging` sets it.
     children: Option<Readiness>,
     state: State<'a>,
 }
 
-/// A state that holds `None` has nothing to do.
 enum State<'a> {
     EndingCleanup(EndCleanup),
     Pruning(Option<Prune>),
     Recreating(RecreateChildren),
     TellingRollout(Option<AskRollout>),
+    /// Holds the failure of the state before it.
+    Judging(Option<Failure>),
     ReadingVolumeRecord,
     Diagnosing(Option<Diagnose>),
     Publishing(Publish<'a>),
@@ -65,37 +54,22 @@ enum State<'a> {
 impl<'a> Conclude<'a> {
     /// Ends the reconcile of `cached`. `verdict` is that of the user's function.
     pub fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached, verdict: Verdict) -> Self {
-        let is_partial = verdict == Verdict::Done && is_partial_failure(machine);
         let conclusion = conclusion_of(machine, verdict.clone());
-        // `Done` stays only for `Task::Nothing`. Otherwise the first step replaces it.
-        let mut this = Conclude { cached, conclusion, children: None, state: State::Done(verdict) };
-
-        let first_step = match (machine.run.task(), &this.conclusion) {
-            (Task::Nothing, _) => return this,
-            (Task::Cleanup(parent), conclusion) => {
-                let parent = parent.clone();
-                EndCleanup::start(machine, parent, conclusion).map(State::EndingCleanup)
-            }
-            (Task::TearDown, Conclusion::Complete(_)) => Prune::tear_down(machine).map(Some).map(State::Pruning),
-            (Task::TearDown, _) => Ok(State::TellingRollout(None)),
-            (Task::Reconcile, Conclusion::Failed(_)) if is_partial => prune(machine),
-            (Task::Reconcile, conclusion) => after_reconciler(machine, conclusion),
-        };
-        this.state = first_step.unwrap_or_else(|failure| this.after_first_step(machine, Err(failure)));
-        this
+        let state = first_state(machine, &conclusion, verdict).unwrap_or_else(|failure| State::Judging(Some(failure)));
+        Conclude { cached, conclusion, children: None, state }
     }
 
-    /// Makes the conclusion final, and goes on towards the write of the status.
-    fn after_first_step(&mut self, machine: &mut Machine<'_>, result: Result<(), Failure>) -> State<'a> {
-        self.children = match result.and_then(|()| self.judge_children(machine)) {
-            Ok(children) => children,
-            Err(failure) => {
-                add_failure(machine, &mut self.conclusion, failure);
-                // The new conclusion decides whether the children count. They do if pruning has found no slot, so that
-                // the parent now awaits the rollout.
-                self.judge_children(machine).unwrap_or_default()
-            }
+    /// Makes the conclusion final, judges the children, and goes on towards the write of the status.
+    fn judge(&mut self, machine: &mut Machine<'_>, failure: Option<Failure>) -> State<'a> {
+        let judged = match failure {
+            Some(failure) => Err(failure),
+            None => self.judge_children(machine),
         };
+        self.children = judged.unwrap_or_else(|failure| {
+            add_failure(machine, &mut self.conclusion, failure);
+            // If pruning has found no slot, the new conclusion is `AwaitingRollout`, which needs the children too.
+            self.judge_children(machine).unwrap_or_default()
+        });
         if let Conclusion::Failed(Verdict::Retry(error)) = &mut self.conclusion {
             if machine.run.children.has_unreached() {
                 *error = format!("{error}; {NOT_REACHED_ADVICE}");
@@ -104,9 +78,8 @@ impl<'a> Conclude<'a> {
         machine.memory.concluded(machine.clocks.now, self.conclusion.is_failure());
         report_to_plan(machine, &self.conclusion);
 
-        if machine.lifecycle().is_deselected() {
-            self.children = None;
-            return State::Diagnosing(None);
+        if machine.run.is_deselected() {
+            return State::Publishing(Publish::start(machine, self.cached, &self.conclusion, None, None));
         }
         if needs_stored_record(machine, self.cached) {
             return machine.send(Request::ReadParent, State::ReadingVolumeRecord);
@@ -131,19 +104,14 @@ impl Procedure for Conclude<'_> {
             self.state = match &mut self.state {
                 State::EndingCleanup(cleanup) => match ready!(cleanup.advance(machine, &mut self.conclusion))? {
                     CleanupEnd::ParentGoes => State::Done(Verdict::Done),
-                    CleanupEnd::ParentStays(result) => self.after_first_step(machine, result),
+                    CleanupEnd::ParentStays(result) => State::Judging(result.err()),
                 },
-                State::Pruning(prune) => {
-                    let result = ready!(prune.advance(machine));
-                    self.after_first_step(machine, result)
-                }
-                State::Recreating(recreate) => {
-                    let result = ready!(recreate.advance(machine));
-                    self.after_first_step(machine, result)
-                }
-                State::TellingRollout(rollout) => {
-                    let result = ready!(rollout.advance(machine)).map(drop);
-                    self.after_first_step(machine, result)
+                State::Pruning(prune) => State::Judging(ready!(prune.advance(machine)).err()),
+                State::Recreating(recreate) => State::Judging(ready!(recreate.advance(machine)).err()),
+                State::TellingRollout(rollout) => State::Judging(ready!(rollout.advance(machine)).err()),
+                State::Judging(failure) => {
+                    let failure = failure.take();
+                    self.judge(machine, failure)
                 }
                 State::ReadingVolumeRecord => {
                     let parent = ready!(machine.stored_parent())?.unwrap_or_default();
@@ -163,16 +131,35 @@ impl Procedure for Conclude<'_> {
     }
 }
 
-/// The first step after the reconciler of an active parent.
-fn after_reconciler<'a>(machine: &mut Machine<'_>, conclusion: &Conclusion) -> Result<State<'a>, Failure> {
+/// What the library does first. `verdict` is that of the user's function.
+fn first_state<'a>(machine: &mut Machine<'_>, conclusion: &Conclusion, verdict: Verdict) -> Result<State<'a>, Failure> {
+    let is_complete = matches!(conclusion, Conclusion::Complete(_));
+    match machine.run.task() {
+        Task::Reconcile => after_reconciler(machine, conclusion, &verdict),
+        Task::Cleanup(parent) => {
+            let parent = parent.clone();
+            EndCleanup::start(machine, parent, conclusion).map(State::EndingCleanup)
+        }
+        Task::TearDown if is_complete => Ok(State::Pruning(Some(Prune::tear_down(machine)?))),
+        Task::TearDown => Ok(State::Judging(None)),
+        Task::Nothing => Ok(State::Done(verdict)),
+    }
+}
+
+fn after_reconciler<'a>(
+    machine: &mut Machine<'_>,
+    conclusion: &Conclusion,
+    verdict: &Verdict,
+) -> Result<State<'a>, Failure> {
     let ending = match conclusion {
         Conclusion::Complete(_) => return prune(machine),
         Conclusion::AwaitingRollout(_) if machine.run.deleted_claim().is_some() => RolloutEnding::Paused,
         Conclusion::AwaitingRollout(_) => return RecreateChildren::start(machine).map(State::Recreating),
         Conclusion::Waiting(..) => RolloutEnding::Waiting,
         Conclusion::Paused(_) => RolloutEnding::Paused,
+        Conclusion::Failed(_) if *verdict == Verdict::Done && is_partial_failure(machine) => return prune(machine),
         Conclusion::Failed(_) => RolloutEnding::Failed,
-        Conclusion::Retrying(_) => return Ok(State::TellingRollout(None)),
+        Conclusion::Retrying(_) => return Ok(State::Judging(None)),
     };
     AskRollout::end(machine, ending).map(State::TellingRollout)
 }

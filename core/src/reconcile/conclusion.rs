@@ -1,9 +1,10 @@
 //! Makes the [`Conclusion`] of a reconcile, with a message that is safe to store in its parent.
 
-use super::failure::Failure;
+use super::calls::{FailedCall, Wait};
+use super::failure::{ErrorClass, Failure};
 use super::machine::Machine;
 use crate::controller::Verdict;
-use crate::controller::ending::Conclusion;
+use crate::controller::ending::{Conclusion, ReconcileFacts};
 use crate::controller::outcome::message_mut;
 use crate::operator::Readiness;
 use alloc::format;
@@ -11,9 +12,7 @@ use alloc::string::{String, ToString};
 
 /// Decides how the reconcile ends. `verdict` is that of the user's function.
 pub(super) fn conclusion_of(machine: &Machine<'_>, verdict: Verdict) -> Conclusion {
-    let failing_for = machine.memory.failing_for(machine.clocks.now);
-    let facts = machine.run.facts(verdict, machine.traffic.is_last_request_transient, failing_for);
-    let mut conclusion = Conclusion::of(facts);
+    let mut conclusion = Conclusion::of(facts(machine, verdict));
 
     // The reconciler's own words may quote the value of a Secret.
     match &mut conclusion {
@@ -31,6 +30,28 @@ pub(super) fn conclusion_of(machine: &Machine<'_>, verdict: Verdict) -> Conclusi
         Conclusion::Complete(_) | Conclusion::AwaitingRollout(_) | Conclusion::Paused(_) => {}
     }
     conclusion
+}
+
+fn facts(machine: &Machine<'_>, verdict: Verdict) -> ReconcileFacts {
+    use ErrorClass::{Conflict, OutcomeUnknown, TryAgain, Unavailable};
+
+    let call = machine.run.calls.first_failure();
+    let wait = call.and_then(|call| call.wait);
+    let is_transient = |call: &FailedCall| matches!(call.class, Conflict | OutcomeUnknown | Unavailable | TryAgain);
+    let returned = match machine.run.returned_end() {
+        Some(end) if verdict == Verdict::Done => Ok(end.clone()),
+        Some(_) | None => Err(verdict),
+    };
+    ReconcileFacts {
+        returned,
+        failed_call: call.map(|call| call.message.clone()),
+        is_transient: call.map_or(machine.traffic.is_last_request_transient, is_transient),
+        failing_for: machine.memory.failing_for(machine.clocks.now),
+        is_namespace_terminating: wait == Some(Wait::NamespaceTerminating),
+        awaits_deletion: wait == Some(Wait::Deletion),
+        awaits_rollout: machine.run.awaits_rollout(),
+        was_refused_a_slot: machine.run.was_refused_a_slot(),
+    }
 }
 
 /// Decides again, because one of the library's own steps has failed after the user's function.

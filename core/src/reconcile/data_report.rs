@@ -1,35 +1,27 @@
 //! [`DataReport`]: what the end of a reconcile says about a parent's data. It reads only the caches.
 //!
-//! Each finding becomes an Event. In each column, the first of the present findings that does not say "no" decides:
-//!
-//! | The finding | Replaces `Ready` | Makes `DataIntact` false |
-//! |---|---|---|
-//! | `ClaimDeleted`: a PersistentVolumeClaim is being deleted | yes | no |
-//! | `VolumeReplaced`: a claim has another volume than the recorded one | no | yes |
-//! | `NewPassword`: a generated Secret may not open older data | unless the reconcile has failed | yes |
-//! | `NewSecret`: a generated Secret was added beside older data | no | yes |
-//!
 //! `DataIntact` exists only while it is false. The *volume record* is the message of the condition `DataIntactNotes`.
 //! It remembers which volume each claim had, so that a claim which was created again with another one is noticed.
 
 use super::caches::Cached;
 use super::machine::Machine;
+use super::passwords::find_new_secret;
 use super::volumes::{RECHECK_INTERVAL, Volumes, watches_claims};
 use crate::object::Condition;
 use crate::operator::Readiness;
 use crate::operator::view::{condition, conditions, metadata};
-use crate::operator::volumes::{ACCEPTED, NewSecret, RECORD_FIELDS};
+use crate::operator::volumes::{ACCEPTED, NewSecret, RECORD_FIELDS, VolumeRecord};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::{Value, json};
 
-/// The findings, in the forms in which they are written.
+/// The findings, in the forms in which they are written. Each one also becomes an Event.
 #[derive(Default)]
 pub(super) struct DataReport {
-    /// It replaces `Ready`.
+    /// Replaces `Ready`: `ClaimDeleted`, or else `NewPassword`.
     pub(super) lost_data: Option<Condition>,
-    /// The finding that makes `DataIntact` false.
+    /// Makes `DataIntact` false: `VolumeReplaced`, or else `NewPassword` or `NewSecret`.
     pub(super) warning: Option<Condition>,
     /// The writes and removals of `DataIntact` and the volume record.
     pub(super) conditions: Vec<Condition>,
@@ -39,7 +31,7 @@ pub(super) struct DataReport {
 impl DataReport {
     /// Also schedules the next check, if a condition shows a finding.
     pub(super) fn of(machine: &mut Machine<'_>, cached: &dyn Cached, has_failed: bool) -> Self {
-        if !watches_claims(machine) || machine.lifecycle().is_leaving() {
+        if !watches_claims(machine) || machine.is_parent_leaving() {
             return DataReport::default();
         }
         let volumes = Volumes::of(machine);
@@ -50,38 +42,64 @@ impl DataReport {
         let intact_type = machine.rules.data_intact_type();
         let record_type = format!("{intact_type}Notes");
 
-        let mut record = volumes.record(machine, condition(&parent, &record_type).message());
+        let mut record = updated_record(machine, &volumes, condition(&parent, &record_type).message());
         let replaced = record.compare(volumes.claims(), metadata(&parent).annotation(ACCEPTED).unwrap_or_default());
         let replaced = replaced.map(|it| Readiness::failed("VolumeReplaced", it.describe(&machine.kubectl_name())));
-        let deleted = volumes.deleted_claim(machine);
-        let (why_new, new_secret) = volumes.new_secret(machine).unzip();
-        let is_password = matches!(why_new, Some(NewSecret::Replaces(_) | NewSecret::InheritsClaim));
-
-        // `NewPassword` yields to the error of a failed reconcile in `Ready`, but can still show in `DataIntact`.
-        let new_password = new_secret.as_ref().filter(|_| is_password && !has_failed);
-        let mut lost_data = deleted.as_ref().or(new_password).cloned().map(Condition::from);
-        let mut warning = replaced.as_ref().or(new_secret.as_ref()).cloned().map(Condition::from);
-
-        // After a restart the cache lacks claims for a while, which must not clear what is stored.
+        let mut report = DataReport::from_findings(machine, &volumes, replaced, has_failed);
         if volumes.is_loading {
-            let is_about_data = |ready: &Condition| matches!(&*ready.reason, "ClaimDeleted" | "NewPassword");
-            lost_data =
-                lost_data.or_else(|| stored_condition(&parent, machine.rules.ready_type()).filter(is_about_data));
-            warning = warning.or_else(|| stored_condition(&parent, &intact_type));
+            report.keep_stored_findings(machine, &parent);
         }
-        if lost_data.is_some() || warning.is_some() {
+        if report.lost_data.is_some() || report.warning.is_some() {
             machine.run_after(RECHECK_INTERVAL);
         }
 
-        let mut conditions = Vec::new();
         if is_record_known {
             let record = record.message().map(|message| Condition::new(&record_type, true, "Recorded", message));
-            conditions.extend(write_or_remove(&parent, intact_type, warning.clone()));
-            conditions.extend(write_or_remove(&parent, record_type, record));
+            report.conditions.extend(write_or_remove(&parent, intact_type, report.warning.clone()));
+            report.conditions.extend(write_or_remove(&parent, record_type, record));
         }
-        let events = [replaced, new_secret, deleted].into_iter().flatten().collect();
-        DataReport { lost_data, warning, conditions, events }
+        report
     }
+
+    /// `replaced` is the finding about a claim that has another volume than the recorded one.
+    fn from_findings(machine: &Machine<'_>, volumes: &Volumes, replaced: Option<Readiness>, has_failed: bool) -> Self {
+        let deleted = volumes.deleted_claim(machine);
+        let (why_new, new_secret) = find_new_secret(machine, volumes).unzip();
+        let is_password = matches!(why_new, Some(NewSecret::Replaces(_) | NewSecret::InheritsClaim));
+        // `NewPassword` yields to the error of a failed reconcile in `Ready`, but can still show in `DataIntact`.
+        let new_password = new_secret.as_ref().filter(|_| is_password && !has_failed);
+        DataReport {
+            lost_data: deleted.as_ref().or(new_password).cloned().map(Condition::from),
+            warning: replaced.as_ref().or(new_secret.as_ref()).cloned().map(Condition::from),
+            conditions: Vec::new(),
+            events: [replaced, new_secret, deleted].into_iter().flatten().collect(),
+        }
+    }
+
+    /// After a restart the cache lacks claims for a while, which must not clear the findings that `parent` shows.
+    fn keep_stored_findings(&mut self, machine: &Machine<'_>, parent: &Value) {
+        if self.lost_data.is_none() {
+            let ready = stored_condition(parent, machine.rules.ready_type());
+            self.lost_data = ready.filter(|ready| matches!(&*ready.reason, "ClaimDeleted" | "NewPassword"));
+        }
+        if self.warning.is_none() {
+            self.warning = stored_condition(parent, &machine.rules.data_intact_type());
+        }
+    }
+}
+
+/// The volume record with the text `stored`, brought up to date with the claims that have come and gone.
+fn updated_record(machine: &Machine<'_>, volumes: &Volumes, stored: &str) -> VolumeRecord {
+    let mut record = VolumeRecord::parse(stored, &machine.parent.reference.uid);
+    for set in &volumes.sets {
+        record.observe(&set.key, &set.object, &set.claims);
+    }
+    // Unless the reconcile is complete, a StatefulSet that is missing may be about to be created again.
+    if machine.run.has_pruned() {
+        let skipped = machine.run.children.skipped().iter().map(|id| &id.key);
+        record.retain(volumes.sets.iter().map(|set| &set.key).chain(skipped));
+    }
+    record
 }
 
 /// True if only the server can show the volume record, because the parent's cached type has no conditions.

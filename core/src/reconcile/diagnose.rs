@@ -1,10 +1,5 @@
 //! [`Diagnose`]: finds out why the Pods of an unready workload do not start. It changes only the words of `Ready`.
 //!
-//! ```text
-//! for each unready workload, until one has a cause:  Idle ─┬─ due ──────────► Listing ─┬─► Idle
-//!                                                          └─ a new cause ──► Warning ─┘
-//! ```
-//!
 //! A cause reads like `Deployment web: container app of Pod web-1 cannot pull the image typo`. Pods are not watched, so
 //! each workload has an [`Inquiry`] in memory, which keeps its last cause and decides when the next list is due.
 
@@ -38,7 +33,9 @@ pub(super) struct Diagnose {
 
 enum State {
     Idle,
+    /// Lists the Pods or their Events.
     Listing,
+    /// Records a new cause as an Event.
     Warning,
 }
 
@@ -78,21 +75,13 @@ impl Diagnose {
 
         // A workload that is not diagnosed counts as ready, and its inquiry forgets the cause.
         for record in machine.memory.children_mut() {
-            if let Some(inquiry) = record.inquiry.as_mut().filter(|_| unready.iter().all(|it| it.id != record.id)) {
+            let Some(inquiry) = &mut record.inquiry else { continue };
+            if unready.iter().all(|child| child.id != record.id) {
                 inquiry.ready();
             }
         }
         for child in &unready {
-            // This comes first, because it finds a cause only while the child has no inquiry.
-            let stored = stored_cause(machine, parent, child);
-            let inquiry = inquiry(machine.memory, &child.id);
-            if !is_known(inquiry, child) {
-                let Ok(Some(workload)) = child.masked(Inquiry::FIELDS) else { return None };
-                inquiry.unready(machine.clocks.now, metadata(&workload));
-            }
-            if let Some(cause) = stored {
-                inquiry.message = cause;
-            }
+            record_unready(machine, parent, child)?;
         }
         Some(Diagnose { unready, timer: timer_after(machine, conclusion), state: State::Idle })
     }
@@ -105,6 +94,7 @@ impl Procedure for Diagnose {
         while let Some(child) = self.unready.front() {
             self.state = match self.state {
                 State::Idle => {
+                    // A new cause is recorded at once. It becomes the result only when no further list is due.
                     let is_new = inquiry(machine.memory, &child.id).take_news();
                     let cause = cause(machine, &child.id);
                     if let Some(cause) = cause.as_ref().filter(|_| is_new) {
@@ -126,17 +116,29 @@ impl Procedure for Diagnose {
     }
 }
 
-/// The cause that an earlier process has found for `child`. The stored `Ready` is the only record of it. It is repeated
-/// until a list shows another, so that a failover writes nothing.
-fn stored_cause(machine: &mut Machine<'_>, parent: &dyn Cached, child: &ChildState) -> Option<String> {
+/// Brings the inquiry of an unready workload up to date. Returns `None` if the workload cannot be read.
+fn record_unready(machine: &mut Machine<'_>, parent: &dyn Cached, child: &ChildState) -> Option<()> {
     // After a successful run, the stored `Ready` has no cause but those that this process knows.
     let is_first_sight = !machine.memory.has_succeeded() && machine.memory.child(&child.id).inquiry.is_none();
-    if !is_first_sight || child.was_changed {
-        return None;
+    let stored = if is_first_sight && !child.was_changed { stored_cause(machine, parent, &child.id) } else { None };
+
+    let inquiry = inquiry(machine.memory, &child.id);
+    if !is_known(inquiry, child) {
+        let workload = child.masked(Inquiry::FIELDS).ok()??;
+        inquiry.unready(machine.clocks.now, metadata(&workload));
     }
+    if let Some(cause) = stored {
+        inquiry.message = cause;
+    }
+    Some(())
+}
+
+/// The cause that an earlier process has found for `id`. The stored `Ready` is the only record of it. It is repeated
+/// until a list shows another, so that a failover writes nothing.
+fn stored_cause(machine: &Machine<'_>, parent: &dyn Cached, id: &ChildRef) -> Option<String> {
     let parent = parent.masked(ProgressDelay::FIELDS).ok()?;
     let ready = condition(&parent, machine.rules.ready_type());
-    pod_problem_in(ready.reason(), ready.message())?.strip_prefix(&subject(machine, &child.id)).map(String::from)
+    pod_problem_in(ready.reason(), ready.message())?.strip_prefix(&subject(machine, id)).map(String::from)
 }
 
 /// The workloads to diagnose. Those whose controller has not reacted yet are left out, because their Pods say nothing
@@ -202,7 +204,10 @@ pub(super) fn read_list(machine: &mut Machine<'_>, child: &ChildState) -> Outcom
 
 /// The last known cause, after its [`subject`] and without the values of Secrets.
 fn cause(machine: &mut Machine<'_>, id: &ChildRef) -> Option<String> {
-    let mut message = Some(inquiry(machine.memory, id).message.clone()).filter(|message| !message.is_empty())?;
+    let mut message = inquiry(machine.memory, id).message.clone();
+    if message.is_empty() {
+        return None;
+    }
     machine.traffic.secrets.redact(&mut message);
     Some(subject(machine, id) + &message)
 }

@@ -37,7 +37,6 @@ enum Origin {
 /// the [`condition_hash`] of the `Ready` that would be written.
 pub(super) fn yield_if_foreign(machine: &mut Machine<'_>, live: &Value, next: u64) -> bool {
     let Some((owner, origin)) = other_writer(machine, live, next) else { return false };
-    let origin = if origin == Origin::Unclear { clarify(machine, live) } else { origin };
     let (limitation, finding) = match origin {
         Origin::Restored => return false,
         Origin::Unclear => {
@@ -72,89 +71,77 @@ pub(super) fn condition_hash(condition: ConditionView<'_>) -> u64 {
     hash(&json!([condition.status(), condition.reason(), condition.message()]))
 }
 
-/// Asks the first two questions, with what this process remembers. `None` if the controller may write `Ready`.
-fn other_writer<'a>(machine: &Machine<'_>, live: &'a Value, next: u64) -> Option<(&'a str, Origin)> {
+/// Asks the three questions. Returns the owner of `Ready` and its origin, or `None` if no other manager has it.
+fn other_writer<'a>(machine: &mut Machine<'_>, live: &'a Value, next: u64) -> Option<(&'a str, Origin)> {
     let manager = &*machine.parent.manager;
     let memory = &machine.memory.status;
     let last = if let ReadyOwner::Ours(last) = memory.ready_owner() { last } else { next };
     let own_hashes = [last, next];
+    let Some(owner) = ready_owner(live, manager, &own_hashes) else {
+        // The operator of the other parents may not have seen this one yet.
+        let is_reserved = machine.caches.has_foreign_parents() && !condition(live, "Ready").exists();
+        return is_reserved.then_some(("another operator", Origin::Foreign));
+    };
     // Unlike an operator, a backup tool does not write it back again and again.
-    let is_defended = memory.ready_owner() == ReadyOwner::Foreign || memory.fight.flagged(machine.clocks.now).is_some();
-    // The operator of the other parents may not have seen this one yet.
-    let is_reserved = machine.caches.has_foreign_parents() && !condition(live, "Ready").exists();
-    match ready_owner(live, manager, &own_hashes) {
-        Some(owner) if is_defended => Some((owner, Origin::Foreign)),
-        Some(owner) => Some((owner, Origin::of(live, owner, &own_hashes, last_own_write(live, manager, owner)))),
-        None if is_reserved => Some(("another operator", Origin::Foreign)),
-        None => None,
+    if memory.ready_owner() == ReadyOwner::Foreign || memory.fight.flagged(machine.clocks.now).is_some() {
+        return Some((owner, Origin::Foreign));
     }
+    let origin = Origin::of(live, owner, &own_hashes, last_own_write(live, manager, owner));
+    Some((owner, if origin == Origin::Unclear { clarify(machine, live) } else { origin }))
 }
 
 /// The field manager, other than those of the controller `manager`, that owns the `Ready` of `parent`. `own_hashes` are
 /// the [`condition_hash`]es of the controller's last and next `Ready`, if they are known.
-///
-/// | `managedFields` show | The owner is another manager that owns |
-/// |---|---|
-/// | an owner for the condition itself | its status or reason |
-/// | only the list, and our `observedGeneration` | the list, unless `Ready` says what ours does |
-/// | neither | any part of the status |
 fn ready_owner<'a>(parent: &'a Value, manager: &str, own_hashes: &[u64]) -> Option<&'a str> {
     let stored = Some(condition(parent, "Ready")).filter(|stored| stored.exists())?;
     let status_manager = status_manager(manager);
     let is_ours = |entry: FieldsEntry<'_>| entry.is_of(manager) || entry.is_of(&status_manager);
     let entries = || metadata(parent).managed_fields();
     let mut others = entries().filter(|entry| !is_ours(*entry));
-    let owner = if entries().any(|entry| !ready_fields(entry).is_null()) {
+
+    // The CRD decides whether each condition has its own owners, or only the whole list has.
+    let is_owned_by_item = entries().any(|entry| !ready_fields(entry).is_null());
+    // The library writes the generation only with `Ready`. Owning the list may come from any reported condition.
+    let has_written_ready =
+        || entries().any(|entry| is_ours(entry) && has_any(entry.status_fields(), &["f:observedGeneration"]));
+    let owner = if is_owned_by_item {
         others.find(|entry| has_any(ready_fields(*entry), &["f:status", "f:reason"]))
-    } else if entries().any(|entry| is_ours(entry) && has_any(entry.status_fields(), &["f:observedGeneration"])) {
-        // An atomic list belongs to its last writer, which may only have added a condition beside ours.
-        others
-            .find(|entry| has_any(entry.status_fields(), &["f:conditions"]))
-            .filter(|_| !own_hashes.contains(&condition_hash(stored)))
-    } else {
-        // The generation is written with `Ready`, so owning the list alone shows no more than a reported condition.
+    } else if !has_written_ready() {
         others.find(|entry| members(entry.status_fields()).next().is_some())
+    } else if own_hashes.contains(&condition_hash(stored)) {
+        // The list belongs to its last writer, which may only have added a condition beside ours.
+        None
+    } else {
+        others.find(|entry| has_any(entry.status_fields(), &["f:conditions"]))
     };
     owner.map(|entry| entry.manager().unwrap_or_default())
 }
 
 impl Origin {
     /// Judges the `Ready` of `parent`, which has this [`ready_owner`]. At `last_own_write`, it was still ours.
-    ///
-    /// A condition is *old* if its last transition precedes the parent's creation or that write, as in a copy from a
-    /// backup. The first row that applies decides:
-    ///
-    /// | The condition | Is |
-    /// |---|---|
-    /// | lacks `observedGeneration`, which the library writes in each one | `Foreign` |
-    /// | is old, and says what ours does or has one of the library's reasons | `Restored` |
-    /// | is old and not true, since `End::waiting` can give ours any reason | `Unclear` |
-    /// | is old | `Foreign` |
-    /// | has an owner whose name shows another operator that uses this library | `Foreign` |
-    /// | says what ours does, or is neither true nor about the current generation | `Unclear` |
-    /// | is any other | `Foreign` |
     fn of(parent: &Value, owner: &str, own_hashes: &[u64], last_own_write: Option<u64>) -> Self {
         let stored = condition(parent, "Ready");
+        // The library writes the generation into each condition.
         if stored.observed_generation().is_none() {
             return Origin::Foreign;
         }
         let success = condition_hash(ConditionView(&json!({"status": "True", "reason": "Ready"})));
         let says_the_same = condition_hash(stored) == success || own_hashes.contains(&condition_hash(stored));
-        let is_unready = !stored.is_true();
-
+        // A copy from a backup has a last transition from before the parent's creation, or before our last write.
         let old_before = metadata(parent).created().seconds().max(last_own_write);
         let is_old = stored.last_transition().seconds().zip(old_before).is_some_and(|(since, limit)| since < limit);
+
         if is_old {
             if says_the_same || LIBRARY_REASONS.contains(&stored.reason()) {
                 return Origin::Restored;
             }
-            return if is_unready { Origin::Unclear } else { Origin::Foreign };
+            // `End::waiting` can give a false `Ready` of ours any reason.
+            return if stored.is_true() { Origin::Foreign } else { Origin::Unclear };
         }
-
-        if owner.ends_with(&status_manager("")) {
-            return Origin::Foreign;
-        }
-        if says_the_same || (is_unready && !stored.observes(parent)) { Origin::Unclear } else { Origin::Foreign }
+        // The name of the manager shows another operator that uses this library.
+        let is_operator = owner.ends_with(&status_manager(""));
+        let is_outdated_wait = !stored.is_true() && !stored.observes(parent);
+        if !is_operator && (says_the_same || is_outdated_wait) { Origin::Unclear } else { Origin::Foreign }
     }
 }
 

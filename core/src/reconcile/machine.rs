@@ -20,7 +20,6 @@
 use super::caches::{Caches, ChildCache, ChildRef};
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Notice, Request, Response, decode_masked, into_items};
-use super::lifecycle::Lifecycle;
 use super::memory::ParentMemory;
 use super::rules::Rules;
 use super::state::Reconcile;
@@ -172,7 +171,7 @@ impl Machine<'_> {
     /// Requests a warning Event, unless this is a plan or the parent has had the same one recently. So `next` awaits
     /// the [`completion`](Self::completion).
     pub(super) fn warn<S>(&mut self, reason: &str, message: String, next: S) -> S {
-        let is_due = !self.run.is_plan() && self.memory.admit_warning(self.clocks.now, reason, &message);
+        let is_due = !self.run.is_plan() && self.memory.warnings.admit(self.clocks.now, reason, &message);
         if is_due {
             self.send(Request::Warn { reason: reason.into(), action: "Reconcile", message }, next)
         } else {
@@ -239,8 +238,9 @@ impl Machine<'_> {
 
 /// What many procedures say about the parent, or report.
 impl Machine<'_> {
-    pub(super) fn lifecycle(&self) -> Lifecycle {
-        self.run.lifecycle(self.parent)
+    /// True if the parent is being deleted, or if `Controller::only` rejects it.
+    pub(super) fn is_parent_leaving(&self) -> bool {
+        self.parent.is_terminating || self.run.is_deselected()
     }
 
     /// The failure of a call whose parent is outdated or gone.

@@ -29,13 +29,11 @@ pub struct ParentMemory {
     /// Delays a write of `Ready` that only shows a child's progress.
     pub(super) progress: ProgressDelay,
     /// The recent warning Events, which are not repeated.
-    warnings: Warnings,
+    pub(super) warnings: Warnings,
     late_call: Option<Box<LateCall>>,
     retry: Retry,
     is_in_rollout: bool,
-    /// A reconcile in this process has failed.
     has_failed: bool,
-    /// A reconcile in this process has ended without a failure.
     has_succeeded: bool,
     /// The end of the first of the latest failed runs in a row.
     failing_since: Option<Time>,
@@ -83,7 +81,7 @@ pub struct ChildRecord {
     /// The diagnosis of its Pods. Set once a workload has been unready.
     pub(super) inquiry: Option<Box<Inquiry>>,
     /// A hash of the workloads' versions at which one of their Pods needed this unwanted child.
-    pub(super) needed_at: Option<u64>,
+    pub(super) used_by_pod_at: Option<u64>,
 }
 
 /// An object that the parent controls, but that pruning has found not to be a child.
@@ -164,11 +162,6 @@ impl ParentMemory {
 
 /// What the procedures see and do.
 impl ParentMemory {
-    /// Returns true if this warning should be recorded now.
-    pub(super) fn admit_warning(&mut self, now: Time, reason: &str, message: &str) -> bool {
-        self.warnings.admit(now, reason, message)
-    }
-
     /// Records that a reconcile asks the rollout about the parent.
     pub(super) fn join_rollout(&mut self) {
         self.is_in_rollout = true;
@@ -273,7 +266,7 @@ impl ChildRecord {
             deleted: None,
             is_left_out: false,
             inquiry: None,
-            needed_at: None,
+            used_by_pod_at: None,
         }
     }
 

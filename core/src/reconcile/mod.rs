@@ -14,7 +14,6 @@
 //!
 //! The older form of a controller has no `Begin` or `Conclude`. [`Form`] lists the other differences.
 
-mod after_cleanup;
 mod apply;
 mod apply_errors;
 mod begin;
@@ -35,17 +34,19 @@ mod foreign;
 mod inputs;
 mod io;
 mod latest_parent;
-mod lifecycle;
 mod machine;
+mod may_roll_out;
 mod memory;
 mod misfit_warning;
 #[cfg(test)]
 mod model;
+mod passwords;
 mod prune;
 mod publish;
 mod readiness;
 mod reads;
 mod ready;
+mod ready_facts;
 mod recreate;
 mod report;
 mod restarts;
@@ -61,9 +62,10 @@ mod status;
 mod status_change;
 mod status_memory;
 mod stuck_pod;
-mod tracked_reads;
+mod task;
 mod turn;
 mod unhealthy;
+mod unsaved;
 mod volumes;
 mod warnings;
 
@@ -80,11 +82,12 @@ pub use foreign::{has_foreign_ready, has_own_status};
 pub use inputs::input_version;
 pub use io::{ChildEffect, Limitation, Notice, Request, Response, decode_masked, dynamic};
 pub use machine::{Machine, Procedure, Step, StepContext, Traffic};
+pub use may_roll_out::MayRollOut;
 pub use memory::{ChildRecord, ParentMemory};
 pub use misfit_warning::WarnOfMisfit;
 pub use prune::Prune;
 pub use report::WriteReport;
-pub use rollout::{AskRollout, Clearance, MayRollOut};
+pub use rollout::{AskRollout, Clearance};
 pub use rules::{Form, Policy, Rules};
 pub use set_status::SetStatus;
 pub use share::ShareFields;

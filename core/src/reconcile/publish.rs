@@ -1,10 +1,8 @@
 //! [`Publish`]: the last step of a reconcile. It writes `Ready` and the report, and then records the warning Events.
 //!
 //! ```text
-//! Writing ─┬─────────────────────────────────────────────────────────────────┬─► Warning, for each Event ─► Done
-//!          └─ rejected ─► WritingRejection ─┬─► SavingField, for each field ─┘
-//!                                           │      └─ fails, but is not rejected ─► Done, without the Events
-//!                                           └─ fails too ─► LastWarning ─► Done
+//! Writing ─┬───────────────────────────────────────────────────────────────┬─► Warning, for each Event ─► Done
+//!          └─ rejected ─► WritingRejection ─► SavingField, for each field ─┘
 //! ```
 //!
 //! One invalid value makes the server reject the whole status. `Ready` is then written alone, with that error. The
@@ -12,20 +10,17 @@
 
 use super::caches::Cached;
 use super::data_report::DataReport;
-use super::diagnose::timer_after;
 use super::failure::{ErrorClass, Failure};
-use super::lifecycle::Task;
 use super::machine::{Machine, Outcome, Procedure};
-use super::ready::{Details, ReadyFacts};
+use super::ready_facts::ready_facts;
 use super::report::WriteReport;
-use super::rollout_reports::find_blockers;
 use super::status_memory::ReadyOwner;
+use super::task::Task;
 use crate::controller::Verdict;
 use crate::controller::ending::{Conclusion, failure_cause};
-use crate::object::Condition;
 use crate::operator::Readiness;
 use crate::operator::readiness::RECONCILE_FAILED;
-use crate::operator::status::{ProgressDelay, StatusReport};
+use crate::operator::status::StatusReport;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -52,13 +47,10 @@ enum State<'a> {
     /// Holds the names of the later fields.
     SavingField(Box<WriteReport<'a>>, IntoIter<String>),
     Warning,
-    LastWarning,
     Done,
 }
 
 impl<'a> Publish<'a> {
-    /// Gathers the facts that decide `Ready`, and sets the timers after which those may change.
-    ///
     /// `children` is their readiness, if the conclusion needs that. `pod_problem` is the result of the diagnosis.
     pub(super) fn start(
         machine: &mut Machine<'_>,
@@ -73,31 +65,16 @@ impl<'a> Publish<'a> {
             children.as_ref().filter(|children| children.is_failed()).map(Readiness::to_string)
         };
         let data = DataReport::of(machine, cached, conclusion.is_failure());
+        let facts = ready_facts(machine, cached, conclusion, children, pod_problem, &data);
         let mut events = data.events;
         events.extend(machine.run.take_warnings());
 
-        let is_waiting = matches!(conclusion, Conclusion::Waiting(..));
-        // Lost data replaces `Ready` even if the conclusion has no condition, as during a short retry.
-        let mut facts = ReadyFacts { lost_data: data.lost_data, is_waiting, ..ReadyFacts::default() };
-        if let Some(ready) = conclusion.ready(children) {
-            let is_of_children = conclusion.needs_children();
-            let mut details = Details { is_of_children, pod_problem, data_warning: data.warning, blockers: None };
-            if let Some(blockers) = find_blockers(machine) {
-                details.blockers = Some(blockers.message);
-                events.extend(blockers.event);
-            }
-            let mut ready = details.add_to(ready);
-            withhold_progress(machine, cached, conclusion, &mut ready);
-            facts.conclusion = Some(ready);
-            facts.second_installation = second_installation(machine);
-        }
-
         if shows_ready(machine) && !machine.run.is_plan() {
             for condition in data.conditions {
-                machine.run.reported().add_condition(condition);
+                machine.run.reported.add_condition(condition);
             }
         }
-        let state = State::Writing(WriteReport::with_facts(cached, machine.run.reported().clone(), facts));
+        let state = State::Writing(WriteReport::with_facts(cached, machine.run.reported.clone(), facts));
         let verdict = conclusion.verdict();
         Publish { cached, was_done: verdict == Verdict::Done, verdict, failure, events, state }
     }
@@ -108,7 +85,7 @@ impl<'a> Publish<'a> {
             return machine.warn(warning.reason(), warning.message().into(), State::Warning);
         }
         match self.failure.take() {
-            Some(failure) if !shows_ready(machine) => machine.warn(RECONCILE_FAILED, failure, State::LastWarning),
+            Some(failure) if !shows_ready(machine) => machine.warn(RECONCILE_FAILED, failure, State::Warning),
             Some(_) | None => State::Done,
         }
     }
@@ -133,11 +110,11 @@ impl<'a> Publish<'a> {
     /// Writes the next of the unsaved fields in `names`. After the last one, it goes on to the Events.
     fn save_field(&mut self, machine: &mut Machine<'_>, mut names: IntoIter<String>) -> State<'a> {
         if let Some(name) = names.next() {
-            return State::SavingField(WriteReport::new(self.cached, machine.run.reported().only(&name), None), names);
+            return State::SavingField(WriteReport::new(self.cached, machine.run.reported.only(&name), None), names);
         }
-        machine.run.report_refused();
+        machine.run.save_history.report_refused();
         // The server has accepted `Ready`, so the remaining fields are invalid, and a retry would report the same ones.
-        if self.was_done && shows_ready(machine) && machine.run.reported().has_unsaved_fields() {
+        if self.was_done && shows_ready(machine) && machine.run.reported.has_unsaved_fields() {
             self.verdict = Verdict::GiveUp(failure_cause(&self.verdict));
         }
         self.warn_next(machine)
@@ -145,7 +122,7 @@ impl<'a> Publish<'a> {
 
     /// Fails a run that would count as done, if the server has dropped a field. A retry would be dropped too.
     fn finish(&self, machine: &mut Machine<'_>) -> Verdict {
-        let dropped = machine.run.reported().dropped();
+        let dropped = machine.run.reported.dropped();
         let is_done = self.verdict == Verdict::Done && matches!(machine.run.task(), Task::Reconcile);
         if is_done && !dropped.is_empty() { Verdict::GiveUp(dropped.to_string()) } else { self.verdict.clone() }
     }
@@ -163,51 +140,33 @@ impl Procedure for Publish<'_> {
                 },
                 State::WritingRejection(write) => match ready!(write.advance(machine)) {
                     Ok(_) => {
-                        let names = machine.run.reported().unsaved_names();
+                        let names = machine.run.reported.unsaved_names();
                         self.save_field(machine, names.into_iter())
                     }
-                    // Otherwise nothing would show that the stored `Ready` is outdated.
-                    Err(_) => machine.warn("StatusNotWritten", failure_cause(&self.verdict), State::LastWarning),
+                    // This Event replaces all others. Nothing else would show that the stored `Ready` is outdated.
+                    Err(_) => {
+                        self.events.clear();
+                        self.failure = None;
+                        machine.warn("StatusNotWritten", failure_cause(&self.verdict), State::Warning)
+                    }
                 },
                 State::SavingField(write, names) => match ready!(write.advance(machine)) {
                     Err(failure) if !failure.is(ErrorClass::Rejected) => State::Done,
+                    // A rejected field stays unsaved, and does not stop the others.
                     Ok(_) | Err(_) => {
                         let names = mem::take(names);
                         self.save_field(machine, names)
                     }
                 },
                 State::Warning => ready!(machine.completion()).map(|()| self.warn_next(machine))?,
-                State::LastWarning => ready!(machine.completion()).map(|()| State::Done)?,
                 State::Done => return Poll::Ready(Ok(self.finish(machine))),
             };
         }
     }
 }
 
-/// The `Ready` of a parent whose child another installation keeps changing. It schedules the run that clears it.
-fn second_installation(machine: &mut Machine<'_>) -> Option<Condition> {
-    let mut writes = machine.memory.children().iter().filter_map(|child| child.memory.writes.as_ref());
-    let (names, left) = writes.find_map(|it| it.installations(machine.clocks.now, machine.rules.lease.as_ref()))?;
-    machine.run_after(left);
-    Some(Readiness::in_progress("Contested", format!("{names}, undo each other's changes; remove one")).into())
-}
-
 /// True if this parent gets a `Ready` from this controller.
 fn shows_ready(machine: &Machine<'_>) -> bool {
     let is_foreign = matches!(machine.memory.status.ready_owner(), ReadyOwner::Foreign | ReadyOwner::Unclear { .. });
-    machine.rules.writes_ready() && !is_foreign && !machine.lifecycle().is_deselected()
-}
-
-/// Keeps the stored message in `ready` if only a child's progress has changed, such as its count of ready Pods. That
-/// saves a write for each Pod. It schedules the run that writes the new message.
-fn withhold_progress(machine: &mut Machine<'_>, cached: &dyn Cached, conclusion: &Conclusion, ready: &mut Condition) {
-    let progress = &mut machine.memory.progress;
-    if !conclusion.needs_children() || !machine.rules.writes_ready() {
-        return progress.clear();
-    }
-    let parent = || cached.masked(ProgressDelay::FIELDS).unwrap_or_default();
-    if let Some(left) = progress.withhold(machine.clocks.now, parent, machine.rules.ready_type(), ready) {
-        let timer = timer_after(machine, conclusion);
-        machine.notify(timer(left));
-    }
+    machine.rules.writes_ready() && !is_foreign && !machine.run.is_deselected()
 }

@@ -1,10 +1,7 @@
 //! The readiness of all children of a reconcile.
 //!
-//! There are two steps. The first combines the children: the result is that of the first child that has failed, or else
-//! of the first child in progress. The second step adds what the children cannot show:
-//!
-//! - The reconcile is *unfinished* if the children are not what the parent asks for, as after a failed apply.
-//! - The parent is *stalled* if something remains to be resolved, such as a child that pruning had to leave.
+//! It is that of the first child that has failed, or else of the first child in progress. The rest of the reconcile can
+//! override it.
 //!
 //! For example, a release renames a StatefulSet to `new`. Pruning leaves the old one, because it holds data:
 //!
@@ -16,12 +13,8 @@
 //! failed             a Service could not be applied    failed, with the reason of `new`
 //! ready              the old one is gone               ready
 //! ```
-//!
-//! A parent that waits for its turn in a rollout differs in two ways. Its cached children count even if this reconcile
-//! has not applied them, and an unfinished reconcile is reported even if a child has failed.
 
 use super::caches::{Caches, ChildCache, ChildContent, ChildRef, ChildState, KeyAndObject};
-use super::calls::Completeness;
 use super::children::ObjectId;
 use super::failure::Failure;
 use super::machine::Machine;
@@ -50,13 +43,12 @@ impl Reconcile {
     /// Implements `cx.readiness`, for the parent with this `key` and `uid`.
     pub fn readiness(&self, caches: &dyn Caches, key: &Key, uid: &str, manager: &str) -> Result<Readiness, Failure> {
         let children = self.combine_children(caches, key, uid, manager)?;
-        let stall = self.stall();
-
         if let Some(unfinished) = self.unfinished() {
+            // A parent that waits in a rollout says what it lacks, even if a child has failed.
             let reports_failed_child = children.is_failed() && !self.awaits_rollout();
             return Ok(if reports_failed_child { children } else { unfinished });
         }
-        match stall {
+        match self.stall() {
             // Nobody must be advised to delete a leftover child while its replacement does not work.
             Some(stall) if children.is_ready() => Ok(stall),
             Some(_) | None => Ok(children),
@@ -125,7 +117,7 @@ impl Reconcile {
         }
 
         // A call that the rollout has refused is unfinished too, but waiting for a slot is no failure.
-        if self.calls.completeness() == Completeness::Incomplete {
+        if !self.calls.are_all_finished() && !self.calls.are_only_deferred() {
             return Some(Readiness::in_progress(NOT_APPLIED, "a child could not be applied"));
         }
 

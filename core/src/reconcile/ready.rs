@@ -1,18 +1,5 @@
 //! What a parent's `Ready` condition says. The functions here are pure.
 //!
-//! In [`decide_ready`], the first row that applies decides:
-//!
-//! | The fact | `Ready` |
-//! |---|---|
-//! | No data is lost, and the conclusion has no condition, as during a short retry | stays as it is |
-//! | The server has dropped a status field | `StatusFieldDropped` |
-//! | Data is lost, or about to be | `ClaimDeleted` or `NewPassword` |
-//! | A second installation keeps changing a child | `Contested` |
-//! | The conclusion is ready, and the reconciler has reported a `Ready` that is not true | the reconciler's |
-//! | Otherwise | the conclusion's, with its [`Details`] |
-//!
-//! `StatusFieldDropped` keeps the message of the library's own condition if that is not true, but not the reconciler's.
-//!
 //! The conclusion of a complete reconcile has the readiness of the children, from `readiness.rs`. No `Ready` is written
 //! for a deselected parent, or over that of another operator (`foreign.rs`).
 
@@ -26,21 +13,19 @@ use alloc::string::String;
 /// What the library has found out about a parent. Each condition is what `Ready` says if that fact decides.
 #[derive(Default)]
 pub(super) struct ReadyFacts {
+    /// `ClaimDeleted` or `NewPassword`.
     pub(super) lost_data: Option<Condition>,
-    /// Set only together with `conclusion`.
+    /// `Contested`, if a second installation keeps changing a child. Set only together with `conclusion`.
     pub(super) second_installation: Option<Condition>,
+    /// How the reconcile has ended, with its [`Details`].
     pub(super) conclusion: Option<Condition>,
     /// The conclusion is `Waiting`.
     pub(super) is_waiting: bool,
 }
 
 impl ReadyFacts {
-    /// False if `Ready` stays as it is.
-    pub(super) fn has_condition(&self) -> bool {
-        self.most_urgent().is_some()
-    }
-
-    fn most_urgent(&self) -> Option<&Condition> {
+    /// The first fact that applies. Without one, `Ready` stays as it is, as during a short retry.
+    pub(super) fn most_urgent(&self) -> Option<&Condition> {
         self.lost_data.as_ref().or(self.second_installation.as_ref()).or(self.conclusion.as_ref())
     }
 }
@@ -54,8 +39,11 @@ pub(super) struct Ready {
 
 /// Decides `Ready`, whose type is `ready_type`. Returns `None` if it stays as it is.
 pub(super) fn decide_ready(facts: &ReadyFacts, report: &StatusReport, ready_type: &str) -> Option<Ready> {
-    let of_library = report.dropped().override_ready(facts.most_urgent()?.clone());
-    let of_reconciler = report.objection(ready_type).filter(|_| of_library.is_true());
+    let of_facts = facts.most_urgent()?.clone();
+    // If the server has dropped a status field, `StatusFieldDropped` wins. It keeps the message of an unready fact.
+    let of_library = report.dropped().override_ready(of_facts);
+    // A `Ready` that the reconciler has reported can only make the parent unready.
+    let of_reconciler = if of_library.is_true() { report.objection(ready_type) } else { None };
     Some(Ready {
         is_waiting: facts.is_waiting || of_reconciler.is_some(),
         condition: Condition { type_: ready_type.into(), ..of_reconciler.cloned().unwrap_or(of_library) },

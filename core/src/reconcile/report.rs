@@ -7,7 +7,6 @@
 use super::caches::{Cached, ChildRef};
 use super::failure::Failure;
 use super::inputs::input_record;
-use super::io::Notice;
 use super::machine::{Machine, Outcome, Procedure};
 use super::ready::{ReadyFacts, decide_ready};
 use super::status::WriteStatus;
@@ -23,7 +22,6 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::task::{Poll, ready};
-use serde_json::Value;
 
 /// The result is true if the status has changed.
 pub struct WriteReport<'a> {
@@ -49,7 +47,7 @@ impl<'a> WriteReport<'a> {
     /// Reports that the reconcile is past its deadline. It cannot be cancelled, so it ends later.
     pub fn overdue(machine: &mut Machine<'_>, cached: &'a dyn Cached, deadline: Duration) -> Self {
         let ready = Conclusion::Failed(Verdict::CutShort(deadline)).ready(None);
-        *WriteReport::new(cached, machine.run.reported().clone(), ready)
+        *WriteReport::new(cached, machine.run.reported.clone(), ready)
     }
 
     fn start(&self, machine: &mut Machine<'_>) -> Result<Option<WriteStatus>, Failure> {
@@ -69,7 +67,7 @@ impl<'a> WriteReport<'a> {
 
     /// `Ready` and `ReadyNotes`, or nothing if `Ready` stays as it is.
     fn ready_conditions(&self, machine: &Machine<'_>) -> Result<Vec<Condition>, Failure> {
-        if !machine.rules.writes_ready() || machine.lifecycle().is_deselected() {
+        if !machine.rules.writes_ready() || machine.run.is_deselected() {
             return Ok(Vec::new());
         }
         let Some(ready) = decide_ready(&self.facts, &self.report, machine.rules.ready_type()) else {
@@ -113,28 +111,16 @@ impl Procedure for WriteReport<'_> {
             let written = ready!(self.write.advance(machine))?;
             self.has_changed |= written.has_changed;
             machine.memory.status.add_dropped(&written.dropped);
-            machine.run.reported().saved(&self.report, written.dropped);
+            machine.run.reported.saved(&self.report, written.dropped);
 
             let is_ready_outdated =
-                self.facts.has_condition() && machine.run.reported().dropped() != self.report.dropped();
+                self.facts.most_urgent().is_some() && machine.run.reported.dropped() != self.report.dropped();
             if !is_ready_outdated || self.is_second_write {
                 return Poll::Ready(Ok(self.has_changed));
             }
-            self.report = machine.run.reported().clone();
+            self.report = machine.run.reported.clone();
             self.write = None;
             self.is_second_write = true;
         }
-    }
-}
-
-impl Machine<'_> {
-    /// Keeps the fields that were reported but not written, for the next run. Call it however this one has ended.
-    pub fn keep_unsaved_report(mut self) {
-        let Some(unsaved) = self.run.take_unsaved(self.parent) else { return };
-        let mut fields = Value::Null;
-        unsaved.report.restore_unsaved(&mut fields);
-        // The log is the only record of them if this process ends.
-        self.notify(Notice::Unsaved(fields));
-        self.memory.status.keep_unsaved(unsaved);
     }
 }

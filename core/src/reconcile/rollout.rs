@@ -6,6 +6,9 @@
 //! | a write or a deletion of a child | the call is deferred: it fails with `TryAgain`, and the reconcile does not |
 //! | the end of the reconcile | nothing is left to withhold |
 //!
+//! A parent's *state* is its [`RolloutState`], which a condition in its status stores. A *slot* is the right to be one
+//! of the few parents that change at a time.
+//!
 //! The first decision is made from the cache, so most need no request. One that changes the parent's state is made
 //! again from the server's parent, whose version then guards the write.
 //!
@@ -15,23 +18,15 @@
 //!                               ▲──────────── conflict ────┘
 //! either decision may first need ReadingPods, which goes on to Reading
 //! ```
-//!
-//! The constructors return `None`, which lets the call proceed without a decision, in these cases:
-//!
-//! - The controller has no rollout. A call of `may_roll_out` then fails instead.
-//! - Only for `require_slot` and `end_complete`: the controller [leaves the decision to its reconciler](is_gated).
-//! - The parent is being deleted.
-//! - The reconcile was admitted already, and the event is not its end.
-//! - The run is a plan, which shows the whole rollout and so takes no slot.
 
 use super::caches::FleetCache;
 use super::failure::{ErrorClass, Failure};
 use super::io::{Notice, Request, decode_masked};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
+use super::passwords::find_replaced_password;
 use super::restarts::ReadRestarts;
 use super::rollout_candidate::{add_details, add_findings, candidate};
 use super::rules::Form;
-use super::volumes::Volumes;
 use crate::operator::children::PatchFormat;
 use crate::operator::rollout::{Census, ROLLOUT_FIELDS, Restarts};
 use crate::operator::rollout::{Decision, RolloutEnding, RolloutEvent, RolloutPhase, RolloutState};
@@ -43,45 +38,7 @@ use core::mem;
 use core::task::{Poll, ready};
 use serde_json::Value;
 
-/// One call of `may_roll_out`. Its result is true if the reconciler may go on.
-pub struct MayRollOut(Question);
-
-enum Question {
-    /// The rollout judges the children, which may need the schemas of their kinds.
-    ReadingSchemas,
-    Asking(Option<AskRollout>),
-}
-
-impl MayRollOut {
-    /// Starts an [announced](super::Reconcile::announce_call) call.
-    pub fn start(machine: &mut Machine<'_>) -> Result<Self, Failure> {
-        join_rollout(machine)?;
-        Ok(MayRollOut(machine.read_schemas(|_, kind| !kind.is_absent(), Question::ReadingSchemas)))
-    }
-}
-
-impl Procedure for MayRollOut {
-    type Output = bool;
-
-    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<bool> {
-        loop {
-            self.0 = match &mut self.0 {
-                Question::ReadingSchemas => {
-                    ready!(machine.completion())?;
-                    Question::Asking(AskRollout::start(machine, RolloutEvent::MayRollOut)?)
-                }
-                Question::Asking(rollout) => {
-                    let clearance = ready!(rollout.advance(machine))?;
-                    machine.run.calls.finish(None);
-                    machine.run.turn.asked();
-                    return Poll::Ready(Ok(clearance == Clearance::Proceed));
-                }
-            };
-        }
-    }
-}
-
-/// One decision of the rollout.
+/// One decision of the rollout. Its constructors return `None` if the call may proceed without one.
 pub struct AskRollout {
     event: RolloutEvent,
     /// The parent of the first decision.
@@ -90,6 +47,7 @@ pub struct AskRollout {
     decision: Box<Decision>,
     state: State,
     conflicts: u32,
+    /// The result of `ReadingPods`.
     restarts: Restarts,
 }
 
@@ -106,6 +64,7 @@ pub enum Clearance {
 enum State {
     /// The rules need to know whether Pods have restarted.
     ReadingPods(Box<ReadRestarts>),
+    /// The parent is read from the server.
     Reading,
     /// Holds the state that the write replaces.
     Writing(Option<Box<RolloutState>>),
@@ -133,8 +92,13 @@ impl AskRollout {
         if !is_gated(machine) {
             return Ok(None);
         }
+        // A release that has replaced a password has failed, even if the children look ready.
+        let readiness = match find_replaced_password(machine) {
+            Some(finding) => finding,
+            None => machine.readiness()?,
+        };
         let ending = RolloutEnding::Complete {
-            readiness: Volumes::of(machine).replaced_password(machine).map_or_else(|| machine.readiness(), Ok)?,
+            readiness,
             has_skipped: machine.run.children.only_skipped().next().is_some(),
             is_slot_unused: machine.run.turn.is_slot_unused() && !machine.run.children.has_leftover(),
         };
@@ -146,19 +110,18 @@ impl AskRollout {
         if is_gated(machine) { AskRollout::start(machine, event) } else { Ok(None) }
     }
 
-    fn start(machine: &mut Machine<'_>, event: RolloutEvent) -> Result<Option<Self>, Failure> {
+    /// Makes the first decision about `event`, from the cache. It fails if the controller has no rollout.
+    pub(super) fn start(machine: &mut Machine<'_>, event: RolloutEvent) -> Result<Option<Self>, Failure> {
         let fleet = join_rollout(machine)?;
-        let rules = fleet.rules();
+        // An admission holds for all later calls, but the rollout still has to learn how the reconcile ends.
         let is_admitted = machine.run.turn.is_admitted() && !matches!(event, RolloutEvent::End(_));
         if is_admitted || machine.parent.is_terminating {
             return Ok(None);
         }
-        let mut cached = latest_parent(machine, fleet)?;
+        let cached = latest_parent(machine, fleet)?;
+        // A plan shows the whole rollout, so it takes no slot.
         if machine.run.is_plan() {
-            let parent = candidate(machine, fleet, &cached);
-            if parent.is_held() && rules.counted_phase(&parent) == RolloutPhase::Held {
-                machine.notify(Notice::PlanHeld);
-            }
+            report_hold_to_plan(machine, fleet, &cached);
             return Ok(None);
         }
 
@@ -166,11 +129,7 @@ impl AskRollout {
         let state = match &decision.write {
             None => without_write(machine, fleet, &decision)?,
             Some(state) if decision.may_write_later && can_write_with_status(machine, fleet, &cached) => {
-                // The decisions until the next write of the status are made as if the state were stored.
-                let mut patch = state.patch(&cached, rules.condition_type(), machine.clocks.unix.as_secs());
-                cached["status"] = patch["status"].take();
-                // This leaves `cached` null. Only `parent_read` uses it, and that does not follow `Decided`.
-                machine.run.latest_parent.write_later(cached.take(), state.condition(rules.condition_type()));
+                write_with_status(machine, fleet, cached.clone(), state);
                 State::Decided
             }
             Some(_) => machine.send(Request::ReadParent, State::Reading),
@@ -179,40 +138,34 @@ impl AskRollout {
     }
 
     /// Decides again from the parent on the server, and writes the state if that is still needed.
-    fn parent_read(&mut self, machine: &mut Machine<'_>, live: Option<Value>) -> Result<State, Failure> {
+    fn decide_again(&mut self, machine: &mut Machine<'_>, live: Option<Value>) -> Result<State, Failure> {
         let fleet = join_rollout(machine)?;
         let is_current =
             |live: &Value| metadata(live).generation() == machine.parent.generation && !metadata(live).is_terminating();
-        let Some(mut live) = live.filter(is_current) else { return self.parent_outdated(machine) };
+        let Some(live) = live.filter(is_current) else { return self.parent_outdated(machine) };
 
         // If one version has different states in the cache and on the server, the cache drops a part of it.
         let stored = fleet.rules().state(&live);
-        let is_cached = metadata(&live).resource_version() == metadata(&self.cached).resource_version();
-        if is_cached && stored != fleet.rules().state(&self.cached) {
+        let is_same_version = metadata(&live).resource_version() == metadata(&self.cached).resource_version();
+        if is_same_version && stored != fleet.rules().state(&self.cached) {
             return Err(not_kept(machine, "the parent's type and its informer's transform"));
         }
 
         *self.decision = decide(machine, fleet, &live, &self.event, self.restarts, ReadFrom::Server)?;
         let Some(state) = &self.decision.write else { return without_write(machine, fleet, &self.decision) };
         let patch = state.patch(&live, fleet.rules().condition_type(), machine.clocks.unix.as_secs());
-
-        // Slots are counted from the cache, so try whether that would keep the state. For this, `live` is edited to
-        // look as it will after the write; only `patch` is sent. `managedFields` do not show this write yet, so with
-        // them the status of a new parent would count as its CRD's default, and be dropped.
-        live["status"]["conditions"] = patch["status"]["conditions"].clone();
-        if let Some(metadata) = live["metadata"].as_object_mut() {
-            metadata.remove("managedFields");
-        }
-        if !fleet.can_cache(&live, state) {
-            return self.not_written(machine, not_kept(machine, "the parent's type"));
+        // Slots are counted from the cache, so a state that the cached type would drop must not be written.
+        if !fleet.can_cache(&as_patched(live, &patch), state) {
+            return self.write_failed(machine, not_kept(machine, "the parent's type"));
         }
         Ok(machine.send(Request::PatchStatus(PatchFormat::Merge, patch), State::Writing(stored.map(Box::new))))
     }
 
     /// Gives up, because the parent was edited or deleted on the server. That event runs the reconciler again.
     fn parent_outdated(&mut self, machine: &Machine<'_>) -> Result<State, Failure> {
+        // The call of a `Reconciler` fails. At the end of a reconcile, and in the older form, the decision is empty.
         if machine.rules.form.is_reconciler() && !matches!(self.event, RolloutEvent::End(_)) {
-            return Err(Failure::TryAgain(cannot(machine, "it has changed on the server")));
+            return Err(Failure::TryAgain(cannot_roll_out(machine, "it has changed on the server")));
         }
         // The default allows nothing, and writes nothing.
         *self.decision = Decision::default();
@@ -220,7 +173,7 @@ impl AskRollout {
     }
 
     /// Checks that the response `body` has the new state, and reports how that differs from the `earlier` one.
-    fn written(
+    fn state_written(
         &mut self,
         machine: &mut Machine<'_>,
         earlier: Option<&RolloutState>,
@@ -231,27 +184,17 @@ impl AskRollout {
         let state = self.decision.write.take().filter(|state| state.is_kept_in(stored.as_ref()));
         let state = state.ok_or_else(|| not_kept(machine, "the schema of the parent's CRD"))?;
         machine.run.latest_parent.written(parent);
-
-        if let Some(earlier) = earlier.filter(|earlier| earlier.target != state.target) {
-            machine.notify(Notice::LeftRevision(earlier.target.clone()));
-        }
-        let earlier_phase = earlier.map_or(RolloutPhase::Complete, |earlier| earlier.phase);
-        // Most parents wait at the start of a rollout, so that is reported only for one that was being changed.
-        let is_ordinary_wait = state.phase == RolloutPhase::Waiting && !earlier_phase.is_changing();
-        if earlier_phase != state.phase && !is_ordinary_wait {
-            machine.notify(Notice::RolloutChanged(state));
-        }
+        report_new_state(machine, earlier, state);
         Ok(State::Decided)
     }
 
-    /// Reads the parent again after a conflict. Otherwise it fails, and frees the slot unless the write may have
-    /// happened.
-    fn not_written(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
+    /// Reads the parent again after a conflict. Otherwise it fails, and frees a slot that was certainly not stored.
+    fn write_failed(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
         // An earlier write may be what has caused the conflict, so the reservation stays until the cache shows it.
         if failure.is(ErrorClass::Conflict) {
             self.conflicts += 1;
             if self.conflicts > MAX_CONFLICTS {
-                return Err(Failure::TryAgain(cannot(machine, "another client keeps changing it")));
+                return Err(Failure::TryAgain(cannot_roll_out(machine, "another client keeps changing it")));
             }
             return Ok(machine.send(Request::ReadParent, State::Reading));
         }
@@ -271,6 +214,7 @@ impl AskRollout {
             return Ok(Clearance::Proceed);
         }
 
+        // An admission covers the rest of the reconcile. A decision can also allow this one call without admitting.
         let is_question = matches!(self.event, RolloutEvent::MayRollOut);
         if decision.is_admitted {
             let is_slot_unused = decision.takes_slot && is_question;
@@ -302,14 +246,14 @@ impl Procedure for AskRollout {
                 }
                 State::Reading => {
                     let live = ready!(machine.stored_parent())?;
-                    self.parent_read(machine, live)?
+                    self.decide_again(machine, live)?
                 }
                 State::Writing(earlier) => {
                     let response = ready!(machine.response());
                     let earlier = earlier.take();
-                    match response.and_then(|body| self.written(machine, earlier.as_deref(), &body)) {
+                    match response.and_then(|body| self.state_written(machine, earlier.as_deref(), &body)) {
                         Ok(next) => next,
-                        Err(failure) => self.not_written(machine, failure)?,
+                        Err(failure) => self.write_failed(machine, failure)?,
                     }
                 }
                 State::Decided => return Poll::Ready(self.finish(machine)),
@@ -318,7 +262,28 @@ impl Procedure for AskRollout {
     }
 }
 
-/// The state after a decision that writes nothing. It may be provisional, until the Pods of some parents are read.
+/// Reports how the written `state` differs from the `earlier` one.
+fn report_new_state(machine: &mut Machine<'_>, earlier: Option<&RolloutState>, state: RolloutState) {
+    if let Some(earlier) = earlier.filter(|earlier| earlier.target != state.target) {
+        machine.notify(Notice::LeftRevision(earlier.target.clone()));
+    }
+    let earlier_phase = earlier.map_or(RolloutPhase::Complete, |earlier| earlier.phase);
+    // Most parents wait at the start of a rollout, so that is reported only for one that was being changed.
+    let is_ordinary_wait = state.phase == RolloutPhase::Waiting && !earlier_phase.is_changing();
+    if earlier_phase != state.phase && !is_ordinary_wait {
+        machine.notify(Notice::RolloutChanged(state));
+    }
+}
+
+/// Tells a plan if a real run would leave `parent` as it is, because that is held.
+fn report_hold_to_plan(machine: &mut Machine<'_>, fleet: &dyn FleetCache, parent: &Value) {
+    let parent = candidate(machine, fleet, parent);
+    if parent.is_held() && fleet.rules().counted_phase(&parent) == RolloutPhase::Held {
+        machine.notify(Notice::PlanHeld);
+    }
+}
+
+/// What follows a decision that writes nothing. The decision is provisional if it asks for the Pods of some parents.
 fn without_write(machine: &Machine<'_>, fleet: &dyn FleetCache, decision: &Decision) -> Result<State, Failure> {
     Ok(match &*decision.read_pods_of {
         [] => State::Decided,
@@ -326,17 +291,36 @@ fn without_write(machine: &Machine<'_>, fleet: &dyn FleetCache, decision: &Decis
     })
 }
 
-/// True if the state can go with the write of `Ready`. If an earlier reconcile has left the parent without a state, its
-/// type or CRD may drop it, which only a write of the state alone reports.
+/// True if the rollout's state can go with the write of `Ready`, which saves a request.
+///
+/// If the parent has no state yet, the reason may be that its type or CRD drops the state. Only a separate write
+/// detects that.
 fn can_write_with_status(machine: &Machine<'_>, fleet: &dyn FleetCache, parent: &Value) -> bool {
     let has_state = || fleet.rules().state(parent).is_some() || machine.run.latest_parent.fields().is_some();
     machine.rules.writes_ready() && has_state()
 }
 
-/// The creation note to store with the finalizer, if the parent is new. Without it, its state is written before its
-/// first child.
+/// Leaves `state` to the next write of the status. The decisions until then are made as if `parent` had it.
+fn write_with_status(machine: &mut Machine<'_>, fleet: &dyn FleetCache, mut parent: Value, state: &RolloutState) {
+    let condition_type = fleet.rules().condition_type();
+    parent["status"] = state.patch(&parent, condition_type, machine.clocks.unix.as_secs())["status"].take();
+    machine.run.latest_parent.write_later(parent, state.condition(condition_type));
+}
+
+/// `parent` as it will look after this `patch` of its conditions.
+fn as_patched(mut parent: Value, patch: &Value) -> Value {
+    parent["status"]["conditions"] = patch["status"]["conditions"].clone();
+    // `managedFields` lack the patch, so the status of a new parent would count as its CRD's default, and be dropped.
+    if let Some(metadata) = parent["metadata"].as_object_mut() {
+        metadata.remove("managedFields");
+    }
+    parent
+}
+
+/// The annotation that records at which revision a new parent is created. It is stored with the finalizer, and saves
+/// the write of a state before the parent's first child.
 pub(super) fn creation_note(machine: &mut Machine<'_>) -> Option<String> {
-    // The first call about a child reports an error.
+    // Errors are ignored here, because the first call about a child meets and reports them too.
     let fleet = join_rollout(machine).ok().filter(|_| machine.rules.writes_ready() && !machine.run.is_plan())?;
     let mut candidate = candidate(machine, fleet, &latest_parent(machine, fleet).ok()?);
     add_details(machine, &mut candidate).ok()?;
@@ -360,8 +344,8 @@ fn is_gated(machine: &Machine<'_>) -> bool {
 }
 
 /// Returns the controller's rollout, and makes the parent a part of it.
-fn join_rollout<'a>(machine: &mut Machine<'a>) -> Result<&'a dyn FleetCache, Failure> {
-    let refused = |why: &str| Failure::Refused(cannot(machine, why));
+pub(super) fn join_rollout<'a>(machine: &mut Machine<'a>) -> Result<&'a dyn FleetCache, Failure> {
+    let refused = |why: &str| Failure::Refused(cannot_roll_out(machine, why));
     let fleet = machine.caches.fleet().ok_or_else(|| refused("call Controller::rollout"))?;
     fleet.rules().check().map_err(|why| refused(&why))?;
     machine.memory.join_rollout();
@@ -374,7 +358,7 @@ fn latest_parent(machine: &Machine<'_>, fleet: &dyn FleetCache) -> Result<Value,
         return Ok(written.clone());
     }
     let mut object =
-        fleet.fields(&machine.parent.key)?.ok_or_else(|| Failure::TryAgain(cannot(machine, "it is gone")))?;
+        fleet.fields(&machine.parent.key)?.ok_or_else(|| Failure::TryAgain(cannot_roll_out(machine, "it is gone")))?;
     // The cache may have moved on to an edit that this reconcile does not apply.
     object["metadata"]["generation"] = machine.parent.generation.into();
     Ok(object)
@@ -412,9 +396,9 @@ fn decide(
 /// The failure if `holder` drops a part of the rollout's condition.
 fn not_kept(machine: &Machine<'_>, holder: &str) -> Failure {
     let members = "type, status, reason, message, observedGeneration and lastTransitionTime";
-    Failure::Refused(cannot(machine, &format!("{holder} must keep status.conditions, with {members}")))
+    Failure::Refused(cannot_roll_out(machine, &format!("{holder} must keep status.conditions, with {members}")))
 }
 
-fn cannot(machine: &Machine<'_>, why: &str) -> String {
+fn cannot_roll_out(machine: &Machine<'_>, why: &str) -> String {
     format!("cannot roll out {}: {why}", machine.parent.key)
 }

@@ -1,18 +1,14 @@
 //! Reports a rollout that has stopped, and a release that bypasses the rollout.
-//!
-//! | The parents that have the slots | Are named in the `Ready` of | An Event goes to |
-//! |---|---|---|
-//! | have exceeded the repair timeout, so the rollout has stopped | each parent in the queue | the first in the queue |
-//! | delay a rollback | the first few in the queue | none, because most rollbacks have a delay |
 
 use super::caches::ChildRef;
 use super::inputs::changed_inputs;
 use super::io::{Limitation, Notice};
 use super::machine::Machine;
 use super::rollout_candidate::candidate;
+use crate::object::Key;
 use crate::operator::Readiness;
 use crate::operator::plan::ObjectName;
-use crate::operator::rollout::{Census, keeps_running};
+use crate::operator::rollout::{Census, RolloutRules, Slots, keeps_running};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -23,53 +19,59 @@ pub(super) const BLOCKED: &str = "RolloutBlocked";
 /// Keeps the message within the 1 KiB of an Event.
 const MAX_NAMED: usize = 3;
 
-/// The parents whose slots stop a rollout or delay a rollback, as a waiting parent reports them.
-pub(super) struct Blockers {
-    /// The text for `Ready`.
-    pub(super) message: String,
-    /// Set if the parent is the first to wait in a stopped rollout.
-    pub(super) event: Option<Readiness>,
+/// The parents whose slots keep another parent waiting.
+struct Blockers {
+    keys: Vec<Key>,
+    /// They have exceeded the repair timeout, so the rollout has stopped. Otherwise they only delay a rollback.
+    has_stopped: bool,
+    is_worth_event: bool,
 }
 
-/// `None` unless the parent is in the rollout's queue, and has blockers to name.
-pub(super) fn find_blockers(machine: &Machine<'_>) -> Option<Blockers> {
-    let fleet = machine.caches.fleet().filter(|_| machine.run.awaits_rollout())?;
-    let rules = fleet.rules();
-    let mut blockers = Vec::new();
-    let mut is_stopped = false;
-    // It stays `None` for a parent that is not in the queue.
-    let mut is_first = None;
-    // The holders that have stopped the rollout come first. Without any, the first few in the queue name the holders
-    // that delay a rollback.
-    fleet.with_slots(&mut |slots, cache| {
-        let census = Census { rules, cache, now: machine.clocks.unix };
-        blockers.extend(slots.blockers(census));
-        is_stopped = !blockers.is_empty();
-        let delay = slots.rollback_delay(census);
-        if !is_stopped && delay.reporters.contains(&machine.parent.key) {
-            blockers.extend(delay.holders);
+impl Blockers {
+    /// `None` unless `parent` is in the queue, and has blockers to name.
+    fn of(parent: &Key, slots: &Slots, census: Census<'_>) -> Option<Self> {
+        let is_first = slots.is_first(parent)?;
+        // Each parent in the queue names those that have stopped the rollout, but only the first gets an Event.
+        let overdue = slots.blockers(census);
+        if !overdue.is_empty() {
+            return Some(Blockers { keys: Vec::from_iter(overdue), has_stopped: true, is_worth_event: is_first });
         }
-        is_first = slots.is_first(&machine.parent.key);
-    });
-    let is_first = is_first?;
-    if blockers.is_empty() {
-        return None;
+        // Most rollbacks have a delay, so only the first few in the queue name its cause, without an Event.
+        let delay = slots.rollback_delay(census);
+        let is_reported = delay.reporters.contains(parent) && !delay.holders.is_empty();
+        is_reported.then(|| Blockers { keys: Vec::from_iter(delay.holders), has_stopped: false, is_worth_event: false })
     }
 
-    let named = &blockers[..blockers.len().min(MAX_NAMED)];
-    let timeout = rules.repair_timeout();
-    let advice = if is_stopped {
-        format!("without success for {timeout:?}. If the release is at fault, roll it back. Otherwise")
-    } else {
-        format!("for {timeout:?} at most. If the rollback will not cure the fault there,")
-    };
-    let names = Vec::from_iter(named.iter().map(|key| key.as_str())).join(", ");
-    let others = if named.len() < blockers.len() { " and others" } else { "" };
-    let commands = named.iter().map(|key| rules.release_command(&machine.kubectl_name_of(key)));
-    let commands = Vec::from_iter(commands).join("; ");
-    let message = format!("revision {} waits for {names}{others}, {advice} go on with `{commands}`", rules.revision());
-    let event = (is_first && is_stopped).then(|| Readiness::failed(BLOCKED, &message));
-    Some(Blockers { message, event })
+    fn describe(&self, machine: &Machine<'_>, rules: &RolloutRules) -> String {
+        let named = &self.keys[..self.keys.len().min(MAX_NAMED)];
+        let timeout = rules.repair_timeout();
+        let advice = if self.has_stopped {
+            format!("without success for {timeout:?}. If the release is at fault, roll it back. Otherwise")
+        } else {
+            format!("for {timeout:?} at most. If the rollback will not cure the fault there,")
+        };
+        let names = Vec::from_iter(named.iter().map(|key| key.as_str())).join(", ");
+        let others = if named.len() < self.keys.len() { " and others" } else { "" };
+        let commands = named.iter().map(|key| rules.release_command(&machine.kubectl_name_of(key)));
+        let commands = Vec::from_iter(commands).join("; ");
+        format!("revision {} waits for {names}{others}, {advice} go on with `{commands}`", rules.revision())
+    }
+}
+
+/// Returns what the `Ready` of a waiting parent says about its [`Blockers`], and adds the Event if one is due.
+pub(super) fn report_blockers(machine: &mut Machine<'_>) -> Option<String> {
+    let fleet = machine.caches.fleet().filter(|_| machine.run.awaits_rollout())?;
+    let rules = fleet.rules();
+    let mut blockers = None;
+    fleet.with_slots(&mut |slots, cache| {
+        blockers = Blockers::of(&machine.parent.key, slots, Census { rules, cache, now: machine.clocks.unix });
+    });
+    let blockers = blockers?;
+    let message = blockers.describe(machine, rules);
+    if blockers.is_worth_event {
+        machine.run.warn_later(Readiness::failed(BLOCKED, &message));
+    }
+    Some(message)
 }
 
 /// Call it before `child` gets other contents. It warns if only a new release that has kept its revision explains that.

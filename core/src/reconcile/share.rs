@@ -22,9 +22,9 @@ use core::task::{Poll, ready};
 use serde_json::Value;
 
 /// Pruning finds shared fields by the `managedFields` in a cache, so without those they could never be removed.
-const NO_INVENTORY: &str = "no cache would show its shared fields; declare its kind with Controller::manages_kind";
+const NOT_CACHED: &str = "no cache would show its shared fields; declare its kind with Controller::manages_kind";
 
-/// One call of `apply_child` for a shared object.
+/// One call of `apply_child` for a shared object. Its result is the object as it is after the call.
 pub struct ShareFields {
     id: ChildRef,
     fields: SharedFields,
@@ -46,33 +46,10 @@ enum State {
 impl ShareFields {
     /// Starts an [announced](super::Reconcile::announce_call) call.
     pub fn start(machine: &mut Machine<'_>, child: Child) -> Result<Self, Failure> {
-        let Machine { caches, parent, rules, .. } = *machine;
-        let invalid = |why: &str| Failure::Refused(format!("invalid child: {why}"));
-        let resources = caches.kinds().map(|(_, kind)| kind.resource());
-        let (fields, resource) = SharedFields::new(child, parent, resources).map_err(|why| invalid(&why))?;
-        let found = caches.kinds().find(|(_, cache)| cache.resource() == resource && cache.can_share(&fields.key));
-        let (kind, cache) = found.ok_or_else(|| invalid(NO_INVENTORY))?;
-        let id = ChildRef { kind, key: fields.key.clone() };
-
-        let is_parent = is_same_resource(resource, &rules.parents) && id.key == parent.key;
-        if !fields.keep && !is_parent && rules.policy.finalizer.is_none() {
-            return Err(invalid(
-                "its shared fields would outlive the parent; add Reconciler::finalizer or Child::keep",
-            ));
-        }
-
-        open_call(machine, &id)?;
-        let contents = hash(&fields.body);
-        machine.run.children.share(&id, contents).map_err(|why| Failure::Refused(cannot_apply(machine, &id, why)))?;
-        // A write to the parent is an edit of it, which must not explain the next write.
-        let reads = machine.run.reads.hash();
-        let inputs = if is_parent { reads } else { reads ^ parent.edition() };
-        check_stable_contents(machine, &id, contents, inputs)?;
-        check_installed(machine, &id)?;
-
+        let (id, fields) = register(machine, child)?;
         watch(machine, &id);
-        let live = cache.get(&id.key).map_or(Ok(Value::Null), |cached| cached.to_json())?;
-        let state = if !live.is_null() && matches!(fields.next_step(parent, &live), SharedStep::Done) {
+        let live = machine.caches.kind(id.kind).get(&id.key).map_or(Ok(Value::Null), |cached| cached.to_json())?;
+        let state = if !live.is_null() && matches!(fields.next_step(machine.parent, &live), SharedStep::Done) {
             State::Done { was_changed: false }
         } else {
             machine.send_for_child(&id, ApplyRequest::GetChild, State::Reading)
@@ -82,17 +59,19 @@ impl ShareFields {
 
     /// Decides again, from the object as the server has it.
     fn read(&mut self, machine: &mut Machine<'_>, live: Value) -> Result<State, Failure> {
-        // The cache has the same version with fewer `managedFields`, so a transform removes them.
-        let is_stripped = self.has_version_of(&live)
-            && metadata(&self.live).managed_fields().len() < metadata(&live).managed_fields().len();
-        self.live = live;
         let refused = |why| Err(Failure::Refused(cannot_apply(machine, &self.id, why)));
-        // The order matters: a stripped cache fails even if nothing is to do, and a cleanup fails only for a write.
+        // If the cache has the same version with fewer `managedFields`, a transform removes them.
+        let entries = |object: &Value| metadata(object).managed_fields().len();
+        if self.has_version_of(&live) && entries(&self.live) < entries(&live) {
+            return refused(NOT_CACHED);
+        }
+        self.live = live;
         match self.fields.next_step(machine.parent, &self.live) {
-            _ if is_stripped => refused(NO_INVENTORY),
             SharedStep::Done => Ok(State::Done { was_changed: false }),
             SharedStep::Owned => refused("it is a child; remove its owner reference and its annotation informer-child"),
-            _ if machine.lifecycle().is_leaving() => refused("a cleanup cannot set shared fields"),
+            SharedStep::Apply | SharedStep::Prepare(_) if machine.is_parent_leaving() => {
+                refused("a cleanup cannot set shared fields")
+            }
             SharedStep::Apply => Ok(self.apply(machine)),
             SharedStep::Prepare(body) => {
                 let patch = ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Write, body };
@@ -154,4 +133,31 @@ impl Procedure for ShareFields {
             };
         }
     }
+}
+
+/// Adds the object to those that the reconcile wants, and fails if it must not be written.
+fn register(machine: &mut Machine<'_>, child: Child) -> Result<(ChildRef, SharedFields), Failure> {
+    let Machine { caches, parent, rules, .. } = *machine;
+    let invalid = |why: &str| Failure::Refused(format!("invalid child: {why}"));
+    let resources = caches.kinds().map(|(_, kind)| kind.resource());
+    let (fields, resource) = SharedFields::new(child, parent, resources).map_err(|why| invalid(&why))?;
+    let found = caches.kinds().find(|(_, cache)| cache.resource() == resource && cache.can_share(&fields.key));
+    let (kind, _) = found.ok_or_else(|| invalid(NOT_CACHED))?;
+    let id = ChildRef { kind, key: fields.key.clone() };
+
+    let is_parent = is_same_resource(resource, &rules.parents) && id.key == parent.key;
+    // Only a cleanup removes the fields from another object.
+    if !fields.keep && !is_parent && rules.policy.finalizer.is_none() {
+        return Err(invalid("its shared fields would outlive the parent; add Reconciler::finalizer or Child::keep"));
+    }
+
+    open_call(machine, &id)?;
+    let contents = hash(&fields.body);
+    machine.run.children.share(&id, contents).map_err(|why| Failure::Refused(cannot_apply(machine, &id, why)))?;
+    // A write to the parent is an edit of it, which must not explain the next write.
+    let reads = machine.run.reads.hash();
+    let inputs = if is_parent { reads } else { reads ^ parent.edition() };
+    check_stable_contents(machine, &id, contents, inputs)?;
+    check_installed(machine, &id)?;
+    Ok((id, fields))
 }

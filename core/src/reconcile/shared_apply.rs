@@ -1,25 +1,19 @@
 //! [`SharedApply`]: one apply to a shared object, which sets or removes the parent's fields.
 //!
-//! If the server rejects the apply, the first row that applies decides.
+//! An apply removes each field that its manager has applied before and leaves out. The server may reject it because of
+//! such a removal, or of what `managedFields` hold. A [`Recovery`] then patches the object, and the apply is repeated:
 //!
-//! | The rejection | [`Recovery`] | States |
-//! |---|---|---|
-//! | `managedFields` name an API version that the CRD has dropped | `Migrate`, once | `Probing`, `Patching` |
-//! | is not from validation | `Retry` | |
-//! | A map or list would become null (see below) | `Empty`, once | `Checking` if fields are set, `Patching` |
-//! | A field of ours cannot be removed from a built-in kind | `Abandon` | `Abandoning`, `Warning` |
-//! | is any other | `Blocked` | |
-//!
-//! `Empty` is chosen only if the apply removes all of our fields, or if nothing but those nulls is rejected.
-//!
-//! `Retry` and `Blocked` fail. The others end with the apply again, except for `Abandon` once all fields are given up,
-//! and for `Empty` and `Abandon` in a plan.
+//! ```text
+//! Applying ─► rejected ─┬─ Migrate ─► Probing ──► Patching ───┬─► Applying
+//!                       ├─ Empty ───► Checking ─► Patching ───┤
+//!                       └─ Abandon ─► Abandoning ─► Warning ──┘
+//! ```
 
 use super::caches::ChildRef;
 use super::failure::{ErrorClass, Failure};
 use super::io::Request;
-use super::lifecycle::Task;
 use super::machine::{Machine, Outcome, Procedure};
+use super::task::Task;
 use crate::operator::children::{
     ApplyRequest, PatchFormat, Purpose, Refusal, abandonment, emptying, is_built_in_group, refuses_only_nulls,
     refuses_own_field, refuses_stated_field,
@@ -36,7 +30,9 @@ use serde_json::{Value, json};
 pub(super) struct SharedApply {
     id: ChildRef,
     manager: String,
+    /// The body of the apply.
     body: Value,
+    /// The object as it was last seen.
     live: Value,
     /// The apply sets no field, and only removes the earlier ones.
     is_removal: bool,
@@ -50,16 +46,16 @@ pub(super) struct SharedApply {
 
 /// What follows a rejected apply.
 enum Recovery {
-    /// Update the API versions in `managedFields`.
+    /// `managedFields` name an API version that the CRD has dropped. Update the versions in them.
     Migrate,
-    /// Send this JSON Patch, which empties the maps and lists that the apply would turn into null.
+    /// Removing the last entry of a map or list would turn it into an invalid null. Empty it with this JSON Patch.
     Empty(Value),
-    /// Give up the ownership of fields, and leave their values.
+    /// A field of ours can never be removed. Give up its ownership, and leave its value.
     Abandon,
-    /// Fail. A webhook, a policy or a role may allow the apply later.
-    Retry,
-    /// Fail, and say how a cleanup can end without the apply.
-    Blocked,
+    /// The rejection is not from validation. A webhook, a policy or a role may allow the apply later.
+    Fail,
+    /// Nothing helps until the object changes, so the error says how a cleanup can end without the apply.
+    FailWithAdvice,
 }
 
 /// The fields whose ownership was given up. Each [`Recovery::Abandon`] moves on to a later variant.
@@ -67,8 +63,8 @@ enum Recovery {
 enum Abandoned {
     Nothing,
     /// Those that the first rejection has named.
-    Rejected,
-    /// No apply follows. Also set if the server has rejected the patch that abandons fields in a removal.
+    Named,
+    /// All fields stay on the object, so no apply follows.
     All,
 }
 
@@ -80,8 +76,9 @@ enum State {
     Checking(Value),
     /// The patch of a migration, or the one that empties maps and lists.
     Patching,
-    /// Holds the warning.
+    /// The patch that gives up the ownership of fields. Holds the warning that follows.
     Abandoning(String),
+    /// The Event about the abandoned fields.
     Warning,
 }
 
@@ -107,12 +104,13 @@ impl SharedApply {
             abandoned: Abandoned::Nothing,
             state: State::Applying,
         };
-        this.apply(machine);
+        // The state that this returns is set above.
+        this.send_apply(machine);
         Box::new(this)
     }
 
     /// Removes all of the parent's fields from `live`, by an apply that has none.
-    pub(super) fn withdraw(machine: &mut Machine<'_>, id: &ChildRef, live: &Value) -> Box<Self> {
+    pub(super) fn remove_fields(machine: &mut Machine<'_>, id: &ChildRef, live: &Value) -> Box<Self> {
         let body = json!({"apiVersion": live["apiVersion"], "kind": live["kind"], "metadata": {"name": id.key.name()}});
         let mut this = SharedApply::start(machine, id, machine.parent.shared_manager(false), body, live);
         this.is_removal = true;
@@ -124,14 +122,14 @@ impl SharedApply {
         matches!(self.state, State::Applying)
     }
 
-    fn apply(&self, machine: &mut Machine<'_>) -> State {
+    fn send_apply(&self, machine: &mut Machine<'_>) -> State {
         let ChildRef { kind, key } = self.id.clone();
-        machine
-            .send(Request::Share { kind, key, manager: self.manager.clone(), body: self.body.clone() }, State::Applying)
+        let request = Request::Share { kind, key, manager: self.manager.clone(), body: self.body.clone() };
+        machine.send(request, State::Applying)
     }
 
     /// Sends the patch that `state` awaits. That of `Probing` or `Checking` is a dry run.
-    fn patch(&self, machine: &mut Machine<'_>, format: PatchFormat, body: Value, state: State) -> State {
+    fn send_patch(&self, machine: &mut Machine<'_>, format: PatchFormat, body: Value, state: State) -> State {
         let purpose = match state {
             State::Probing(_) => Purpose::Probe,
             State::Checking(_) => Purpose::Addition,
@@ -140,11 +138,13 @@ impl SharedApply {
         machine.send_for_child(&self.id, ApplyRequest::Patch { format, purpose, body }, state)
     }
 
-    fn migrate(&self, machine: &mut Machine<'_>, mut migration: ParentMigration) -> State {
+    fn continue_migration(&self, machine: &mut Machine<'_>, mut migration: ParentMigration) -> State {
         match migration.step() {
-            MigrationStep::Probe(patch) => self.patch(machine, PatchFormat::Merge, patch, State::Probing(migration)),
-            MigrationStep::Patch(patch) => self.patch(machine, PatchFormat::Merge, patch, State::Patching),
-            MigrationStep::Done => self.apply(machine),
+            MigrationStep::Probe(patch) => {
+                self.send_patch(machine, PatchFormat::Merge, patch, State::Probing(migration))
+            }
+            MigrationStep::Patch(patch) => self.send_patch(machine, PatchFormat::Merge, patch, State::Patching),
+            MigrationStep::Done => self.send_apply(machine),
         }
     }
 
@@ -153,14 +153,16 @@ impl SharedApply {
             return Recovery::Migrate;
         }
         if !matches!(refusal, Refusal::Invalid(_)) {
-            return Recovery::Retry;
+            return Recovery::Fail;
         }
-        // If the desired fields are invalid, the earlier ones must stay.
+
+        // If the error is about more than the nulls, the desired fields may be invalid. Emptying would then remove the
+        // earlier fields, and nothing would replace them.
         let may_empty = |patch: &Value| !self.has_emptied && (self.is_removal || refuses_only_nulls(patch, refusal));
         if let Some(patch) = emptying(&self.live, &self.manager, &self.body).filter(may_empty) {
             return Recovery::Empty(patch);
         }
-        if self.may_abandon(machine, refusal) { Recovery::Abandon } else { Recovery::Blocked }
+        if self.may_abandon(machine, refusal) { Recovery::Abandon } else { Recovery::FailWithAdvice }
     }
 
     /// True if the server's validation rejects the removal of our fields, and a retry would not help.
@@ -173,47 +175,46 @@ impl SharedApply {
         is_final && is_about_removal && refuses_own_field(&self.live, &self.manager, refusal)
     }
 
+    /// Begins the [`Recovery`] from a rejected apply or patch. Without one, it returns `failure`.
     fn recover(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
         let refusal = failure.refusal();
         match self.choose_recovery(machine, &refusal) {
             Recovery::Migrate => {
                 self.has_migrated = true;
-                Ok(self.migrate(machine, ParentMigration::new(&self.live, &self.manager)))
+                Ok(self.continue_migration(machine, ParentMigration::new(&self.live, &self.manager)))
             }
-            Recovery::Empty(patch) => Ok(self.empty(machine, patch)),
+            Recovery::Empty(patch) => Ok(self.start_emptying(machine, patch)),
             Recovery::Abandon => Ok(self.abandon(machine, &failure, &refusal)),
-            Recovery::Retry => Err(failure),
-            Recovery::Blocked => Err(with_way_out(machine, failure)),
+            Recovery::Fail => Err(failure),
+            Recovery::FailWithAdvice => Err(with_finalizer_advice(machine, failure)),
         }
     }
 
-    fn empty(&mut self, machine: &mut Machine<'_>, patch: Value) -> State {
+    /// Sends the `patch` of [`Recovery::Empty`]. If the apply also sets fields, a dry run checks those first.
+    fn start_emptying(&mut self, machine: &mut Machine<'_>, patch: Value) -> State {
         self.has_emptied = true;
         if self.is_removal {
-            return self.patch(machine, PatchFormat::Json, patch, State::Patching);
+            return self.send_patch(machine, PatchFormat::Json, patch, State::Patching);
         }
-        // The desired fields may still be invalid, because the server skips rules and admission after a null. The dry
-        // run has another manager, so it leaves no null.
-        self.patch(machine, PatchFormat::Apply, self.body.clone(), State::Checking(patch))
+        // The server skips its rules and admission after a null, so the rejection may have hidden invalid fields. The
+        // dry run has another field manager, so it removes nothing and meets no null.
+        self.send_patch(machine, PatchFormat::Apply, self.body.clone(), State::Checking(patch))
     }
 
     /// Gives up the fields that `refusal` names. The second time, it gives up all of them.
     fn abandon(&mut self, machine: &mut Machine<'_>, failure: &Failure, refusal: &Refusal) -> State {
         let is_first = self.abandoned == Abandoned::Nothing;
-        self.abandoned = if is_first { Abandoned::Rejected } else { Abandoned::All };
+        self.abandoned = if is_first { Abandoned::Named } else { Abandoned::All };
         let patch = abandonment(&self.live, &self.manager, is_first.then_some(refusal));
         let kind = &machine.caches.resource(&self.id).kind;
-        let warning = format!(
-            "shared fields of {kind} {} stay, because they cannot be removed: {}",
-            self.id.key,
-            failure.cause()
-        );
-        self.patch(machine, PatchFormat::Merge, patch, State::Abandoning(warning))
+        let cause = failure.cause();
+        let warning = format!("shared fields of {kind} {} stay, because they cannot be removed: {cause}", self.id.key);
+        self.send_patch(machine, PatchFormat::Merge, patch, State::Abandoning(warning))
     }
 }
 
-/// Adds to a rejected removal how the parent can go, if its finalizer waits for that.
-fn with_way_out(machine: &Machine<'_>, mut failure: Failure) -> Failure {
+/// Adds to the error of a cleanup how to let the parent go without the removal of its fields.
+fn with_finalizer_advice(machine: &Machine<'_>, mut failure: Failure) -> Failure {
     if let (Failure::Driver(error), Task::Cleanup(_)) = (&mut failure, machine.run.task()) {
         error.advise(format!(
             "the withdrawal of shared fields is retried until that object allows it; to leave them there, remove the \
@@ -236,11 +237,11 @@ impl Procedure for SharedApply {
                     Err(failure) => self.recover(machine, failure)?,
                 },
                 State::Patching => match ready!(machine.object()) {
-                    // A plan's dry runs do not see each other, so the apply would be rejected again.
+                    // In a plan, the patch was a dry run, so the apply would be rejected again.
                     Ok(live) if machine.run.is_plan() && self.has_emptied => return Poll::Ready(Ok(live)),
                     Ok(live) => {
                         self.live = live;
-                        self.apply(machine)
+                        self.send_apply(machine)
                     }
                     Err(failure) => self.recover(machine, failure)?,
                 },
@@ -248,11 +249,11 @@ impl Procedure for SharedApply {
                     let probed = ready!(machine.object())?;
                     let mut migration = migration.clone();
                     migration.probed(&probed);
-                    self.migrate(machine, migration)
+                    self.continue_migration(machine, migration)
                 }
                 State::Checking(patch) => {
                     ready!(machine.completion())?;
-                    self.patch(machine, PatchFormat::Json, patch.clone(), State::Patching)
+                    self.send_patch(machine, PatchFormat::Json, patch.clone(), State::Patching)
                 }
                 State::Abandoning(warning) => {
                     match ready!(machine.object()) {
@@ -267,10 +268,11 @@ impl Procedure for SharedApply {
                 }
                 State::Warning => {
                     ready!(machine.completion())?;
+                    // In a plan, the patch was a dry run, so the apply would be rejected again.
                     if self.abandoned == Abandoned::All || machine.run.is_plan() {
                         return Poll::Ready(Ok(self.live.take()));
                     }
-                    self.apply(machine)
+                    self.send_apply(machine)
                 }
             };
         }

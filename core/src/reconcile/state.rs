@@ -1,27 +1,25 @@
 //! [`Reconcile`]: the state of one reconcile, and the calls that need no request.
 //!
-//! Each part of the state has its own type. `Reconcile` holds them, and has the queries that span several parts.
+//! Its open members are types that guard their own state. The rest changes only through the methods here.
 
 use super::caches::{Caches, ChildRef};
 use super::calls::{Calls, FailedCall, Wait};
 use super::children::{Children, is_same_resource};
 use super::failure::{DriverError, ErrorClass, Failure};
+use super::inputs::TrackedReads;
 use super::io::Notice;
 use super::latest_parent::LatestParent;
-use super::lifecycle::{Lifecycle, Task};
 use super::memory::ParentMemory;
-use super::status_memory::UnsavedReport;
-use super::tracked_reads::TrackedReads;
+use super::task::Task;
 use super::turn::Turn;
+use super::unsaved::SaveHistory;
 use crate::controller::concurrency::QueueWait;
-use crate::controller::ending::ReconcileFacts;
 use crate::controller::outcome::describe_failure;
 use crate::controller::{End, Verdict};
-use crate::object::{Key, KeyRef, Resource};
+use crate::object::{DynamicObject, Key, KeyRef, Obj, Resource};
 use crate::operator::Readiness;
-use crate::operator::children::{Parent, Refusal};
+use crate::operator::children::Refusal;
 use crate::operator::status::StatusReport;
-use crate::time::Duration;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -31,7 +29,7 @@ use core::mem;
 #[derive(Default)]
 pub struct Reconcile {
     task: Task,
-    /// `Controller::only` rejects the parent.
+    /// `Controller::only` rejects the parent, so it gets no `Ready` and has no part in the rollout.
     is_deselected: bool,
     is_plan: bool,
     /// [`Caches::install_changes`] at the start.
@@ -39,24 +37,17 @@ pub struct Reconcile {
     /// Set if the wait for a worker can extend the deadline of a cleanup.
     pub queue_wait: Option<QueueWait>,
 
-    /// Which calls are unfinished or have failed.
     pub(super) calls: Calls,
-    /// Which children are wanted.
     pub(super) children: Children,
-    /// Which objects the reconciler has read.
     pub(super) reads: TrackedReads,
-    /// Whether the rollout lets the children change.
     pub(super) turn: Turn,
     pub(super) latest_parent: LatestParent,
     /// The recovery instructions, once a write was withheld because a PersistentVolumeClaim is being deleted.
     deleted_claim: Option<String>,
 
     /// The status fields and conditions from `cx.report`.
-    report: StatusReport,
-    /// The server has rejected the reported fields.
-    is_report_refused: bool,
-    /// The report has unsaved fields from a run before the parent's spec was edited or its deletion began.
-    report_predates_edit: bool,
+    pub(super) reported: StatusReport,
+    pub(super) save_history: SaveHistory,
 
     /// What the user's function has returned.
     returned: Option<End>,
@@ -93,16 +84,9 @@ impl Reconcile {
 
     /// Implements `cx.skip_child`.
     pub fn skip_child(&mut self, caches: Option<&dyn Caches>, resource: &Resource, key: &Key) -> Result<(), Failure> {
-        let mut kinds = caches.iter().flat_map(|caches| caches.kinds());
-        let result = match kinds.find(|(_, cache)| is_same_resource(cache.resource(), resource)) {
-            None => Err("declare its kind with Controller::manages_kind"),
-            Some((kind, cache)) if !cache.resource().namespaced => {
-                self.children.skip(ChildRef { kind, key: Key::new("", key.name()) })
-            }
-            Some(_) if key.namespace().is_empty() => Err("its key needs a namespace"),
-            Some((kind, _)) => self.children.skip(ChildRef { kind, key: key.clone() }),
+        let Err(why) = child_to_skip(caches, resource, key).and_then(|id| self.children.skip(id)) else {
+            return Ok(());
         };
-        let Err(why) = result else { return Ok(()) };
         // As after a failed apply, nothing is pruned even if the caller ignores the error.
         self.announce_call();
         Err(self.fail(Failure::Refused(format!("cannot skip {resource} {key}: {why}"))))
@@ -119,7 +103,7 @@ impl Reconcile {
         } else if self.has_ended {
             Err("the reconcile has ended".into())
         } else {
-            access(&mut self.report)
+            access(&mut self.reported)
         };
         result.map_err(|why| self.fail(Failure::Refused(format!("cannot report a status: {why}"))))
     }
@@ -192,13 +176,8 @@ impl Reconcile {
     }
 }
 
-/// What the procedures see and do.
+/// What the procedures see.
 impl Reconcile {
-    /// The status fields and conditions from `cx.report`.
-    pub(super) fn reported(&mut self) -> &mut StatusReport {
-        &mut self.report
-    }
-
     pub(super) fn is_plan(&self) -> bool {
         self.is_plan
     }
@@ -207,24 +186,47 @@ impl Reconcile {
         &self.task
     }
 
-    pub(super) fn set_task(&mut self, task: Task) {
-        self.task = task;
+    /// True if `Controller::only` rejects the parent, even while it is being deleted.
+    pub(super) fn is_deselected(&self) -> bool {
+        self.is_deselected
     }
 
+    /// The instructions from [`defer_for_deleted_claim`](Self::defer_for_deleted_claim).
+    pub(super) fn deleted_claim(&self) -> Option<&String> {
+        self.deleted_claim.as_ref()
+    }
+
+    /// What the user's function has returned. `None` while it runs, and after its error.
+    pub(super) fn returned_end(&self) -> Option<&End> {
+        self.returned.as_ref()
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        self.has_ended
+    }
+
+    /// True if a kind of children was installed or removed since the start.
+    pub(super) fn has_other_kinds(&self, caches: &dyn Caches) -> bool {
+        caches.install_changes() != self.install_changes
+    }
+}
+
+/// What the procedures do.
+impl Reconcile {
     /// Records that `Controller::only` rejects the parent. The task may still become a cleanup.
     pub(super) fn deselect(&mut self) {
         self.is_deselected = true;
         self.task = Task::TearDown;
     }
 
-    pub(super) fn lifecycle(&self, parent: &Parent) -> Lifecycle {
-        if parent.is_terminating {
-            Lifecycle::Terminating { is_deselected: self.is_deselected }
-        } else if self.is_deselected {
-            Lifecycle::Deselected
-        } else {
-            Lifecycle::Active
-        }
+    /// Makes this the cleanup of a leaving parent. `live` is that parent as the server has it.
+    pub(super) fn begin_cleanup(&mut self, live: Obj<DynamicObject>) {
+        self.task = Task::Cleanup(live);
+    }
+
+    /// Records that the parent is being deleted, and has no cleanup due.
+    pub(super) fn leave_to_garbage_collector(&mut self) {
+        self.task = Task::Nothing;
     }
 
     /// Forgets what a cleanup has applied or tried to apply, so that a leaving parent wants no child.
@@ -240,23 +242,14 @@ impl Reconcile {
         self.calls.defer();
     }
 
-    /// The instructions from [`defer_for_deleted_claim`](Self::defer_for_deleted_claim).
-    pub(super) fn deleted_claim(&self) -> Option<&String> {
-        self.deleted_claim.as_ref()
+    /// Goes on from the `report` that an earlier run could not write.
+    pub(super) fn resume_report(&mut self, report: StatusReport) {
+        self.reported = report;
     }
 
-    /// True if the user's function has returned an [`End`].
-    pub(super) fn has_returned(&self) -> bool {
-        self.returned.is_some()
-    }
-
-    pub(super) fn has_ended(&self) -> bool {
-        self.has_ended
-    }
-
-    /// True if a kind of children was installed or removed since the start.
-    pub(super) fn has_other_kinds(&self, caches: &dyn Caches) -> bool {
-        caches.install_changes() != self.install_changes
+    /// Takes what was reported, and leaves an empty report.
+    pub(super) fn take_report(&mut self) -> StatusReport {
+        mem::take(&mut self.reported)
     }
 
     pub(super) fn notify(&mut self, notice: Notice) {
@@ -272,69 +265,6 @@ impl Reconcile {
         mem::take(&mut self.warnings)
     }
 
-    /// Records that the server has rejected the reported fields.
-    pub(super) fn report_refused(&mut self) {
-        self.is_report_refused = true;
-    }
-
-    pub(super) fn set_report_predates_edit(&mut self, predates_edit: bool) {
-        self.report_predates_edit = predates_edit;
-    }
-
-    /// Takes the report if it has fields that a later run has to write.
-    pub(super) fn take_unsaved(&mut self, parent: &Parent) -> Option<UnsavedReport> {
-        let report = mem::take(&mut self.report);
-        (report.has_unsaved_fields() && !matches!(self.task, Task::Nothing)).then(|| UnsavedReport {
-            parent_uid: parent.reference.uid.clone(),
-            generation: parent.generation,
-            report,
-            was_refused: self.is_report_refused,
-            was_terminating: parent.is_terminating,
-            predates_edit: self.report_predates_edit,
-        })
-    }
-
-    /// True if a wanted child could not be applied, or an unwanted one could not be pruned.
-    pub(super) fn has_incomplete_children(&self) -> bool {
-        let has_unapplied = !self.calls.unfinished_children().is_empty() || !self.children.terminating().is_empty();
-        has_unapplied || self.children.has_leftover()
-    }
-
-    /// True if the reconciler has read all inputs and returned complete, although a call has failed.
-    pub(super) fn has_ignored_failure(&self) -> bool {
-        let has_returned_complete = self.returned.as_ref().is_some_and(End::is_complete);
-        let is_complete = has_returned_complete && !self.reads.has_failed() && !self.awaits_rollout();
-        is_complete && self.calls.first_failure().is_some()
-    }
-
-    /// What decides how the reconcile ends. `verdict` is that of the user's function.
-    pub(super) fn facts(
-        &self,
-        verdict: Verdict,
-        is_last_request_transient: bool,
-        failing_for: Duration,
-    ) -> ReconcileFacts {
-        use ErrorClass::{Conflict, OutcomeUnknown, TryAgain, Unavailable};
-
-        let call = self.calls.first_failure();
-        let wait = call.and_then(|call| call.wait);
-        let is_transient = |call: &FailedCall| matches!(call.class, Conflict | OutcomeUnknown | Unavailable | TryAgain);
-        let returned = match &self.returned {
-            Some(end) if verdict == Verdict::Done => Ok(end.clone()),
-            Some(_) | None => Err(verdict),
-        };
-        ReconcileFacts {
-            returned,
-            failed_call: call.map(|call| call.message.clone()),
-            is_transient: call.map_or(is_last_request_transient, is_transient),
-            failing_for,
-            is_namespace_terminating: wait == Some(Wait::NamespaceTerminating),
-            awaits_deletion: wait == Some(Wait::Deletion),
-            awaits_rollout: self.awaits_rollout(),
-            was_refused_a_slot: self.was_refused_a_slot(),
-        }
-    }
-
     /// Records the failure of a call, and returns it.
     pub(super) fn fail(&mut self, failure: Failure) -> Failure {
         let wait = (failure.refusal() == Refusal::NamespaceTerminating).then_some(Wait::NamespaceTerminating);
@@ -344,11 +274,18 @@ impl Reconcile {
 
     /// Records that `delete_children` has to wait for a child, and returns its error.
     pub(super) fn await_deletion(&mut self, message: String) -> Failure {
-        self.calls.fail(FailedCall {
-            message: message.clone(),
-            class: ErrorClass::TryAgain,
-            wait: Some(Wait::Deletion),
-        });
+        let wait = Some(Wait::Deletion);
+        self.calls.fail(FailedCall { message: message.clone(), class: ErrorClass::TryAgain, wait });
         Failure::TryAgain(message)
+    }
+}
+
+fn child_to_skip(caches: Option<&dyn Caches>, resource: &Resource, key: &Key) -> Result<ChildRef, &'static str> {
+    let mut kinds = caches.iter().flat_map(|caches| caches.kinds());
+    match kinds.find(|(_, cache)| is_same_resource(cache.resource(), resource)) {
+        None => Err("declare its kind with Controller::manages_kind"),
+        Some((kind, cache)) if !cache.resource().namespaced => Ok(ChildRef { kind, key: Key::new("", key.name()) }),
+        Some(_) if key.namespace().is_empty() => Err("its key needs a namespace"),
+        Some((kind, _)) => Ok(ChildRef { kind, key: key.clone() }),
     }
 }

@@ -1,42 +1,32 @@
 //! [`WriteStatus`]: sends the requests that a [`StatusWrite`] asks for, unless the memory shows that there are none.
 //!
-//! A write needs the parent as the server has it. The first row that applies decides where that comes from:
+//! A merge patch changes the values, but owns only those that it changes. An apply, which `StatusWrite` calls a claim,
+//! changes no value and takes the ownership of the others. A *migration* updates the API versions in the parent's
+//! `managedFields`, because applies fail once the CRD drops a version that those name.
+//!
+//! The requests need the parent as the server has it. The first row that applies decides where that comes from:
 //!
 //! | The cached parent | Then |
 //! |---|---|
 //! | is [`Unchanged`](Freshness::Unchanged) | nothing is sent |
-//! | needs a migration of its `managedFields` | it is read from the server |
+//! | needs a migration | it is read from the server |
 //! | is [`Plausible`](Freshness::Plausible), and has the wanted status | nothing is sent |
 //! | is not [`Behind`](Freshness::Behind), and matches the digest of the last response | it replaces the read |
 //! | is any other | it is read from the server |
-//!
-//! The *digest* is a hash of the status and its `managedFields`. If that of the cached parent is the same, its type
-//! hides nothing of the status, and nobody has written the status since that response.
-//!
-//! A merge patch changes the values, but owns only those that it changes. An ownership apply
-//! changes no value and takes the ownership of the others. [`StatusWrite::next`] chooses by the last request:
-//!
-//! | After | Comes |
-//! |---|---|
-//! | a read | an apply if one is due, or else a patch if a value differs |
-//! | an apply | a patch if a value differs |
-//! | a patch | an apply if one is due, and nothing after that |
-//!
-//! An apply is due if we lack the ownership of a stated field, and either something has changed or we own no field.
 //!
 //! ```text
 //! Reading ─► Probing ─► Migrating ─► Applying ─► Patching ─► Applying ─► Stored      each only if it is needed
 //!    ▲──────────── conflict ─────────────┘           └─ 404 ─► CheckingExistence
 //! ```
 
-use super::caches::{Cached, Caches};
+use super::caches::Cached;
 use super::failure::{ErrorClass, Failure};
 use super::foreign::{condition_hash, yield_if_foreign};
 use super::io::{Limitation, Notice, Request};
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::status_change::status_change;
-use super::status_memory::{ReadyOwner, StatusRecord};
-use crate::object::{Uid, Version, VersionRef, stored_version};
+use super::status_memory::{Freshness, ReadyOwner, StatusRecord};
+use crate::object::{Uid, Version, stored_version};
 use crate::operator::children::{PatchFormat, Refusal, Rival};
 use crate::operator::ready_notes::ReadyNotes;
 use crate::operator::status::{DroppedFields, MigrationStep, ParentMigration, StatedFields, StatusDigest};
@@ -55,21 +45,21 @@ pub(super) struct WriteStatus {
     /// A hash of the update.
     fingerprint: u64,
     state: State,
-    /// The parent as it was last seen.
+    /// The parent as it was last seen. It may be null during the first `Reading`.
     live: Value,
-    /// The last request about the status: the row in the module's second table. A migration does not change it.
-    source: StatusSource,
+    /// The last read, apply or patch. A migration does not count.
+    last_request: StatusSource,
     /// The fields of the last successful write.
     fields: Option<StatedFields>,
     /// Another manager's change, if this write undoes one.
     rival: Option<Rival>,
     conflicts: u32,
+    /// A response has shown another status than the one before it.
     has_changed: bool,
-    /// Our own entries are migrated only once, so that two writers with different API versions cannot take turns for
-    /// ever.
+    /// A migration was tried. Only a failed apply starts another, so that two writers with different API versions
+    /// cannot take turns for ever.
     has_migrated: bool,
     /// Since the last read, an apply has failed because `managedFields` name an API version that the CRD has dropped.
-    /// The first such apply is sent again after a migration. It is given up if nothing is migrated, or it fails again.
     has_met_dropped_version: bool,
 }
 
@@ -86,42 +76,6 @@ enum State {
     Stored,
     /// The parent is gone, or the write would undo another manager's change too soon again.
     Skipped,
-}
-
-/// How the cached parent relates to this controller's last write of its status.
-#[derive(Clone, Copy, PartialEq)]
-enum Freshness {
-    /// The cache does not show the last write to the parent yet.
-    Behind,
-    /// The last write was of another update, or may have failed.
-    OtherUpdate,
-    /// The cache has the very version that has matched this update.
-    Unchanged,
-    /// Nothing suggests that the cache is stale.
-    Plausible,
-}
-
-impl Freshness {
-    /// `written` is the version after this reconcile's last write to the parent, and `fingerprint` that of the update.
-    fn of(
-        cached: VersionRef<'_>,
-        written: Option<&Version>,
-        last: Option<&StatusRecord>,
-        fingerprint: u64,
-        caches: &dyn Caches,
-    ) -> Self {
-        let mut known = written.into_iter().chain(last.map(|last| &last.version));
-        if known.any(|known| cached.is_before(known)) {
-            return Freshness::Behind;
-        }
-        let Some(last) = last else { return Freshness::Plausible };
-        if last.fingerprint != Some(fingerprint) {
-            return Freshness::OtherUpdate;
-        }
-        // A restored server reuses versions, and makes the informer list again.
-        let is_same_version = last.version == *stored_version(cached.as_str()) && last.lists == caches.parent_lists();
-        if is_same_version { Freshness::Unchanged } else { Freshness::Plausible }
-    }
 }
 
 /// The result of a [`WriteStatus`].
@@ -155,7 +109,7 @@ impl WriteStatus {
             fingerprint,
             state: State::Reading,
             live,
-            source: StatusSource::Read,
+            last_request: StatusSource::Read,
             fields,
             rival: None,
             conflicts: 0,
@@ -173,20 +127,28 @@ impl WriteStatus {
 
         // A migration writes all `managedFields`, and the digest covers only those of the status.
         let digest = digest.filter(|_| !is_migration_due);
-        // `confirm` returns the cached parent if it has the digest. Otherwise `live` is null until the read returns.
-        this.state = match digest.and_then(|digest| digest.confirm(this.live.take(), &machine.rules.parents)) {
-            Some(live) => this.decide(machine, live),
-            None => machine.send(Request::ReadParent, State::Reading),
-        };
+        this.state = this.read_unless_confirmed(machine, digest);
         Ok(Some(this))
     }
 
+    /// Reads the parent, unless the cached one, which is in `live`, has the `digest` of the last response.
+    ///
+    /// The digest is a hash of the status and its `managedFields`. A match shows that the cached type hides nothing of
+    /// the status, and that nobody has written the status since that response.
+    fn read_unless_confirmed(&mut self, machine: &mut Machine<'_>, digest: Option<StatusDigest>) -> State {
+        match digest.and_then(|digest| digest.confirm(self.live.take(), &machine.rules.parents)) {
+            Some(live) => self.begin_requests(machine, live),
+            None => machine.send(Request::ReadParent, State::Reading),
+        }
+    }
+
     /// Begins the requests for the parent as the server has it, unless a hot loop with another manager delays them.
-    fn decide(&mut self, machine: &mut Machine<'_>, live: Value) -> State {
+    fn begin_requests(&mut self, machine: &mut Machine<'_>, live: Value) -> State {
         self.live = live;
-        self.source = StatusSource::Read;
+        self.last_request = StatusSource::Read;
         self.has_met_dropped_version = false;
         self.rival = None;
+
         self.yield_foreign_ready(machine);
         match machine.memory.status.fight.turn(machine.clocks.now, &self.write, &self.live) {
             StatusTurn::Write => {}
@@ -197,27 +159,26 @@ impl WriteStatus {
                 return State::Skipped;
             }
         }
-        if self.is_migration_due(machine) { self.start_migration(machine) } else { self.next(machine) }
+        if self.is_migration_due(machine) { self.start_migration(machine) } else { self.send_next(machine) }
     }
 
     /// Takes `Ready` out of the write if `live` shows that it is another operator's.
     fn yield_foreign_ready(&mut self, machine: &mut Machine<'_>) {
         let Some(next) = self.yielding_ready_hash(machine) else { return };
-        let has_yielded = yield_if_foreign(machine, &self.live, next);
-        if has_yielded {
+        if yield_if_foreign(machine, &self.live, next) {
             self.write.leave("Ready");
             self.write.leave(&ReadyNotes::condition_type("Ready"));
         }
     }
 
-    /// The hash of the write's `Ready`, if it has one that it would leave to another operator.
+    /// The hash of the `Ready` in this write. `None` if it has none, or if the controller never yields its `Ready`.
     fn yielding_ready_hash(&self, machine: &Machine<'_>) -> Option<u64> {
         self.write.condition("Ready").filter(|_| machine.rules.yields_ready()).map(ConditionView).map(condition_hash)
     }
 
     /// Sends the next request that the rules ask for: at most one patch, and one successful apply before and after it.
-    fn next(&mut self, machine: &mut Machine<'_>) -> State {
-        let (request, state) = match self.write.next(&self.live, self.source) {
+    fn send_next(&mut self, machine: &mut Machine<'_>) -> State {
+        let (request, state) = match self.write.next(&self.live, self.last_request) {
             StatusStep::Done => return State::Stored,
             StatusStep::Patch(patch) => (Request::PatchStatus(PatchFormat::Merge, patch), State::Patching),
             StatusStep::Apply(body) => (Request::PatchStatus(PatchFormat::Apply, body), State::Applying),
@@ -227,11 +188,11 @@ impl WriteStatus {
     }
 
     /// Goes on after an apply that has succeeded or was given up. The apply that follows the patch is the last request:
-    /// `next` would take what the server has defaulted or pruned for a difference, and patch again.
+    /// `send_next` would take what the server has defaulted or pruned for a difference, and patch again.
     fn after_apply(&mut self, machine: &mut Machine<'_>) -> State {
-        let follows_patch = self.source == StatusSource::Patch;
-        self.source = StatusSource::Apply;
-        if follows_patch { State::Stored } else { self.next(machine) }
+        let follows_patch = self.last_request == StatusSource::Patch;
+        self.last_request = StatusSource::Apply;
+        if follows_patch { State::Stored } else { self.send_next(machine) }
     }
 
     fn is_migration_due(&self, machine: &Machine<'_>) -> bool {
@@ -245,10 +206,10 @@ impl WriteStatus {
             return self.without_migration(machine);
         }
         self.remember_unsettled(machine);
-        self.migrate(machine, ParentMigration::new(&self.live, &machine.parent.manager))
+        self.continue_migration(machine, ParentMigration::new(&self.live, &machine.parent.manager))
     }
 
-    fn migrate(&mut self, machine: &mut Machine<'_>, mut migration: ParentMigration) -> State {
+    fn continue_migration(&mut self, machine: &mut Machine<'_>, mut migration: ParentMigration) -> State {
         match migration.step() {
             MigrationStep::Probe(patch) => machine.send(Request::ProbeParent(patch), State::Probing(migration)),
             MigrationStep::Patch(patch) => machine.send(Request::PatchParent(patch), State::Migrating),
@@ -259,7 +220,7 @@ impl WriteStatus {
     /// Goes on although nothing was migrated. An apply that has needed the migration is given up.
     fn without_migration(&mut self, machine: &mut Machine<'_>) -> State {
         self.has_migrated = true;
-        if self.has_met_dropped_version { self.after_apply(machine) } else { self.next(machine) }
+        if self.has_met_dropped_version { self.after_apply(machine) } else { self.send_next(machine) }
     }
 
     /// Takes the response to a successful apply or patch.
@@ -289,6 +250,7 @@ impl WriteStatus {
     /// A server or an object that does not allow an apply must not block the status.
     fn apply_failed(&mut self, machine: &mut Machine<'_>, failure: Failure) -> Result<State, Failure> {
         if failure.refusal() == Refusal::DroppedVersion {
+            // The first such apply is sent again after a migration, and the second is given up.
             let is_first = !self.has_met_dropped_version;
             self.has_met_dropped_version = true;
             return Ok(if is_first { self.start_migration(machine) } else { self.after_apply(machine) });
@@ -313,13 +275,13 @@ impl WriteStatus {
     }
 
     /// Records the end of the write, and returns the fields that the server has dropped.
-    fn stored(&mut self, machine: &mut Machine<'_>) -> DroppedFields {
+    fn finish_stored(&mut self, machine: &mut Machine<'_>) -> DroppedFields {
         machine.memory.status.conditions_written(&self.live);
         let dropped = self.write.dropped_fields(&self.live, &machine.rules.parents);
         if dropped.is_empty() || !machine.rules.form.is_reconciler() {
             self.remember_settled(machine, Some(StatusDigest::of(&self.live)));
         } else {
-            // They are sent again, so that they are stored once the CRD has them.
+            // The next write sends the dropped fields again, so that they are stored once the CRD has them.
             self.remember_unsettled(machine);
         }
         if !dropped.is_empty() {
@@ -329,6 +291,15 @@ impl WriteStatus {
         dropped
     }
 
+    /// Counts the undoing of another manager's change towards a hot loop, if the write has had an effect.
+    fn count_undone_change(&mut self, machine: &mut Machine<'_>) {
+        let Some(rival) = self.rival.take().filter(|_| self.has_changed) else { return };
+        let description = rival.to_string();
+        if machine.memory.status.fight.repaired(machine.clocks.now, machine.parent.generation, rival) {
+            machine.notify(Notice::StatusRewritten { rival: description });
+        }
+    }
+
     /// Records that `live` has the wanted status.
     fn remember_settled(&mut self, machine: &mut Machine<'_>, digest: Option<StatusDigest>) {
         self.fields = self.write.stated_fields().or(self.fields.take());
@@ -336,14 +307,18 @@ impl WriteStatus {
         if let Some(hash) = self.yielding_ready_hash(machine) {
             machine.memory.status.owner_found(ReadyOwner::Ours(hash));
         }
-        let record = self.remember_unsettled(machine);
-        record.fingerprint = Some(self.fingerprint);
-        record.digest = digest;
+        let record = StatusRecord { fingerprint: Some(self.fingerprint), digest, ..self.unsettled_record(machine) };
+        machine.memory.status.record(record);
     }
 
     /// Records `live` as the last known state, which the next write must not take for settled.
-    fn remember_unsettled<'m>(&self, machine: &'m mut Machine<'_>) -> &'m mut StatusRecord {
-        machine.memory.status.record(StatusRecord {
+    fn remember_unsettled(&self, machine: &mut Machine<'_>) {
+        let record = self.unsettled_record(machine);
+        machine.memory.status.record(record);
+    }
+
+    fn unsettled_record(&self, machine: &Machine<'_>) -> StatusRecord {
+        StatusRecord {
             uid: Uid::new(&machine.parent.reference.uid),
             version: Version::new(stored_version(metadata(&self.live).resource_version().unwrap_or_default())),
             lists: machine.caches.parent_lists(),
@@ -351,7 +326,7 @@ impl WriteStatus {
             digest: None,
             fields: self.fields.clone(),
             has_migrated: self.has_migrated,
-        })
+        }
     }
 }
 
@@ -362,14 +337,14 @@ impl Procedure for WriteStatus {
         let dropped = loop {
             self.state = match &self.state {
                 State::Reading => match ready!(machine.stored_parent())? {
-                    Some(live) => self.decide(machine, live),
+                    Some(live) => self.begin_requests(machine, live),
                     None => State::Skipped,
                 },
                 State::Probing(migration) => match ready!(machine.object()) {
                     Ok(probed) => {
                         let mut migration = migration.clone();
                         migration.probed(&probed);
-                        self.migrate(machine, migration)
+                        self.continue_migration(machine, migration)
                     }
                     Err(failure) => self.migration_failed(machine, failure)?,
                 },
@@ -377,7 +352,7 @@ impl Procedure for WriteStatus {
                     Ok(live) => {
                         self.live = live;
                         self.has_migrated = true;
-                        self.next(machine)
+                        self.send_next(machine)
                     }
                     Err(failure) => self.migration_failed(machine, failure)?,
                 },
@@ -391,8 +366,8 @@ impl Procedure for WriteStatus {
                 State::Patching => match ready!(machine.object()) {
                     Ok(live) => {
                         self.status_written(machine, live);
-                        self.source = StatusSource::Patch;
-                        self.next(machine)
+                        self.last_request = StatusSource::Patch;
+                        self.send_next(machine)
                     }
                     Err(failure) => self.write_failed(machine, failure)?,
                 },
@@ -403,18 +378,13 @@ impl Procedure for WriteStatus {
                     }
                     State::Skipped
                 }
-                State::Stored => break self.stored(machine),
-                State::Skipped => break machine.run.reported().dropped(),
+                State::Stored => break self.finish_stored(machine),
+                // No response shows the wanted status, so the fields that counted as dropped still do.
+                State::Skipped => break machine.run.reported.dropped(),
             };
         };
 
-        // Undoing another manager's change counts towards a hot loop only if the write has had an effect.
-        if let Some(rival) = self.rival.take().filter(|_| self.has_changed) {
-            let description = rival.to_string();
-            if machine.memory.status.fight.repaired(machine.clocks.now, machine.parent.generation, rival) {
-                machine.notify(Notice::StatusRewritten { rival: description });
-            }
-        }
+        self.count_undone_change(machine);
         Poll::Ready(Ok(Written { has_changed: self.has_changed, dropped }))
     }
 }

@@ -1,13 +1,13 @@
 //! [`StatusMemory`]: the part of a parent's memory that is about its status.
 
-use super::caches::Cached;
+use super::caches::{Cached, Caches};
 use super::failure::Failure;
-use crate::object::{Uid, Version};
+use super::unsaved::UnsavedReport;
+use crate::object::{Uid, Version, VersionRef, stored_version};
 use crate::operator::children::Parent;
-use crate::operator::status::{DroppedFields, StatedFields, StatusDigest, StatusFight, StatusReport};
+use crate::operator::status::{DroppedFields, StatedFields, StatusDigest, StatusFight};
 use crate::operator::view::conditions;
 use alloc::boxed::Box;
-use alloc::string::String;
 use serde_json::Value;
 
 /// What earlier reconciles have found out about the status of one parent.
@@ -38,18 +38,40 @@ pub(super) struct StatusRecord {
     pub(super) has_migrated: bool,
 }
 
-/// Status fields that a run has reported, but could not write.
-pub(super) struct UnsavedReport {
-    pub(super) parent_uid: String,
-    /// The parent's generation in that run.
-    pub(super) generation: Option<i64>,
-    pub(super) report: StatusReport,
-    /// The server has rejected these fields, and accepted a status without them.
-    pub(super) was_refused: bool,
-    /// The parent was being deleted in that run.
-    pub(super) was_terminating: bool,
-    /// The parent's spec was edited, or its deletion has begun, since the first run that could not write its fields.
-    pub(super) predates_edit: bool,
+/// How the cached parent relates to this controller's last write of its status.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Freshness {
+    /// The cache does not show the last write to the parent yet.
+    Behind,
+    /// The last write was of another update, or may have failed.
+    OtherUpdate,
+    /// The cache has the very version that has matched this update.
+    Unchanged,
+    /// Nothing suggests that the cache is stale.
+    Plausible,
+}
+
+impl Freshness {
+    /// `written` is the version after this reconcile's last write to the parent, and `fingerprint` that of the update.
+    pub(super) fn of(
+        cached: VersionRef<'_>,
+        written: Option<&Version>,
+        last: Option<&StatusRecord>,
+        fingerprint: u64,
+        caches: &dyn Caches,
+    ) -> Self {
+        let mut known = written.into_iter().chain(last.map(|last| &last.version));
+        if known.any(|known| cached.is_before(known)) {
+            return Freshness::Behind;
+        }
+        let Some(last) = last else { return Freshness::Plausible };
+        if last.fingerprint != Some(fingerprint) {
+            return Freshness::OtherUpdate;
+        }
+        // A restored server reuses versions, and makes the informer list again.
+        let is_same_version = last.version == *stored_version(cached.as_str()) && last.lists == caches.parent_lists();
+        if is_same_version { Freshness::Unchanged } else { Freshness::Plausible }
+    }
 }
 
 /// Whose `Ready` a parent has, if its kind may be another operator's.
@@ -76,8 +98,9 @@ impl StatusMemory {
         last
     }
 
-    pub(super) fn record(&mut self, record: StatusRecord) -> &mut StatusRecord {
-        self.last.insert(record)
+    /// Replaces the record of the last write.
+    pub(super) fn record(&mut self, record: StatusRecord) {
+        self.last = Some(record);
     }
 
     /// False if `parent` has changed since the last write of the status.
@@ -114,8 +137,9 @@ impl StatusMemory {
         self.unsaved = Some(report.into());
     }
 
+    /// Takes the report that an earlier run could not write. That of an earlier parent of the same name is discarded.
     pub(super) fn take_unsaved(&mut self, parent: &Parent) -> Option<Box<UnsavedReport>> {
-        self.unsaved.take().filter(|unsaved| unsaved.parent_uid == parent.reference.uid)
+        self.unsaved.take().filter(|unsaved| unsaved.is_of(parent))
     }
 
     /// A write of a report has ended without these fields.

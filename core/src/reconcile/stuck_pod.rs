@@ -65,7 +65,7 @@ impl Procedure for ReplaceStuckPod {
                 State::ReadingSet { pods } => {
                     let Some(set) = ready!(machine.object_if_found())? else { break };
                     let Some((pod, proof)) = StuckPod::find(&set, pods) else { break };
-                    State::Guarding { claims: GuardClaims::new(machine, &self.set, &set), pod: pod.clone(), proof }
+                    State::Guarding { claims: GuardClaims::of(machine, [(&self.set, &set)]), pod: pod.clone(), proof }
                 }
                 State::Guarding { claims, pod, proof } => {
                     ready!(claims.advance(machine))?;

@@ -132,9 +132,9 @@ impl PruneCandidate {
 
 /// Reports a child that stays until a person acts. A deselected parent has no `Ready`, so the log shows the message.
 fn report_in_ready(machine: &mut Machine<'_>, message: String) {
-    if !machine.lifecycle().is_deselected() {
+    if !machine.run.is_deselected() {
         machine.notify(Notice::PlanIncomplete(message.clone()));
-    } else if machine.memory.admit_warning(machine.clocks.now, "LeftoverChild", &message) {
+    } else if machine.memory.warnings.admit(machine.clocks.now, "LeftoverChild", &message) {
         machine.notify(Notice::Mistake(format!("{} is not a member: {message}", machine.parent.key)));
     }
     machine.run.children.add_leftover(message);

@@ -138,7 +138,7 @@ fn read_next(machine: &mut Machine<'_>, candidates: &Candidates, first: usize) -
     }
 
     // A child that is kept later needs the slot too, so that a release which has forgotten it stops early.
-    let needs_slot = candidates.iter().any(PruneCandidate::is_deletion) && !machine.lifecycle().is_deselected();
+    let needs_slot = candidates.iter().any(PruneCandidate::is_deletion) && !machine.run.is_deselected();
     let rollout = if needs_slot { AskRollout::require_slot(machine, RolloutEvent::Prune)? } else { None };
     Ok(Decide::AwaitingSlot(rollout))
 }
@@ -165,5 +165,5 @@ pub(super) fn decide_from_response(machine: &mut Machine<'_>, candidate: &mut Pr
 fn guard_prunable_sets(machine: &Machine<'_>, candidates: &Candidates) -> GuardClaims {
     let deletions = candidates.iter().filter(|candidate| candidate.is_deletion());
     let prunable = deletions.filter(|candidate| machine.rules.policy.may_prune(machine.caches.resource(&candidate.id)));
-    GuardClaims::of_all(machine, prunable.map(|candidate| (&candidate.id, candidate.stored.object())))
+    GuardClaims::of(machine, prunable.map(|candidate| (&candidate.id, candidate.stored.object())))
 }

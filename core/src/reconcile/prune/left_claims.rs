@@ -14,8 +14,11 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 
-/// `notes` are the names of the notes about the children that a complete reconcile does not want.
+/// `notes` are the names of the notes about unwanted children. They prove nothing unless each apply has finished.
 pub(super) fn warn_of_left_claims(machine: &mut Machine<'_>, notes: &BTreeSet<String>) {
+    if !machine.run.calls.unfinished_children().is_empty() {
+        return;
+    }
     for note in notes {
         let Some(claim) = kept_claim(machine, note) else { continue };
         let name = if machine.parent.key.namespace().is_empty() { claim.as_str() } else { claim.name() };

@@ -23,17 +23,17 @@
 //! to a `Reconciler` whose parent is not being deleted. Once it is, copies and objects without a marker count as
 //! children, because the garbage collector would delete them anyway.
 //!
-//! [`Decide`] makes the decisions, and this file carries them out, one candidate after the other:
+//! [`Decide`] makes all decisions first. This file then carries them out, one candidate after the other:
 //!
 //! ```text
-//! Deciding ─► Deleting, FixingOwner, RemovingFields ─► RemovingNotes, only for Scope::Unwanted ─► TellingRollout
-//!                ▲ └─ conflict ─► Rereading ─┐
-//!                └───────────────────────────┘
+//! Deciding ─► Deleting, FixingOwner or RemovingFields ─► RemovingNotes ─► TellingRollout
+//!                ▲──── Rereading ◄──── conflict ─┘
 //! ```
 //!
-//! `ConfirmingParent` runs once, before the first removal of a child, fields or notes. `FixingOwner` does without it.
+//! The first removal of a child, of fields or of notes waits for `ConfirmingParent`.
 
 mod candidate;
+mod confirm;
 mod decide;
 mod left_claims;
 mod notes;
@@ -45,12 +45,9 @@ mod volume_owners;
 
 pub(super) use partial_failure::{NOT_REACHED_ADVICE, is_partial_failure};
 
-use super::after_cleanup::is_last_attempt;
 use super::caches::ChildRef;
-use super::calls::Completeness;
 use super::failure::{ErrorClass, Failure};
 use super::io::{ChildEffect, Request};
-use super::lifecycle::Task;
 use super::machine::{MAX_CONFLICTS, Machine, Outcome, Procedure};
 use super::rollout::AskRollout;
 use super::shared_apply::SharedApply;
@@ -59,11 +56,12 @@ use crate::operator::rollout::RolloutEnding;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
-use candidate::{Candidates, Decision};
+use candidate::{Candidates, Decision, PruneCandidate};
+use confirm::{check_same_kinds, confirm_parent, not_pruned};
 use core::task::{Poll, ready};
 use decide::{Decide, all_candidates, decide_from_response, shared_candidates};
 use left_claims::warn_of_left_claims;
-use notes::{forget_unwanted_children, unwanted_notes};
+use notes::{forget_unwanted_children, may_forget_children, unwanted_notes};
 
 /// One pruning. If one child cannot be deleted, the others still are, and the result is the first failure.
 pub struct Prune {
@@ -71,7 +69,7 @@ pub struct Prune {
     /// After `Deciding`, the requests are about the first one, and each is removed when it is done.
     candidates: Candidates,
     state: State,
-    /// The proof that the parent on the server is the one that the reconciler has seen.
+    /// The result of `ConfirmingParent`.
     parent: Option<ConfirmedParent>,
     /// How many conflicts the first candidate has had.
     conflicts: u32,
@@ -100,6 +98,7 @@ enum State {
     Rereading,
     RemovingNotes,
     TellingRollout(Option<AskRollout>),
+    Done,
 }
 
 impl Prune {
@@ -114,7 +113,7 @@ impl Prune {
 
     /// Starts a call of `delete_children`.
     pub fn all_children(machine: &mut Machine<'_>) -> Result<Self, Failure> {
-        if !machine.lifecycle().is_leaving() {
+        if !machine.is_parent_leaving() {
             return Err(Failure::Refused(format!("{} is not being deleted; use prune_children", machine.parent.key)));
         }
         machine.run.children.forget_stated();
@@ -132,7 +131,7 @@ impl Prune {
             Scope::Unwanted | Scope::AllChildren => all_candidates(machine)?,
             Scope::SharedFields => shared_candidates(machine)?,
         };
-        if machine.run.calls.completeness() != Completeness::Complete && !is_partial_failure(machine) {
+        if !machine.run.calls.are_all_finished() && !is_partial_failure(machine) {
             return Err(Failure::Refused(not_pruned(machine, "a call of apply_child has failed, or was not awaited")));
         }
         machine.run.children.begin_pruning();
@@ -142,43 +141,34 @@ impl Prune {
 
     /// Sends the write for the first candidate that needs one. After the last candidate, it goes on to the end.
     fn write_next(&mut self, machine: &mut Machine<'_>) -> Result<State, Failure> {
-        while let Some(candidate) = self.candidates.front() {
-            let id = &candidate.id;
-            let object = candidate.stored.object();
-            match &candidate.decision {
-                Decision::Keep(_) | Decision::Read | Decision::Done => {}
-                Decision::AwaitDeletion => self.terminating = Some(id.clone()),
-                Decision::FixOwner(patch) => {
+        while let Some(PruneCandidate { id, stored, decision, .. }) = self.candidates.front() {
+            if matches!(decision, Decision::Delete(_) | Decision::RemoveFields) {
+                check_same_kinds(machine)?;
+            }
+            match (decision, self.parent) {
+                (Decision::Delete(_) | Decision::RemoveFields, None) => {
+                    return Ok(machine.send(Request::GetParent, State::ConfirmingParent));
+                }
+                (Decision::Delete(prunable), Some(parent)) => {
+                    let deletion = Deletion::new(stored.object(), Proof::Unwanted(*prunable), parent);
+                    let reason = deletion.reason.clone();
+                    return Ok(machine.send_for_child(id, ApplyRequest::Delete(deletion), State::Deleting { reason }));
+                }
+                (Decision::RemoveFields, Some(_)) => {
+                    return Ok(State::RemovingFields(SharedApply::remove_fields(machine, id, stored.object())));
+                }
+                (Decision::FixOwner(patch), _) => {
                     let body = patch.clone();
                     let patch = ApplyRequest::Patch { format: PatchFormat::Merge, purpose: Purpose::Write, body };
                     return Ok(machine.send_for_child(id, patch, State::FixingOwner));
                 }
-                Decision::RemoveFields => {
-                    let Some(_) = self.confirmed_parent(machine)? else { return Ok(confirm_parent(machine)) };
-                    return Ok(State::RemovingFields(SharedApply::withdraw(machine, id, object)));
-                }
-                Decision::Delete(prunable) => {
-                    let Some(parent) = self.confirmed_parent(machine)? else { return Ok(confirm_parent(machine)) };
-                    let deletion = Deletion::new(object, Proof::Unwanted(*prunable), parent);
-                    let reason = deletion.reason.clone();
-                    return Ok(machine.send_for_child(id, ApplyRequest::Delete(deletion), State::Deleting { reason }));
-                }
+                (Decision::AwaitDeletion, _) => self.terminating = Some(id.clone()),
+                (Decision::Keep(_) | Decision::Read | Decision::Done, _) => {}
             }
             self.candidates.pop_front();
             self.conflicts = 0;
         }
-
-        if let Some(failure) = self.first_failure.take() {
-            return Err(failure);
-        }
-        match (self.scope, &self.terminating) {
-            (Scope::Unwanted, _) => self.remove_notes(machine),
-            (Scope::AllChildren | Scope::SharedFields, None) => Ok(State::TellingRollout(None)),
-            (Scope::AllChildren | Scope::SharedFields, Some(id)) => {
-                let kind = &machine.caches.resource(id).kind;
-                Err(machine.run.await_deletion(format!("waiting for {kind} {}, which is being deleted", id.key)))
-            }
-        }
+        self.after_last_candidate(machine)
     }
 
     /// Continues after a request about the first candidate. `result` is what remains to be done about that candidate.
@@ -188,76 +178,58 @@ impl Prune {
         result: Result<Decision, Failure>,
     ) -> Result<State, Failure> {
         let candidate = &mut self.candidates[0];
-        match result {
-            // It has lost the option `keep`, and only `Decide` checks for data. So the next pruning decides.
+        candidate.decision = match result {
+            // A child that has lost the option `keep` was not checked for data, so it is left to the next pruning.
             Ok(Decision::Delete(_)) if !candidate.is_deletion() => {
-                let message =
-                    format!("the child {} has changed on the server, so it was not deleted", candidate.id.key);
+                let key = &candidate.id.key;
+                let message = format!("the child {key} has changed on the server, so it was not deleted");
                 self.first_failure.get_or_insert(Failure::TryAgain(message));
-                candidate.decision = Decision::Done;
+                Decision::Done
             }
-            Ok(decision) => candidate.decision = decision,
+            Ok(decision) => decision,
             Err(failure) if failure.is(ErrorClass::Conflict) && self.conflicts < MAX_CONFLICTS => {
                 self.conflicts += 1;
                 return Ok(machine.send_for_child(&candidate.id, ApplyRequest::GetChild, State::Rereading));
             }
             Err(failure) => {
                 self.first_failure.get_or_insert(failure);
-                candidate.decision = Decision::Done;
+                Decision::Done
             }
-        }
+        };
         self.write_next(machine)
     }
 
-    /// Forgets the children that are not wanted, in memory and in the parent's notes. A note is an annotation that
-    /// outlasts a child, for example to record that a Job has succeeded.
-    ///
-    /// If the parent has to be confirmed first, this runs again afterwards. `RemovingNotes` may await no request.
+    fn after_last_candidate(&mut self, machine: &mut Machine<'_>) -> Result<State, Failure> {
+        if let Some(failure) = self.first_failure.take() {
+            return Err(failure);
+        }
+        if self.scope == Scope::Unwanted {
+            return self.remove_notes(machine);
+        }
+        let Some(id) = &self.terminating else { return Ok(State::Done) };
+        let kind = &machine.caches.resource(id).kind;
+        Err(machine.run.await_deletion(format!("waiting for {kind} {}, which is being deleted", id.key)))
+    }
+
+    /// Removes the [`notes`] about unwanted children, if there are any. After `ConfirmingParent`, it is called again.
     fn remove_notes(&self, machine: &mut Machine<'_>) -> Result<State, Failure> {
         let notes = unwanted_notes(machine);
-        if machine.run.calls.unfinished_children().is_empty() {
-            warn_of_left_claims(machine, &notes);
-        }
-        // A reconciler that has forgotten one child may have forgotten the Jobs of these notes too.
-        if machine.run.has_incomplete_children() {
+        warn_of_left_claims(machine, &notes);
+        if !may_forget_children(machine) {
             return Ok(State::RemovingNotes);
         }
-        if !notes.is_empty() && self.confirmed_parent(machine)?.is_none() {
-            return Ok(confirm_parent(machine));
+        if notes.is_empty() {
+            forget_unwanted_children(machine, &notes);
+            return Ok(State::RemovingNotes);
+        }
+
+        check_same_kinds(machine)?;
+        if self.parent.is_none() {
+            return Ok(machine.send(Request::GetParent, State::ConfirmingParent));
         }
         forget_unwanted_children(machine, &notes);
-        if notes.is_empty() {
-            return Ok(State::RemovingNotes);
-        }
         let patch = Note::removal(machine.parent, notes.iter().map(String::as_str));
         Ok(machine.send(Request::PatchParent(patch), State::RemovingNotes))
-    }
-
-    /// The proof that the reconciler has worked on current inputs, or `None` before `ConfirmingParent`.
-    fn confirmed_parent(&self, machine: &Machine<'_>) -> Result<Option<ConfirmedParent>, Failure> {
-        // The reconciler may have left out children of a kind that was not installed when it checked.
-        if machine.run.has_other_kinds(machine.caches) {
-            let why = "a kind of children was installed or removed during the reconcile";
-            return Err(Failure::TryAgain(not_pruned(machine, why)));
-        }
-        Ok(self.parent)
-    }
-
-    /// Takes the response to [`confirm_parent`], and fails if the parent on the server differs from the cached one.
-    fn parent_read(&self, machine: &mut Machine<'_>) -> Outcome<ConfirmedParent> {
-        if !machine.parent.is_terminating {
-            return machine.confirmed_parent();
-        }
-        // A cleanup has already read the parent. Its 403 may come from a restarted server whose RBAC has not synced.
-        let may_lack_get = !matches!(machine.run.task(), Task::Cleanup(_));
-        let live = match ready!(machine.stored_parent()) {
-            // A role may lack `get`, and its deletions must still finish.
-            Err(failure) if failure.is_forbidden() && may_lack_get => None,
-            // The finalizer is about to be removed, and the shared fields would then stay for good.
-            Err(_) if self.scope == Scope::SharedFields && is_last_attempt(machine)? => None,
-            result => result?,
-        };
-        Poll::Ready(machine.parent.confirm_deletion(live.as_ref()).ok_or_else(|| machine.parent_changed()))
     }
 }
 
@@ -272,7 +244,7 @@ impl Procedure for Prune {
                     self.write_next(machine)?
                 }
                 State::ConfirmingParent => {
-                    self.parent = Some(ready!(self.parent_read(machine))?);
+                    self.parent = Some(ready!(confirm_parent(machine, self.scope))?);
                     self.write_next(machine)?
                 }
                 State::Deleting { reason } => {
@@ -302,19 +274,14 @@ impl Procedure for Prune {
                 State::RemovingNotes => {
                     ready!(machine.completion())?;
                     machine.run.children.finish_pruning();
-                    let rollout =
-                        if machine.lifecycle().is_deselected() { None } else { AskRollout::end_complete(machine)? };
+                    let rollout = if machine.run.is_deselected() { None } else { AskRollout::end_complete(machine)? };
                     State::TellingRollout(rollout)
                 }
                 State::TellingRollout(rollout) => return rollout.advance(machine).map_ok(drop),
+                State::Done => return Poll::Ready(Ok(())),
             };
         }
     }
-}
-
-/// Reads the parent from the server, since a reconcile of an outdated parent must not remove anything.
-fn confirm_parent(machine: &mut Machine<'_>) -> State {
-    machine.send(Request::GetParent, State::ConfirmingParent)
 }
 
 /// Takes the response to a delete, and returns what remains to be done.
@@ -330,8 +297,4 @@ fn deleted(machine: &mut Machine<'_>, id: &ChildRef, reason: &str) -> Outcome<De
     };
     machine.memory.child(id).memory.forget_object();
     Poll::Ready(Ok(if is_gone { Decision::Done } else { Decision::AwaitDeletion }))
-}
-
-fn not_pruned(machine: &Machine<'_>, why: &str) -> String {
-    format!("no child of {} was deleted, because {why}", machine.parent.key)
 }

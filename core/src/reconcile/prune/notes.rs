@@ -21,6 +21,14 @@ pub(super) fn unwanted_notes(machine: &Machine<'_>) -> BTreeSet<String> {
     names.filter(|name| !wanted.contains(*name)).map(String::from).collect()
 }
 
+/// False if a wanted child could not be applied, or an unwanted one could not be pruned. A reconciler that has
+/// forgotten one child may have forgotten the Jobs of the notes too.
+pub(super) fn may_forget_children(machine: &Machine<'_>) -> bool {
+    let children = &machine.run.children;
+    let has_applied_all = machine.run.calls.unfinished_children().is_empty() && children.terminating().is_empty();
+    has_applied_all && !children.has_leftover()
+}
+
 /// Forgets the last state of each unwanted child, and the copies in memory of the `notes` that are about to be removed.
 pub(super) fn forget_unwanted_children(machine: &mut Machine<'_>, notes: &BTreeSet<String>) {
     let children = &machine.run.children;

@@ -2,20 +2,13 @@
 //!
 //! The reconciler may have left its loop at the failure, so an object that it has not applied may still be wanted. For
 //! example, a cluster-scoped parent has a ConfigMap in each of the namespaces `a`, `b` and `c`. If the apply in `b`
-//! fails, nothing shows whether `c` is no longer wanted or was not reached. The first row that applies decides:
-//!
-//! | The candidate | Is kept as |
-//! |---|---|
-//! | is a child that a failed apply may have been meant to replace | `MayBeReplaced` |
-//! | has the namespace of a child whose apply has failed, or has none and there is such a child | `NearFailure` |
-//! | is any, with `prune_other_namespaces`, or if terminating namespaces are the only failure | not kept |
-//! | has only shared fields, and an apply of shared fields has failed | not kept |
-//! | is any other | `NotReached` |
+//! fails, nothing shows whether `c` is no longer wanted or was not reached.
 
 use super::candidate::{Candidates, Keep, Part};
 use super::retention::namespace_of;
+use crate::controller::End;
 use crate::operator::children::{Retention, is_workload};
-use crate::reconcile::{ChildRef, Machine};
+use crate::reconcile::{ChildRef, Machine, Reconcile};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 
@@ -26,52 +19,70 @@ pub(in crate::reconcile) const NOT_REACHED_ADVICE: &str = "other namespaces were
 /// The namespace in the key of a cluster-scoped object.
 const CLUSTER_SCOPE: &str = "";
 
-/// True if pruning may run although calls have failed. The reconciler has read all inputs and returned complete, and
-/// each failed call is an apply of shared fields, or a cluster-scoped parent's apply of a namespaced child.
+/// True if pruning may run although calls have failed, because each failure is confined to one object or namespace.
 pub(in crate::reconcile) fn is_partial_failure(machine: &Machine<'_>) -> bool {
-    let children = &machine.run.children;
     let is_cluster_parent = machine.parent.key.namespace() == CLUSTER_SCOPE;
-    let is_local = |id: &ChildRef| children.is_shared(id) || (is_cluster_parent && id.key.namespace() != CLUSTER_SCOPE);
-    machine.run.has_ignored_failure() && machine.run.calls.are_unfinished_within(is_local)
+    let is_in_one_namespace = |id: &ChildRef| is_cluster_parent && id.key.namespace() != CLUSTER_SCOPE;
+    let is_confined = |id: &ChildRef| machine.run.children.is_shared(id) || is_in_one_namespace(id);
+    has_ignored_failure(machine.run) && machine.run.calls.are_unfinished_within(is_confined)
 }
 
-/// Keeps the candidates that may still be wanted, because not all children could be applied.
+/// True if the reconciler has read all inputs and returned complete, although a call has failed.
+fn has_ignored_failure(run: &Reconcile) -> bool {
+    let has_returned_complete = run.returned_end().is_some_and(End::is_complete);
+    has_returned_complete && !run.reads.has_failed() && !run.awaits_rollout() && run.calls.first_failure().is_some()
+}
+
+/// Keeps the candidates that may still be wanted, because an apply has failed or a namespace is being deleted.
 pub(super) fn keep_after_failure(machine: &mut Machine<'_>, candidates: &mut Candidates) {
     let children = &machine.run.children;
     let failed = machine.run.calls.unfinished_children();
     if failed.is_empty() && children.terminating().is_empty() {
         return;
     }
-    let replaced = namespaces_with_replacements(machine, candidates);
-    let failed_children = failed.iter().filter(|id| !children.is_shared(id));
-    let mut near_failure: BTreeSet<String> = failed_children.map(|id| id.key.namespace().into()).collect();
-    if !near_failure.is_empty() {
-        // The fields of a cluster-scoped object may be applied for the sake of any namespace.
-        near_failure.insert(CLUSTER_SCOPE.into());
-    }
+    let with_replacements = namespaces_with_replacements(machine, candidates);
+    let near_failure = namespaces_near_failure(machine);
+    // With `prune_other_namespaces`, the reconciler promises to go on after each failure.
     let may_have_stopped = !failed.is_empty() && !machine.rules.policy.prunes_other_namespaces;
     // Two parents that swap shared objects each fail until the other has removed its fields.
     let may_be_swap = failed.iter().any(|id| children.is_shared(id));
 
     for candidate in candidates {
-        let is_child = candidate.part == Part::Child;
-        if is_child && replaced.as_ref().is_none_or(|namespaces| namespaces.contains(candidate.id.key.namespace())) {
+        let may_be_unreached = match candidate.part {
+            Part::Child => may_have_stopped,
+            Part::SharedFields => may_have_stopped && !may_be_swap,
+        };
+        if candidate.part == Part::Child && with_replacements.contains(candidate.id.key.namespace()) {
             candidate.keep(machine, Keep::MayBeReplaced);
         } else if near_failure.contains(namespace_of(machine, &candidate.id)) {
             candidate.keep(machine, Keep::NearFailure);
-        } else if may_have_stopped && (is_child || !may_be_swap) {
+        } else if may_be_unreached {
             candidate.keep(machine, Keep::NotReached);
         }
     }
 }
 
-/// The namespaces whose unwanted children a failed apply may have been meant to replace, or `None` for all of them.
-fn namespaces_with_replacements(machine: &Machine<'_>, candidates: &Candidates) -> Option<BTreeSet<String>> {
+enum Namespaces {
+    All,
+    Only(BTreeSet<String>),
+}
+
+impl Namespaces {
+    fn contains(&self, namespace: &str) -> bool {
+        match self {
+            Namespaces::All => true,
+            Namespaces::Only(names) => names.contains(namespace),
+        }
+    }
+}
+
+/// The namespaces whose unwanted children a failed apply may have been meant to replace.
+fn namespaces_with_replacements(machine: &Machine<'_>, candidates: &Candidates) -> Namespaces {
     let mut namespaces = machine.run.children.terminating().clone();
     namespaces.extend(machine.run.calls.unfinished_children().iter().map(|id| namespace_of(machine, id).into()));
-    // A cluster-scoped object may refer to a child in any namespace.
+    // A cluster-scoped object that has failed may refer to a child in any namespace.
     if namespaces.contains(CLUSTER_SCOPE) {
-        return None;
+        return Namespaces::All;
     }
     namespaces.insert(machine.parent.key.namespace().into());
     // An unwanted workload or unwanted data may be moving to the namespace of the failure, with all that is beside it.
@@ -81,5 +92,16 @@ fn namespaces_with_replacements(machine: &Machine<'_>, candidates: &Candidates) 
             namespaces.insert(namespace_of(machine, &child.id).into());
         }
     }
-    Some(namespaces)
+    Namespaces::Only(namespaces)
+}
+
+/// The namespaces in which the apply of a child has failed. A failed apply of shared fields does not count.
+fn namespaces_near_failure(machine: &Machine<'_>) -> BTreeSet<String> {
+    let failed = machine.run.calls.unfinished_children().iter().filter(|id| !machine.run.children.is_shared(id));
+    let mut namespaces: BTreeSet<String> = failed.map(|id| id.key.namespace().into()).collect();
+    if !namespaces.is_empty() {
+        // The fields of a cluster-scoped object may be applied for the sake of any namespace.
+        namespaces.insert(CLUSTER_SCOPE.into());
+    }
+    namespaces
 }

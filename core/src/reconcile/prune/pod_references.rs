@@ -1,20 +1,14 @@
 //! [`KeepPodReferences`]: keeps the configuration that a Pod needs to start again, although no template names it.
 //!
 //! Pods are listed because a ReplicaSet does not update its own, and because admission adds references, such as the
-//! `imagePullSecrets` of a ServiceAccount. A workload is *held back* if it may still start Pods from an earlier
-//! template, as a StatefulSet with a partition does. Only its Pods show what that template names.
-//!
-//! | The workload | Its Pods | The configuration is kept as |
-//! |---|---|---|
-//! | is not held back | one that is neither ended nor being deleted requires it | `UsedByPod` |
-//! | is held back | any one mentions it, even as optional | `UsedByPod` |
-//! | is held back | do not show each earlier template, or may not be listed | `PodsUnknown` |
+//! `imagePullSecrets` of a ServiceAccount.
 //!
 //! `UsedByPod` is an ordinary stage of an update, so it does not make the parent unready. The Pod's replacement changes
 //! the status of its workload, which runs the parent again.
 
 use super::candidate::{Candidates, Decision, Keep, PruneCandidate};
 use super::retention::{may_use, wanted_workloads};
+use crate::object::Resource;
 use crate::operator::children::{is_built_in_group, mentions, requires};
 use crate::operator::json::hash;
 use crate::operator::pods::Workload;
@@ -32,7 +26,8 @@ use serde_json::Value;
 #[derive(Default)]
 pub(super) struct KeepPodReferences {
     lists: Reads<PodList>,
-    /// A hash of the workloads' versions. While it stays the same, a Pod that has needed a candidate still does.
+    /// A hash of the workloads' resource versions. It is remembered with each candidate that a Pod needs, so that later
+    /// reconciles keep that candidate without a list, until a workload changes.
     versions: u64,
 }
 
@@ -50,26 +45,19 @@ impl KeepPodReferences {
         }
         let mut lists = Vec::new();
         let mut versions: u64 = 0;
-        for child in wanted_workloads(machine) {
-            let resource = machine.caches.resource(&child.id);
-            let is_affected = candidates.iter().any(|candidate| is_at_risk_for(machine, &child.id, candidate));
-            if !is_built_in_group(&resource.group) || child.is_planned || !is_affected {
-                continue;
-            }
+        for child in possible_users(machine, candidates) {
             let object = child.object()?;
-            let workload = Workload { kind: &resource.kind, object: &object };
+            let workload = Workload { kind: &machine.caches.resource(&child.id).kind, object: &object };
             // A sum, because a workload that was applied twice would cancel itself out of an XOR.
             versions = versions.wrapping_add(hash(&metadata(&object).resource_version().into()));
-            // A plan replaces no Pod, so the current Pods count only if the workload is held back.
+            // A plan replaces no Pod, so the current Pods count only if a real run would leave them too.
             if !machine.run.is_plan() || workload.may_use_earlier_template() {
                 lists.extend(workload.selector().map(|selector| PodList { workload: Arc::clone(&child), selector }));
             }
         }
 
-        for candidate in candidates {
-            // While no workload has changed, the earlier finding holds. A candidate that is kept retains its reason.
-            let is_kept = matches!(candidate.decision, Decision::Keep(_));
-            if !is_kept && machine.memory.child(&candidate.id).needed_at == Some(versions) {
+        for candidate in candidates.iter_mut().filter(|candidate| !matches!(candidate.decision, Decision::Keep(_))) {
+            if machine.memory.child(&candidate.id).used_by_pod_at == Some(versions) {
                 candidate.keep(machine, Keep::UsedByPod);
             }
         }
@@ -99,7 +87,6 @@ impl KeepPodReferences {
         let caches = machine.caches;
         let object = child.object()?;
         let workload = Workload { kind: &caches.resource(&child.id).kind, object: &object };
-        let is_held_back = workload.may_use_earlier_template();
         let may_list_pods = pods.is_some();
         let pods = pods.unwrap_or_default();
 
@@ -107,21 +94,34 @@ impl KeepPodReferences {
             if !is_at_risk_for(machine, &child.id, candidate) {
                 continue;
             }
-            let resource = caches.resource(&candidate.id);
-            let name = candidate.id.key.name();
-            let is_needed = match is_held_back {
-                true => pods.iter().any(|pod| mentions(pod, resource, name)),
-                false => pods.iter().any(|pod| may_restart(PodView(pod)) && requires(pod, resource, name)),
-            };
-            if is_needed {
-                machine.memory.child(&candidate.id).needed_at = Some(self.versions);
+            if is_needed(workload, pods, caches.resource(&candidate.id), candidate.id.key.name()) {
+                machine.memory.child(&candidate.id).used_by_pod_at = Some(self.versions);
                 candidate.keep(machine, Keep::UsedByPod);
-            } else if is_held_back && !workload.shows_earlier_templates(pods) {
+            } else if workload.may_use_earlier_template() && !workload.shows_earlier_templates(pods) {
                 candidate.keep(machine, Keep::PodsUnknown { workload: child.id.clone(), may_list_pods });
             }
         }
         Ok(())
     }
+}
+
+/// The wanted workloads of built-in kinds whose Pods could refer to configuration that is about to be deleted.
+fn possible_users(machine: &Machine<'_>, candidates: &Candidates) -> Vec<Arc<ChildState>> {
+    let mut workloads = wanted_workloads(machine);
+    workloads.retain(|child| is_built_in_group(&machine.caches.resource(&child.id).group) && !child.is_planned);
+    workloads.retain(|child| candidates.iter().any(|candidate| is_at_risk_for(machine, &child.id, candidate)));
+    workloads
+}
+
+/// True if one of the `pods` of `workload`, or its replacement, needs the object of this `resource` and `name`.
+fn is_needed(workload: Workload<'_>, pods: &[Value], resource: &Resource, name: &str) -> bool {
+    // A StatefulSet with a partition, for example, starts Pods from an earlier template, which only its Pods show.
+    // So each Pod counts, and so does an optional reference.
+    if workload.may_use_earlier_template() {
+        return pods.iter().any(|pod| mentions(pod, resource, name));
+    }
+    let may_restart = |pod: PodView<'_>| !pod.is_terminating() && !pod.has_ended();
+    pods.iter().any(|pod| may_restart(PodView(pod)) && requires(pod, resource, name))
 }
 
 /// True if `candidate` is configuration that is about to be deleted.
@@ -132,8 +132,4 @@ fn is_at_risk(machine: &Machine<'_>, candidate: &PruneCandidate) -> bool {
 /// The same, and the Pods of `workload` could refer to it.
 fn is_at_risk_for(machine: &Machine<'_>, workload: &ChildRef, candidate: &PruneCandidate) -> bool {
     is_at_risk(machine, candidate) && may_use(machine, workload, &candidate.id)
-}
-
-fn may_restart(pod: PodView<'_>) -> bool {
-    !pod.is_terminating() && !pod.has_ended()
 }

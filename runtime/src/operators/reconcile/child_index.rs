@@ -25,17 +25,13 @@ use std::any::Any;
 /// Shared by all controllers and shards that manage the informer's kind.
 const OWNER_INDEX: &str = "informer:controller-uid";
 
-/// The queries of a kind of children that are compiled for each object type.
+/// The queries of a kind of children that are compiled for each object type. The core's `ChildCache` documents those
+/// of the same name.
 pub(super) trait Objects: Send + Sync {
-    /// The last state of an object that has decoded.
     fn get(&self, key: &Key) -> Option<Box<dyn Cached>>;
-    /// The objects that this parent controls, except those of other field managers.
     fn children(&self, parent_uid: &str, manager: &str) -> Result<Vec<KeyAndObject>, Error>;
-    /// The children of this field manager that have no owner, and look like those of `parent`.
     fn orphans(&self, parent: &Key, manager: &str) -> Result<Vec<KeyAndObject>, Error>;
-    /// The objects of `parent` that are not wanted, except those whose metadata shows that pruning leaves them.
     fn unwanted(&self, parent: &Parent, is_wanted: &dyn Fn(&Key) -> bool) -> Result<Vec<Unwanted>, Error>;
-    /// The objects that have shared fields of this field manager.
     fn shared(&self, manager: &str) -> Result<Vec<Key>, Error>;
     /// The uids that the kept children in this namespace name without saying where to find them.
     fn unlocated_parents(&self, namespace: &str) -> Result<Vec<String>, Error>;

@@ -10,6 +10,7 @@ pub(crate) mod details;
 pub(crate) mod fleet;
 mod former_parents;
 pub(crate) mod host;
+mod key_record;
 pub(crate) mod kinds;
 mod notices;
 pub(crate) mod pace;

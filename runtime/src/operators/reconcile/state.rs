@@ -1,17 +1,12 @@
 //! [`OperatorState`]: what a controller keeps for its children, tracked reads and status.
-//!
-//! | Kept | Until |
-//! |---|---|
-//! | a [`KeyRecord`] for each key | its object is deleted, or the Lease is lost |
-//! | what each key has read | a later run replaces it, or its object is deleted |
-//! | [`FormerParents`] | a run ends [`FORMER_PARENTS_LIFETIME`] after the last list |
 
 use super::fleet::Fleet;
+use super::former_parents::FormerParents;
 use super::host::Host;
+use super::key_record::{KeyRecord, RunRecord};
 use super::kinds::ChildKind;
 use super::pace::DiagnosisPace;
 use super::read_source::ReadSource;
-use super::run::ActiveRun;
 use super::tracker::Owner;
 use crate::error::Error;
 use crate::informer::AnyCache;
@@ -20,22 +15,13 @@ use crate::sync::{Arc, Mutex, OnceLock, Weak};
 use informer_core::__private::controller::{Dependencies, Query};
 use informer_core::__private::needs::Permission;
 use informer_core::__private::readiness::ReadinessRule;
-use informer_core::__private::reconcile::SharedPace;
 use informer_core::__private::reconcile::{
-    Caches, ChildCache, ChildRef, ClaimCache, FleetCache, Limitation, ParentMemory, Rules,
+    Caches, ChildCache, ChildRef, ClaimCache, FleetCache, Limitation, ParentMemory, Rules, SharedPace,
 };
 use informer_core::controller::{Finished, Verdict};
-use informer_core::time::{Duration, Time};
 use informer_core::{Key, Resource};
 use std::any::Any;
-use std::collections::{BTreeSet, HashMap, VecDeque};
-
-/// These two bound what the status page shows of one key.
-const MAX_RUNS: usize = 8;
-const MAX_ERROR_CHARS: usize = 300;
-
-/// What is known about former parents stays true, so this only frees its memory.
-const FORMER_PARENTS_LIFETIME: Duration = Duration::from_secs(600);
+use std::collections::{BTreeSet, HashMap};
 
 /// Present in a controller that has a field manager, children or tracked reads, or is shown on a status page.
 pub(crate) struct OperatorState {
@@ -70,43 +56,6 @@ pub(crate) struct OperatorState {
     pub(crate) parent_health: Option<super::parent_health::ParentHealth>,
 }
 
-/// What is kept for one key, until its object is deleted or the Lease is lost.
-#[derive(Default)]
-pub(crate) struct KeyRecord {
-    memory: Option<Arc<Mutex<ParentMemory>>>,
-    /// The reconcile that the library has begun, and has yet to conclude.
-    pub(crate) active: Option<ActiveRun>,
-    /// The latest runs, with the newest first.
-    pub(super) runs: VecDeque<RunRecord>,
-    pub(super) refused: Option<Box<RefusedRequests>>,
-}
-
-/// The requests of one key that have got a 401 or 403, without the names of objects.
-#[derive(Default)]
-pub(super) struct RefusedRequests {
-    /// Those of the running reconcile.
-    pub(super) current: BTreeSet<Permission>,
-    /// Those of the last one that has ended.
-    pub(super) last: BTreeSet<Permission>,
-}
-
-/// One run, as the status page shows it.
-#[cfg_attr(not(feature = "http-server"), allow(dead_code))]
-pub(super) struct RunRecord {
-    pub(super) at: Time,
-    pub(super) duration: Duration,
-    pub(super) trigger: u16,
-    pub(super) error: Option<Box<str>>,
-}
-
-/// What lists have shown about the parents that kept children name.
-#[derive(Default)]
-pub(crate) struct FormerParents {
-    /// The key of each parent, or `None` if it is gone, by the namespace of the children and the parent's uid.
-    pub(super) answers: HashMap<(String, String), Option<Key>>,
-    pub(super) listed: Time,
-}
-
 impl OperatorState {
     /// Connects the state to its controller, before the first reconcile. A later rule for a resource replaces an
     /// earlier one.
@@ -130,16 +79,16 @@ impl OperatorState {
 
     /// The memory of a parent, which is created if there is none.
     pub(crate) fn memory(&self, key: &Key) -> Arc<Mutex<ParentMemory>> {
-        Arc::clone(self.records.lock().entry(key.clone()).or_default().memory.get_or_insert_default())
+        self.records.lock().entry(key.clone()).or_default().memory()
     }
 
     /// `None` for a key about which the machine has taken no step.
     pub(crate) fn known_memory(&self, key: &Key) -> Option<Arc<Mutex<ParentMemory>>> {
-        self.records.lock().get(key)?.memory.clone()
+        self.records.lock().get(key)?.known_memory()
     }
 
     pub(super) fn memories(&self) -> Vec<(Key, Arc<Mutex<ParentMemory>>)> {
-        self.records.lock().iter().filter_map(|(key, record)| Some((key.clone(), record.memory.clone()?))).collect()
+        self.records.lock().iter().filter_map(|(key, record)| Some((key.clone(), record.known_memory()?))).collect()
     }
 
     /// Records that a request in the reconcile of `key` has got a 401 or 403.
@@ -157,7 +106,7 @@ impl OperatorState {
         self.remove_reads(key, |dependencies| dependencies.finish(key, succeeded));
     }
 
-    /// Calls `remove` with the dependencies on each source, under their lock.
+    /// Lets `remove` drop what `key` has read or watched. It is called for each informer, under that one's lock.
     fn remove_reads(&self, key: &Key, remove: impl Fn(&mut Dependencies)) {
         for source in &self.reads {
             source.remove_reads(key, &remove);
@@ -188,34 +137,21 @@ impl OperatorState {
     /// Records the end of a run, and frees what is no longer needed. `is_reconcile` is false for a follow-up.
     pub(crate) fn finished(&self, finished: &Finished, trigger: u16, is_reconcile: bool) {
         if self.records_runs {
-            self.record_run(finished, trigger);
+            let run = RunRecord::of(finished, trigger);
+            self.records.lock().entry(finished.key.clone()).or_default().add_run(run);
         }
         if self.field_manager.is_some() && is_reconcile {
             let is_cached = |child: &ChildRef| self.kinds[child.kind].cache.has_object(&child.key, None);
             self.memory(&finished.key).lock().finished(&finished.verdict, is_cached);
         }
-        self.expire_former_parents(finished.at);
+        self.former_parents.lock().expire(finished.at);
         self.forget_if_deleted(&finished.key);
     }
 
-    fn record_run(&self, finished: &Finished, trigger: u16) {
-        let has_failed = !matches!(finished.verdict, Verdict::Done | Verdict::RequeueAfter(_));
-        let error = has_failed.then(|| finished.to_string().chars().take(MAX_ERROR_CHARS).collect());
-        let mut records = self.records.lock();
-        let runs = &mut records.entry(finished.key.clone()).or_default().runs;
-        runs.truncate(MAX_RUNS - 1);
-        runs.push_front(RunRecord { at: finished.at, duration: finished.duration, trigger, error });
-    }
-
-    fn expire_former_parents(&self, now: Time) {
-        let mut former_parents = self.former_parents.lock();
-        if now.since(former_parents.listed) > FORMER_PARENTS_LIFETIME {
-            former_parents.answers = HashMap::new();
-        }
-    }
-
-    /// Keeps the last state of a deleted child of `parent`. `object` is an `Obj` from the informer of the kind
-    /// `resource`. `may_exist` is true for an event like that of an object which has only stopped passing a filter.
+    /// Keeps the last state of a deleted child of `parent`. `object` is an `Obj` of `resource`.
+    ///
+    /// An informer also reports a deletion if an object stops passing its filter. `may_exist` is true if the event
+    /// could be one of those. The child's next apply then reads it from the server.
     pub(crate) fn child_deleted(
         &self,
         parent: &Key,
@@ -227,7 +163,6 @@ impl OperatorState {
         for (index, kind) in self.kinds.iter().enumerate().filter(|(_, kind)| kind.resource == *resource) {
             if let Some(object) = kind.objects.as_cached(object).filter(|_| kind.covers(child.namespace())) {
                 let id = ChildRef { kind: index, key: child.clone() };
-                // A child that may only be hidden by the filter is not taken for deleted: its next apply reads it.
                 if may_exist && kind.is_filtered() {
                     self.memory(parent).lock().child_left_out(&id);
                 } else {

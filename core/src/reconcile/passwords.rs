@@ -1,0 +1,86 @@
+//! Finds a generated Secret that may not open the data of a StatefulSet.
+//!
+//! A database that was initialized with one password does not accept another. For example, a release renames the
+//! create-only Secret `password` to `credentials`, which gets a new value. The annotation [`GENERATED`] of
+//! `credentials` then records when it was made, and that `password` is its *predecessor*.
+
+use super::caches::{ChildRef, ChildState};
+use super::machine::Machine;
+use super::volumes::{Set, Volumes, latest_child, protecting_cache, watches_claims};
+use crate::object::{Key, Resource};
+use crate::operator::Readiness;
+use crate::operator::children::requires;
+use crate::operator::view::metadata;
+use crate::operator::volumes::{GENERATED, Generated, NewSecret, SECRET_FIELDS};
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde_json::Value;
+
+const SECRETS: Resource = Resource::namespaced("", "v1", "secrets", "Secret");
+
+/// Adds [`GENERATED`] to the body that creates a Secret. `is_renewal` is true if the parent has had one of that name.
+pub(super) fn annotate_generated_secret(
+    machine: &Machine<'_>,
+    parent_created: u64,
+    is_renewal: bool,
+    secret: &mut Value,
+) {
+    if !watches_claims(machine) {
+        return;
+    }
+    let mut predecessors = used_secrets(machine);
+    predecessors.retain(|name| !metadata(secret).has_name(name));
+    if is_renewal {
+        predecessors.insert(0, metadata(secret).name().into());
+    }
+    let generated = Generated { at: machine.clocks.unix.as_secs(), parent_created, predecessors };
+    secret["metadata"]["annotations"][GENERATED] = generated.text().into();
+}
+
+/// The names of the generated Secrets that a StatefulSet may have used until this reconcile.
+fn used_secrets(machine: &Machine<'_>) -> Vec<String> {
+    let volumes = Volumes::of(machine);
+    let children = &machine.run.children;
+    // A StatefulSet that was applied first no longer shows what it required, so any unwanted Secret counts then.
+    let is_changed_set = |child: &ChildState| child.was_changed && protecting_cache(machine, &child.id).is_some();
+    let has_changed_set = children.applied().iter().any(|child| is_changed_set(child));
+    let is_unwanted = |name: &str| children.wanted().all(|id| id.key.name() != name);
+    let was_used = |name: &&str| is_required(&volumes, name) || (has_changed_set && is_unwanted(name));
+    machine.memory.created.secrets().filter(was_used).map(String::from).collect()
+}
+
+/// The most serious finding about a generated Secret. Each is compared with the oldest claim of its StatefulSet.
+pub(super) fn find_new_secret(machine: &Machine<'_>, volumes: &Volumes) -> Option<(NewSecret, Readiness)> {
+    let mut findings = Vec::new();
+    for set in &volumes.sets {
+        let Some((oldest, claim)) = set.claims.iter().min_by_key(|(_, claim)| claim.created) else { continue };
+        let secrets = generated_secrets(machine, set);
+        for secret in &secrets {
+            if let Some(why) = NewSecret::judge(secret, claim, &secrets, |name| is_required(volumes, name)) {
+                let finding = why.describe(&set.key, metadata(secret).name(), &oldest.key);
+                findings.push((why, finding));
+            }
+        }
+    }
+    findings.into_iter().min_by(|(one, _), (other, _)| one.cmp(other))
+}
+
+/// The finding about a password that has replaced another. Unlike the others, it can be the fault of a release.
+pub(super) fn find_replaced_password(machine: &Machine<'_>) -> Option<Readiness> {
+    let (why, finding) = find_new_secret(machine, &Volumes::of(machine))?;
+    matches!(why, NewSecret::Replaces(_)).then_some(finding)
+}
+
+/// The create-only Secrets that `set` requires.
+fn generated_secrets(machine: &Machine<'_>, set: &Set) -> Vec<Value> {
+    let read = |name: &str| {
+        let key = Key::new(set.key.namespace(), name);
+        let mut kinds = machine.caches.kinds().filter(|(_, cache)| *cache.resource() == SECRETS);
+        kinds.find_map(|(kind, _)| latest_child(machine, &ChildRef { kind, key: key.clone() }, SECRET_FIELDS))
+    };
+    machine.memory.created.secrets().filter(|name| requires(&set.object, &SECRETS, name)).filter_map(read).collect()
+}
+
+fn is_required(volumes: &Volumes, secret: &str) -> bool {
+    volumes.sets.iter().any(|set| requires(&set.object, &SECRETS, secret))
+}

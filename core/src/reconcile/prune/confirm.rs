@@ -1,0 +1,41 @@
+//! The checks before pruning removes anything. A reconciler that has seen outdated inputs may have left out a child.
+
+use super::Scope;
+use crate::operator::children::ConfirmedParent;
+use crate::reconcile::cleanup::is_last_attempt;
+use crate::reconcile::machine::Outcome;
+use crate::reconcile::task::Task;
+use crate::reconcile::{Failure, Machine};
+use alloc::format;
+use alloc::string::String;
+use core::task::{Poll, ready};
+
+/// Fails if the installed kinds have changed. The reconciler may have left out the children of a kind that was absent.
+pub(super) fn check_same_kinds(machine: &Machine<'_>) -> Result<(), Failure> {
+    if machine.run.has_other_kinds(machine.caches) {
+        let why = "a kind of children was installed or removed during the reconcile";
+        return Err(Failure::TryAgain(not_pruned(machine, why)));
+    }
+    Ok(())
+}
+
+/// Takes the response to `GetParent`, and fails if the parent on the server differs from the cached one.
+pub(super) fn confirm_parent(machine: &mut Machine<'_>, scope: Scope) -> Outcome<ConfirmedParent> {
+    if !machine.parent.is_terminating {
+        return machine.confirmed_parent();
+    }
+    let is_cleanup = matches!(machine.run.task(), Task::Cleanup(_));
+    let live = match ready!(machine.stored_parent()) {
+        // A role may lack `get`, and its deletions must still finish. But a cleanup has read the parent before, so its
+        // 403 may come from a restarted server whose RBAC has not synced.
+        Err(failure) if failure.is_forbidden() && !is_cleanup => None,
+        // The finalizer is about to be removed, and the shared fields would then stay for good.
+        Err(_) if scope == Scope::SharedFields && is_last_attempt(machine)? => None,
+        result => result?,
+    };
+    Poll::Ready(machine.parent.confirm_deletion(live.as_ref()).ok_or_else(|| machine.parent_changed()))
+}
+
+pub(super) fn not_pruned(machine: &Machine<'_>, why: &str) -> String {
+    format!("no child of {} was deleted, because {why}", machine.parent.key)
+}

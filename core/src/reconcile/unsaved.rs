@@ -1,0 +1,144 @@
+//! Carries the status fields that one run could not write over to the next.
+//!
+//! For example, a reconciler creates a bucket and reports its id, but the write of the status fails. The next run
+//! writes the id before it calls the reconciler, which would otherwise create a second bucket.
+
+use super::caches::Cached;
+use super::failure::{ErrorClass, Failure};
+use super::io::Notice;
+use super::machine::{Machine, Outcome, Procedure};
+use super::report::WriteReport;
+use super::task::Task;
+use crate::operator::children::Parent;
+use crate::operator::status::StatusReport;
+use alloc::boxed::Box;
+use alloc::string::String;
+use core::task::{Poll, ready};
+use serde_json::Value;
+
+/// Status fields that a run has reported but could not write, with the parent as that run saw it.
+pub(super) struct UnsavedReport {
+    report: StatusReport,
+    history: SaveHistory,
+    parent_uid: String,
+    generation: Option<i64>,
+    was_terminating: bool,
+}
+
+impl UnsavedReport {
+    pub(super) fn is_of(&self, parent: &Parent) -> bool {
+        self.parent_uid == parent.reference.uid
+    }
+}
+
+/// What the attempts to write a report have shown.
+#[derive(Clone, Copy, Default)]
+pub(super) struct SaveHistory {
+    /// The server has rejected the fields, and accepted a status without them.
+    is_invalid: bool,
+    /// The parent's spec was edited, or its deletion has begun, since the first run that could not write its fields.
+    predates_edit: bool,
+}
+
+impl SaveHistory {
+    /// Records that the server has rejected the reported fields, and accepted a status without them.
+    pub(super) fn report_refused(&mut self) {
+        self.is_invalid = true;
+    }
+}
+
+impl Machine<'_> {
+    /// Keeps the fields that were reported but not written, for the next run. Call it however this one has ended.
+    pub fn keep_unsaved_report(mut self) {
+        let report = self.run.take_report();
+        if !report.has_unsaved_fields() || matches!(self.run.task(), Task::Nothing) {
+            return;
+        }
+        // The log is the only record of them if this process ends.
+        let mut fields = Value::Null;
+        report.restore_unsaved(&mut fields);
+        self.notify(Notice::Unsaved(fields));
+        self.memory.status.keep_unsaved(UnsavedReport {
+            report,
+            history: self.run.save_history,
+            parent_uid: self.parent.reference.uid.clone(),
+            generation: self.parent.generation,
+            was_terminating: self.parent.is_terminating,
+        });
+    }
+}
+
+/// Writes an [`UnsavedReport`]. Its failure ends the run before the user's function, whose work nothing would record.
+pub(super) struct SaveEarlierReport<'a> {
+    write: Box<WriteReport<'a>>,
+    unsaved: Box<UnsavedReport>,
+}
+
+/// Where the fields are when the user's function is called.
+pub(super) enum Saved {
+    OnServer,
+    /// The function still sees them in its parent.
+    InMemory,
+    /// The reconciler is called without them.
+    Nowhere,
+}
+
+impl<'a> SaveEarlierReport<'a> {
+    /// Returns `None` if the parent has all fields that earlier runs have reported.
+    pub(super) fn start(machine: &mut Machine<'_>, cached: &'a dyn Cached) -> Result<Option<Self>, Failure> {
+        let parent = machine.parent;
+        let Some(mut unsaved) = machine.memory.status.take_unsaved(parent) else { return Ok(None) };
+        unsaved.report.rebase(&cached.to_json()?["status"]);
+        if !unsaved.report.has_unsaved_fields() {
+            return Ok(None);
+        }
+        let is_newly_deleted = parent.is_terminating && !unsaved.was_terminating;
+        unsaved.history.predates_edit |= is_newly_deleted || unsaved.generation != parent.generation;
+        machine.run.save_history.predates_edit = unsaved.history.predates_edit;
+        machine.run.resume_report(unsaved.report.clone());
+        Ok(Some(SaveEarlierReport { write: WriteReport::new(cached, unsaved.report.clone(), None), unsaved }))
+    }
+
+    /// Decides whether the run can go on although the fields still cannot be written.
+    fn after_failure(&self, machine: &Machine<'_>, failure: Failure) -> Result<Saved, Failure> {
+        let parent = machine.parent;
+        let history = self.unsaved.history;
+        let has_cleanup = parent.is_terminating && machine.rules.policy.finalizers().next().is_some();
+        if has_cleanup && history.predates_edit {
+            // The deletion must not wait for the reconciler's fields. If only the cleanup's own fields are unsaved,
+            // they are written first, because it may rely on them, as on the name of a last backup.
+            return Ok(Saved::InMemory);
+        }
+        if !failure.is(ErrorClass::Rejected) {
+            return Err(failure);
+        }
+        if history.is_invalid {
+            // After an edit, the reconciler may report other values.
+            let is_edited = self.unsaved.generation != parent.generation && !parent.is_terminating;
+            return Ok(if is_edited { Saved::Nowhere } else { Saved::InMemory });
+        }
+        // If the CRD requires a field, a status without the fields is rejected too, so they may still be invalid. Only
+        // the reconciler can replace them, after an edit. But no edit cures a missing permission.
+        if history.predates_edit && !failure.is_forbidden() { Ok(Saved::InMemory) } else { Err(failure) }
+    }
+}
+
+impl Procedure for SaveEarlierReport<'_> {
+    type Output = Saved;
+
+    fn advance(&mut self, machine: &mut Machine<'_>) -> Outcome<Saved> {
+        let saved = match ready!(self.write.advance(machine)) {
+            Ok(_) => Saved::OnServer,
+            Err(failure) => self.after_failure(machine, failure)?,
+        };
+        match saved {
+            Saved::OnServer => machine.run.save_history.predates_edit = false,
+            Saved::InMemory => {}
+            Saved::Nowhere => {
+                drop(machine.run.take_report());
+                machine.run.save_history.predates_edit = false;
+            }
+        }
+        Poll::Ready(Ok(saved))
+    }
+}

@@ -110,14 +110,14 @@ impl Reconcile {
 
     /// Records an object that any tracked read has returned, since a change of it explains new contents of a child.
     /// A child does not count, because its own writes change it.
-    pub fn input_read(&mut self, memory: &ParentMemory, key: KeyRef<'_>, version: &str) {
+    pub fn hash_read(&mut self, memory: &ParentMemory, key: KeyRef<'_>, version: &str) {
         if !memory.has_child(key) {
             self.reads.add_to_hash(version);
         }
     }
 
     /// Records for the rollout that the reconciler reads this [version](super::input_version) of an object by name.
-    pub fn read_input(&mut self, resource: &Resource, key: &Key, version: String) {
+    pub fn record_named_read(&mut self, resource: &Resource, key: &Key, version: String) {
         self.reads.add_named(resource, key, version);
     }
 

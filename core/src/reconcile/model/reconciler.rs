@@ -247,9 +247,9 @@ fn read_secret(cx: &Session<'_>, key: &Key) -> Result<Value, Failure> {
     let informers = &*cx.run.informers;
     let version = informers.watch_input(&cx.parent.key, "secrets", key).unwrap();
     let mut reconcile = cx.run.reconcile.borrow_mut();
-    reconcile.input_read(&cx.run.memory.borrow(), key.borrowed(), &version);
+    reconcile.hash_read(&cx.run.memory.borrow(), key.borrowed(), &version);
     if informers.fleet().is_some() {
-        reconcile.read_input(&Kind::Secret.resource(), key, version);
+        reconcile.record_named_read(&Kind::Secret.resource(), key, version);
     }
     informers.cache(Kind::Secret).object(key).ok_or_else(|| Failure::Refused("its Secret is missing".into()))?.to_json()
 }

@@ -88,7 +88,7 @@ impl<T> Context<T> {
         let mut run = scope.run.machine.lock();
         let memory = memory.lock();
         for object in objects {
-            run.input_read(&memory, object.key(), object.version().as_str());
+            run.hash_read(&memory, object.key(), object.version().as_str());
         }
     }
 
@@ -137,7 +137,7 @@ impl<T> Context<T> {
             && state.as_ref().is_some_and(|state| state.fleet.is_some())
             && let Some(version) = (source.input_version)(key)
         {
-            scope.run.machine.lock().read_input(&source.cache.scope().resource, key, version);
+            scope.run.machine.lock().record_named_read(&source.cache.scope().resource, key, version);
         }
 
         // An optional resource can be installed or removed during the read.

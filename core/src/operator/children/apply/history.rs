@@ -160,8 +160,16 @@ impl<'a> ChildHistory<'a> {
         if self.noted_values.as_ref() == Some(values) { None } else { desired.carrying_note(values) }
     }
 
-    /// The child is about to be deleted and created again. The parent has its `values_note`, and notes no success.
+    /// True if the parent notes values, although the child has none to carry over. Call it after the child was read.
+    pub(super) fn has_outdated_values(&self) -> bool {
+        self.noted_values.is_some() && self.memory.carried.is_none()
+    }
+
+    /// The child is about to be deleted and created again. The parent has its `values_note`, and no other note.
     pub(super) fn begin_recreation(&mut self, desired: &Desired) {
+        if self.has_outdated_values() {
+            self.noted_values = None;
+        }
         if let Some(Note::Released(values)) = self.values_note(desired) {
             self.noted_values = Some(values);
         }

@@ -3,8 +3,8 @@
 //! 1. If its Pods are orphaned, the new object must select them all.
 //! 2. The new object must pass a dry run.
 //! 3. The server must have the parent as the reconciler saw it.
-//! 4. The parent's note gets the child's released values, or loses the success of a Job.
-//! 5. The child is deleted, provided that it has not changed since the diagnosis.
+//! 4. The parent's note gets the child's released values, or loses outdated ones or the success of a Job.
+//! 5. The child is deleted, provided that it has not changed since it was last read.
 
 use super::history::SuccessNote;
 use super::state::{PlanState, RecreateState};
@@ -69,7 +69,7 @@ impl Apply<'_> {
         let has_succeeded = self.history.success_note() == SuccessNote::Present || self.success_in(parent).is_some();
         let patch = match self.history.values_note(&self.desired) {
             Some(note) => self.note_patch(&note),
-            None if has_succeeded => self.note_removal(),
+            None if has_succeeded || self.history.has_outdated_values() => self.note_removal(),
             None => return self.delete(deletion),
         };
         self.send(State::Recreate(RecreateState::UpdatingNote(deletion)), ApplyRequest::PatchParent(patch))

@@ -388,6 +388,30 @@ fn released_values_survive_a_crash_at_any_point_of_a_recreation() {
 }
 
 #[test]
+fn noted_values_do_not_override_a_later_change_to_the_stated_value() {
+    for (crash_after, replicas) in (0..16).flat_map(|crash_after| [(crash_after, 4), (crash_after, 5)]) {
+        let mut server = stateful_sets();
+        let set = |server: &Server, name: &str| {
+            server.child(json!({"spec": {"serviceName": name, "replicas": 5}})).recreate().release("/spec/replicas")
+        };
+        server.apply(set(&server, "a")).unwrap();
+        server.edit(json!({"spec": {"replicas": 2}}));
+        server.crash_after = Some(crash_after);
+        let has_crashed = server.apply(set(&server, "b")).is_err();
+        assert!(has_crashed || crash_after > 10);
+        if server.child["spec"]["serviceName"] != "a" {
+            continue;
+        }
+
+        server.crash_after = None;
+        server.edit(json!({"spec": {"replicas": replicas}}));
+        server.apply(set(&server, "b")).unwrap();
+        assert_eq!(server.child["spec"], json!({"serviceName": "b", "replicas": replicas}), "{crash_after}");
+        assert!(server.parent["metadata"]["annotations"].as_object().is_none_or(|notes| notes.is_empty()));
+    }
+}
+
+#[test]
 fn orphaning_needs_a_selector_that_matches_every_pod() {
     let exists =
         |key: &str| json!({"matchLabels": {"app": "db"}, "matchExpressions": [{"key": key, "operator": "Exists"}]});

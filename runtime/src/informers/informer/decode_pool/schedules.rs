@@ -3,7 +3,7 @@
 //!
 //! Each `detects_*` test plants a bug, and asserts that shuttle finds it as a failed assertion or a deadlock.
 
-use super::tests::{list, widgets};
+use super::tests::{heavy_list, list, widgets};
 use super::{DecodePool, Lives};
 use crate::schedules::{assert_finds_bug, check_small_sample};
 use crate::sync::Arc;
@@ -66,6 +66,26 @@ fn a_close_during_a_batch_loses_nothing_and_ends_every_thread() {
         closer.join().unwrap();
         wait_for_exit(&pool.wait_group);
         assert_eq!(pool.state.lock().workers.len(), 0);
+    });
+}
+
+#[test]
+fn small_batches_of_heavy_caches_survive_a_close() {
+    fn read_small_batches(pool: &Arc<DecodePool>) {
+        for _ in 0..2 {
+            assert_eq!(heavy_list(1, &Codec::<DynamicObject>::new(widgets()), pool).len(), 1);
+        }
+    }
+    check_small_sample(|| {
+        let pool = Arc::new(DecodePool::for_tasks(2, Arc::default()));
+        let other = Arc::clone(&pool);
+        let other = spawn(move || {
+            read_small_batches(&other);
+            other.close();
+        });
+        read_small_batches(&pool);
+        other.join().unwrap();
+        wait_for_exit(&pool.wait_group);
     });
 }
 

@@ -15,6 +15,7 @@ use super::handlers::Handlers;
 use crate::cache::mutation_detector::{BETWEEN_SLICES, Detector, SLICE};
 use crate::clock::random_seed;
 use crate::guard::{Quiet, drop_each};
+use crate::informer::decode_pool::Weight;
 use crate::informer::machine::Machine;
 use crate::informer::reclaim::Reclaimer;
 use crate::informer::{InformerSpec, Inner};
@@ -43,6 +44,8 @@ pub(super) struct Pipeline<T> {
     inner: Arc<Inner<T>>,
     /// The objects that commits have replaced. The next decode drops them, and reuses their memory.
     reclaimer: Reclaimer<T>,
+    /// How many items were decoded since the last commit. During a list, the store has none of them yet.
+    uncommitted: usize,
     /// The mutation detector, if the program has enabled it.
     detector: Option<Quiet<Box<Detector<T>>>>,
     delayed: Option<DelayedCommit<T>>,
@@ -201,6 +204,7 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
             codec: Quiet::new(spec.codec),
             inner,
             reclaimer: Reclaimer::new(),
+            uncommitted: 0,
             detector: spec.mutations.map(|check| Quiet::new(Box::new(Detector::new(check)))),
             delayed: None,
         }
@@ -229,13 +233,15 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
 
         // `probe` looks the items up in the store, so that unchanged objects are not decoded again. If an index is
         // removed during the decode, `indexers` drops its function, and `Quiet` catches a panic of that drop.
-        let indexers = Quiet::new(self.inner.store.read(|store| {
+        let (indexers, cached) = self.inner.store.read(|store| {
             job.probe(store);
-            store.indexers()
-        }));
+            (Quiet::new(store.indexers()), store.len())
+        });
 
+        self.uncommitted += job.len();
+        let weight = Weight::of::<T>(cached.max(self.uncommitted));
         let replaced = self.reclaimer.take(&job);
-        let decoded = self.inner.shared.decode_pool.decode(job, &self.codec, &indexers, replaced);
+        let decoded = self.inner.shared.decode_pool.decode(job, &self.codec, &indexers, replaced, weight);
         self.machine.handle(now, Input::Decoded(decoded));
     }
 
@@ -260,6 +266,7 @@ impl<T: Send + Sync + 'static> Pipeline<T> {
 
     /// Applies a commit to the store and delivers its notifications. This is client-go's `processDeltas`.
     fn commit(&mut self, now: Time, commit: Commit<T>, handlers: &mut Handlers) {
+        self.uncommitted = 0;
         let inner = &*self.inner;
         let is_list = commit.is_list();
         let may_be_reinstalled = is_list && self.may_be_reinstalled();
